@@ -23,7 +23,7 @@ const AccessControlToken = token<AccessControl>('access-control/AccessControl@1'
 export default definePlugin({
   name: 'access-control',
   version: '1.0.0',
-  kernel: '^0.1.0',
+  kernel: '^0.2.0',
   provides: [AccessControlToken, AccessGate],
   requires: [AccessAdministration, Administration, Clock, Logger],
   extends: [GrpcService, MetricsSource],

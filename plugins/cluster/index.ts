@@ -43,7 +43,7 @@ const logs = new WeakMap<Services, VerdictLog>()
 export default definePlugin({
   name: 'cluster',
   version: '1.0.0',
-  kernel: '^0.1.0',
+  kernel: '^0.2.0',
   provides: [ClusterToken, ClusterWait, Administration, AccessAdministration, ContextGate, ContextPlaces],
   requires: [
     EventStoreToken,

@@ -33,7 +33,7 @@ const RECEIVE_BYTES_MAX = 256 * 1024 * 1024
 export default definePlugin({
   name: 'eventstore',
   version: '1.0.0',
-  kernel: '^0.1.0',
+  kernel: '^0.2.0',
   provides: [EventStoreToken],
   requires: [Sequencer, KeyValueStore, FileSystem, Clock, Logger],
   extends: [GrpcService, HealthCheck, MetricsSource],

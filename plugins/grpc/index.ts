@@ -26,7 +26,7 @@ const PREFIX = 'axoniq.axonserver'
 export default definePlugin({
   name: 'grpc',
   version: '1.0.0',
-  kernel: '^0.1.0',
+  kernel: '^0.2.0',
   requires: [Logger, Clock],
   optional: [Tls, AccessGate, ContextGate, ContextPlaces, NodeCalls, ClientMethods],
   collects: [GrpcService, HealthCheck],

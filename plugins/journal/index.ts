@@ -25,7 +25,7 @@ const locks = new WeakMap<Services, DirectoryLock>()
 export default definePlugin({
   name: 'journal',
   version: '1.0.0',
-  kernel: '^0.1.0',
+  kernel: '^0.2.0',
   provides: [LogStorage, FileSystem],
   requires: [Logger, Clock],
   extends: [MetricsSource],

@@ -24,7 +24,7 @@ const grpcLogger = 'io.axoniq.axonserver.grpc'
 export default definePlugin({
   name: 'messaging',
   version: '1.0.0',
-  kernel: '^0.1.0',
+  kernel: '^0.2.0',
   provides: [MessagingToken],
   requires: [Clock, Logger],
   optional: [NodeCalls],

@@ -20,7 +20,7 @@ const FATAL_EXIT_CODE = 99
 export default definePlugin({
   name: 'raft',
   version: '1.0.0',
-  kernel: '^0.1.0',
+  kernel: '^0.2.0',
   provides: [ConsensusToken, Sequencer],
   requires: [LogStorage, TransportToken, Logger, Clock],
   extends: [HealthCheck, MetricsSource],

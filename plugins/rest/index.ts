@@ -53,7 +53,7 @@ const listeners = new WeakMap<Services, HttpListener[]>()
 export default definePlugin({
   name: 'rest',
   version: '1.0.0',
-  kernel: '^0.1.0',
+  kernel: '^0.2.0',
   requires: [
     Administration,
     AccessAdministration,

@@ -5,7 +5,7 @@ import type { Product } from '../../src/kernel/product.js'
 import { repository } from '../support/repository.js'
 
 const fixtures = join(repository, 'test', 'kernel', 'fixtures')
-const product: Product = { name: 'Myelin', version: '0.1.7', directory: repository }
+const product: Product = { name: 'Myelin', version: '0.2.7', directory: repository }
 
 interface Where {
   readonly cwd?: string
@@ -135,7 +135,7 @@ t.test('each error in loading has its own code and message', async t => {
     t,
     './wrong-range',
     'KERNEL_PLUGIN_VERSION',
-    /built for Myelin >=99, and this is Myelin 0.1.7/
+    /built for Myelin >=99, and this is Myelin 0.2.7/
   )
   await refuses(t, './wrong-peer', 'KERNEL_PLUGIN_VERSION', /built for Myelin \^99.0.0/)
 })
