@@ -39,6 +39,13 @@ module.exports = {
       to: { path: '^plugins/' }
     },
     {
+      name: 'plugins-not-each-other',
+      comment: 'plugins meet through services and extension points, so that each can be replaced or left out',
+      severity: 'error',
+      from: { path: '^plugins/([^/]+)/' },
+      to: { path: '^plugins/', pathNot: '^plugins/$1/' }
+    },
+    {
       name: 'core-imports-nothing',
       severity: 'error',
       from: { path: '^src/consensus/core/' },

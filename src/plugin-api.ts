@@ -1,5 +1,6 @@
 /** `myelin/plugin`: everything that a third-party plugin may import. */
 export { Clock, type Timer } from './kernel/clock.js'
+export { Fatal } from './kernel/fatal.js'
 export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel/kernel-info.js'
 export { Logger, type LogMethod } from './kernel/logger.js'
 export {
@@ -31,6 +32,7 @@ export {
   type KeyValueStoreInfo
 } from './storage/key-value-store.js'
 export { AccessGate, type Credentials, type HeldCall, type Identity } from './wire/access/access-gate.js'
+export type { CallRights } from './wire/access/call-rights.js'
 export type { Operation } from './wire/access/operation.js'
 export type { ErrorCode } from './wire/error-codes.js'
 export {
@@ -44,5 +46,19 @@ export {
   type UnaryCall,
   type UnaryMethod
 } from './wire/grpc/boundary.js'
+export {
+  BadRequest,
+  type HttpAnswer,
+  type HttpRequest,
+  type HttpRoute,
+  HttpRoutes
+} from './wire/http/http-routes.js'
+export type {
+  BodyDescription,
+  ContentDescription,
+  JsonSchema,
+  ParameterDescription,
+  RouteDescription
+} from './wire/http/route-description.js'
 export { ServerError } from './wire/server-error.js'
 export { type PortTls, Tls, type TlsPort } from './wire/tls.js'

@@ -41,7 +41,7 @@ export function give<T>(token: Token<T>, instance: T): GivenService {
 
 /**
  * A server for one test, which reads no configuration files and no environment. Its clock, and with it every deadline, only moves
- * when the test advances it.
+ * when the test advances it. `Fatal.end` throws instead of ending the process.
  */
 export class TestKernel {
   readonly log: LogEntry[] = []
@@ -88,6 +88,11 @@ export class TestKernel {
       plugins,
       given: services,
       clock: this.clock,
+      fatal: {
+        end(reason, cause) {
+          throw new Error(reason, { cause })
+        }
+      },
       output: { write: (line, done) => this.#collect(line, done) }
     })
   }

@@ -23,6 +23,15 @@ t.test('time and randomness come in through ports', t => {
   t.end()
 })
 
+t.test('plugins ask the kernel to end the process', t => {
+  // The probe is the text of a program that runs in a process of its own.
+  const plugins = code.filter(
+    ({ file }) => file.startsWith('plugins/') && file !== 'plugins/rocksdb/probe.ts'
+  )
+  for (const { file, text } of plugins) if (text.includes('process.exit(')) t.fail(`${file}: use Fatal`)
+  t.end()
+})
+
 t.test('nothing is left unfinished', t => {
   const marks = new RegExp(['TO' + 'DO', 'FIX' + 'ME', 'XX' + 'X'].map(mark => `\\b${mark}\\b`).join('|'))
   for (const { file, text } of code) if (marks.test(text)) t.fail(`${file} has an open mark`)

@@ -24,7 +24,8 @@ import {
 import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService, PeerLink } from '../../src/peers/index.js'
 import { LogStorage } from '../../src/storage/index.js'
-import { ContextGate, ContextPlaces, GrpcService } from '../../src/wire/grpc/index.js'
+import { ContextGate, ContextPlaces, GrpcService, waitForLeaderMs } from '../../src/wire/grpc/index.js'
+import { HttpRoutes } from '../../src/wire/index.js'
 import { clusterHealth } from './cluster-health.js'
 import { clusterMetrics } from './cluster-metrics.js'
 import { contextAdminService } from './context-admin-service.js'
@@ -33,11 +34,11 @@ import { startFormation } from './formation.js'
 import { groupAdminService } from './group-admin-service.js'
 import { nodeDescription } from './node-description.js'
 import { raftHealth } from './raft-health.js'
+import { raftRoutes } from './raft-routes.js'
 import { VerdictLog } from './verdict-log.js'
 
 const PREFIX = 'axoniq.axonserver'
 const ClusterToken = token<Cluster>('cluster/Cluster@1')
-const logs = new WeakMap<Services, VerdictLog>()
 
 /** This node's part in a cluster: its contexts, the other nodes, and the interface for operators to change them. */
 export default definePlugin({
@@ -56,7 +57,7 @@ export default definePlugin({
     Logger,
     Clock
   ],
-  extends: [NodeService, GrpcService, HealthCheck, MetricsSource],
+  extends: [NodeService, GrpcService, HttpRoutes, HealthCheck, MetricsSource],
   startDeadlineMs: 10 * 60_000,
   register: ({ services, settings }) => {
     services.bind(ClusterToken, bound => makeCluster(bound, settings))
@@ -77,6 +78,7 @@ export default definePlugin({
     services.add(NodeService, bound => bound.get(ClusterToken).service)
     services.add(GrpcService, bound => contextAdminService(bound.get(Administration)))
     services.add(GrpcService, bound => groupAdminService(bound.get(Administration)))
+    services.add(HttpRoutes, bound => raftRoutes(bound.get(Administration)))
     services.add(HealthCheck, bound => raftHealth(bound.get(Administration)))
     services.bind(ClusterWait, () => ({}))
     services.add(HealthCheck, bound => clusterHealth(bound.get(Administration), bound.get(ClusterWait)))
@@ -86,7 +88,7 @@ export default definePlugin({
     const cluster = services.get(ClusterToken)
     await cluster.open()
     warnOfEvenPrimaries(services.get(Administration), log)
-    logs.set(services, new VerdictLog(services.get(Administration), services.get(Clock), log))
+    const verdictLog = new VerdictLog(services.get(Administration), services.get(Clock), log)
     services.get(MessagingToken).follow(clientNodes(cluster, nodeDescription(services, settings)))
     await startFormation(services.get(Administration), {
       settings,
@@ -97,16 +99,16 @@ export default definePlugin({
       hasLeft: cluster.admin.standing?.kind === 'left',
       wait: services.get(ClusterWait)
     })
+    return verdictLog
   },
-  stop: async ({ services }) => {
-    logs.get(services)?.stop()
+  stop: async ({ services }, verdictLog) => {
+    verdictLog.stop()
     services.get(ClusterToken).stop()
     await services.get(EventStoreToken).close()
   }
 })
 
 function makeCluster(services: Services, settings: Settings): Cluster {
-  const waitMs = settings.number(`${PREFIX}.replication.wait-for-leader-timeout`)
   return new Cluster({
     describe: nodeDescription(services, settings),
     eventStore: services.get(EventStoreToken),
@@ -119,7 +121,7 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     log: services.get(Logger).child({ logger: 'io.axoniq.axonserver.cluster' }),
     randomId: randomUUID,
     resolve: lookup,
-    waitForLeaderMs: waitMs < 0 ? settings.number(`${PREFIX}.replication.max-election-timeout`) : waitMs,
+    waitForLeaderMs: waitForLeaderMs(settings),
     continueAlone: settings.string('myelin.cluster.continue-alone') || undefined,
     backupsTakeMessages: !settings.boolean(`${PREFIX}.force-connection-to-primary-or-messaging-node`)
   })

@@ -10,6 +10,7 @@ import {
 import {
   Clock,
   definePlugin,
+  Fatal,
   HealthCheck,
   Logger,
   MetricsSource,
@@ -35,7 +36,7 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '^0.2.0',
   provides: [EventStoreToken],
-  requires: [Sequencer, KeyValueStore, FileSystem, Clock, Logger],
+  requires: [Sequencer, KeyValueStore, FileSystem, Clock, Logger, Fatal],
   extends: [GrpcService, HealthCheck, MetricsSource],
   register: ({ services, settings }) => {
     const budget = new SharedBytes(RECEIVE_BYTES_MAX)
@@ -111,14 +112,12 @@ function portsOf(services: Services) {
     clock: services.get(Clock),
     log,
     randomId: randomUUID,
-    onFatal: (error: unknown): never => {
-      log.error(
-        { error },
-        'the disk failed: the process ends, because it is uncertain what the disk has stored. Check the disk, then start the node again'
-      )
-      process.exit(FATAL_STORAGE_EXIT_CODE)
-    }
+    onFatal: (error: unknown): never =>
+      services
+        .get(Fatal)
+        .end(
+          'the disk failed: the process ends, because it is uncertain what the disk has stored. Check the disk, then start the node again',
+          error
+        )
   }
 }
-
-const FATAL_STORAGE_EXIT_CODE = 99

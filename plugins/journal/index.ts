@@ -2,6 +2,7 @@ import { randomInt } from 'node:crypto'
 import {
   Clock,
   definePlugin,
+  Fatal,
   Logger,
   type Measurement,
   MetricsSource,
@@ -17,9 +18,7 @@ import {
 } from '../../src/storage/index.js'
 import { DirectoryLock } from './directory-lock.js'
 
-const FATAL_STORAGE_EXIT_CODE = 99
 const IDENTITY_MAX = 2 ** 32 - 1
-const locks = new WeakMap<Services, DirectoryLock>()
 
 /** Provides the journal on this node's disk, and the file system that all storage uses. */
 export default definePlugin({
@@ -27,7 +26,7 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '^0.2.0',
   provides: [LogStorage, FileSystem],
-  requires: [Logger, Clock],
+  requires: [Logger, Clock, Fatal],
   extends: [MetricsSource],
   register: ({ services, settings }) => {
     services.bind(FileSystem, bound => {
@@ -51,13 +50,13 @@ export default definePlugin({
         reserveBytes: settings.number('myelin.journal.reserve-size'),
         newIdentity: () => randomInt(1, IDENTITY_MAX),
         ...quickSync(settings.number('myelin.journal.quick-sync-limit'), bound.get(Clock)),
-        onFatal: error => {
-          log.error(
-            { error },
-            'the journal cannot be written: the process ends, so that nothing is confirmed that is not on disk'
-          )
-          process.exit(FATAL_STORAGE_EXIT_CODE)
-        }
+        onFatal: error =>
+          bound
+            .get(Fatal)
+            .end(
+              'the journal cannot be written: the process ends, so that nothing is confirmed that is not on disk',
+              error
+            )
       })
     })
     services.add(MetricsSource, bound => journalMetrics(bound))
@@ -66,18 +65,15 @@ export default definePlugin({
     const lock = new DirectoryLock(journalDirectory(settings), {
       clock: services.get(Clock),
       log,
-      onLost: error => {
-        log.error(
-          { error },
-          'the process ends, so that two processes never write to the directory of the journal'
-        )
-        process.exit(FATAL_STORAGE_EXIT_CODE)
-      }
+      onLost: error =>
+        services
+          .get(Fatal)
+          .end('the process ends, so that two processes never write to the directory of the journal', error)
     })
     await lock.take()
-    locks.set(services, lock)
+    return lock
   },
-  stop: async ({ services }) => locks.get(services)?.release()
+  stop: (_context, lock) => lock.release()
 })
 
 function quickSync(limitMs: number, clock: Clock): Pick<JournalOptions, 'quickSync'> {

@@ -4,6 +4,7 @@ import { Sequencer } from '../../src/eventstore/index.js'
 import {
   Clock,
   definePlugin,
+  Fatal,
   HealthCheck,
   Logger,
   MetricsSource,
@@ -14,15 +15,13 @@ import { consensusSettings } from './consensus-options.js'
 import { consensusHealth } from './health.js'
 import { raftMetrics } from './metrics.js'
 
-const FATAL_EXIT_CODE = 99
-
 /** Orders the entries of all replication groups: alone on a single node, together with the other nodes in a cluster. */
 export default definePlugin({
   name: 'raft',
   version: '1.0.0',
   kernel: '^0.2.0',
   provides: [ConsensusToken, Sequencer],
-  requires: [LogStorage, TransportToken, Logger, Clock],
+  requires: [LogStorage, TransportToken, Logger, Clock, Fatal],
   extends: [HealthCheck, MetricsSource],
   register: ({ services, settings }) => {
     services.bind(ConsensusToken, bound => {
@@ -36,10 +35,8 @@ export default definePlugin({
         runtime: { defer: task => void setImmediate(task) },
         random: Math.random,
         logger: log,
-        onFatal: error => {
-          log.error({ error }, 'the process ends, because it can no longer store entries reliably')
-          process.exit(FATAL_EXIT_CODE)
-        }
+        onFatal: error =>
+          bound.get(Fatal).end('the process ends, because it can no longer store entries reliably', error)
       })
     })
     services.bind(Sequencer, bound => bound.get(ConsensusToken))

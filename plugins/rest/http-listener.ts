@@ -53,6 +53,8 @@ export class HttpListener implements MetricsSource {
   /** False: this machine does not have the address, and the next one is to be tried. */
   async #listenOn(host: string, routes: readonly Routes[], isLast: boolean): Promise<boolean> {
     const app = createHttpServer(this.options, routes)
+    // Fails for a wrong route, which another address or port would not mend.
+    await app.ready()
     this.#limit(app.server)
     this.options.tls?.follow(app.server as unknown as TlsServer)
     try {

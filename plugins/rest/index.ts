@@ -17,7 +17,7 @@ import {
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
 import { journalDirectory } from '../../src/storage/index.js'
-import { AccessGate, closedGate, Tls, tlsOfPort } from '../../src/wire/index.js'
+import { AccessGate, anonymousRights, closedGate, HttpRoutes, Tls, tlsOfPort } from '../../src/wire/index.js'
 import { accountRoutes } from './access/account-routes.js'
 import { guard } from './access/guard.js'
 import { loginRoutes } from './access/login-routes.js'
@@ -27,6 +27,7 @@ import { auditProtection } from './audit.js'
 import { clientRoutes } from './client-routes.js'
 import { clusterRoutes } from './cluster-routes.js'
 import { contextRoutes } from './context-routes.js'
+import { contributedRoutes } from './contributed-routes.js'
 import { groupRoutes } from './group-routes.js'
 import { handlerRoutes } from './handler-routes.js'
 import { HttpListener } from './http-listener.js'
@@ -41,13 +42,11 @@ import { nodeRoutes } from './node-routes.js'
 import { pageRoute } from './overview-page/page-route.js'
 import { overviewRoutes } from './overview-routes.js'
 import { processorRoutes } from './processor-routes.js'
-import { raftRoutes } from './raft-routes.js'
 import { readiness } from './readiness.js'
 import { type RestOptions, restOptions } from './rest-options.js'
 import { statusRoutes } from './status-routes.js'
 
 const PREFIX = 'axoniq.axonserver'
-const listeners = new WeakMap<Services, HttpListener[]>()
 
 /** The HTTP port: health, metrics, contexts, applications. */
 export default definePlugin({
@@ -66,7 +65,7 @@ export default definePlugin({
     ConfigurationReport
   ],
   optional: [Tls, AccessGate, ClusterWait],
-  collects: [HealthCheck, MetricsSource],
+  collects: [HttpRoutes, HealthCheck, MetricsSource],
   start: async ({ services, settings, log }) => {
     const options = restOptions(settings)
     const { hosts, port, contextPath, trustProxy, connectionsMax, actuatorPort } = options
@@ -74,7 +73,6 @@ export default definePlugin({
     auditProtection(settings, audit)
     const requests = new RequestMeters(services.get(Clock))
     const open: HttpListener[] = []
-    listeners.set(services, open)
     const sources = () => [requests, ...open].flatMap(source => [...source.measurements()])
     const actuator = actuatorRoutes(actuatorOptions(services, settings, options, { measurements: sources }))
     const gate = closedGate(services, settings)
@@ -97,8 +95,11 @@ export default definePlugin({
       ...apiRoutes(services, settings, () => main.port),
       ...(gate === undefined ? [] : [loginRoutes(services.get(KernelInfo).product, gate, sessions)])
     ]
+    routes.push(
+      contributedRoutes(services.all(HttpRoutes), { anonymousRights: anonymousRights(gate), log: common.log })
+    )
     await main.listen(actuatorPort === undefined ? [actuator, ...routes] : routes)
-    if (actuatorPort === undefined) return
+    if (actuatorPort === undefined) return open
     const portProperty = 'management.server.port'
     const own = new HttpListener({
       ...common,
@@ -113,9 +114,10 @@ export default definePlugin({
       await main.close()
       throw error
     })
+    return open
   },
-  stop: async ({ services }) => {
-    await Promise.all((listeners.get(services) ?? []).map(listener => listener.close()))
+  stop: async (_context, listeners) => {
+    await Promise.all(listeners.map(listener => listener.close()))
   }
 })
 
@@ -196,7 +198,6 @@ function apiRoutes(services: Services, settings: Settings, port: () => number): 
     contextRoutes(administration, { developmentMode }),
     groupRoutes(administration),
     accountRoutes(services.get(AccessAdministration)),
-    raftRoutes(administration),
     clientRoutes(messaging),
     handlerRoutes(messaging, contextNames),
     messageRoutes(messaging),

@@ -1,16 +1,7 @@
 import type { FastifyRequest } from 'fastify'
+import { BadRequest } from '../../src/wire/index.js'
 
-/** A request with a missing or wrong part. The client gets the message with status 400, or with another 4xx. */
-export class BadRequest extends Error {
-  override readonly name = 'BadRequest'
-
-  constructor(
-    message: string,
-    readonly statusCode = 400
-  ) {
-    super(message)
-  }
-}
+export { BadRequest }
 
 export function pathParameter(request: FastifyRequest, name: string): string {
   return (request.params as Record<string, string>)[name]!

@@ -29,5 +29,5 @@ export class RouteTable {
 
 function toPattern(url: string): RegExp {
   const escaped = url.replace(/[.+*^${}()|[\]\\]/g, '\\$&')
-  return new RegExp(`^${escaped.replace(/:[^/]+/g, '[^/]+')}$`)
+  return new RegExp(`^${escaped.replace(/:[^/]+/g, '[^/]+').replace(/\\\*$/, '.*')}$`)
 }

@@ -8,9 +8,12 @@ import { readProduct } from './product.js'
 
 /** Does everything that a start does before plugins run: reads the configuration, and finds, checks and orders the plugins. */
 export async function checkServer(options: Omit<LoadOptions, 'declarations'>): Promise<CheckResult> {
-  const { plugins, declarations, problem } = await pluginsOf(options)
+  const { plugins, declarations, warnings, problem } = await pluginsOf(options)
   const findings = await lookAround(plugins, { ...options, declarations })
-  const { text, exitCode } = checkConfiguration({ ...options, declarations }, findings)
+  const { text, exitCode } = checkConfiguration(
+    { ...options, declarations },
+    { ...findings, warnings: [...warnings, ...findings.warnings] }
+  )
   return problem === undefined
     ? { text, exitCode }
     : { text: `${text}\nErrors in plugins:\n  ${problem}\n`, exitCode: 1 }
@@ -19,20 +22,21 @@ export async function checkServer(options: Omit<LoadOptions, 'declarations'>): P
 interface Found {
   readonly plugins: readonly Plugin[]
   readonly declarations: readonly PropertyDeclaration[]
+  readonly warnings: readonly string[]
   readonly problem?: string
 }
 
-const nobody: Found = { plugins: [], declarations: [] }
+const NO_PLUGINS: Found = { plugins: [], declarations: [], warnings: [] }
 
 async function pluginsOf(options: Omit<LoadOptions, 'declarations'>): Promise<Found> {
   try {
     const { settings, problems } = readConfiguration(options)
-    if (problems.length > 0) return nobody
+    if (problems.length > 0) return NO_PLUGINS
     return await selectPlugins(settings, { cwd: options.cwd, product: readProduct() })
   } catch (error) {
-    if (error instanceof KernelError) return { ...nobody, problem: error.message }
+    if (error instanceof KernelError) return { ...NO_PLUGINS, problem: error.message }
     // `checkConfiguration` reports this error.
-    if (error instanceof ConfigurationError) return nobody
+    if (error instanceof ConfigurationError) return NO_PLUGINS
     throw error
   }
 }

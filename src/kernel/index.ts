@@ -5,6 +5,7 @@ export { ConfigurationReport, type EffectiveProperty, mask } from './config/effe
 export { type NodeIdentity, nodeIdentity } from './config/node-identity.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
+export { Fatal } from './fatal.js'
 export type { GivenService, Kernel, KernelOptions } from './kernel.js'
 export { KernelError, type KernelErrorValues, reasonOf } from './kernel-error.js'
 export { type KernelErrorCode, type KernelErrorDescription, kernelErrors } from './kernel-error-table.js'

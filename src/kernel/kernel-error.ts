@@ -18,11 +18,11 @@ export class KernelError<Code extends KernelErrorCode = KernelErrorCode> extends
   constructor(
     readonly code: Code,
     values: KernelErrorValues<Code>,
-    options?: { cause?: unknown }
+    options?: { cause?: unknown; advice?: string | undefined }
   ) {
     const sentence = fill(kernelErrors[code].sentence, values)
     const remedy = fill(kernelErrors[code].remedy, values)
-    super(`[${code}] ${sentence} ${remedy}`, options)
+    super(`[${code}] ${sentence} ${remedy} ${options?.advice ?? ''}`.trimEnd(), options)
   }
 }
 

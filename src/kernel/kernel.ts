@@ -3,6 +3,7 @@ import type { Configuration } from './config/configuration.js'
 import { ConfigurationReport } from './config/effective.js'
 import { readBeforePlugins, readWithPlugins, type Surroundings } from './configure.js'
 import { Container } from './container.js'
+import { Fatal, processFatal } from './fatal.js'
 import { KernelError } from './kernel-error.js'
 import { KernelInfo, type KernelPhase } from './kernel-info.js'
 import { BootTiming } from './lifecycle/boot-timing.js'
@@ -22,6 +23,8 @@ export interface KernelOptions extends Surroundings {
   /** Services that exist from the beginning, for programs that embed the kernel. */
   readonly given?: readonly GivenService[]
   readonly clock?: Clock
+  /** Called instead of ending the process. */
+  readonly fatal?: Fatal
   /** Where log lines go; standard output unless stated. */
   readonly output?: LogStream
   /** Aborting it cancels the start: the plugins that have started are stopped, and `start` fails. */
@@ -33,7 +36,7 @@ export interface GivenService {
   readonly instance: unknown
 }
 
-const pluginLogger = 'io.axoniq.axonserver.plugin'
+const PLUGIN_LOGGER = 'io.axoniq.axonserver.plugin'
 
 /** One running server: configuration, log, and the plugins that do everything else. */
 export class Kernel {
@@ -50,7 +53,7 @@ export class Kernel {
     private readonly timing: BootTiming,
     readonly logging: LoggerControl
   ) {
-    this.log = logging.logger.child({ logger: pluginLogger })
+    this.log = logging.logger.child({ logger: PLUGIN_LOGGER })
     this.#bindOwnServices()
     this.#runner = new PluginRunner({
       services: this.#container,
@@ -157,7 +160,7 @@ export class Kernel {
   }
 
   readonly #logOf = ({ name }: Plugin): Logger =>
-    this.logging.logger.child({ logger: `${pluginLogger}.${name}` })
+    this.logging.logger.child({ logger: `${PLUGIN_LOGGER}.${name}` })
 
   #bindOwnServices(): void {
     const clock = this.options.clock ?? systemClock
@@ -167,6 +170,7 @@ export class Kernel {
     this.#container.bind(Logger, () => this.logging.logger)
     this.#container.bind(LoggerControl, () => this.logging)
     this.#container.bind(Clock, () => clock)
+    this.#container.bind(Fatal, () => this.options.fatal ?? processFatal(this.logging.logger))
     this.#container.bind(KernelInfo, () => info)
     for (const { token, instance } of this.options.given ?? []) this.#container.bind(token, () => instance)
   }
@@ -189,7 +193,7 @@ export class Kernel {
   #tellConfiguration(): void {
     const { warnings, notes, otherKeys } = this.configuration
     const log = this.logging.logger.child({ logger: 'io.axoniq.axonserver.config' })
-    for (const warning of warnings) log.warn(warning)
+    for (const warning of [...warnings, ...this.selection.warnings]) log.warn(warning)
     for (const note of notes) log.info(note)
     if (otherKeys.length > 0) log.debug({ keys: otherKeys }, 'the configuration holds keys of other programs')
     for (const { name } of this.selection.replaced)

@@ -55,7 +55,8 @@ export interface Findings {
   readonly notes: readonly string[]
 }
 
-export interface Plugin {
+/** `State` is what `start` returns and `stop` gets. */
+export interface Plugin<State = unknown> {
   /** `rocksdb`, or a package name such as `@acme/audit`. */
   readonly name: string
   readonly version: string
@@ -76,14 +77,14 @@ export interface Plugin {
   readonly stopDeadlineMs?: number
   /** Binds services; synchronous, no input or output. */
   register?(context: RegisterContext): void
-  /** Starts the work of the plugin: opens files, listens on ports. */
-  start?(context: PluginContext): Promise<void> | void
+  /** Starts the work of the plugin: opens files, listens on ports. Returns what `stop` needs. */
+  start?(context: PluginContext): Promise<State> | State
   /** Called by `myelin config check`, for example to check the files that properties name. Must not change anything. */
   check?(settings: Settings): Promise<Findings>
   /** Called in reverse order of start, with a deadline; not for a plugin whose own start failed. */
-  stop?(context: PluginContext): Promise<void> | void
+  stop?(context: PluginContext, state: State): Promise<void> | void
 }
 
-export function definePlugin(plugin: Plugin): Plugin {
+export function definePlugin<State>(plugin: Plugin<State>): Plugin<State> {
   return plugin
 }

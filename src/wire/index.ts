@@ -5,7 +5,14 @@ export {
   type HeldCall,
   type Identity
 } from './access/access-gate.js'
-export { CallRights, type CheckedCall, letIn } from './access/call-rights.js'
+export {
+  ALL_RIGHTS,
+  anonymousRights,
+  CallRights,
+  type CheckedCall,
+  letIn,
+  NO_RIGHTS
+} from './access/call-rights.js'
 export { type Operation, operations } from './access/operation.js'
 export { isRole, type Role, roles } from './access/role.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
@@ -13,6 +20,20 @@ export { Connections, type ConnectionsOptions } from './connections.js'
 export { type ErrorCode, errorCodes, isErrorCode } from './error-codes.js'
 export type { ErrorDescription } from './errors/error-description.js'
 export { GrpcStatus } from './grpc-status.js'
+export {
+  BadRequest,
+  type HttpAnswer,
+  type HttpRequest,
+  type HttpRoute,
+  HttpRoutes
+} from './http/http-routes.js'
+export type {
+  BodyDescription,
+  ContentDescription,
+  JsonSchema,
+  ParameterDescription,
+  RouteDescription
+} from './http/route-description.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export {
   type CommandHead,

@@ -120,6 +120,16 @@ t.test('a start is reported when the server is ready, and a stop removes the pro
   t.notOk(existsSync(pidFile))
 })
 
+t.test('a plugin ends the process at once, and the reason passes a full console', async t => {
+  const server = launch(t, 'ends-the-process', { 'logging.file.name': 'server.log' })
+  t.equal(await server.exited, 99)
+  await says(t, server, /the moon has fallen \(no orbit\)/)
+  t.notMatch(server.output, /went on|stopping/)
+  const log = readFileSync(join(server.directory, 'server.log'), 'utf8')
+  t.match(log, /ERROR .*the moon has fallen/)
+  t.match(log, /WARN .*myelin.plugins lacks built-in plugins: add grpc,/)
+})
+
 t.test('the process id file of an unclean stop is replaced with a warning', async t => {
   const directory = t.testdir({ run: { 'AxonIQ.pid': '4711@elsewhere' } })
   const server = launch(t, 'good', { 'axoniq.axonserver.pid-file-location': './run' }, directory)

@@ -1,5 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
+import { DEFAULT_PLUGINS } from '../../src/kernel/config/properties/own.js'
+import { readPluginList } from '../../src/kernel/loader/plugin-list.js'
 import { orderPlugins } from '../../src/kernel/loader/plugin-order.js'
 import { collectDeclarations } from '../../src/kernel/loader/property-claims.js'
 import { chooseServices } from '../../src/kernel/loader/service-choice.js'
@@ -166,4 +168,18 @@ t.test('two plugins cannot declare the same property', async t => {
     [plugin('a', { owns: ['server.ssl.'] }), plugin('b', { owns: ['server.ssl.key-store'] })],
     /server.ssl.key-store of plugin b/
   )
+})
+
+t.test('a list with signs changes the default list', async t => {
+  t.strictSame(readPluginList(['+./a.js', './b.js', '+rest']), {
+    entries: [...DEFAULT_PLUGINS, './a.js', './b.js']
+  })
+  t.strictSame(readPluginList(['-rocksdb']), { entries: DEFAULT_PLUGINS.filter(name => name !== 'rocksdb') })
+  t.throws(() => readPluginList(['-rockdb']), { message: /removes rockdb, which is not among grpc/ })
+})
+
+t.test('a list without signs is told which built-in plugins it lacks', async t => {
+  const entries = [...DEFAULT_PLUGINS.filter(name => name !== 'tls'), './a.js']
+  t.match(readPluginList(entries), { entries, advice: 'add tls to it, or write myelin.plugins=+./a.js' })
+  t.equal(readPluginList(DEFAULT_PLUGINS).advice, undefined)
 })

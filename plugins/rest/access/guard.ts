@@ -121,7 +121,9 @@ function sendAway(request: FastifyRequest, reply: FastifyReply, wrong?: string):
 function checkContexts(request: FastifyRequest, rights: CallRights, operation: Operation): void {
   const named = namedContexts(request)
   if (operation === 'AUTHENTICATED') return
-  if (named !== undefined) for (const context of named) rights.check(context)
+  const { checkedContext } = request.routeOptions.config
+  if (checkedContext !== undefined) rights.check(checkedContext(request))
+  else if (named !== undefined) for (const context of named) rights.check(context)
   else rights.check(request.method === 'GET' ? undefined : ADMIN_CONTEXT)
 }
 

@@ -6,8 +6,8 @@ import type { Settings } from '../settings.js'
 import type { BootTiming } from './boot-timing.js'
 import { isLate, withDeadline } from './deadline.js'
 
-const startDeadlineMs = 30_000
-const stopDeadlineMs = 10_000
+const START_DEADLINE_MS = 30_000
+const STOP_DEADLINE_MS = 10_000
 
 export interface RunnerOptions {
   readonly services: Services
@@ -17,9 +17,15 @@ export interface RunnerOptions {
   logOf(plugin: Plugin): Logger
 }
 
+interface StartedPlugin {
+  readonly plugin: Plugin
+  /** What its `start` has returned. */
+  readonly state: unknown
+}
+
 /** Starts plugins in order, and stops in reverse order those that have started. */
 export class PluginRunner {
-  readonly #started: Plugin[] = []
+  readonly #started: StartedPlugin[] = []
 
   constructor(private readonly options: RunnerOptions) {}
 
@@ -28,29 +34,28 @@ export class PluginRunner {
     for (const plugin of plugins) {
       if (cancel.aborted) throw new KernelError('KERNEL_START_CANCELLED', { plugin: plugin.name })
       const startMs = performance.now()
-      await this.#start(plugin, cancel)
-      this.#started.push(plugin)
+      this.#started.push({ plugin, state: await this.#start(plugin, cancel) })
       this.options.timing.plugin('start', plugin.name, performance.now() - startMs)
     }
   }
 
   /** Stops all plugins that have started, also when one of them fails to stop. */
   async stop(onFailure: (failure: KernelError) => void): Promise<void> {
-    for (let plugin = this.#started.pop(); plugin !== undefined; plugin = this.#started.pop()) {
-      const failure = await this.#stop(plugin)
+    for (const started of this.#started.splice(0).reverse()) {
+      const failure = await this.#stop(started)
       if (failure !== undefined) onFailure(failure)
     }
   }
 
-  async #start(plugin: Plugin, cancel: AbortSignal): Promise<void> {
-    const { name, startDeadlineMs: deadlineMs = startDeadlineMs } = plugin
+  async #start(plugin: Plugin, cancel: AbortSignal): Promise<unknown> {
+    const { name, startDeadlineMs: deadlineMs = START_DEADLINE_MS } = plugin
     const step = new AbortController()
-    const limits = { clock: this.options.clock, deadlineMs, cancel, graceMs: stopDeadlineMs }
+    const limits = { clock: this.options.clock, deadlineMs, cancel, graceMs: STOP_DEADLINE_MS }
     const abort = () => step.abort(cancel.reason)
     cancel.addEventListener('abort', abort, { once: true })
     try {
       const result = await withDeadline(limits, () => plugin.start?.(this.#context(plugin, step.signal)))
-      if (result !== isLate) return
+      if (result !== isLate) return result
       const late = new KernelError('KERNEL_START_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
       step.abort(late)
       throw late
@@ -67,12 +72,14 @@ export class PluginRunner {
     }
   }
 
-  async #stop(plugin: Plugin): Promise<KernelError | undefined> {
-    const { name, stopDeadlineMs: deadlineMs = stopDeadlineMs } = plugin
+  async #stop({ plugin, state }: StartedPlugin): Promise<KernelError | undefined> {
+    const { name, stopDeadlineMs: deadlineMs = STOP_DEADLINE_MS } = plugin
     const step = new AbortController()
     const limits = { clock: this.options.clock, deadlineMs }
     try {
-      const result = await withDeadline(limits, () => plugin.stop?.(this.#context(plugin, step.signal)))
+      const result = await withDeadline(limits, () =>
+        plugin.stop?.(this.#context(plugin, step.signal), state)
+      )
       if (result !== isLate) return undefined
       const late = new KernelError('KERNEL_STOP_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
       step.abort(late)

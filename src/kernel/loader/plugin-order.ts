@@ -10,9 +10,13 @@ interface Need {
 
 /**
  * Puts providers before the plugins that need their services, and contributors before the plugins that collect contributions.
- * Otherwise keeps the order of `myelin.plugins`. `kernelServices` need no provider.
+ * Otherwise keeps the order of `myelin.plugins`. `kernelServices` need no provider. `advice` is added to the error about a missing service.
  */
-export function orderPlugins(choice: ServiceChoice, kernelServices: ReadonlySet<Token<unknown>>): Plugin[] {
+export function orderPlugins(
+  choice: ServiceChoice,
+  kernelServices: ReadonlySet<Token<unknown>>,
+  advice?: string
+): Plugin[] {
   const ordered = new Set<Plugin>()
   const path: { readonly plugin: Plugin; why: string }[] = []
 
@@ -20,9 +24,16 @@ export function orderPlugins(choice: ServiceChoice, kernelServices: ReadonlySet<
     if (ordered.has(plugin)) return
     const start = path.findIndex(step => step.plugin === plugin)
     if (start >= 0) throw cycleError(path.slice(start))
+    const missing = plugin.requires?.find(token => !choice.providers.has(token) && !kernelServices.has(token))
+    if (missing !== undefined)
+      throw new KernelError(
+        'KERNEL_SERVICE_MISSING',
+        { plugin: plugin.name, service: serviceName(missing) },
+        { advice }
+      )
     const step = { plugin, why: '' }
     path.push(step)
-    for (const { on, why } of needsOf(plugin, choice, kernelServices)) {
+    for (const { on, why } of needsOf(plugin, choice)) {
       step.why = why
       visit(on)
     }
@@ -35,11 +46,7 @@ export function orderPlugins(choice: ServiceChoice, kernelServices: ReadonlySet<
   return [...ordered]
 }
 
-function needsOf(
-  plugin: Plugin,
-  { plugins, providers }: ServiceChoice,
-  kernelServices: ReadonlySet<Token<unknown>>
-): Need[] {
+function needsOf(plugin: Plugin, { plugins, providers }: ServiceChoice): Need[] {
   const needs: Need[] = []
   const need = (on: Plugin, token: Token<unknown>, verb: string) => {
     if (on !== plugin) needs.push({ on, why: `${plugin.name} ${verb} ${serviceName(token)} of ${on.name}` })
@@ -47,8 +54,6 @@ function needsOf(
   for (const token of plugin.requires ?? []) {
     const provider = providers.get(token)
     if (provider !== undefined) need(provider, token, 'requires')
-    else if (!kernelServices.has(token))
-      throw new KernelError('KERNEL_SERVICE_MISSING', { plugin: plugin.name, service: serviceName(token) })
   }
   for (const token of plugin.optional ?? []) {
     const provider = providers.get(token)

@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url'
 import { Clock } from '../clock.js'
 import { ConfigurationReport } from '../config/effective.js'
+import { Fatal } from '../fatal.js'
 import { KernelInfo, type PluginInfo } from '../kernel-info.js'
 import { Logger } from '../logger.js'
 import { LoggerControl } from '../logging/logger-control.js'
@@ -9,6 +10,7 @@ import type { Product } from '../product.js'
 import { Settings } from '../settings.js'
 import type { Token } from '../token.js'
 import { type LoadTimer, loadPlugins } from './load-plugins.js'
+import { readPluginList } from './plugin-list.js'
 import { orderPlugins } from './plugin-order.js'
 import { collectDeclarations } from './property-claims.js'
 import { chooseServices } from './service-choice.js'
@@ -19,6 +21,7 @@ export interface Selection {
   readonly plugins: readonly Plugin[]
   readonly providers: ReadonlyMap<Token<unknown>, Plugin>
   readonly replaced: readonly Plugin[]
+  readonly warnings: readonly string[]
   readonly declarations: readonly PropertyDeclaration[]
   readonly infos: readonly PluginInfo[]
 }
@@ -33,22 +36,29 @@ export interface SelectionOptions {
   readonly onLoaded?: LoadTimer
 }
 
-const kernelServices = [Settings, ConfigurationReport, Logger, LoggerControl, Clock, KernelInfo]
-const builtIn = fileURLToPath(new URL('../../../plugins', import.meta.url))
+const KERNEL_SERVICES = [Settings, ConfigurationReport, Logger, LoggerControl, Clock, KernelInfo, Fatal]
+const BUILT_IN_DIRECTORY = fileURLToPath(new URL('../../../plugins', import.meta.url))
 
 /** Loads the plugins that the properties name, chooses a provider for each service, and orders the plugins. */
 export async function selectPlugins(settings: Settings, options: SelectionOptions): Promise<Selection> {
-  const places = { builtIn, cwd: options.cwd, path: settings.list('myelin.plugin-path') }
-  const list = options.plugins ?? settings.list('myelin.plugins')
-  const loaded = await loadPlugins(list, places, options.product, options.onLoaded)
+  const places = { builtIn: BUILT_IN_DIRECTORY, cwd: options.cwd, path: settings.list('myelin.plugin-path') }
+  const { entries, advice } = options.plugins
+    ? { entries: options.plugins }
+    : readPluginList(settings.list('myelin.plugins'))
+  const loaded = await loadPlugins(entries, places, options.product, options.onLoaded)
   const choice = chooseServices(
     loaded.map(({ plugin }) => plugin),
     settings.map('myelin.services')
   )
-  const plugins = orderPlugins(choice, new Set([...kernelServices, ...(options.givenServices ?? [])]))
+  const plugins = orderPlugins(
+    choice,
+    new Set([...KERNEL_SERVICES, ...(options.givenServices ?? [])]),
+    advice
+  )
   return {
     plugins,
     providers: choice.providers,
+    warnings: advice === undefined ? [] : [advice],
     replaced: choice.replaced,
     declarations: collectDeclarations(plugins),
     infos: plugins.map(plugin => ({

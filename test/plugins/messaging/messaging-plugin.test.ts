@@ -155,6 +155,9 @@ t.test('a stop ends the streams', async t => {
   const { services, settings, messaging } = register()
   const out = new FakeStream()
   messaging.commands.openHandlerStream('default', out).addPermits('handler', 1)
-  await plugin.stop?.({ services, settings, log: silentLogger, signal: new AbortController().signal })
+  await plugin.stop?.(
+    { services, settings, log: silentLogger, signal: new AbortController().signal },
+    undefined
+  )
   t.equal(out.ended, 'ended')
 })

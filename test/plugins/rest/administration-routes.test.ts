@@ -1,11 +1,11 @@
 import t, { type Test } from 'tap'
 import { parse } from 'yaml'
+import { raftRoutes } from '../../../plugins/cluster/raft-routes.js'
 import { clusterRoutes } from '../../../plugins/rest/cluster-routes.js'
 import { contextRoutes } from '../../../plugins/rest/context-routes.js'
 import { groupRoutes } from '../../../plugins/rest/group-routes.js'
-import { raftRoutes } from '../../../plugins/rest/raft-routes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { ask, serve } from './fixtures.js'
+import { ask, contributed, serve } from './fixtures.js'
 
 /** The HTTP interfaces of nodes that can reach each other. */
 async function serveNodes(t: Test, ...names: string[]) {
@@ -17,7 +17,7 @@ async function serveNodes(t: Test, ...names: string[]) {
       clusterRoutes(administration, () => administration.nodes()),
       contextRoutes(administration, { developmentMode: true }),
       groupRoutes(administration),
-      raftRoutes(administration)
+      contributed(raftRoutes(administration))
     ])
     const call = (method: 'GET' | 'POST' | 'PATCH' | 'DELETE', url: string, body?: unknown) =>
       ask(app, {

@@ -1,11 +1,11 @@
 import t from 'tap'
+import { raftRoutes } from '../../../plugins/cluster/raft-routes.js'
 import { auditProtection } from '../../../plugins/rest/audit.js'
 import { clusterRoutes } from '../../../plugins/rest/cluster-routes.js'
-import { raftRoutes } from '../../../plugins/rest/raft-routes.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { createLogger } from '../../../src/kernel/logging/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { ask, serve } from './fixtures.js'
+import { ask, contributed, serve } from './fixtures.js'
 
 t.test('the audit log records who changed what, and how the node is protected', async t => {
   const lines: string[] = []
@@ -18,7 +18,7 @@ t.test('the audit log records who changed what, and how the node is protected', 
   const administration = new MemoryAdministration('node-1')
   const app = await serve(
     t,
-    [clusterRoutes(administration, () => administration.nodes()), raftRoutes(administration)],
+    [clusterRoutes(administration, () => administration.nodes()), contributed(raftRoutes(administration))],
     { audit }
   )
   await administration.initialise([])

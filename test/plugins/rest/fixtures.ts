@@ -1,8 +1,10 @@
 import type { FastifyInstance, InjectOptions } from 'fastify'
 import type { Test } from 'tap'
+import { contributedRoutes } from '../../../plugins/rest/contributed-routes.js'
 import { HttpListener, type HttpListenerOptions } from '../../../plugins/rest/http-listener.js'
 import { createHttpServer, type HttpServerOptions, type Routes } from '../../../plugins/rest/http-server.js'
 import { type Logger, silentLogger } from '../../../src/kernel/index.js'
+import { ALL_RIGHTS, type HttpRoutes } from '../../../src/wire/index.js'
 
 const server = {
   product: 'Product',
@@ -22,6 +24,11 @@ export async function serve(
   await app.ready()
   t.teardown(() => app.close())
   return app
+}
+
+/** The routes of a plugin, without access control. */
+export function contributed(routes: HttpRoutes): Routes {
+  return contributedRoutes([routes], { anonymousRights: ALL_RIGHTS, log: silentLogger })
 }
 
 /** An HTTP port that does not listen yet, closed when the test is over. */

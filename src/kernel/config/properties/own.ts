@@ -57,11 +57,26 @@ export const loggingProperties = group('Logging', 'logging', [
   )
 ])
 
+/** The built-in plugins that run unless `myelin.plugins` says otherwise. */
+export const DEFAULT_PLUGINS: readonly string[] = [
+  'grpc',
+  'tls',
+  'journal',
+  'peers',
+  'raft',
+  'rocksdb',
+  'eventstore',
+  'messaging',
+  'cluster',
+  'access-control',
+  'rest'
+]
+
 export const ownProperties = group('Myelin', 'myelin', [
   list(
     '.plugins',
-    'grpc, tls, journal, peers, raft, rocksdb, eventstore, messaging, cluster, access-control, rest',
-    'Plugins to load.'
+    DEFAULT_PLUGINS.join(', '),
+    'Plugins to load. +./mine.js adds one to the default list, -rocksdb removes one; a list without signs replaces it.'
   ),
   list('.plugin-path', null, 'Further directories that are searched for plugin packages.'),
   text(

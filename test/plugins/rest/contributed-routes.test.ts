@@ -1,0 +1,100 @@
+import { once } from 'node:events'
+import t, { type Test } from 'tap'
+import { guard } from '../../../plugins/rest/access/guard.js'
+import { Sessions } from '../../../plugins/rest/access/sessions.js'
+import { contributedRoutes } from '../../../plugins/rest/contributed-routes.js'
+import { systemClock } from '../../../src/kernel/index.js'
+import { type HttpRoute, NO_RIGHTS } from '../../../src/wire/index.js'
+import { accessControl } from '../../support/access-control.js'
+import { ErrorLog, listener } from './fixtures.js'
+
+const ROUTE: HttpRoute = {
+  method: 'GET',
+  path: '/a',
+  operation: 'LIST_EVENTS',
+  handle: ({ context }) => ({ body: context })
+}
+
+/** A port with a context path. Its caller may read the events of the context `own`. */
+async function start(t: Test, ...changes: Partial<HttpRoute>[]) {
+  const { gate, deleteAll } = accessControl({ shop: ['READ_EVENTS@own'] })
+  const parts = { gate, sessions: new Sessions(systemClock, 1000), clientOf: () => undefined }
+  const log = new ErrorLog()
+  const http = listener(t, { contextPath: '/base', log, guard: app => guard(app, parts) })
+  const routes = changes.map(change => ({ ...ROUTE, ...change }))
+  await http.listen([contributedRoutes([{ routes }], { anonymousRights: NO_RIGHTS, log })])
+  const headers = { 'AxonIQ-Access-Token': 'shop', 'Content-Type': 'application/json' }
+  const ask = (path: string, init: RequestInit = {}) =>
+    fetch(`http://127.0.0.1:${http.port}/base${path}`, { headers, ...init })
+  return { ask, gate, deleteAll, http, log }
+}
+
+t.test('a route gets the parts of its request, and decides status and headers', async t => {
+  const { ask } = await start(t, {
+    method: 'POST',
+    path: '/a/:context/*',
+    handle: ({ params, query, json, rights }) => ({
+      status: 201,
+      headers: { Location: 'there' },
+      json: [params, query.getAll('q'), json(), rights.identity.name]
+    })
+  })
+  const answer = await ask('/a/own/b/c%20d?q=1&q=2', { method: 'POST', body: '{"e":3}' })
+  t.same([answer.status, answer.headers.get('location')], [201, 'there'])
+  t.same(await answer.json(), [{ context: 'own', '*': 'b/c d' }, ['1', '2'], { e: 3 }, 'shop'])
+  t.equal((await ask('/a/own/b', { method: 'POST', body: '{' })).status, 400)
+  t.equal((await ask('/a/own/b')).status, 405)
+})
+
+t.test('the context that a route gets is the one that was checked', async t => {
+  const handle: HttpRoute['handle'] = ({ rights }) => ({ json: [rights.may('own'), rights.may('default')] })
+  const { ask } = await start(
+    t,
+    {},
+    { path: '/a/:context' },
+    { path: '/any', anyContext: true, handle },
+    { path: '/open', operation: 'OPEN', handle }
+  )
+  t.equal(await (await ask('/a?context=own')).text(), 'own')
+  t.equal((await ask('/a?context=own', { headers: {} })).status, 401)
+  for (const path of ['/a', '/a?context=other', '/a/other?context=own'])
+    t.equal((await ask(path)).status, 403, path)
+  t.same(await (await ask('/any')).json(), [true, false])
+  t.same(await (await ask('/open', { headers: {} })).json(), [false, false])
+})
+
+for (const cause of ['its caller goes', 'its caller is deleted', 'the port closes']) {
+  t.test(`an endless answer ends when ${cause}`, async t => {
+    let ended: Promise<unknown> | undefined
+    async function* events(signal: AbortSignal) {
+      ended = once(signal, 'abort')
+      yield 'data: 1\n\n'
+      await ended
+      signal.throwIfAborted()
+    }
+    const { ask, gate, deleteAll, http, log } = await start(t, {
+      handle: ({ signal }) => ({ type: 'text/event-stream', body: events(signal) })
+    })
+    t.equal((await ask('/a?context=own', { method: 'HEAD' })).status, 200)
+    t.equal(ended, undefined)
+    const reader = (await ask('/a?context=own')).body!.getReader()
+    t.equal(Buffer.from((await reader.read()).value).toString(), 'data: 1\n\n')
+    if (cause === 'its caller goes') await reader.cancel()
+    else if (cause === 'its caller is deleted') deleteAll()
+    else await http.close()
+    await ended
+    t.same([gate.held, log.errors], [0, []])
+  })
+}
+
+t.test('mistakes in a route are explained', async t => {
+  await t.rejects(start(t, {}, {}), { message: /^The route GET \/a of a plugin .* already declared/ })
+  await t.rejects(start(t, { operation: 'READ' as never }), {
+    message: /operation is READ, and must be one of APPEND_EVENT/
+  })
+  const { ask } = await start(t, { handle: () => ({ moon: 'full' }) as never })
+  t.match(await (await ask('/a?context=own')).json(), {
+    status: 500,
+    message: /no other members than status/
+  })
+})

@@ -1,0 +1,42 @@
+import {
+  AccessControl,
+  type AccessControlOptions,
+  type AccessState,
+  hashToken,
+  NOBODY,
+  Passwords,
+  parseGrants
+} from '../../src/access/index.js'
+import { silentLogger, systemClock } from '../../src/kernel/index.js'
+
+/** The real access control, switched on. `applications` has roles by name; the token of each is its name. */
+export function accessControl(
+  applications: Readonly<Record<string, string[]>>,
+  options: Partial<AccessControlOptions> = {}
+) {
+  let state: AccessState = {
+    ...NOBODY,
+    applications: Object.entries(applications).map(([name, roles]) => ({
+      name,
+      description: '',
+      tokenHash: hashToken(name),
+      tokenPrefix: '',
+      grants: parseGrants(roles),
+      metaData: {}
+    }))
+  }
+  const gate = new AccessControl({
+    isClosed: true,
+    state: () => state,
+    passwords: new Passwords(),
+    loginTtlMs: 30_000,
+    clock: systemClock,
+    audit: silentLogger,
+    ...options
+  })
+  const deleteAll = () => {
+    state = NOBODY
+    gate.changed()
+  }
+  return { gate, deleteAll }
+}
