@@ -23,7 +23,15 @@ module.exports = {
     mayNot('wire', [...upper, ...middle, 'peers', 'storage'], 'the wire knows only the kernel'),
     mayNot('storage', [...upper, ...middle, 'peers', 'wire'], 'storage knows only the kernel'),
     mayNot('peers', [...upper, ...middle], 'the link between nodes does not know what is said over it'),
-    mayNot('eventstore', [...upper, 'messaging', 'consensus'], 'the event store states its ports itself'),
+    mayNot('eventstore', [...upper, 'messaging'], 'the event store knows neither routing nor the cluster'),
+    {
+      name: 'eventstore-only-types-of-consensus',
+      comment:
+        'the event store implements the port StateMachine, and reaches the log only through its own port Sequencer',
+      severity: 'error',
+      from: { path: area('eventstore') },
+      to: { path: area('consensus'), dependencyTypesNot: ['type-only'] }
+    },
     mayNot('messaging', [...upper, 'eventstore', 'consensus', 'storage'], 'routing keeps nothing'),
     mayNot('consensus', [...upper, 'eventstore', 'messaging'], 'consensus moves bytes'),
     mayNot(

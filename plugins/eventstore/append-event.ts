@@ -50,7 +50,7 @@ export class AppendEventCall implements StreamListener {
     this.#events = []
     const { store } = this
     store.stats.appends
-      .watch(() => store.append(events), events.length)
+      .watch(() => store.parts.aggregates.append(events), events.length)
       .then(
         () => {
           this.call.write(CONFIRMED)

@@ -62,7 +62,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       async (request, call) => {
         checkReadable(request, options.messageBytesMax)
         const { stats } = store(call)
-        await stats.snapshotAppends.watch(() => store(call).appendSnapshot(request))
+        await stats.snapshotAppends.watch(() => store(call).parts.snapshots.append(request))
         return CONFIRMED
       },
       { place: 'leader', operation: 'APPEND_SNAPSHOT' }
@@ -95,7 +95,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
     storedMethod('ReadHighestSequenceNr', 'READ_HIGHEST_SEQNR', async (request, call) => {
       const { aggregateId } = decodeMessage(ReadHighestSequenceNrRequest, request)
       const beganMs = options.clock.monotonicMs()
-      const toSequenceNr = await store(call).highestSequence(aggregateId)
+      const toSequenceNr = await store(call).parts.aggregates.highestSequence(aggregateId)
       store(call).stats.sequenceReads.record(options.clock.monotonicMs() - beganMs)
       return encodeMessage(ReadHighestSequenceNrResponse, { toSequenceNr })
     }),
@@ -122,7 +122,7 @@ function storedMethod(
 }
 
 function aggregateEvents(store: ContextStore, request: Buffer): AsyncIterable<Buffer[]> {
-  const events = store.aggregateEvents(decodeMessage(GetAggregateEventsRequest, request))
+  const events = store.parts.aggregates.events(decodeMessage(GetAggregateEventsRequest, request))
   return store.stats.aggregateReads.watchPieces(events)
 }
 
@@ -136,7 +136,7 @@ async function* aggregateSnapshots(store: ContextStore, request: Buffer): AsyncI
   let left = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY
   while (left > 0) {
     const limit = Math.min(left, SNAPSHOTS_PER_READ)
-    const snapshots = await store.aggregateSnapshots(aggregateId, initialSequence, to, limit)
+    const snapshots = await store.parts.snapshots.list(aggregateId, initialSequence, to, limit)
     yield snapshots
     const oldest = snapshots.at(-1)
     if (oldest === undefined || snapshots.length < limit) return

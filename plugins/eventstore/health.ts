@@ -10,7 +10,7 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
       const damages = new Map(eventStore.refused)
       for (const store of eventStore.stores()) {
         details[`${store.name}.lastEvent`] = store.lastToken()
-        details[`${store.name}.lastSnapshot`] = store.state.snapshots.count - 1
+        details[`${store.name}.lastSnapshot`] = store.state.parts.snapshots.stored.count - 1
         details[`${store.name}.waitingEventTransactions`] = store.stats.appends.active
         details[`${store.name}.waitingSnapshotTransactions`] = store.stats.snapshotAppends.active
         if (store.damage !== undefined) damages.set(store.name, store.damage)

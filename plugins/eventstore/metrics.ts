@@ -74,12 +74,12 @@ function* oldNames({ stats }: ContextStore, tags: Tags): Iterable<Measurement> {
 }
 
 function* storage(store: ContextStore, tags: Tags): Iterable<Measurement> {
-  const { snapshots, schedules, segments, overlay } = store.state
+  const { parts, segments, overlay } = store.state
   const { stats } = segments
   yield gauge('axon.event.lastToken', 'Token of the last event', store.lastToken(), tags)
-  yield gauge('axon.snapshot.lastToken', 'Token of the last snapshot', snapshots.count - 1, tags)
+  yield gauge('axon.snapshot.lastToken', 'Token of the last snapshot', parts.snapshots.stored.count - 1, tags)
   yield gauge('myelin.event.trackers', 'Open event streams', store.trackers.size, tags)
-  yield gauge('myelin.event.schedule.waiting', 'Scheduled events', schedules.count, tags)
+  yield gauge('myelin.event.schedule.waiting', 'Scheduled events', parts.schedules.stored.count, tags)
   yield gauge('myelin.event.segments', 'Segment files', stats.segments, tags)
   yield gauge('myelin.event.bytes', 'Bytes in segment files', stats.bytes, tags, 'bytes')
   const unwritten = 'Applied bytes not yet in the segment file'

@@ -35,16 +35,18 @@ export function schedulerService(
     methods: [
       leaderMethod('ScheduleEvent', 'SCHEDULE_EVENT', async (request, call) => {
         const { instant } = decodeMessage(ScheduleEventRequest, request)
-        return scheduleToken(await store(call).schedule(instant, eventOf(request, EventField.schedule)))
+        return scheduleToken(
+          await store(call).parts.schedules.schedule(instant, eventOf(request, EventField.schedule))
+        )
       }),
       leaderMethod('RescheduleEvent', 'RESCHEDULE_EVENT', async (request, call) => {
         const { instant, token } = decodeMessage(RescheduleEventRequest, request)
         return scheduleToken(
-          await store(call).schedule(instant, eventOf(request, EventField.reschedule), token)
+          await store(call).parts.schedules.schedule(instant, eventOf(request, EventField.reschedule), token)
         )
       }),
       leaderMethod('CancelScheduledEvent', 'CANCEL_SCHEDULED_EVENT', async (request, call) => {
-        await store(call).cancelSchedule(decodeMessage(CancelScheduledEventRequest, request).token)
+        await store(call).parts.schedules.cancel(decodeMessage(CancelScheduledEventRequest, request).token)
         return encodeMessage(InstructionAck, { instructionId: '', success: true, error: undefined })
       })
     ]

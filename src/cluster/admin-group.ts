@@ -1,13 +1,10 @@
+import type { CommittedEntry, GroupPosition, OpenedGroup, StateMachine } from '../consensus/index.js'
 import {
   type CheckpointCut,
-  type CommittedEntry,
   type EventStore,
   type GroupCheckpoint,
-  type LogPosition,
-  type OpenedGroup,
   PayloadTransfer,
-  type Sequencer,
-  type StateMachine
+  type Sequencer
 } from '../eventstore/index.js'
 import type { Logger } from '../kernel/index.js'
 import type { PeerAddress } from '../peers/index.js'
@@ -53,7 +50,7 @@ export interface AdminGroupOptions {
   readonly isBehind: () => boolean
 }
 
-const START: LogPosition = { index: 0, term: 0 }
+const START: GroupPosition = { index: 0, term: 0 }
 
 /** The log of `_admin` on this node, and the configuration that results from it. Every node of a cluster follows it. */
 export class AdminGroup {
@@ -61,7 +58,7 @@ export class AdminGroup {
   #standing: Standing | undefined
   #damage: string | undefined
   /** Position of the last checkpoint, if the log is damaged. */
-  #damagedAt: LogPosition | undefined
+  #damagedAt: GroupPosition | undefined
   #checkpointedIndex = 0
   #isRunning = false
   /** Number of changes that are being carried out here. There is no checkpoint meanwhile, so that a restart finds them in the log. */
@@ -176,7 +173,7 @@ export class AdminGroup {
     return answer as number
   }
 
-  async #start(position: LogPosition): Promise<void> {
+  async #start(position: GroupPosition): Promise<void> {
     this.#isRunning = true
     await this.options.sequencer.start(ADMIN_GROUP, this.#machine(), position)
   }
@@ -235,7 +232,7 @@ export class AdminGroup {
   }
 
   /** Replaces the configuration by that of a peer. */
-  #replace({ removed: _, ...payload }: Payload, { index }: LogPosition): void {
+  #replace({ removed: _, ...payload }: Payload, { index }: GroupPosition): void {
     const before = this.#catalogue.contexts
     this.#catalogue = new Catalogue(payload)
     this.#standing = undefined
@@ -272,7 +269,7 @@ export class AdminGroup {
     }
   }
 
-  async #write(position: LogPosition, payload: Payload): Promise<void> {
+  async #write(position: GroupPosition, payload: Payload): Promise<void> {
     await this.options.eventStore.checkpointer.replace(ADMIN_GROUP, { position, payload })
     this.#checkpointedIndex = position.index
     this.#standing = payload.here

@@ -1,10 +1,10 @@
-import type { Membership } from '../consensus/index.js'
-import type { GroupCheckpoint, LogPosition } from '../eventstore/index.js'
+import type { GroupPosition } from '../consensus/index.js'
+import type { GroupCheckpoint } from '../eventstore/index.js'
 import type { Standing } from './admin-group.js'
 
 /** This node's member id at a checkpoint. A damaged group does not run, so only its last checkpoint has the id. */
-export function ownIdAt(position: LogPosition | undefined): number | undefined {
-  return (position?.membership as Membership | undefined)?.self
+export function ownIdAt(position: GroupPosition | undefined): number | undefined {
+  return position?.membership?.self
 }
 
 /** Name of the cluster that a node belonged to at its last checkpoint. */

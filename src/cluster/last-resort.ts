@@ -1,4 +1,4 @@
-import type { Consensus, GroupPosition } from '../consensus/index.js'
+import type { Consensus } from '../consensus/index.js'
 import type { GroupCheckpoint } from '../eventstore/index.js'
 import { type Logger, reasonOf } from '../kernel/index.js'
 import { StorageDamagedError } from '../storage/index.js'
@@ -35,7 +35,7 @@ export async function continueAlone(
     return false
   }
   for (const group of groups) {
-    const position = (restored.get(group)?.position ?? START) as GroupPosition
+    const position = restored.get(group)?.position ?? START
     await consensus.surviveAlone(group, position).catch((error: unknown) => {
       // A context that is damaged, or has no events here yet, must not keep the others from going on.
       if (group === ADMIN_GROUP || !(error instanceof StorageDamagedError)) throw error

@@ -51,7 +51,7 @@ export interface CommittedEntry {
 
 /** The replicated state of one group. `apply` is deterministic: the same entries give the same state and answers anywhere. */
 export interface StateMachine {
-  /** Loads the data that `apply` will read. Undefined: everything is in memory. */
+  /** Loads the data that `apply` will read. Undefined: everything is in memory. Called right before the entry is applied. */
   prepare(data: Buffer): Promise<void> | undefined
   /** Its result answers the proposer. A throw stops the group on this node. */
   apply(entry: CommittedEntry): unknown
@@ -85,7 +85,7 @@ export interface StateSource {
   readonly manifest: Buffer
   /**
    * The pieces that the receiver lacks, according to `have`, its answer to the manifest. At most 1 MiB each, in an order that the
-   * sink accepts.
+   * sink accepts. Can be iterated once.
    */
   pieces(have: Buffer): AsyncIterable<Buffer>
   release(): void

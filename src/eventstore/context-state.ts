@@ -1,63 +1,33 @@
-import assert from 'node:assert'
-import {
-  type EventSegments,
-  encodeEventFrames,
-  type FileSystem,
-  type KeyValueStore,
-  type ReadCache,
-  type SegmentCheckpoint
-} from '../storage/index.js'
-import { ServerError, scanEvent, withTimestamp } from '../wire/index.js'
-import { checkSequences, invalidSequence } from './append/apply-append.js'
-import { scanFrames, type TransactionScan } from './append/transaction-scan.js'
-import {
-  CHECK_IN_ENTRY,
-  decodeAppendBody,
-  decodeScheduleBody,
-  decodeTokenBody,
-  type EntryHeader,
-  EntryKind,
-  entryBody
-} from './entry.js'
+import type { CommittedEntry } from '../consensus/index.js'
+import type { EventSegments, SegmentCheckpoint } from '../storage/index.js'
+import type { TransactionScan } from './append/transaction-scan.js'
+import { decodeEntryHeader } from './entry.js'
+import type { ContextOptions } from './event-store-options.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
-import { addTransaction } from './index/index-loading.js'
-import { KNOWN_AGGREGATES_MAX, openIndexed } from './index/indexed-segments.js'
+import { addTransaction, type IndexedSegments } from './index/index-loading.js'
+import { openIndexed } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
-import type { CommittedEntry } from './ports.js'
-import { TailNotifier } from './read/tail-notifier.js'
-import { ScheduleStore } from './schedule/schedule-store.js'
-import { SnapshotStore } from './snapshot/snapshot-store.js'
+import { PARTS, type PartName, type PartStates, type SavedParts, savedParts } from './parts/all-parts.js'
+import type { PartState } from './parts/part.js'
 import { firstKeySpace } from './state/keys.js'
-import { SegmentFlush, type SegmentFlushOptions } from './state/segment-flush.js'
+import { SegmentFlush } from './state/segment-flush.js'
 import { StateOverlay } from './state/state-overlay.js'
 import type { InstalledSegments } from './transfer/segment-install.js'
 
-export interface ContextStateOptions extends SegmentFlushOptions {
-  readonly contextId: number
-  readonly suffix: string
-  readonly segmentBytesMax: number
-  readonly tailBytesMax: number
-  readonly checkSnapshotSequence: boolean
-  /** Size of a segment part. Only tests set it, because they have less data. It must not change for existing data of a context. */
-  readonly partBytes?: number
-  readonly fs: FileSystem
-  readonly store: KeyValueStore
-  readonly cache: ReadCache
-  /** Called when an event was scheduled, no matter which node received the request. */
-  readonly onScheduled?: (dueMs: number) => void
-  /** The notifier of the state that this one replaces, so that streams which wait there are woken by new events. */
-  readonly tail?: TailNotifier
-}
-
 /** What a checkpoint stores about a context, in addition to the context's keys. */
-export interface ContextCheckpoint {
+export interface ContextCheckpoint extends SavedParts {
   readonly segments: SegmentCheckpoint
-  readonly snapshots: number
-  readonly schedules: number
   /** The key space that holds the state; absent: the first one of the context. */
   readonly keySpace?: number
   /** Set when the state came from a peer. Some of its files may still have to be moved to the directory of the context. */
   readonly installed?: InstalledSegments
+}
+
+/** Events that are stored together. */
+export interface Transaction {
+  readonly storedAtMs: number
+  readonly frames: Buffer
+  readonly scan: TransactionScan
 }
 
 export interface AppendResult {
@@ -66,45 +36,52 @@ export interface AppendResult {
 }
 
 /**
- * The replicated state of one context: events, snapshots, schedule. It changes only in `apply`, which depends only on this state and the
- * entry. So every member of a replication group gives the same answers and has the same files.
+ * The replicated state of one context: its events with their index, its keys, and the state of each part. It changes only in `apply`, which
+ * depends only on this state and the entry. So every member of a replication group gives the same answers and has the same files.
  */
 export class ContextState {
-  readonly tail: TailNotifier
-  /** Scans of transactions that this node proposed itself, so that apply need not scan their bytes again. */
-  readonly scans = new WeakMap<Buffer, TransactionScan>()
+  readonly segments: EventSegments
+  readonly index: AggregateIndex
+  readonly times: TimeIndex
+  readonly overlay: StateOverlay
+  readonly parts = {} as PartStates
   /** The version of the rules of `apply` that is in force. */
   rules = 1
+  readonly #opened: { readonly name: PartName; readonly state: PartState<unknown> }[] = []
+  readonly #byEntryKind: (PartState<unknown> | undefined)[] = []
+  readonly #eventObservers: PartState<unknown>[] = []
   readonly #flush: SegmentFlush
+  #hasApplied = false
 
   private constructor(
-    readonly options: ContextStateOptions,
+    readonly options: ContextOptions,
     readonly keySpace: number,
-    readonly segments: EventSegments,
-    readonly index: AggregateIndex,
-    readonly times: TimeIndex,
-    readonly overlay: StateOverlay,
-    readonly snapshots: SnapshotStore,
-    readonly schedules: ScheduleStore
+    events: IndexedSegments
   ) {
-    this.tail = options.tail ?? new TailNotifier()
-    this.#flush = new SegmentFlush(segments, options)
+    this.segments = events.segments
+    this.index = events.index
+    this.times = events.times
+    this.overlay = new StateOverlay(options.store)
+    this.#flush = new SegmentFlush(events.segments, options)
   }
 
   static async open(
-    options: ContextStateOptions,
+    options: ContextOptions,
     checkpoint: ContextCheckpoint | undefined
   ): Promise<ContextState> {
-    const { contextId, store } = options
-    const keySpace = checkpoint?.keySpace ?? firstKeySpace(contextId)
-    const { segments, index, times } = await openIndexed(options, checkpoint?.segments, keySpace)
-    const overlay = new StateOverlay(store)
-    const snapshots = new SnapshotStore(
-      { keySpace, state: overlay, knownMax: KNOWN_AGGREGATES_MAX },
-      checkpoint?.snapshots ?? 0
+    const keySpace = checkpoint?.keySpace ?? firstKeySpace(options.contextId)
+    const context = new ContextState(
+      options,
+      keySpace,
+      await openIndexed(options, checkpoint?.segments, keySpace)
     )
-    const schedules = new ScheduleStore({ keySpace, state: overlay }, checkpoint?.schedules ?? 0)
-    return new ContextState(options, keySpace, segments, index, times, overlay, snapshots, schedules)
+    try {
+      await context.#openParts(savedParts(checkpoint))
+    } catch (error) {
+      await context.close()
+      throw error
+    }
+    return context
   }
 
   /** The disk is full and too many events are unwritten: a leader must refuse appends. */
@@ -112,50 +89,60 @@ export class ContextState {
     return this.#flush.isBehind
   }
 
-  prepare(header: EntryHeader, data: Buffer): Promise<void> | undefined {
-    const body = entryBody(data)
-    switch (header.kind) {
-      case EntryKind.append:
-        return this.#prepareAggregates([...this.#scan(data).ranges.keys()])
-      case EntryKind.snapshot:
-        return this.#prepareAggregates([scanEvent(body).aggregateIdentifier])
-      case EntryKind.schedule:
-        return this.schedules.prepare(decodeScheduleBody(body).replaces)
-      case EntryKind.cancelSchedule:
-        return this.schedules.prepare(decodeTokenBody(body))
-      case EntryKind.fireSchedule:
-        return this.#prepareFire(decodeTokenBody(body))
-      default:
-        return undefined
-    }
+  prepare(data: Buffer): Promise<void> | undefined {
+    const header = decodeEntryHeader(data)
+    if (header.contextId !== this.options.contextId) return undefined
+    return this.#byEntryKind[header.kind]?.prepare(header, data)
   }
 
-  apply(header: EntryHeader, entry: CommittedEntry): unknown {
-    const body = entryBody(entry.data)
-    switch (header.kind) {
-      case EntryKind.append:
-        return this.#append(entry, header.storedAtMs, decodeAppendBody(body).frames, this.#scan(entry.data))
-      case EntryKind.snapshot:
-        return this.#refuseSnapshot(body) ?? this.#storeSnapshot(body)
-      case EntryKind.uncheckedSnapshot:
-        return this.#storeSnapshot(body)
-      case EntryKind.schedule:
-        return this.#schedule(body)
-      case EntryKind.cancelSchedule:
-        return this.schedules.remove(decodeTokenBody(body)) !== undefined
-      case EntryKind.fireSchedule:
-        return this.#fire(entry, header.storedAtMs, decodeTokenBody(body))
-      default:
-        throw new Error(
-          `a log entry has the unknown kind ${header.kind}: a newer version wrote it, so update this node`
-        )
+  /** Gives the entry to the part that owns its kind. An entry that names another context has no effect. */
+  apply(entry: CommittedEntry): unknown {
+    const header = decodeEntryHeader(entry.data)
+    if (header.contextId !== this.options.contextId) return undefined
+    const part = this.#byEntryKind[header.kind]
+    if (part === undefined)
+      throw new Error(
+        `a log entry has the unknown kind ${header.kind}: a newer version wrote it, so update this node`
+      )
+    this.#hasApplied = true
+    return part.apply(header, entry)
+  }
+
+  /** Gives the events their tokens, and stores them. A part calls this at most once while it applies an entry. */
+  storeEvents(entry: CommittedEntry, { storedAtMs, frames, scan }: Transaction): AppendResult {
+    const firstToken = this.segments.nextToken
+    const { count } = scan
+    const record = {
+      logIndex: entry.index,
+      logTerm: entry.term,
+      firstToken,
+      count,
+      storedAtMs,
+      events: frames
     }
+    const at = this.segments.append(record)
+    addTransaction(this.index, scan, at)
+    for (const part of this.#eventObservers) part.eventsStored?.(record, at)
+    return { firstToken, count }
   }
 
   endRound(): Promise<void> | undefined {
+    if (!this.#hasApplied) return undefined
+    this.#hasApplied = false
     this.index.trim()
-    this.tail.notify()
+    this.options.tail.notify()
     return this.#flush.endRound()
+  }
+
+  /** Describes the state of this moment for a checkpoint. */
+  save(): ContextCheckpoint {
+    const saved = Object.fromEntries(this.#opened.map(({ name, state }) => [name, state.save?.()]))
+    return { segments: this.segments.checkpointPosition(), ...saved, keySpace: this.keySpace }
+  }
+
+  /** Called when a result of `save` is durable. */
+  checkpointed(checkpoint: ContextCheckpoint): void {
+    for (const { name, state } of this.#opened) state.checkpointed?.(checkpoint[name])
   }
 
   /** Writes applied transactions to the segment files. */
@@ -164,97 +151,18 @@ export class ContextState {
   }
 
   async close(): Promise<void> {
-    this.tail.notify()
+    this.options.tail.notify()
+    for (const { state } of this.#opened) await state.close?.()
     await this.#flush.close()
   }
 
-  #append(
-    entry: CommittedEntry,
-    storedAtMs: number,
-    frames: Buffer,
-    scan: TransactionScan
-  ): AppendResult | ServerError {
-    const refused = checkSequences(scan, this.index)
-    if (refused !== undefined) return refused
-    const firstToken = this.segments.nextToken
-    const { index: logIndex, term: logTerm } = entry
-    const at = this.segments.append({
-      logIndex,
-      logTerm,
-      firstToken,
-      count: scan.count,
-      storedAtMs,
-      events: frames
-    })
-    addTransaction(this.index, scan, at)
-    return { firstToken, count: scan.count }
-  }
-
-  #refuseSnapshot(event: Buffer): ServerError | undefined {
-    if (this.rules < CHECK_IN_ENTRY && !this.options.checkSnapshotSequence) return undefined
-    const { aggregateIdentifier, sequenceNumber } = scanEvent(event)
-    const highest = this.index.highestSequence(aggregateIdentifier)
-    assert(highest !== undefined, 'prepared before apply')
-    if (sequenceNumber <= highest) return undefined
-    // Tests of released clients compare this text.
-    return new ServerError(
-      'AXONIQ-2000',
-      `Invalid sequence number while storing snapshot. Highest aggregate ${aggregateIdentifier} sequence number: ${highest}, snapshot sequence ${sequenceNumber}.`
-    )
-  }
-
-  #storeSnapshot(event: Buffer): undefined {
-    const { aggregateIdentifier, sequenceNumber } = scanEvent(event)
-    this.snapshots.put(aggregateIdentifier, sequenceNumber, event)
-  }
-
-  #schedule(body: Buffer): void {
-    const { token, replaces, dueMs, event } = decodeScheduleBody(body)
-    if (replaces !== '') this.schedules.remove(replaces)
-    this.schedules.put({ token, dueMs, event, failure: '' })
-    this.options.onScheduled?.(dueMs)
-  }
-
-  /** One entry both publishes the event and removes its schedule, so that a crash cannot cause a second publication. */
-  #fire(entry: CommittedEntry, firedAtMs: number, token: string): ServerError | undefined {
-    const scheduled = this.schedules.find(token)
-    if (scheduled === undefined) return undefined
-    const frames = encodeEventFrames([withTimestamp(scheduled.event, firedAtMs)])
-    const result = this.#append(entry, firedAtMs, frames, scanFrames(frames, 1))
-    if (result instanceof ServerError) {
-      this.schedules.fail(scheduled, result.message)
-      return result
+  async #openParts(saved: SavedParts): Promise<void> {
+    for (const { name, entryKinds, open } of PARTS) {
+      const state = await open(this, saved[name])
+      Object.assign(this.parts, { [name]: state })
+      this.#opened.push({ name, state })
+      for (const kind of Object.values(entryKinds)) this.#byEntryKind[kind] = state
+      if (state.eventsStored !== undefined) this.#eventObservers.push(state)
     }
-    this.schedules.remove(token)
-    return undefined
   }
-
-  #scan(data: Buffer): TransactionScan {
-    const known = this.scans.get(data)
-    if (known !== undefined) return known
-    const { count, frames } = decodeAppendBody(entryBody(data))
-    const scan = scanFrames(frames, count)
-    this.scans.set(data, scan)
-    return scan
-  }
-
-  #prepareAggregates(aggregateIds: string[]): Promise<void> | undefined {
-    for (const id of aggregateIds) {
-      if (this.index.highestSequence(id) === undefined) return this.index.prepare(aggregateIds)
-    }
-    return undefined
-  }
-
-  async #prepareFire(token: string): Promise<void> {
-    await this.schedules.prepare(token)
-    const scheduled = this.schedules.find(token)
-    if (scheduled === undefined) return
-    const head = scanEvent(scheduled.event)
-    if (head.isDomainEvent) await this.index.prepare([head.aggregateIdentifier])
-  }
-}
-
-/** The error when an aggregate's sequence numbers are not consecutive within the transaction. Callers check this before they propose. */
-export function conflictOf(scan: TransactionScan): ServerError | undefined {
-  return scan.conflict === undefined ? undefined : invalidSequence(scan.conflict)
 }

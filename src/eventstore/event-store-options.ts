@@ -1,8 +1,10 @@
+import type { Membership } from '../consensus/index.js'
 import type { Clock, Logger } from '../kernel/index.js'
-import type { FileSystem, KeyValueStore } from '../storage/index.js'
+import type { FileSystem, KeyValueStore, ReadCache } from '../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { Sequencer } from './ports.js'
 import type { TrackerOptions } from './read/event-tracker.js'
+import type { TailNotifier } from './read/tail-notifier.js'
 
 export interface EventStoreOptions {
   /** axoniq.axonserver.event.storage */
@@ -52,6 +54,14 @@ export interface ContextDefinition {
   readonly contextId: number
   readonly group: number
   readonly directory: string
-  /** Members of its group, in the sequencer's format. Needed when this node has neither a log nor a checkpoint of the group yet. */
-  readonly membership?: unknown
+  /** Members of its group. Needed when this node has neither a log nor a checkpoint of the group yet. */
+  readonly membership?: Membership
+}
+
+/** What the state and the parts of one context work with. It stays the same when a state from a peer replaces the state. */
+export interface ContextOptions extends EventStoreOptions, EventStorePorts, ContextDefinition {
+  /** Path of the directory with the context's event files. */
+  readonly directory: string
+  readonly cache: ReadCache
+  readonly tail: TailNotifier
 }

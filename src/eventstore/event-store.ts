@@ -1,3 +1,4 @@
+import type { OpenedGroup } from '../consensus/index.js'
 import { token } from '../kernel/index.js'
 import { CheckpointChain, ReadCache, removeSegments, StorageDamagedError } from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
@@ -6,14 +7,12 @@ import { ContextDirectories } from './context-directories.js'
 import type { ContextStore } from './context-store.js'
 import { DiskGuard } from './disk-guard.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
-import type { OpenedGroup } from './ports.js'
+import { PARTS } from './parts/all-parts.js'
 import { pairWithLog } from './recovery/log-pairing.js'
 import { RunningContext } from './running-context.js'
 import { firstKeySpace, KeyKind, otherKeySpace } from './state/keys.js'
 import { purgeKeySpace } from './state/purge.js'
 import { removeIncoming } from './transfer/segment-install.js'
-
-const OPENINGS_AT_ONCE = 8
 
 /** All contexts of this node that store events. */
 export class EventStore {
@@ -65,18 +64,6 @@ export class EventStore {
     const { found } = sequencer
     if (found !== undefined) await pairWithLog({ store, found, otherDirectories, log })
     return opened
-  }
-
-  /** Opens several contexts at once, so that their elections share syncs of the journal. `damages` describes damaged logs, by group. */
-  async openContexts(
-    definitions: readonly ContextDefinition[],
-    damages: ReadonlyMap<number, string | undefined>
-  ): Promise<void> {
-    const waiting = definitions[Symbol.iterator]()
-    const openNext = async () => {
-      for (const definition of waiting) await this.openContext(definition, damages.get(definition.group))
-    }
-    await Promise.all(Array.from({ length: OPENINGS_AT_ONCE }, openNext))
   }
 
   /**
@@ -217,6 +204,7 @@ export class EventStore {
   async #removeFiles(directory: string): Promise<void> {
     const place = { fs: this.ports.fs, directory, suffix: this.options.suffix }
     await removeIncoming(place)
+    for (const part of PARTS) await part.removeFiles?.(place)
     await removeSegments(place)
   }
 

@@ -1,13 +1,14 @@
+import type { CommittedEntry, GroupPosition, StateMachine } from '../consensus/index.js'
 import { type ReadCache, StorageDamagedError, StorageFullError } from '../storage/index.js'
 import type { Checkpointer, GroupCheckpoint } from './checkpoint/checkpointer.js'
 import { ContextParticipant } from './checkpoint/context-participant.js'
-import { ContextGroup } from './context-group.js'
 import { type ContextCheckpoint, ContextState } from './context-state.js'
 import { ContextStore } from './context-store.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
-import type { LogPosition } from './ports.js'
+import { PARTS, RULES_MAX } from './parts/all-parts.js'
+import type { LeaderWork } from './parts/part.js'
+import { TailNotifier } from './read/tail-notifier.js'
 import { takeOverEvents } from './recovery/take-over.js'
-import { Scheduler } from './schedule/scheduler.js'
 import { otherKeySpace } from './state/keys.js'
 import { ContextTransfer } from './transfer/context-transfer.js'
 import { finishInstall, removeIncoming } from './transfer/segment-install.js'
@@ -28,38 +29,30 @@ export interface RunningContextOptions {
   readonly purge: (keySpace: number) => Promise<void>
 }
 
-const START: LogPosition = { index: 0, term: 0 }
+const START: GroupPosition = { index: 0, term: 0 }
 
-/** A running context: its state, the operations of clients, its part in checkpoints, and the transfer of its state. */
-export class RunningContext {
+/** A running context, and the state machine of its group. It connects the state with the log, checkpoints, transfers and clients. */
+export class RunningContext implements StateMachine {
+  readonly rulesMax = RULES_MAX
   readonly store: ContextStore
   readonly transfer: ContextTransfer
   readonly #participant: ContextParticipant
-  readonly #machine: ContextGroup
-  readonly #scheduler: Scheduler
+  #phase: 'opening' | 'running' | 'stopped' = 'opening'
+  #isLeader = false
+  #leaderWork: readonly LeaderWork[] = []
+  /** Last log index that a state received from a peer already contains. */
+  #containedIndex = 0
   #purging: Promise<void> = Promise.resolve()
 
   private constructor(
     private readonly options: RunningContextOptions,
     state: ContextState,
-    restored: LogPosition | undefined
+    restored: GroupPosition | undefined
   ) {
-    const { definition, ports, store, checkpointer, refuseWrites } = options
+    const { definition, ports, store, checkpointer } = options
     this.transfer = new ContextTransfer(this, { ...ports, ...store, checkpointer })
-    const refusal = () =>
-      refuseWrites() ??
-      (this.state.isBehind ? `The disk of ${store.directory} is full: free some space` : undefined)
-    this.#machine = new ContextGroup(this.transfer, isLeader => this.#scheduler.lead(isLeader), refusal)
-    this.#machine.add(state)
     this.#participant = new ContextParticipant(definition.group, state, ports.sequencer, restored)
-    this.store = new ContextStore(definition.name, state, ports.sequencer, {
-      ...store,
-      group: definition.group,
-      clock: ports.clock,
-      randomId: ports.randomId,
-      refuseWrites: refusal
-    })
-    this.#scheduler = new Scheduler(this.store, ports.clock, ports.log)
+    this.store = new ContextStore(state, () => this.#writeRefusal)
   }
 
   /** Opens the state of the last checkpoint and applies the log entries after it. */
@@ -68,7 +61,6 @@ export class RunningContext {
     restored: GroupCheckpoint | undefined
   ): Promise<RunningContext> {
     const { definition, directory, store, ports, cache, checkpointer } = options
-    const { contextId, group, name } = definition
     const place = { fs: ports.fs, directory, suffix: store.suffix }
     const received = restored?.payload as ContextCheckpoint | undefined
     if (received?.installed === undefined) await removeIncoming(place)
@@ -80,24 +72,17 @@ export class RunningContext {
     )
     const payload = checkpoint?.payload as ContextCheckpoint | undefined
     const state = await ContextState.open(
-      {
-        ...store,
-        ...ports,
-        contextId,
-        name,
-        directory,
-        cache,
-        onScheduled: dueMs => context.#scheduler.consider(dueMs)
-      },
+      { ...store, ...ports, ...definition, directory, cache, tail: new TailNotifier() },
       payload
     )
     const context = new RunningContext(options, state, checkpoint?.position)
     context.#purge(otherKeySpace(state.keySpace))
-    const position = checkpoint?.position ?? (await beginAs(definition.membership, options, state))
-    await ports.sequencer.start(group, context.#machine, position)
+    const position = checkpoint?.position ?? (await beginAsMember(options, state))
+    await ports.sequencer.start(definition.group, context, position)
     checkpointer.add(context.#participant)
     context.transfer.begin()
-    context.#scheduler.start()
+    context.#phase = 'running'
+    context.#renewLeaderWork()
     return context
   }
 
@@ -109,6 +94,31 @@ export class RunningContext {
     return this.store.state
   }
 
+  get isShortOfSpace(): boolean {
+    return this.#writeRefusal !== undefined
+  }
+
+  useRules(version: number): void {
+    this.state.rules = version
+  }
+
+  prepare(data: Buffer): Promise<void> | undefined {
+    return this.state.prepare(data)
+  }
+
+  apply(entry: CommittedEntry): unknown {
+    return entry.index <= this.#containedIndex ? undefined : this.state.apply(entry)
+  }
+
+  endRound(): Promise<void> | undefined {
+    return this.state.endRound()
+  }
+
+  leads(isLeader: boolean): void {
+    this.#isLeader = isLeader
+    this.#renewLeaderWork()
+  }
+
   purged(): Promise<void> {
     return this.#purging
   }
@@ -117,13 +127,14 @@ export class RunningContext {
    * Replaces the state with one received from a peer. One synced batch switches: before it the old state is valid, after it the new one,
    * also after a restart. Client calls wait meanwhile, and streams continue at their token.
    */
-  async install(position: LogPosition, checkpoint: ContextCheckpoint): Promise<void> {
+  async install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
     await this.#decide(position, checkpoint)
     const old = this.state
     const replaced = this.store.beginReplacement()
     try {
       const state = await this.#exchange(old, checkpoint)
-      this.#machine.replace(state, position.index)
+      state.rules = old.rules
+      this.#containedIndex = position.index
       this.#participant.replaced(state, position)
       replaced(state)
     } catch (error) {
@@ -133,14 +144,15 @@ export class RunningContext {
       else this.options.ports.onFatal(error)
       throw error
     }
-    this.#scheduler.start()
+    this.#renewLeaderWork()
     this.#purge(old.keySpace)
   }
 
-  /** Ends event streams and the publication of scheduled events. */
+  /** Ends event streams and the work that parts do on the leader. */
   stop(): void {
     this.store.endStreams()
-    this.#scheduler.stop()
+    this.#phase = 'stopped'
+    this.#renewLeaderWork()
   }
 
   async close(): Promise<void> {
@@ -151,7 +163,21 @@ export class RunningContext {
     await this.#purging
   }
 
-  async #decide(position: LogPosition, checkpoint: ContextCheckpoint): Promise<void> {
+  get #writeRefusal(): string | undefined {
+    const { refuseWrites, store } = this.options
+    return (
+      refuseWrites() ??
+      (this.state.isBehind ? `The disk of ${store.directory} is full: free some space` : undefined)
+    )
+  }
+
+  #renewLeaderWork(): void {
+    for (const work of this.#leaderWork) work.stop()
+    const mayLead = this.#isLeader && this.#phase === 'running'
+    this.#leaderWork = mayLead ? PARTS.flatMap(part => part.lead?.(this.store) ?? []) : []
+  }
+
+  async #decide(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
     const { segments } = this.state
     this.#participant.hold()
     try {
@@ -168,7 +194,7 @@ export class RunningContext {
   async #exchange(old: ContextState, checkpoint: ContextCheckpoint): Promise<ContextState> {
     await old.close()
     await finishInstall(old.options, checkpoint)
-    return ContextState.open({ ...old.options, tail: old.tail }, checkpoint)
+    return ContextState.open(old.options, checkpoint)
   }
 
   #purge(keySpace: number): void {
@@ -187,19 +213,13 @@ export class RunningContext {
  * Stores the membership before this node takes part in the group. A log that is empty, or ends before this member was added, does not
  * contain it. After a crash the node would then believe that it founded the group, lead it, and give its empty state to all others.
  */
-async function beginAs(
-  membership: unknown,
+async function beginAsMember(
   { definition, checkpointer }: RunningContextOptions,
-  { segments, keySpace }: ContextState
-): Promise<LogPosition> {
+  state: ContextState
+): Promise<GroupPosition> {
+  const { group, membership } = definition
+  if (membership === undefined) return START
   const position = { ...START, membership }
-  if (membership === undefined) return position
-  const payload: ContextCheckpoint = {
-    segments: segments.checkpointPosition(),
-    snapshots: 0,
-    schedules: 0,
-    keySpace
-  }
-  await checkpointer.put(definition.group, { position, payload }, [])
+  await checkpointer.put(group, { position, payload: state.save() }, [])
   return position
 }

@@ -16,3 +16,8 @@ export function readError(error: unknown): unknown {
     ? new ServerError('AXONIQ-9000', error.message, { cause: error })
     : error
 }
+
+/** Checks and `apply` return their refusals. This throws one, so that it reaches the client. */
+export function throwIfRefused(result: unknown): void {
+  if (result instanceof ServerError) throw result
+}

@@ -1,13 +1,14 @@
 import t from 'tap'
 import { AdminGroup } from '../../src/cluster/admin-group.js'
+import type { GroupPosition } from '../../src/consensus/index.js'
 import type { CheckpointParticipant } from '../../src/eventstore/checkpoint/checkpointer.js'
-import type { EventStore, GroupCheckpoint, LogPosition, Sequencer } from '../../src/eventstore/index.js'
+import type { EventStore, GroupCheckpoint, Sequencer } from '../../src/eventstore/index.js'
 import { silentLogger } from '../../src/kernel/index.js'
 
 t.test('a checkpoint that is written before the configuration arrives records the joining', async t => {
   let participant: CheckpointParticipant | undefined
   let written: GroupCheckpoint | undefined
-  let applied: LogPosition = { index: 0, term: 0 }
+  let applied: GroupPosition = { index: 0, term: 0 }
   const removed: number[] = []
   const checkpointer = {
     add: (added: CheckpointParticipant) => {
@@ -18,7 +19,7 @@ t.test('a checkpoint that is written before the configuration arrives records th
     }
   }
   const sequencer = {
-    start: async (_group: number, _machine: unknown, position: LogPosition) => {
+    start: async (_group: number, _machine: unknown, position: GroupPosition) => {
       applied = position
     },
     applied: () => applied,

@@ -9,7 +9,7 @@ const statusOf = ({ cluster, consensus }: MemoryNode) =>
 t.test('a new member that is killed before its first snapshot arrives waits for it again', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a')
-  await a!.eventStore.get('default').append([event('x', 0)])
+  await a!.eventStore.get('default').parts.aggregates.append([event('x', 0)])
   const b = await nodes.start('b')
   await join(b, a!, [])
   await nodes.settled()

@@ -86,7 +86,7 @@ async function work(
       const text = 'x'.repeat(random.below(textLengths[profile] ?? 200))
       const events = Array.from({ length: count }, (_, k) => event(id, first + k, 1000, text))
       try {
-        await node.store.append(events)
+        await node.store.parts.aggregates.append(events)
       } catch (error) {
         if (error instanceof ServerError && error.code === 'AXONIQ-2000') {
           throw new ContradictionError(`a free sequence number was refused: ${error.message}`)

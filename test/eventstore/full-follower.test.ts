@@ -12,7 +12,8 @@ t.test('a follower whose disk is full keeps a bounded part of the log in memory'
   const fs = new FaultyFileSystem({ seed: 2, spaceBytes: 20 * KIB })
   const bound = { unwrittenBytesMax: 10 * KIB }
   const follower = await Member.open(disk(history, { fs, isLeader: false, event: bound }))
-  for (let i = 0; i < 100; i++) await leader.store.append([event('a', i, 1000, 'x'.repeat(KIB))])
+  for (let i = 0; i < 100; i++)
+    await leader.store.parts.aggregates.append([event('a', i, 1000, 'x'.repeat(KIB))])
   const following = follower.sequencer.follow(history.lastIndex)
   const unwritten = () => follower.store.state.segments.stats.unwrittenBytes
   await eventually(() => unwritten() > 2 * bound.unwrittenBytesMax, 'it applies entries up to the bound')

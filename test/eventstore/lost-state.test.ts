@@ -21,7 +21,8 @@ async function lived(t: Test): Promise<StoreFixtureOptions> {
   }
   for (let life = 0; life < 3; life++) {
     const node = await StoreFixture.open(options)
-    for (let i = 0; i < 5; i++) await node.store.append([event(`a${life}/${i}`, 0, 1000, 'x'.repeat(3000))])
+    for (let i = 0; i < 5; i++)
+      await node.store.parts.aggregates.append([event(`a${life}/${i}`, 0, 1000, 'x'.repeat(3000))])
     await node.eventStore.checkpointer.run()
     await node.eventStore.close()
   }
@@ -59,7 +60,7 @@ t.test('events without state store and journal are not changed, and their contex
   t.match(node.eventStore.refused.get('default'), /holds events that neither/)
   t.same(eventFiles(options.directory), before)
   await node.contexts.createContext({ context: 'other' })
-  await node.eventStore.get('other').append([event('a', 0)])
+  await node.eventStore.get('other').parts.aggregates.append([event('a', 0)])
   await node.eventStore.close()
 
   renameSync(join(options.directory, 'events/default'), join(options.directory, 'aside'))

@@ -39,7 +39,7 @@ function newNode(t: Test): StoreFixtureOptions & { store: MemoryKeyValueStore } 
 }
 
 const append = async (node: StoreFixture, from: number, to: number, text = '') => {
-  for (let i = from; i < to; i++) await node.store.append([event('a', i, 1000, text)])
+  for (let i = from; i < to; i++) await node.store.parts.aggregates.append([event('a', i, 1000, text)])
 }
 
 /** Simulates a killed process: everything that it wrote stays, but nothing is closed properly. */
@@ -236,20 +236,23 @@ for (const isCopy of [false, true]) {
       const node = await StoreFixture.open(options)
       // The same event twice, as from a client that did not receive the first answer.
       const later = event('', 0, 5, 'later')
-      const tokens = [await node.store.schedule(0, later), await node.store.schedule(0, later)]
+      const tokens = [
+        await node.store.parts.schedules.schedule(0, later),
+        await node.store.parts.schedules.schedule(0, later)
+      ]
       await node.eventStore.checkpointer.run()
       await append(node, 0, 1)
       const copy = join(options.directory, 'copy')
       cpSync(journalOf(options), copy, { recursive: true })
-      for (const token of tokens) await node.store.fireSchedule(token)
+      for (const token of tokens) await node.store.parts.schedules.fire(token)
       await append(node, 1, 2)
       await kill(node)
       if (isCopy) exchange(journalOf(options), copy)
       else lose(journalOf(options))
       const again = await StoreFixture.open(options)
       t.equal((await again.readStream()).length, 4)
-      t.equal(again.store.state.schedules.count, 0)
-      for (const token of tokens) t.equal(await again.store.fireSchedule(token), undefined)
+      t.equal(again.store.state.parts.schedules.stored.count, 0)
+      for (const token of tokens) t.equal(await again.store.parts.schedules.fire(token), undefined)
       t.equal((await again.readStream()).length, 4)
       await again.eventStore.close()
     }

@@ -11,9 +11,9 @@ t.test('a removal that was interrupted by a power cut is finished at the next st
     const store = new CrashingKeyValueStore()
     const options = { store, directory: '/data', event: { segmentBytesMax: 1000 } }
     const node = await StoreFixture.open({ ...options, fs: fs.attach() })
-    for (let i = 0; i < EVENTS; i++) await node.store.append([event('a', i)])
+    for (let i = 0; i < EVENTS; i++) await node.store.parts.aggregates.append([event('a', i)])
     await node.eventStore.checkpointer.run()
-    await node.store.append([event('a', EVENTS)])
+    await node.store.parts.aggregates.append([event('a', EVENTS)])
     const [record] = node.cluster.admin.catalogue.contexts
     fs.stopAfter(operations)
     await node.eventStore.deleteContext(record!).catch(() => {})
@@ -23,7 +23,7 @@ t.test('a removal that was interrupted by a power cut is finished at the next st
     const next = await StoreFixture.open({ ...options, fs: fs.attach() })
     t.same([...next.eventStore.refused], [], `cut after ${operations} operations`)
     t.same(await next.readStream(), [], 'the events are gone')
-    await next.store.append([event('b', 0)])
+    await next.store.parts.aggregates.append([event('b', 0)])
     t.same((await fs.attach().list('/data/events/default')).length, 1, 'and so are their files')
     await next.eventStore.close()
   }
@@ -38,7 +38,7 @@ t.test('a power cut does not bring back the files of a context that was removed'
       event: { segmentBytesMax: 1000 },
       fs: fs.attach()
     })
-    for (let i = 0; i < EVENTS; i++) await node.store.append([event('a', i)])
+    for (let i = 0; i < EVENTS; i++) await node.store.parts.aggregates.append([event('a', i)])
     const [record] = node.cluster.admin.catalogue.contexts
     await node.eventStore.deleteContext(record!)
     fs.crash()

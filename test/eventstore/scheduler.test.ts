@@ -11,7 +11,7 @@ t.test('a due event is published by the current leader, even if another node sch
   follower.clock.advance(0)
   await follower.sequencer.follow(history.lastIndex)
   for (const [number, dueMs] of [1000, 5000, 9000].entries())
-    await leader.store.schedule(leader.clock.now() + dueMs, event('a', number))
+    await leader.store.parts.schedules.schedule(leader.clock.now() + dueMs, event('a', number))
   await leader.close()
   await follower.sequencer.follow(history.lastIndex)
   const { lastIndex } = history
@@ -40,11 +40,13 @@ t.test(
     const count = 1000
     const startMs = node.clock.now()
     await Promise.all(
-      Array.from({ length: count }, (_, i) => node.store.schedule(startMs + 1000 + i, event(`a-${i}`, 0)))
+      Array.from({ length: count }, (_, i) =>
+        node.store.parts.schedules.schedule(startMs + 1000 + i, event(`a-${i}`, 0))
+      )
     )
     const before = node.journal.stats.syncs
     node.clock.advance(2000)
-    await eventually(() => node.store.state.schedules.count === 0, 'all are published')
+    await eventually(() => node.store.state.parts.schedules.stored.count === 0, 'all are published')
     const aggregates = (await node.readStream()).map(bytes => scanEvent(bytes).aggregateIdentifier)
     t.same(
       aggregates,

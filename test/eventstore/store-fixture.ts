@@ -110,7 +110,7 @@ export class StoreFixture {
     maxSequence = 0
   ): Promise<Buffer[]> {
     const read: Buffer[] = []
-    for await (const events of this.store.aggregateEvents({
+    for await (const events of this.store.parts.aggregates.events({
       aggregateId,
       initialSequence,
       maxSequence,

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
-import { contextBucket, contextKeyKinds, otherKeySpace, prefixEnd } from '../../src/eventstore/state/keys.js'
+import { CONTEXT_KEY_KINDS } from '../../src/eventstore/parts/all-parts.js'
+import { contextBucket, otherKeySpace, prefixEnd } from '../../src/eventstore/state/keys.js'
 import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { AGGREGATES, contentOf, GroupHistory, Member, move, work } from './transfer-fixture.js'
@@ -189,7 +190,7 @@ function digestOf({ eventStore }: Member, upToToken: number): Promise<string> {
 }
 
 async function hasKeys(store: KeyValueStore, keySpace: number): Promise<boolean> {
-  for (const kind of contextKeyKinds) {
+  for (const kind of CONTEXT_KEY_KINDS) {
     const gte = contextBucket(kind, keySpace)
     for await (const _ of store.iterate({ gte, lt: prefixEnd(gte), limit: 1 })) return true
   }

@@ -1,12 +1,9 @@
+import type { CommittedEntry, GroupPosition, StateMachine, StateSource } from '../../src/consensus/index.js'
 import {
-  type CommittedEntry,
   type ContextStore,
   EventStore,
   type EventStoreOptions,
-  type LogPosition,
-  type Sequencer,
-  type StateMachine,
-  type StateSource
+  type Sequencer
 } from '../../src/eventstore/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
@@ -16,7 +13,11 @@ import { event } from './store-fixture.js'
 export const GROUP = 7
 const DEFINITION = { name: 'default', contextId: 3, group: GROUP, directory: 'default' }
 export const AGGREGATES = Array.from({ length: 12 }, (_, i) => `aggregate-${i}`)
-const MEMBERSHIP = { self: 1, conf: { voters: [1, 2] } }
+const MEMBERSHIP = {
+  self: 1,
+  conf: { voters: [1, 2], learners: [], outgoing: [], learnersNext: [], autoLeave: false },
+  members: []
+}
 
 /** The committed entries of a group. They stay when members stop or crash. */
 export class GroupHistory {
@@ -36,7 +37,7 @@ export class GroupHistory {
 /** Applies the entries of the history in order. A proposal is committed at once. */
 class HistorySequencer implements Sequencer {
   readonly replayBytes = 0
-  position: LogPosition = { index: 0, term: 0 }
+  position: GroupPosition = { index: 0, term: 0 }
   machine: StateMachine | undefined
   #turn: Promise<unknown> = Promise.resolve()
 
@@ -50,7 +51,7 @@ class HistorySequencer implements Sequencer {
     return []
   }
 
-  async start(_group: number, machine: StateMachine, applied: LogPosition): Promise<void> {
+  async start(_group: number, machine: StateMachine, applied: GroupPosition): Promise<void> {
     this.machine = machine
     this.position = applied
     machine.leads?.(this.isLeader)
@@ -77,7 +78,7 @@ class HistorySequencer implements Sequencer {
 
   remove(): void {}
   checkpointed(): void {}
-  applied(): LogPosition {
+  applied(): GroupPosition {
     return this.position
   }
   async close(): Promise<void> {
@@ -237,15 +238,17 @@ export async function work({ store, clock }: Member, rounds: number, seed = 1): 
   const random = new SeededRandom(seed)
   for (let round = 0; round < rounds; round++) {
     const id = AGGREGATES[random.below(AGGREGATES.length)]!
-    const next = (await store.highestSequence(id)) + 1
+    const next = (await store.parts.aggregates.highestSequence(id)) + 1
     const count = 1 + random.below(3)
     const payload = 'x'.repeat(random.below(600))
-    await store.append(Array.from({ length: count }, (_, i) => event(id, next + i, 1000 + round, payload)))
+    await store.parts.aggregates.append(
+      Array.from({ length: count }, (_, i) => event(id, next + i, 1000 + round, payload))
+    )
     if (random.chance(0.1))
-      await store.appendSnapshot(event(id, random.below(next + count), 1000, 'snapshot'))
+      await store.parts.snapshots.append(event(id, random.below(next + count), 1000, 'snapshot'))
     if (random.chance(0.1)) {
-      const token = await store.schedule(clock.now() + 1e9 + round, event('', 0))
-      if (random.chance(0.3)) await store.cancelSchedule(token)
+      const token = await store.parts.schedules.schedule(clock.now() + 1e9 + round, event('', 0))
+      if (random.chance(0.3)) await store.parts.schedules.cancel(token)
     }
   }
 }
@@ -256,13 +259,13 @@ export async function contentOf({ store }: Member, aggregateIds: readonly string
   for (const id of aggregateIds) {
     const events: string[] = []
     const request = { aggregateId: id, initialSequence: 0, maxSequence: 0 }
-    for await (const run of store.aggregateEvents({ ...request, allowSnapshots: false }))
+    for await (const run of store.parts.aggregates.events({ ...request, allowSnapshots: false }))
       events.push(...run.map(text))
     const withSnapshot: string[] = []
-    for await (const run of store.aggregateEvents({ ...request, allowSnapshots: true }))
+    for await (const run of store.parts.aggregates.events({ ...request, allowSnapshots: true }))
       withSnapshot.push(...run.map(text))
-    const snapshots = await store.aggregateSnapshots(id, 0, Number.MAX_SAFE_INTEGER, 0)
-    const highest = await store.highestSequence(id)
+    const snapshots = await store.parts.snapshots.list(id, 0, Number.MAX_SAFE_INTEGER, 0)
+    const highest = await store.parts.aggregates.highestSequence(id)
     aggregates[id] = { events, withSnapshot, snapshots: snapshots.map(text), highest }
   }
   const stream = await streamOf(store)
@@ -274,8 +277,8 @@ export async function contentOf({ store }: Member, aggregateIds: readonly string
     tokens,
     first: store.firstToken(),
     last: store.lastToken(),
-    due: await store.state.schedules.due(Number.MAX_SAFE_INTEGER, 10_000),
-    counts: [store.state.snapshots.count, store.state.schedules.count]
+    due: await store.state.parts.schedules.stored.due(Number.MAX_SAFE_INTEGER, 10_000),
+    counts: [store.state.parts.snapshots.stored.count, store.state.parts.schedules.stored.count]
   }
 }
 

@@ -1,5 +1,6 @@
 import t from 'tap'
-import { contextBucket, contextKeyKinds, prefixEnd } from '../../src/eventstore/state/keys.js'
+import { CONTEXT_KEY_KINDS } from '../../src/eventstore/parts/all-parts.js'
+import { contextBucket, prefixEnd } from '../../src/eventstore/state/keys.js'
 import type { StateRange } from '../../src/eventstore/transfer/manifest.js'
 import { decodeHave, encodeHave } from '../../src/eventstore/transfer/manifest.js'
 import { decodePiece, encodePiece, PIECE_BYTES_MAX } from '../../src/eventstore/transfer/pieces.js'
@@ -64,7 +65,7 @@ async function change(
 ): Promise<void> {
   const batch = store.batch()
   for (let i = 0; i < count; i++) {
-    const kind = contextKeyKinds[random.below(contextKeyKinds.length)]!
+    const kind = CONTEXT_KEY_KINDS[random.below(CONTEXT_KEY_KINDS.length)]!
     const suffix = Buffer.from(`${random.below(100)}`.repeat(1 + random.below(3)))
     const key = Buffer.concat([contextBucket(kind, space), suffix])
     if (random.chance(0.2)) batch.delete(key)
@@ -76,7 +77,7 @@ async function change(
 
 async function dump(store: KeyValueStore, space: number): Promise<string> {
   const items: string[] = []
-  for (const kind of contextKeyKinds) {
+  for (const kind of CONTEXT_KEY_KINDS) {
     const gte = contextBucket(kind, space)
     for await (const [key, value] of store.iterate({ gte, lt: prefixEnd(gte) }))
       items.push(`${relativeKey(key).toString('hex')}=${value.length}:${value[0]}`)
@@ -133,7 +134,7 @@ t.test('an iterator is closed only after its read has finished', async t => {
     return outer
   }
   const walk = new StateWalk(store, FROM)
-  t.equal(open.size, contextKeyKinds.length)
+  t.equal(open.size, CONTEXT_KEY_KINDS.length)
   const walking = walk.pieces([]).next()
   await new Promise(resolve => setImmediate(resolve))
   await walk.close()
@@ -143,8 +144,8 @@ t.test('an iterator is closed only after its read has finished', async t => {
 
 t.test('the number of ranges in an answer is bounded, and so is their size', async t => {
   const ranges: StateRange[] = Array.from({ length: 10_000 }, (_, i) => ({
-    start: absoluteKey(Buffer.from([contextKeyKinds[0]!, 1]), i),
-    end: absoluteKey(Buffer.from([contextKeyKinds[0]!, 2]), i),
+    start: absoluteKey(Buffer.from([CONTEXT_KEY_KINDS[0]!, 1]), i),
+    end: absoluteKey(Buffer.from([CONTEXT_KEY_KINDS[0]!, 2]), i),
     digest: 'digest'
   }))
   t.equal(decodeHave(encodeHave({ segments: [1], ranges })).ranges.length, 8192)

@@ -103,11 +103,12 @@ t.test('200,000 events arrive completely on disk over a stream that breaks sever
         next.set(id, sequence + 1)
         return event(id, sequence, 1000 + n + i, payload)
       })
-      await leader.store.append(events)
+      await leader.store.parts.aggregates.append(events)
     }
   }
   await append(EVENTS)
-  for (let i = 0; i < 100; i++) await leader.store.appendSnapshot(event(ids[i]!, 50, 1000, 'snapshot'))
+  for (let i = 0; i < 100; i++)
+    await leader.store.parts.snapshots.append(event(ids[i]!, 50, 1000, 'snapshot'))
   const segments = leader.store.state.segments.stats.segments
   t.ok(segments >= 5, `${segments} segments`)
 
@@ -150,7 +151,7 @@ async function sameAnswers(t: Test, a: Member, b: Member, ids: readonly string[]
   const some = ids.filter((_, i) => i % 50 === 0)
   t.same(await contentOf(b, some), await contentOf(a, some))
   for (const id of ids) {
-    const highest = await a.store.highestSequence(id)
-    if ((await b.store.highestSequence(id)) !== highest) t.fail(`${id} has ${highest}`)
+    const highest = await a.store.parts.aggregates.highestSequence(id)
+    if ((await b.store.parts.aggregates.highestSequence(id)) !== highest) t.fail(`${id} has ${highest}`)
   }
 }

@@ -1,4 +1,5 @@
 import assert from 'node:assert'
+import type { GroupPosition } from '../../consensus/index.js'
 import type { Clock, Logger, Timer } from '../../kernel/index.js'
 import {
   type CheckpointChain,
@@ -6,12 +7,12 @@ import {
   type KeyValueStore,
   StorageFullError
 } from '../../storage/index.js'
-import type { LogPosition, Sequencer } from '../ports.js'
+import type { Sequencer } from '../ports.js'
 
 /** A group's state at one moment, taken between two applies. */
 export interface CheckpointCut {
   /** The last entry that the state contains. */
-  readonly position: LogPosition
+  readonly position: GroupPosition
   /** Stored as JSON and returned by `restore`; all other data is in `changes`. */
   readonly payload: unknown
   /** Syncs the files that the payload refers to. */
@@ -28,7 +29,7 @@ export interface CheckpointParticipant {
 }
 
 export interface GroupCheckpoint {
-  readonly position: LogPosition
+  readonly position: GroupPosition
   readonly payload: unknown
 }
 
@@ -98,7 +99,7 @@ export class Checkpointer {
   }
 
   /** Log positions of the newest durable checkpoint, by group. */
-  positions(): ReadonlyMap<number, LogPosition> {
+  positions(): ReadonlyMap<number, GroupPosition> {
     return new Map([...this.#groups].map(([group, { position }]) => [group, position]))
   }
 

@@ -1,11 +1,12 @@
+import type { GroupPosition } from '../../consensus/index.js'
 import { encodePart, type SegmentPart } from '../../storage/index.js'
-import type { ContextCheckpoint, ContextState } from '../context-state.js'
+import type { ContextState } from '../context-state.js'
 import { indexChanges } from '../index/index-changes.js'
-import type { LogPosition, Sequencer } from '../ports.js'
+import type { Sequencer } from '../ports.js'
 import { contextBucket, encodeOrdered, KeyKind } from '../state/keys.js'
 import type { CheckpointCut, CheckpointParticipant } from './checkpointer.js'
 
-/** The part of a context in a checkpoint: changed keys, indexes of complete segment parts, and the length of the active segment. */
+/** What a context gives to a checkpoint: changed keys, indexes of complete segment parts, and the length of the active segment. */
 export class ContextParticipant implements CheckpointParticipant {
   #lastIndex: number
   #held = false
@@ -14,7 +15,7 @@ export class ContextParticipant implements CheckpointParticipant {
     readonly group: number,
     private state: ContextState,
     private readonly sequencer: Sequencer,
-    restored: LogPosition | undefined
+    restored: GroupPosition | undefined
   ) {
     this.#lastIndex = restored?.index ?? 0
   }
@@ -28,7 +29,7 @@ export class ContextParticipant implements CheckpointParticipant {
     this.#held = false
   }
 
-  replaced(state: ContextState, position: LogPosition): void {
+  replaced(state: ContextState, position: GroupPosition): void {
     this.state = state
     this.#lastIndex = position.index
     this.#held = false
@@ -40,22 +41,16 @@ export class ContextParticipant implements CheckpointParticipant {
     // After a replacement, the sequencer may still report the position of the old state.
     if (this.#held || position.index < this.#lastIndex) return undefined
     if (position.index === this.#lastIndex && pending.length === 0) return undefined
-    const { keySpace } = this.state
-    const { segments, overlay, snapshots, schedules, index, times } = this.state
-    const at = segments.checkpointPosition()
+    const { state } = this
+    const { keySpace, segments, overlay, index, times } = state
     // Only parts of the active segment are stored: a full segment has this data in its footer.
     const parts = new Map(segments.activeParts().map(part => [part.firstToken, part]))
-    const payload: ContextCheckpoint = {
-      segments: at,
-      snapshots: snapshots.count,
-      schedules: schedules.count,
-      keySpace
-    }
+    const payload = state.save()
     overlay.freeze()
     return {
       position,
       payload,
-      sync: () => segments.sync(at),
+      sync: () => segments.sync(payload.segments),
       *changes() {
         yield* overlay.frozenChanges()
         for (const complete of pending) {
@@ -71,6 +66,7 @@ export class ContextParticipant implements CheckpointParticipant {
           times.addStored({ part, timestampMaxMs, timePoints })
         }
         index.written(pending.length)
+        state.checkpointed(payload)
       }
     }
   }

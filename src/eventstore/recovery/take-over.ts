@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import type { CommittedEntry, GroupPosition } from '../../consensus/index.js'
 import type { Logger } from '../../kernel/index.js'
 import {
   findLaterTransactions,
@@ -10,13 +11,15 @@ import {
 } from '../../storage/index.js'
 import type { Checkpointer, GroupCheckpoint } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint } from '../context-state.js'
-import { appendBody, decodeEntryHeader, EntryKind, encodeEntry, encodeTokenBody } from '../entry.js'
+import { decodeEntryHeader, encodeEntry } from '../entry.js'
 import type { ContextDefinition, OtherDirectories } from '../event-store-options.js'
-import type { CommittedEntry, FoundLog, LogPosition, Sequencer } from '../ports.js'
+import { appendOf } from '../parts/aggregates/append-entry.js'
+import type { FoundLog, Sequencer } from '../ports.js'
 import { firstKeySpace } from '../state/keys.js'
+import { StateOverlay } from '../state/state-overlay.js'
 import type { SegmentPlace } from '../transfer/segment-install.js'
 import { LaterRecords } from './later-records.js'
-import { PendingSchedules, publishedEvent } from './pending-schedules.js'
+import { RecoveringParts } from './recovering-parts.js'
 import { forgetPartsFrom } from './stored-indexes.js'
 
 export interface TakeOverOptions {
@@ -31,7 +34,7 @@ export interface TakeOverOptions {
   readonly takeOverUnknown: boolean
 }
 
-const START: LogPosition = { index: 0, term: 0 }
+const START: GroupPosition = { index: 0, term: 0 }
 
 /**
  * A start cuts the event files back to the checkpoint, because it applies the later events again from the log. This function first makes
@@ -48,7 +51,7 @@ export async function takeOverEvents(
 }
 
 class TakeOver {
-  readonly #position: LogPosition
+  readonly #position: GroupPosition
   readonly #payload: ContextCheckpoint | undefined
   readonly #lastIndex: number
 
@@ -135,17 +138,12 @@ class TakeOver {
 
   /** Appends the lost transactions to the log. The start then applies them from there, as usual. */
   async #restoreLog(lost: readonly TransactionRecord[]): Promise<void> {
-    const pending = await this.#pendingSchedules()
-    const tokens = await pending.byEvent(lost.at(-1)!.storedAtMs)
+    const { contextId } = this.options.definition
+    const parts = await this.#recoverParts(lost.at(-1)!.storedAtMs)
     const entries = lost.map((record): CommittedEntry => {
-      const { logIndex: index, logTerm: term, storedAtMs, count, events } = record
-      const { contextId } = this.options.definition
-      const token = tokens.get(publishedEvent(record) ?? '')?.shift()
-      const data =
-        token === undefined
-          ? encodeEntry({ kind: EntryKind.append, contextId, storedAtMs }, ...appendBody(count, events))
-          : encodeEntry({ kind: EntryKind.fireSchedule, contextId, storedAtMs }, encodeTokenBody(token))
-      return { index, term, data }
+      const { logIndex: index, logTerm: term, storedAtMs } = record
+      const { kind, body } = parts.claim(record) ?? appendOf(record)
+      return { index, term, data: encodeEntry({ kind, contextId, storedAtMs }, body) }
     })
     await this.found.restore(this.#group, entries)
   }
@@ -154,16 +152,12 @@ class TakeOver {
   async #moveCheckpoint(later: LaterTransactions): Promise<GroupCheckpoint> {
     const { store, checkpointer, sequencer } = this.options
     const { end, newest, transactions, events } = later
-    const schedules = await this.#pendingSchedules()
-    if (schedules.count > 0) await schedules.remove(await this.#publishedEvents(), newest.storedAtMs)
+    const parts = await this.#recoverParts(newest.storedAtMs)
+    if (parts.mayClaim) await this.#find(record => parts.claim(record))
+    const { saved, changes } = await parts.finish()
     const from = this.#payload?.segments.segment ?? 0
     const forgotten = end.segment === from ? [] : await forgetPartsFrom(store, this.#keySpace, from)
-    const payload: ContextCheckpoint = {
-      segments: end,
-      snapshots: this.#payload?.snapshots ?? 0,
-      schedules: schedules.count,
-      keySpace: this.#keySpace
-    }
+    const payload: ContextCheckpoint = { segments: end, ...saved, keySpace: this.#keySpace }
     const { membership } = this.#position
     const position = {
       index: newest.logIndex,
@@ -171,29 +165,16 @@ class TakeOver {
       ...(membership === undefined ? {} : { membership })
     }
     await this.#sync(later)
-    await checkpointer.put(this.#group, { position, payload }, [...schedules.changes(), ...forgotten])
+    await checkpointer.put(this.#group, { position, payload }, [...changes, ...forgotten])
     sequencer.checkpointed(this.#group, position)
     this.#warn(transactions, events)
     return { position, payload }
   }
 
-  async #publishedEvents(): Promise<ReadonlyMap<string, number>> {
-    const published = new Map<string, number>()
-    await this.#find(record => {
-      const event = publishedEvent(record)
-      if (event !== undefined) published.set(event, (published.get(event) ?? 0) + 1)
-    })
-    return published
-  }
-
-  #pendingSchedules(): Promise<PendingSchedules> {
-    const { store } = this.options
-    const entries = this.found.entries(this.#group, this.#position.index + 1, this.#lastIndex)
-    return PendingSchedules.after(entries, {
-      store,
-      keySpace: this.#keySpace,
-      count: this.#payload?.schedules ?? 0
-    })
+  #recoverParts(newestAtMs: number): Promise<RecoveringParts> {
+    const overlay = new StateOverlay(this.options.store)
+    const remaining = () => this.found.entries(this.#group, this.#position.index + 1, this.#lastIndex)
+    return RecoveringParts.begin({ keySpace: this.#keySpace, overlay, remaining, newestAtMs }, this.#payload)
   }
 
   /** Syncs files that were written, but possibly not synced. */

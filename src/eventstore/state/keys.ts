@@ -3,7 +3,7 @@ import assert from 'node:assert'
 /**
  * Keys of the state in the key-value store, as of the last checkpoint. A key is a bucket and a suffix, which orders the items of the
  * bucket. The bucket is kind and key space; for data of one aggregate, the length of its id and the id follow. A context has two key
- * spaces: one holds its state, and the other is empty or receives the state that will replace it.
+ * spaces: one holds its state, and the other is empty or receives the state that will replace it. Parts add kinds of their own.
  */
 export const KeyKind = {
   /** bucket: one aggregate; suffix: first token of a part; value: file positions of the aggregate's events in this part */
@@ -14,23 +14,10 @@ export const KeyKind = {
   partMarker: 0x4d,
   /** suffix: first token of a part; value: what a start must know about it while its segment is not full */
   segmentPart: 0x51,
-  /** bucket: one aggregate; suffix: sequence number; value: a snapshot */
-  snapshot: 0x53,
-  /** suffix: id of an aggregate that has at least one snapshot */
-  snapshotPresence: 0x50,
-  /** suffix: schedule token; value: an event to publish */
-  schedule: 0x54,
-  /** suffix: due time and schedule token */
-  scheduleDue: 0x44,
   checkpoint: 0x43,
   /** the whole key; value: identity of the log that the state comes from */
   log: 0x4c
 } as const
-
-/** Every kind whose keys carry a key space, ascending. */
-export const contextKeyKinds: readonly number[] = Object.values(KeyKind)
-  .filter(kind => kind !== KeyKind.checkpoint && kind !== KeyKind.log)
-  .sort((a, b) => a - b)
 
 export const AGGREGATE_ID_BYTES_MAX = 0xffff
 /** Length of kind and key space, with which every key of a context begins. */

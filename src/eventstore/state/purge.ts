@@ -1,11 +1,12 @@
 import type { KeyValueStore } from '../../storage/index.js'
-import { contextBucket, contextKeyKinds, prefixEnd } from './keys.js'
+import { CONTEXT_KEY_KINDS } from '../parts/all-parts.js'
+import { contextBucket, prefixEnd } from './keys.js'
 
 const PURGE_BATCH = 1000
 
 /** Removes every key of a key space. Keys that a crash leaves behind are removed when the context is opened again. */
 export async function purgeKeySpace(store: KeyValueStore, keySpace: number): Promise<void> {
-  for (const kind of contextKeyKinds) {
+  for (const kind of CONTEXT_KEY_KINDS) {
     const gte = contextBucket(kind, keySpace)
     await purgeRange(store, gte, prefixEnd(gte))
   }

@@ -1,6 +1,5 @@
 import { ServerError } from '../../wire/index.js'
 import type { ContextState } from '../context-state.js'
-import { type AggregateRequest, readAggregateEvents } from '../read/aggregate-reader.js'
 
 /**
  * The state that client reads use. A state received from a peer may replace it during a read; the read then waits, and continues or begins
@@ -60,15 +59,14 @@ export class ReplaceableState {
     }
   }
 
-  async *aggregateEvents(request: AggregateRequest): AsyncGenerator<Buffer[]> {
-    let { from } = request
+  /** Calls `read` again when the state was replaced. It must then continue after the last piece that was yielded here. */
+  async *readPieces<T>(read: (state: ContextState) => AsyncIterable<T>): AsyncGenerator<T> {
     for (;;) {
       const state = await this.#settled()
       try {
-        for await (const events of readAggregateEvents(state, { ...request, from })) {
+        for await (const piece of read(state)) {
           if (!this.#isCurrent(state)) break
-          from += events.length
-          yield events
+          yield piece
         }
       } catch (error) {
         if (this.#isCurrent(state)) throw this.failed(error)

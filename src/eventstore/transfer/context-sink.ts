@@ -1,8 +1,9 @@
 import assert from 'node:assert'
+import type { GroupPosition, StateSink } from '../../consensus/index.js'
 import type { SegmentSummary } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ContextCheckpoint } from '../context-state.js'
-import type { LogPosition, StateSink } from '../ports.js'
+import { savedParts } from '../parts/all-parts.js'
 import { decodeManifest, encodeHave, type Manifest } from './manifest.js'
 import { decodePiece } from './pieces.js'
 import type { SegmentStaging } from './segment-staging.js'
@@ -21,7 +22,7 @@ export interface ContextSinkOptions {
   readonly ownSegments: () => Promise<readonly SegmentSummary[]>
   /** The reason why the disk cannot take so many bytes; undefined when it can. */
   readonly refuse: (bytes: number) => Promise<string | undefined>
-  readonly install: (position: LogPosition, checkpoint: ContextCheckpoint) => Promise<void>
+  readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
   readonly onEnd: (installed: boolean) => Promise<void>
 }
 
@@ -60,20 +61,18 @@ export class ContextSink implements StateSink {
     else await this.options.staging.state.write(piece)
   }
 
-  async commit(position: LogPosition): Promise<void> {
+  async commit(position: GroupPosition): Promise<void> {
     this.#assertOpen()
     const { segments, state } = this.options.staging
     if (this.#manifest === undefined || !segments.complete || !state.complete)
       throw new ServerError('AXONIQ-2200', 'The state from a peer is incomplete')
     this.#state = 'committing'
-    const { snapshots, schedules } = this.#manifest
     const active = this.#manifest.segments.at(-1)!
     const { segment, dataLength: length, nextToken, recordsCrc } = active
     try {
       await this.options.install(position, {
         segments: { segment, length, nextToken, recordsCrc },
-        snapshots,
-        schedules,
+        ...savedParts(this.#manifest),
         keySpace: state.keySpace,
         installed: await segments.seal()
       })

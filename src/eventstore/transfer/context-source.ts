@@ -1,14 +1,14 @@
 import { join } from 'node:path'
+import type { GroupPosition, StateSource } from '../../consensus/index.js'
 import { type ReadCache, type SegmentSummary, segmentFileName } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { LogPosition, StateSource } from '../ports.js'
 import { decodeHave, encodeManifest, type Manifest } from './manifest.js'
 import { encodePiece } from './pieces.js'
 import type { SegmentPlace } from './segment-install.js'
 import type { StateWalk } from './state-walk.js'
 
 export interface ContextSourceOptions extends SegmentPlace {
-  readonly position: LogPosition
+  readonly position: GroupPosition
   readonly manifest: Manifest
   /** Reads the keys of the state at that position. */
   readonly walk: StateWalk
@@ -23,7 +23,7 @@ const CHUNK_BYTES = 512 * 1024
  * after the bytes that the manifest names, and the iterators show the keys as they were.
  */
 export class ContextSource implements StateSource {
-  readonly position: LogPosition
+  readonly position: GroupPosition
   readonly manifest: Buffer
   #released = false
 

@@ -1,10 +1,11 @@
 import { join } from 'node:path'
+import type { GroupPosition, StateSink, StateSource, StateTransfer } from '../../consensus/index.js'
 import type { Clock, Logger, Timer } from '../../kernel/index.js'
 import type { KeyValueStore, SegmentSummary } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint, ContextState } from '../context-state.js'
-import type { LogPosition, StateSink, StateSource, StateTransfer } from '../ports.js'
+import { savedParts } from '../parts/all-parts.js'
 import { firstKeySpace, otherKeySpace } from '../state/keys.js'
 import { purgeKeySpace } from '../state/purge.js'
 import { ContextSink, type Staging } from './context-sink.js'
@@ -22,7 +23,7 @@ export interface TransferableContext {
   /** Resolves when the keys of an earlier state are removed. */
   purged(): Promise<void>
   /** Replaces the state of this node with the received one, completely or not at all. */
-  install(position: LogPosition, checkpoint: ContextCheckpoint): Promise<void>
+  install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void>
 }
 
 export interface ContextTransferOptions {
@@ -134,7 +135,6 @@ export class ContextTransfer implements StateTransfer {
         `${this.#name} has no checkpoint yet that contains log index ${atLeast}`
       )
     const checkpoint = newest.payload as ContextCheckpoint
-    const { segments, snapshots, schedules } = checkpoint
     const contextId = state.options.contextId
     const keySpace = checkpoint.keySpace ?? firstKeySpace(contextId)
     return new ContextSource({
@@ -143,9 +143,8 @@ export class ContextTransfer implements StateTransfer {
       manifest: {
         format: MANIFEST_FORMAT,
         contextId,
-        segments: this.#segmentsAt(segments),
-        snapshots,
-        schedules
+        segments: this.#segmentsAt(checkpoint.segments),
+        ...savedParts(checkpoint)
       },
       walk: new StateWalk(this.options.store, keySpace),
       slots: state.options.cache.slots,
@@ -196,7 +195,7 @@ export class ContextTransfer implements StateTransfer {
     return `The state from a peer needs ${bytes} more bytes, but the disk of ${directory} has ${free} bytes free, and ${this.options.freeBytesMin} must stay free (myelin.storage.free-bytes-min): free some space`
   }
 
-  async #install(position: LogPosition, checkpoint: ContextCheckpoint): Promise<void> {
+  async #install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
     if (this.#closed) throw new ServerError('AXONIQ-9500', `${this.#name} is being closed`)
     this.#isInstalling = true
     const installing = this.context.install(position, checkpoint)

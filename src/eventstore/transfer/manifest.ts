@@ -1,14 +1,13 @@
 import type { SegmentSummary } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
+import type { SavedParts } from '../parts/all-parts.js'
 
 /** Describes the checkpoint of a context, without its keys. */
-export interface Manifest {
+export interface Manifest extends SavedParts {
   readonly format: number
   readonly contextId: number
   /** Full segments in order, then the active one. */
   readonly segments: readonly SegmentSummary[]
-  readonly snapshots: number
-  readonly schedules: number
 }
 
 /** A range of keys, without their key space: above `start`, up to and including `end`. */

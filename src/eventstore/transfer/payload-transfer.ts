@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
+import type { GroupPosition, StateSink, StateSource, StateTransfer } from '../../consensus/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import type { LogPosition, StateSink, StateSource, StateTransfer } from '../ports.js'
 
 export interface PayloadTransferOptions {
   readonly group: number
@@ -11,7 +11,7 @@ export interface PayloadTransferOptions {
   /** Returns the form in which a received payload is stored in the checkpoint. */
   readonly stored: (payload: unknown) => unknown
   /** Called when the payload is durable. Must replace the state in memory synchronously. */
-  readonly installed: (payload: unknown, position: LogPosition) => void
+  readonly installed: (payload: unknown, position: GroupPosition) => void
 }
 
 interface PayloadManifest {
@@ -89,7 +89,7 @@ class PayloadSink implements StateSink {
     this.#parts.push(Buffer.from(piece))
   }
 
-  async commit(position: LogPosition): Promise<void> {
+  async commit(position: GroupPosition): Promise<void> {
     const bytes = Buffer.concat(this.#parts)
     if (bytes.length !== this.#manifest?.bytes || crc32(bytes) !== this.#manifest.checksum) throw notWhole()
     const payload: unknown = JSON.parse(bytes.toString('utf8'))

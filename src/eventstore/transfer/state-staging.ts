@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import type { KeyValueStore } from '../../storage/index.js'
-import { contextBucket, contextKeyKinds, prefixEnd } from '../state/keys.js'
+import { CONTEXT_KEY_KINDS } from '../parts/all-parts.js'
+import { contextBucket, prefixEnd } from '../state/keys.js'
 import { purgeKeySpace, purgeRange } from '../state/purge.js'
 import type { StateRange } from './manifest.js'
 import { decodeItems, type RangePiece } from './pieces.js'
@@ -77,7 +78,7 @@ export class StateStaging {
   async #removeEarlier(start: Buffer, end: Buffer): Promise<void> {
     while (this.#nextEarlier < this.#earlier.length && !isAbove(this.#earlier[this.#nextEarlier]!, end))
       this.#nextEarlier++
-    for (const kind of contextKeyKinds) {
+    for (const kind of CONTEXT_KEY_KINDS) {
       const bucket = contextBucket(kind, this.keySpace)
       const startsAbove = start.length > 0 && start[0]! > kind
       const endsBelow = !isLast(end) && end[0]! < kind

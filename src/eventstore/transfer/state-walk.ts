@@ -1,7 +1,8 @@
 import assert from 'node:assert'
 import { createHash } from 'node:crypto'
 import type { KeyValueStore } from '../../storage/index.js'
-import { BUCKET_BYTES, contextBucket, contextKeyKinds, prefixEnd } from '../state/keys.js'
+import { CONTEXT_KEY_KINDS } from '../parts/all-parts.js'
+import { BUCKET_BYTES, contextBucket, prefixEnd } from '../state/keys.js'
 import type { StateRange } from './manifest.js'
 import { encodeItem, PIECE_BYTES_MAX, type RangePiece } from './pieces.js'
 
@@ -38,7 +39,7 @@ export class StateWalk {
 
   /** Creates all iterators without waiting in between, so that they show the same state. Must run between two checkpoints. */
   constructor(store: KeyValueStore, keySpace: number) {
-    this.#iterators = contextKeyKinds.map(kind => {
+    this.#iterators = CONTEXT_KEY_KINDS.map(kind => {
       const gte = contextBucket(kind, keySpace)
       return store.iterate({ gte, lt: prefixEnd(gte) })[Symbol.asyncIterator]()
     })

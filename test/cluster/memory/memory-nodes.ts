@@ -117,7 +117,7 @@ export class MemoryNodes {
       const store = this.#living().find(node => isLeading(node, context))?.eventStore
       if (store === undefined) return false
       try {
-        await store.get(context).append([event(this.randomId(), 0)])
+        await store.get(context).parts.aggregates.append([event(this.randomId(), 0)])
         token = store.get(context).lastToken()
         return true
       } catch {

@@ -187,7 +187,7 @@ export class ClusterTorment {
         const store = leader.eventStore
         const isStored = await Promise.race([
           Promise.resolve()
-            .then(() => store.get(CONTEXT).append([event(id, 0)]))
+            .then(() => store.get(CONTEXT).parts.aggregates.append([event(id, 0)]))
             .then(
               () => true,
               () => false

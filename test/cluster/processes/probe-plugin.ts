@@ -22,7 +22,7 @@ export default definePlugin({
     const eventStore = services.get(EventStoreToken)
     const raft = services.get(ConsensusToken)
     const port = new ProbePort({
-      append: events => eventStore.get(CONTEXT).append(events),
+      append: events => eventStore.get(CONTEXT).parts.aggregates.append(events),
       propose: (group, data) => raft.propose(group, data),
       command: (op, args) => command(services, op, args)
     })

@@ -108,7 +108,7 @@ class EventStoreHost implements Host {
     const { world } = this.options.process
     const events = encodeEvents(request, this.options.clock.now())
     try {
-      await this.#contextOf(group).append(events)
+      await this.#contextOf(group).parts.aggregates.append(events)
     } catch (error) {
       if (this.#isUncertain(error)) throw error
       throw new NotDoneError(String(error))

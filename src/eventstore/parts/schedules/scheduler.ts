@@ -1,5 +1,6 @@
-import type { Clock, Logger, Timer } from '../../kernel/index.js'
-import type { ContextStore } from '../context-store.js'
+import type { Clock, Timer } from '../../../kernel/index.js'
+import type { ContextStore } from '../../context-store.js'
+import type { LeaderWork } from '../part.js'
 
 const LOOK_AHEAD_MS = 5 * 60_000
 const RETRY_MS_MAX = 60_000
@@ -10,37 +11,22 @@ const BATCH = 256
  * Publishes the scheduled events of one context when they are due, on the node that leads it. It uses one timer, and reads due events from
  * the state in batches.
  */
-export class Scheduler {
+export class Scheduler implements LeaderWork {
+  readonly #clock: Clock
   #timer: Timer | undefined
-  /** Time of the next run. −∞ while this node does not publish: new events then set no timer, and the first run finds them all. */
-  #wakeMs = Number.NEGATIVE_INFINITY
-  #isOpen = false
-  #isLeader = false
+  /** Time of the next run. */
+  #wakeMs = 0
   #retryMs = RETRY_MS_MIN
   #running = false
   #stopped = false
 
-  constructor(
-    private readonly store: ContextStore,
-    private readonly clock: Clock,
-    private readonly log: Logger
-  ) {}
-
-  /** Called when the state is open, and after each replacement of the state. */
-  start(): void {
-    this.#isOpen = true
-    this.#begin()
-  }
-
-  /** Only the leader publishes. A new leader finds all due events in the state. */
-  lead(isLeader: boolean): void {
-    this.#isLeader = isLeader
-    this.#begin()
-  }
-
-  /** Called for each new scheduled event, because it may be due before the timer fires. */
-  consider(dueMs: number): void {
-    if (dueMs < this.#wakeMs) this.#wakeAt(dueMs)
+  /** The first run finds all due events in the state. */
+  constructor(private readonly store: ContextStore) {
+    this.#clock = store.options.clock
+    store.state.parts.schedules.onScheduled = dueMs => {
+      if (dueMs < this.#wakeMs) this.#wakeAt(dueMs)
+    }
+    this.#wakeAt(this.#clock.now())
   }
 
   stop(): void {
@@ -48,38 +34,28 @@ export class Scheduler {
     this.#timer?.cancel()
   }
 
-  get #mayPublish(): boolean {
-    return this.#isOpen && this.#isLeader && !this.#stopped
-  }
-
-  #begin(): void {
-    this.#timer?.cancel()
-    this.#wakeMs = Number.NEGATIVE_INFINITY
-    this.#wakeAt(this.clock.now())
-  }
-
   #wakeAt(atMs: number): void {
-    if (!this.#mayPublish) return
+    if (this.#stopped) return
     this.#timer?.cancel()
     this.#wakeMs = atMs
-    const delayMs = Math.max(0, Math.min(atMs - this.clock.now(), LOOK_AHEAD_MS))
-    this.#timer = this.clock.after(delayMs, () => void this.#run())
+    const delayMs = Math.max(0, Math.min(atMs - this.#clock.now(), LOOK_AHEAD_MS))
+    this.#timer = this.#clock.after(delayMs, () => void this.#run())
   }
 
   async #run(): Promise<void> {
-    if (this.#running || !this.#mayPublish) return
+    if (this.#running || this.#stopped) return
     this.#running = true
     this.#wakeMs = Number.POSITIVE_INFINITY
     try {
       this.#planNext(await this.#publishDue())
       this.#retryMs = RETRY_MS_MIN
     } catch (error) {
-      if (!this.#mayPublish) return
-      this.log.warn(
+      if (this.#stopped) return
+      this.store.options.log.warn(
         { context: this.store.name, retryMs: this.#retryMs, error },
         'a scheduled event could not be published yet; the node tries again'
       )
-      this.#wakeAt(this.clock.now() + this.#retryMs)
+      this.#wakeAt(this.#clock.now() + this.#retryMs)
       this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX)
     } finally {
       this.#running = false
@@ -89,9 +65,9 @@ export class Scheduler {
   /** Returns the due time of the first event that is not due yet. */
   async #publishDue(): Promise<number | undefined> {
     for (;;) {
-      const entries = await this.store.state.schedules.due(Number.MAX_SAFE_INTEGER, BATCH)
-      const due = entries.filter(entry => entry.dueMs <= this.clock.now())
-      if (!this.#mayPublish) return undefined
+      const entries = await this.store.state.parts.schedules.stored.due(Number.MAX_SAFE_INTEGER, BATCH)
+      const due = entries.filter(entry => entry.dueMs <= this.#clock.now())
+      if (this.#stopped) return undefined
       // All at once and in order, so that they share syncs. An event that is tried again after a failure is still published only once.
       await Promise.all(due.map(({ token }) => this.#publish(token)))
       if (due.length < entries.length || entries.length === 0) return entries[due.length]?.dueMs
@@ -99,9 +75,9 @@ export class Scheduler {
   }
 
   async #publish(token: string): Promise<void> {
-    const failure = await this.store.fireSchedule(token)
+    const failure = await this.store.parts.schedules.fire(token)
     if (failure === undefined) return
-    this.log.error(
+    this.store.options.log.error(
       { context: this.store.name, token, reason: failure.message },
       'a scheduled event can never be published; it is kept as failed'
     )

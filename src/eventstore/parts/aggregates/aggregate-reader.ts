@@ -1,6 +1,6 @@
-import { ServerError } from '../../wire/index.js'
-import type { ContextState } from '../context-state.js'
-import type { AggregateRun } from '../index/segment-index.js'
+import { ServerError } from '../../../wire/index.js'
+import type { ContextState } from '../../context-state.js'
+import type { AggregateRun } from '../../index/segment-index.js'
 
 /** EventStore.ListAggregateEvents */
 export interface AggregateEventsRequest {

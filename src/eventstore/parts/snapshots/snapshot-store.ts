@@ -1,5 +1,12 @@
-import { aggregateBucket, contextBucket, decodeOrdered, encodeOrdered, KeyKind } from '../state/keys.js'
-import type { StateOverlay } from '../state/state-overlay.js'
+import { aggregateBucket, contextBucket, decodeOrdered, encodeOrdered } from '../../state/keys.js'
+import type { StateOverlay } from '../../state/state-overlay.js'
+
+export const SnapshotKey = {
+  /** bucket: one aggregate; suffix: sequence number; value: a snapshot */
+  snapshot: 0x53,
+  /** suffix: id of an aggregate that has at least one snapshot */
+  presence: 0x50
+} as const
 
 export interface StoredSnapshot {
   readonly sequenceNumber: number
@@ -37,7 +44,11 @@ export class SnapshotStore {
 
   put(aggregateId: string, sequenceNumber: number, event: Buffer): void {
     const { keySpace, state } = this.options
-    state.put(aggregateBucket(KeyKind.snapshot, keySpace, aggregateId), encodeOrdered(sequenceNumber), event)
+    state.put(
+      aggregateBucket(SnapshotKey.snapshot, keySpace, aggregateId),
+      encodeOrdered(sequenceNumber),
+      event
+    )
     state.put(this.#presenceBucket(), Buffer.from(aggregateId, 'utf8'), PRESENT)
     this.stored++
     this.#remember(aggregateId, true)
@@ -55,7 +66,7 @@ export class SnapshotStore {
   /** Newest first. */
   async range(aggregateId: string, range: SnapshotRange): Promise<StoredSnapshot[]> {
     if (this.stored === 0 || range.to < range.from) return []
-    const bucket = aggregateBucket(KeyKind.snapshot, this.options.keySpace, aggregateId)
+    const bucket = aggregateBucket(SnapshotKey.snapshot, this.options.keySpace, aggregateId)
     const items = await this.options.state.range(bucket, {
       gte: encodeOrdered(range.from),
       lt: encodeOrdered(Math.min(range.to, Number.MAX_SAFE_INTEGER - 1) + 1),
@@ -74,7 +85,7 @@ export class SnapshotStore {
   }
 
   #presenceBucket(): Buffer {
-    return contextBucket(KeyKind.snapshotPresence, this.options.keySpace)
+    return contextBucket(SnapshotKey.presence, this.options.keySpace)
   }
 
   #remember(aggregateId: string, present: boolean): void {

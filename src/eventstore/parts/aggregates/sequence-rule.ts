@@ -1,6 +1,6 @@
-import { ServerError } from '../../wire/index.js'
-import type { AggregateIndex } from '../index/aggregate-index.js'
-import type { SequenceConflict, TransactionScan } from './transaction-scan.js'
+import { ServerError } from '../../../wire/index.js'
+import type { SequenceConflict, TransactionScan } from '../../append/transaction-scan.js'
+import type { AggregateIndex } from '../../index/aggregate-index.js'
 
 /**
  * Checks that each aggregate's events directly follow its last stored event. Returns undefined when the transaction may be stored. All

@@ -1,5 +1,12 @@
-import { contextBucket, decodeOrdered, encodeOrdered, KeyKind } from '../state/keys.js'
-import type { StateOverlay } from '../state/state-overlay.js'
+import { contextBucket, decodeOrdered, encodeOrdered } from '../../state/keys.js'
+import type { StateOverlay } from '../../state/state-overlay.js'
+
+export const ScheduleKey = {
+  /** suffix: schedule token; value: an event to publish */
+  schedule: 0x54,
+  /** suffix: due time and schedule token */
+  due: 0x44
+} as const
 
 export interface ScheduledEvent {
   readonly token: string
@@ -84,11 +91,11 @@ export class ScheduleStore {
   }
 
   #bucket(): Buffer {
-    return contextBucket(KeyKind.schedule, this.options.keySpace)
+    return contextBucket(ScheduleKey.schedule, this.options.keySpace)
   }
 
   #dueBucket(): Buffer {
-    return contextBucket(KeyKind.scheduleDue, this.options.keySpace)
+    return contextBucket(ScheduleKey.due, this.options.keySpace)
   }
 }
 

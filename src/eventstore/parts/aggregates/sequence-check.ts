@@ -1,7 +1,7 @@
-import type { AggregateIndex } from '../index/aggregate-index.js'
-import { invalidSequence } from './apply-append.js'
+import type { TransactionScan } from '../../append/transaction-scan.js'
+import type { AggregateIndex } from '../../index/aggregate-index.js'
 import { type Reservation, SequenceReservations } from './sequence-reservations.js'
-import type { TransactionScan } from './transaction-scan.js'
+import { invalidSequence } from './sequence-rule.js'
 
 export type Reserved = readonly (readonly [aggregateId: string, reservation: Reservation])[]
 

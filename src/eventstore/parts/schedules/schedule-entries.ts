@@ -1,0 +1,48 @@
+export const ScheduleEntry = { schedule: 3, cancel: 4, fire: 5 } as const
+
+export interface ScheduleBody {
+  readonly token: string
+  /** Empty, or the token of the entry that this one replaces. */
+  readonly replaces: string
+  readonly dueMs: number
+  readonly event: Buffer
+}
+
+/** Body of `schedule`: two texts with a u16 length, `f64 dueMs`, the event. */
+export function encodeScheduleBody(body: ScheduleBody): Buffer[] {
+  const due = Buffer.allocUnsafe(8)
+  due.writeDoubleBE(body.dueMs, 0)
+  return [...encodeText(body.token), ...encodeText(body.replaces), due, body.event]
+}
+
+export function decodeScheduleBody(body: Buffer): ScheduleBody {
+  const token = readText(body, 0)
+  const replaces = readText(body, token.end)
+  return {
+    token: token.text,
+    replaces: replaces.text,
+    dueMs: body.readDoubleBE(replaces.end),
+    event: body.subarray(replaces.end + 8)
+  }
+}
+
+/** Body of `cancel` and `fire`: the token. The time of firing is the entry's `storedAtMs`. */
+export function encodeTokenBody(token: string): Buffer {
+  return Buffer.from(token, 'utf8')
+}
+
+export function decodeTokenBody(body: Buffer): string {
+  return body.toString('utf8')
+}
+
+function encodeText(text: string): Buffer[] {
+  const bytes = Buffer.from(text, 'utf8')
+  const length = Buffer.allocUnsafe(2)
+  length.writeUInt16BE(bytes.length, 0)
+  return [length, bytes]
+}
+
+function readText(buffer: Buffer, offset: number): { readonly text: string; readonly end: number } {
+  const end = offset + 2 + buffer.readUInt16BE(offset)
+  return { text: buffer.toString('utf8', offset + 2, end), end }
+}

@@ -1,0 +1,32 @@
+import { checkEvents, markSnapshot, scanEvent } from '../../../wire/index.js'
+import { checkAggregate, checkSize, mayExist } from '../../append/append-limits.js'
+import type { ContextStore } from '../../context-store.js'
+import { encodeEntry } from '../../entry.js'
+import { throwIfRefused } from '../../storage-error.js'
+import { CHECK_IN_ENTRY, SnapshotEntry } from './snapshot-state.js'
+
+/** The operations of the service EventStore on snapshots. */
+export class SnapshotCalls {
+  constructor(private readonly store: ContextStore) {}
+
+  /** EventStore.AppendSnapshot */
+  async append(event: Buffer): Promise<void> {
+    const { store } = this
+    const head = scanEvent(event)
+    checkEvents([event])
+    throwIfRefused(checkSize(1, event.length, store.limits))
+    throwIfRefused(checkAggregate(head.aggregateIdentifier, head.sequenceNumber))
+    const isChecked = store.options.checkSnapshotSequence || store.state.rules < CHECK_IN_ENTRY
+    const kind = isChecked ? SnapshotEntry.checked : SnapshotEntry.unchecked
+    throwIfRefused(await store.propose(encodeEntry(store.header(kind), event)))
+  }
+
+  /** EventStore.ListAggregateSnapshots: newest first; `limit` ≤ 0 is unlimited. */
+  async list(aggregateId: string, from: number, to: number, limit: number): Promise<Buffer[]> {
+    if (!mayExist(aggregateId)) return []
+    await this.store.caughtUp()
+    const range = { from: Math.max(0, from), to, limit: limit > 0 ? limit : Number.MAX_SAFE_INTEGER }
+    const snapshots = await this.store.read(state => state.parts.snapshots.stored.range(aggregateId, range))
+    return snapshots.map(snapshot => markSnapshot(snapshot.event))
+  }
+}
