@@ -1,6 +1,5 @@
+import { certsCommand } from '../plugins/tls/certs-command.js'
 import {
-  type CertificatesMade,
-  type CertificatesRequest,
   type CheckResult,
   collectLessOften,
   endOnUnexpectedErrors,
@@ -11,6 +10,7 @@ import {
   type StopRequest,
   writeBanner
 } from './cli/index.js'
+import type { CommandFile } from './kernel/index.js'
 import type { Kernel } from './kernel/kernel.js'
 import { readProduct } from './kernel/product.js'
 
@@ -26,7 +26,8 @@ export async function main(argv: readonly string[]): Promise<void> {
     printError,
     startServer,
     checkServer,
-    makeCertificates
+    commands: [certsCommand],
+    findCommands
   })
 }
 
@@ -35,9 +36,9 @@ async function checkServer(argv: readonly string[], file: string | undefined): P
   return checkServer({ argv, ...surroundings(), ...(file !== undefined && { file }) })
 }
 
-async function makeCertificates(request: CertificatesRequest): Promise<CertificatesMade> {
-  const { makeCertificates } = await import('../plugins/tls/certificates/make-certificates.js')
-  return makeCertificates(request)
+async function findCommands(): Promise<readonly CommandFile[]> {
+  const { findCommandFiles } = await import('./kernel/loader/plugin-commands.js')
+  return findCommandFiles({ argv: [], ...surroundings() })
 }
 
 /** Runs the server until a signal stops it. Then ends the process, because a plugin may have left a socket or timer open. */

@@ -1,35 +1,38 @@
 import { Command, CommanderError } from 'commander'
+import { addOfferedCommands } from './offered-commands.js'
 import { type Surroundings, usageExitCode, type Verb } from './verb.js'
 import { admin, adminArguments } from './verbs/admin/index.js'
-import { certs } from './verbs/certs.js'
 import { config } from './verbs/config.js'
 import { start } from './verbs/start.js'
 
 export { writeBanner } from './banner.js'
+export type { NamedCommand } from './cli-command.js'
 export { collectLessOften } from './garbage-collection.js'
 export { PidFile } from './pid-file.js'
 export { listenForStop, type StopRequest } from './stop-request.js'
 export { endOnUnexpectedErrors } from './unexpected-errors.js'
 export type {
-  CertificateMade,
-  CertificatesMade,
-  CertificatesRequest,
   CheckResult,
   StartRequest,
   Surroundings
 } from './verb.js'
 export { type AdminCommand, type AdminOption, adminCommands, commonOptions } from './verbs/admin/index.js'
 
-const verbs: readonly Verb[] = [start, config, certs, admin]
+const VERBS: readonly Verb[] = [start, config, admin]
 
 /** Runs one verb and returns the exit code for the process. */
 export async function runCommandLine(argv: readonly string[], surroundings: Surroundings): Promise<number> {
   let exitCode = 0
   const program = createProgram(surroundings)
-  for (const verb of verbs) {
-    verb(program, surroundings, code => {
-      exitCode = code
-    })
+  const finish = (code: number) => {
+    exitCode = code
+  }
+  for (const verb of VERBS) verb(program, surroundings, finish)
+  try {
+    await addOfferedCommands(program, { argv, surroundings, finish })
+  } catch (error) {
+    surroundings.printError(`${(error as Error).message}\n`)
+    return 1
   }
   try {
     await program.parseAsync(argumentsFor(program, argv), { from: 'user' })

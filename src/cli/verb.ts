@@ -1,4 +1,6 @@
 import type { Command } from 'commander'
+import type { CommandFile } from '../kernel/index.js'
+import type { NamedCommand } from './cli-command.js'
 
 export interface StartRequest {
   /** The properties on the command line. */
@@ -12,28 +14,6 @@ export interface CheckResult {
   readonly exitCode: number
 }
 
-export interface CertificatesRequest {
-  readonly directory: string
-  /** For each node, all its host names and addresses, the main one first. */
-  readonly nodes: readonly (readonly string[])[]
-  readonly clients: readonly string[]
-  readonly days: number
-}
-
-export interface CertificatesMade {
-  readonly authorityFile: string
-  /** False: the authority existed already. */
-  readonly isNewAuthority: boolean
-  readonly nodes: readonly CertificateMade[]
-  readonly clients: readonly CertificateMade[]
-}
-
-export interface CertificateMade {
-  readonly name: string
-  readonly certificateFile: string
-  readonly keyFile: string
-}
-
 /** The functions that a verb may use. Only `main` uses the process itself. */
 export interface Surroundings {
   readonly version: string
@@ -43,8 +23,10 @@ export interface Surroundings {
   startServer(request: StartRequest): Promise<number>
   /** Checks the configuration as a start would. `file` is read instead of the files in the usual places. */
   checkServer(argv: readonly string[], file: string | undefined): Promise<CheckResult>
-  /** Writes certificates for development. */
-  makeCertificates(request: CertificatesRequest): Promise<CertificatesMade>
+  /** The verbs of built-in plugins. */
+  readonly commands: readonly NamedCommand[]
+  /** The verbs of the plugins in `myelin.plugins`. Reads the configuration. */
+  findCommands(): Promise<readonly CommandFile[]>
 }
 
 /** Adds a verb to the command line. Its action calls `finish` with the exit code. */

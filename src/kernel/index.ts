@@ -11,6 +11,7 @@ export { KernelError, type KernelErrorValues, reasonOf } from './kernel-error.js
 export { type KernelErrorCode, type KernelErrorDescription, kernelErrors } from './kernel-error-table.js'
 export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel-info.js'
 export { isLate, withDeadline } from './lifecycle/deadline.js'
+export type { CommandFile } from './loader/plugin-commands.js'
 export { Logger, type LogMethod, silentLogger } from './logger.js'
 export type { LogStream } from './logging/index.js'
 export { type Level, levels, parseLevel } from './logging/level.js'

@@ -37,9 +37,8 @@ async function run(...argv: string[]): Promise<Outcome> {
       outcome.check = check
       return { text: 'checked\n', exitCode: 1 }
     },
-    makeCertificates: async () => {
-      throw new Error('not asked for')
-    }
+    commands: [],
+    findCommands: async () => []
   })
   return outcome
 }

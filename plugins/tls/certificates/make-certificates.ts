@@ -1,9 +1,30 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { CertificateMade, CertificatesMade, CertificatesRequest } from '../../../src/cli/index.js'
 import { reasonOf } from '../../../src/kernel/index.js'
 import { type Issued, issue } from './issue.js'
+
+export interface CertificatesRequest {
+  readonly directory: string
+  /** For each node, all its host names and addresses, the main one first. */
+  readonly nodes: readonly (readonly string[])[]
+  readonly clients: readonly string[]
+  readonly days: number
+}
+
+export interface CertificatesMade {
+  readonly authorityFile: string
+  /** False: the authority existed already. */
+  readonly isNewAuthority: boolean
+  readonly nodes: readonly CertificateMade[]
+  readonly clients: readonly CertificateMade[]
+}
+
+export interface CertificateMade {
+  readonly name: string
+  readonly certificateFile: string
+  readonly keyFile: string
+}
 
 const AUTHORITY_DAYS = 3650
 /** Names for calls from the same machine; every node certificate has them. */

@@ -6,14 +6,16 @@ import { KernelError, reasonOf } from '../kernel-error.js'
 export interface PackageFile {
   /** The code of the plugin, relative to the directory. */
   readonly entry: string | undefined
+  /** The file of each verb for the command line, relative to the directory. */
+  readonly commands: ReadonlyMap<string, string>
   readonly peers: ReadonlyMap<string, string>
 }
 
-const withoutPackage: PackageFile = { entry: undefined, peers: new Map() }
+const WITHOUT_PACKAGE: PackageFile = { entry: undefined, commands: new Map(), peers: new Map() }
 
 interface Written {
   readonly main?: unknown
-  readonly myelin?: { readonly plugin?: unknown }
+  readonly myelin?: { readonly plugin?: unknown; readonly commands?: Readonly<Record<string, string>> }
   readonly peerDependencies?: Readonly<Record<string, string>>
   readonly peerDependenciesMeta?: Readonly<Record<string, { readonly optional?: boolean }>>
 }
@@ -21,7 +23,7 @@ interface Written {
 /** Reads `package.json` if it exists; a folder with only `index.js` is a plugin too. */
 export function readPackageFile(directory: string, plugin: string): PackageFile {
   const file = join(directory, 'package.json')
-  if (!existsSync(file)) return withoutPackage
+  if (!existsSync(file)) return WITHOUT_PACKAGE
   try {
     return interpret(JSON.parse(readFileSync(file, 'utf8')) as Written)
   } catch (error) {
@@ -38,5 +40,10 @@ function interpret({ main, myelin, peerDependencies = {}, peerDependenciesMeta =
     ([name]) => peerDependenciesMeta[name]?.optional !== true
   )
   const entry = [myelin?.plugin, main].find(written => typeof written === 'string')
-  return { entry, peers: new Map(peers) }
+  const commands = Object.entries(myelin?.commands ?? {})
+  if (!commands.every(([name, file]) => /^[a-z][a-z0-9-]*$/.test(name) && typeof file === 'string'))
+    throw new Error(
+      'myelin.commands must map verbs in lower case to files, as in { "moon": "./moon-command.js" }'
+    )
+  return { entry, commands: new Map(commands), peers: new Map(peers) }
 }

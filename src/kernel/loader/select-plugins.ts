@@ -10,6 +10,7 @@ import type { Product } from '../product.js'
 import { Settings } from '../settings.js'
 import type { Token } from '../token.js'
 import { type LoadTimer, loadPlugins } from './load-plugins.js'
+import type { Places } from './locate-plugin.js'
 import { readPluginList } from './plugin-list.js'
 import { orderPlugins } from './plugin-order.js'
 import { collectDeclarations } from './property-claims.js'
@@ -41,7 +42,7 @@ const BUILT_IN_DIRECTORY = fileURLToPath(new URL('../../../plugins', import.meta
 
 /** Loads the plugins that the properties name, chooses a provider for each service, and orders the plugins. */
 export async function selectPlugins(settings: Settings, options: SelectionOptions): Promise<Selection> {
-  const places = { builtIn: BUILT_IN_DIRECTORY, cwd: options.cwd, path: settings.list('myelin.plugin-path') }
+  const places = placesOf(settings, options.cwd)
   const { entries, advice } = options.plugins
     ? { entries: options.plugins }
     : readPluginList(settings.list('myelin.plugins'))
@@ -67,4 +68,8 @@ export async function selectPlugins(settings: Settings, options: SelectionOption
       origin: loaded.find(other => other.plugin === plugin)!.origin
     }))
   }
+}
+
+export function placesOf(settings: Settings, cwd: string): Places {
+  return { builtIn: BUILT_IN_DIRECTORY, cwd, path: settings.list('myelin.plugin-path') }
 }

@@ -1,20 +1,11 @@
-import type { AdminCall } from './admin-call.js'
+import type { NamedCommand } from '../../cli-command.js'
 
 /** A command for a running server. Name, options, output and exit codes are those of `axonserver-cli`. */
-export interface AdminCommand {
-  readonly name: string
+export interface AdminCommand extends NamedCommand {
   readonly group: 'Cluster' | 'Context' | 'Replication group' | 'Applications' | 'Users'
-  /** One line, for lists. */
-  readonly summary: string
-  /** Further sentences for help and documentation. */
-  readonly description?: string
   readonly options: readonly AdminOption[]
   /** A working command line, without `myelin` at the beginning. */
   readonly example: string
-  /** Exit code of every failure. If absent, it is the HTTP status, or 1 without an answer. */
-  readonly failureCode?: number
-  /** Resolves with the text for standard output. `warn` writes a line to standard error. */
-  run(given: GivenOptions, call: AdminCall, warn: (text: string) => void): Promise<string>
 }
 
 export interface AdminOption {
@@ -26,7 +17,11 @@ export interface AdminOption {
 
 /** The options of one call, by their long name without dashes. */
 export class GivenOptions {
-  constructor(private readonly values: Readonly<Record<string, unknown>>) {}
+  constructor(
+    private readonly values: Readonly<Record<string, unknown>>,
+    /** The values that belong to no option. */
+    readonly operands: readonly string[] = []
+  ) {}
 
   /** Also undefined for an empty text, because scripts pass one when they do not need the option. */
   text(name: string): string | undefined {

@@ -1,8 +1,9 @@
 import { type Command, type CommanderError, Option } from 'commander'
+import type { NamedCommand } from '../../cli-command.js'
 import type { Surroundings, Verb } from '../../verb.js'
 import { accessToken } from './access-token.js'
 import { AdminCall, AnswerError } from './admin-call.js'
-import { type AdminCommand, type AdminOption, GivenOptions } from './admin-command.js'
+import { type AdminOption, GivenOptions } from './admin-command.js'
 import { adminCommands, commonOptions } from './commands.js'
 import { tlsOptions } from './tls-options.js'
 
@@ -11,9 +12,10 @@ export { adminCommands, commonOptions } from './commands.js'
 
 const FAILED = 1
 
-/** The commands of `axonserver-cli`. */
+/** The commands of built-in plugins, and those of `axonserver-cli`. */
 export const admin: Verb = (program, surroundings, finish) => {
-  for (const command of adminCommands) add(program, command, surroundings, finish)
+  for (const command of [...surroundings.commands, ...adminCommands])
+    addCommand(program, command, surroundings, finish)
 }
 
 /** Rewrites `-prop` and `-h=node-1` for the parser: it knows only short options of one letter, and would take `=` as part of the value. */
@@ -22,39 +24,44 @@ export function adminArguments(argv: readonly string[]): readonly string[] {
   return argv.map(argument => argument.replace(/^-prop(?==|$)/, '--property').replace(/^(-[a-zA-Z])=/, '$1'))
 }
 
-function add(
+export function addCommand(
   program: Command,
-  command: AdminCommand,
+  command: NamedCommand,
   surroundings: Surroundings,
   finish: (exitCode: number) => void
 ): void {
-  const { name, summary, description } = command
-  const failed = (message: string) => `Error processing command '${name}'${message}\n`
+  const { name, summary, description, operands, isLocal } = command
+  const failed = (message: string) =>
+    isLocal ? `myelin ${name}${message}\n` : `Error processing command '${name}'${message}\n`
   const verb = program
     .command(name)
     .helpGroup(`${command.group}:`)
     .summary(summary)
     .description(`${sentence(summary)}${description === undefined ? '' : ` ${description}`}`)
-    // Not -h, which is a host in register-node.
-    .helpOption('--help', 'show how to use the command')
-    .showHelpAfterError(false)
-    .configureOutput({
-      outputError: text => {
-        surroundings.print(verb.helpInformation())
-        surroundings.printError(failed(`: ${text.replace(/^error: /, '').trimEnd()}`))
-      }
-    })
-    .exitOverride((error: CommanderError) => {
-      if (error.exitCode !== 0) finish(FAILED)
-      throw error
-    })
+  if (operands !== undefined) verb.argument(operands.usage, operands.description)
+  if (!isLocal)
+    verb
+      // Not -h, which is a host in register-node.
+      .helpOption('--help', 'show how to use the command')
+      .showHelpAfterError(false)
+      .configureOutput({
+        outputError: text => {
+          surroundings.print(verb.helpInformation())
+          surroundings.printError(failed(`: ${text.replace(/^error: /, '').trimEnd()}`))
+        }
+      })
+      .exitOverride((error: CommanderError) => {
+        if (error.exitCode !== 0) finish(FAILED)
+        throw error
+      })
   for (const option of optionsOf(command)) verb.addOption(option)
   verb.action(async () => {
-    const given = new GivenOptions(byLongName(verb))
+    const given = new GivenOptions(byLongName(verb), verb.args)
     try {
-      surroundings.print(
-        await command.run(given, await callFor(given), text => surroundings.printError(`${text}\n`))
+      const text = await command.run(given, await callFor(given), text =>
+        surroundings.printError(`${text}\n`)
       )
+      if (text) surroundings.print(text)
     } catch (error) {
       const { message } = error as Error
       const isAnswer = error instanceof AnswerError
@@ -77,8 +84,9 @@ async function callFor(given: GivenOptions): Promise<AdminCall> {
   })
 }
 
-function optionsOf(command: AdminCommand): Option[] {
-  const own = command.options.map(toOption)
+function optionsOf(command: NamedCommand): Option[] {
+  const own = (command.options ?? []).map(toOption)
+  if (command.isLocal) return own
   const taken = new Set(own.map(({ short }) => short))
   const common = commonOptions.map(option => {
     const [short] = option.flags.split(',')
