@@ -1,5 +1,6 @@
 import { AccessControl, type ApplicationRecord, keptOf, newToken, Passwords } from '../src/access/index.js'
 import { silentLogger, systemClock } from '../src/kernel/index.js'
+import type { Identity } from '../src/wire/index.js'
 import { median } from './raft/figures.js'
 
 const CALLERS = 5_000
@@ -19,7 +20,7 @@ export function tokenCheck(): { readonly firstMicros: number; readonly knownMicr
   const checkAll = (control: AccessControl) => {
     const before = process.cpuUsage()
     for (const token of tokens)
-      control.check(control.identify({ token, from: 'localhost' }), 'APPEND_EVENT', 'default')
+      control.check(control.identify({ token, from: 'localhost' }) as Identity, 'APPEND_EVENT', 'default')
     const { user, system } = process.cpuUsage(before)
     return (user + system) / CALLERS
   }

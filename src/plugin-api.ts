@@ -1,4 +1,7 @@
 /** `myelin/plugin`: everything that a third-party plugin may import. */
+
+export { type AuthenticationRequest, Authenticator, type Principal } from './access/authenticator.js'
+export type { CliCommand } from './cli/cli-command.js'
 export { Clock, type Timer } from './kernel/clock.js'
 export { Fatal } from './kernel/fatal.js'
 export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel/kernel-info.js'
@@ -60,5 +63,13 @@ export type {
   ParameterDescription,
   RouteDescription
 } from './wire/http/route-description.js'
+export {
+  type InterceptedEventHead,
+  type InterceptedMessage,
+  Interceptor,
+  type Payload
+} from './wire/intercept/interceptor.js'
+export type { CommandHead } from './wire/scan/command-scan.js'
+export type { QueryRequestHead } from './wire/scan/query-scan.js'
 export { ServerError } from './wire/server-error.js'
 export { type PortTls, Tls, type TlsPort } from './wire/tls.js'

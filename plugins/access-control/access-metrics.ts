@@ -6,6 +6,15 @@ export function accessMetrics(control: AccessControl, { passwords }: AccessAdmin
     *measurements() {
       for (const [reason, count] of control.refusals)
         yield counter('myelin.access.refused', 'Calls and logins that were refused', count, { reason })
+      const { chain, waiting, size } = control.authenticated
+      yield gauge('myelin.access.authenticators.pending', 'Open questions to authenticators', chain.pending)
+      yield gauge('myelin.access.authenticators.waiting', 'Calls that share an open question', waiting.total)
+      yield gauge('myelin.access.authenticators.remembered', 'Remembered answers of authenticators', size)
+      yield counter(
+        'myelin.access.authenticators.failed',
+        'Questions that failed or took too long',
+        chain.failures
+      )
       yield gauge(
         'myelin.access.watched',
         'Open streams that end when their caller loses the right to them',

@@ -1,27 +1,54 @@
-import { EVERY_CONTEXT, type FixedToken, FULL_RIGHTS, hashToken } from '../../src/access/index.js'
+import { join } from 'node:path'
+import {
+  type AuthenticationRequest,
+  type Authenticator,
+  hashToken,
+  type Principal
+} from '../../src/access/index.js'
 import type { Logger, Settings } from '../../src/kernel/index.js'
+import { roles } from '../../src/wire/index.js'
+import { readSystemToken } from './system-token.js'
 
 const PREFIX = 'axoniq.axonserver.accesscontrol'
 const CHARACTERS_MIN = 16
 
-/** Tokens from the properties of this node, for installations that register no applications. */
-export function fixedTokens(settings: Settings, log: Logger): FixedToken[] {
-  const token = settings.string(`${PREFIX}.token`)
-  const adminToken = settings.string(`${PREFIX}.admin-token`)
-  if ((token === undefined) !== (adminToken === undefined))
-    log.warn(
-      `${PREFIX}.${token === undefined ? 'token' : 'admin-token'} is not set: ${token === undefined ? 'clients' : 'administrators'} need the token of an application, or the system token`
-    )
-  const used = [
-    { name: 'User', text: token, grants: [{ context: EVERY_CONTEXT, roles: ['USE_CONTEXT' as const] }] },
-    { name: 'Admin', text: adminToken, grants: FULL_RIGHTS }
-  ]
-  return used.flatMap(({ name, text, grants }) => {
-    if (text === undefined) return []
-    if (text.length < CHARACTERS_MIN)
+/** Knows the system token, and the tokens from the properties of this node, for installations that register no applications. */
+export class FixedTokens implements Authenticator {
+  readonly name = 'fixed-tokens'
+  /** First, so that these tokens reach no other authenticator, and work while another one is down. */
+  readonly order = Number.MIN_SAFE_INTEGER
+  readonly #byHash = new Map<string, Principal>()
+
+  authenticate({ token }: AuthenticationRequest): Principal | undefined {
+    return token ? this.#byHash.get(hashToken(token)) : undefined
+  }
+
+  async load(settings: Settings, log: Logger): Promise<void> {
+    this.#readProperties(settings, log)
+    const given = settings.string(`${PREFIX}.systemtokenfile`)
+    const file = given ?? join(settings.string(`${PREFIX}.token-dir`)!, '.token')
+    const text = await readSystemToken(file, given !== undefined, log)
+    this.#byHash.set(hashToken(text), { name: 'system', roles })
+  }
+
+  #readProperties(settings: Settings, log: Logger): void {
+    const token = settings.string(`${PREFIX}.token`)
+    const adminToken = settings.string(`${PREFIX}.admin-token`)
+    if ((token === undefined) !== (adminToken === undefined))
       log.warn(
-        `the token of ${name} has less than ${CHARACTERS_MIN} characters, and can be guessed: use a longer one`
+        `${PREFIX}.${token === undefined ? 'token' : 'admin-token'} is not set: ${token === undefined ? 'clients' : 'administrators'} need the token of an application, or the system token`
       )
-    return [{ name, tokenHash: hashToken(text), grants }]
-  })
+    const used = [
+      { name: 'User', text: token, roles: ['USE_CONTEXT'] },
+      { name: 'Admin', text: adminToken, roles }
+    ]
+    for (const { text, ...principal } of used) {
+      if (text === undefined) continue
+      if (text.length < CHARACTERS_MIN)
+        log.warn(
+          `the token of ${principal.name} has less than ${CHARACTERS_MIN} characters, and can be guessed: use a longer one`
+        )
+      this.#byHash.set(hashToken(text), principal)
+    }
+  }
 }

@@ -1,32 +1,28 @@
-import { join } from 'node:path'
-import {
-  AccessAdministration,
-  AccessControl,
-  type FixedToken,
-  FULL_RIGHTS,
-  hashToken
-} from '../../src/access/index.js'
+import { AccessAdministration, AccessControl, Authenticator } from '../../src/access/index.js'
 import { Administration } from '../../src/cluster/index.js'
 import { Clock, definePlugin, Logger, MetricsSource, type Settings, token } from '../../src/kernel/index.js'
 import { GrpcService } from '../../src/wire/grpc/index.js'
-import { AccessGate } from '../../src/wire/index.js'
+import { AccessGate, Interceptor } from '../../src/wire/index.js'
 import { accessMetrics } from './access-metrics.js'
 import { applicationAdminService } from './application-admin-service.js'
-import { fixedTokens } from './fixed-tokens.js'
-import { readSystemToken } from './system-token.js'
+import { FixedTokens } from './fixed-tokens.js'
+import { messageAudit } from './message-audit.js'
 import { userAdminService } from './user-admin-service.js'
 
 const PREFIX = 'axoniq.axonserver'
 const AccessControlToken = token<AccessControl>('access-control/AccessControl@1')
+const FixedTokensToken = token<FixedTokens>('access-control/FixedTokens@1')
+const RECHECK_INTERVAL_MS = 5_000
 
 /** Access control of this node, for the ports for clients and for HTTP. */
 export default definePlugin({
   name: 'access-control',
   version: '1.0.0',
   kernel: '^0.2.0',
-  provides: [AccessControlToken, AccessGate],
+  provides: [FixedTokensToken, AccessControlToken, AccessGate],
   requires: [AccessAdministration, Administration, Clock, Logger],
-  extends: [GrpcService, MetricsSource],
+  collects: [Authenticator],
+  extends: [Authenticator, Interceptor, GrpcService, MetricsSource],
   register: ({ services, settings }) => {
     services.bind(AccessControlToken, bound => {
       const administration = bound.get(AccessAdministration)
@@ -34,6 +30,7 @@ export default definePlugin({
         isClosed: settings.boolean(`${PREFIX}.accesscontrol.enabled`),
         state: () => administration.state,
         passwords: administration.passwords,
+        authenticators: bound.all(Authenticator),
         loginTtlMs: settings.number(`${PREFIX}.accesscontrol.cache-ttl`),
         clock: bound.get(Clock),
         audit: bound.get(Logger).child({ logger: 'AUDIT.access' })
@@ -42,6 +39,10 @@ export default definePlugin({
       return control
     })
     services.bind(AccessGate, bound => bound.get(AccessControlToken))
+    services.bind(FixedTokensToken, () => new FixedTokens())
+    services.add(Authenticator, bound => bound.get(FixedTokensToken))
+    if (settings.boolean('myelin.audit.messages'))
+      services.add(Interceptor, bound => messageAudit(bound.get(Logger).child({ logger: 'AUDIT.messages' })))
     services.add(GrpcService, bound => applicationAdminService(bound.get(AccessAdministration)))
     services.add(GrpcService, bound => userAdminService(bound.get(AccessAdministration)))
     services.add(MetricsSource, bound =>
@@ -50,11 +51,20 @@ export default definePlugin({
   },
   start: async ({ services, settings, log }) => {
     const control = services.get(AccessControlToken)
-    if (!control.isClosed) return
+    const fixedTokens = services.get(FixedTokensToken)
+    if (!control.isClosed) {
+      for (const { name } of services.all(Authenticator).filter(other => other !== fixedTokens))
+        log.warn(
+          `the authenticator ${name} is not asked, and everybody may do everything: set ${PREFIX}.accesscontrol.enabled=true`
+        )
+      return undefined
+    }
     const problem = openNeighbours(settings, services.get(Administration).nodes().length)
     if (problem !== undefined) throw new Error(problem)
-    control.addTokens([...fixedTokens(settings, log), await systemToken(settings, log)])
+    await fixedTokens.load(settings, log)
+    return services.get(Clock).every(RECHECK_INTERVAL_MS, () => void control.recheck())
   },
+  stop: (_context, rechecks) => rechecks?.cancel(),
   check: async settings => {
     const isOn = settings.boolean(`${PREFIX}.accesscontrol.enabled`)
     const problem = isOn ? openNeighbours(settings, 1) : undefined
@@ -70,13 +80,6 @@ export default definePlugin({
     }
   }
 })
-
-async function systemToken(settings: Settings, log: Logger): Promise<FixedToken> {
-  const given = settings.string(`${PREFIX}.accesscontrol.systemtokenfile`)
-  const file = given ?? join(settings.string(`${PREFIX}.accesscontrol.token-dir`)!, '.token')
-  const text = await readSystemToken(file, given !== undefined, log)
-  return { name: 'system', tokenHash: hashToken(text), grants: FULL_RIGHTS }
-}
 
 /** The problem if a node with access control has other nodes beside it, but no token for them. */
 function openNeighbours(settings: Settings, nodes: number): string | undefined {

@@ -48,7 +48,7 @@ export function contextAdminService(administration: Administration): GrpcService
         `${SERVICE}/GetContext`,
         (request, { rights }) => {
           const { name } = decodeMessage(GetContextRequest, request)
-          rights?.check(name)
+          rights.check(name)
           const found = administration.contexts().find(({ context }) => context === name)
           if (found === undefined) throw new ServerError('AXONIQ-1302', `There is no context ${name}`)
           return contextMessage(administration, found)
@@ -60,7 +60,7 @@ export function contextAdminService(administration: Administration): GrpcService
         async (_request, { rights }) =>
           administration
             .contexts()
-            .filter(({ context }) => rights?.sees(context) !== false)
+            .filter(({ context }) => rights.sees(context))
             .map(context => contextMessage(administration, context)),
         about('AUTHENTICATED')
       ),

@@ -70,7 +70,7 @@ class Subscriber {
 
   #visible(contexts: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
     const { rights } = this.call
-    return rights === undefined ? contexts : new Map([...contexts].filter(([name]) => rights.sees(name)))
+    return new Map([...contexts].filter(([name]) => rights.sees(name)))
   }
 
   #send(context: string, type: ContextUpdateType): void {

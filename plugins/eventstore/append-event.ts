@@ -1,6 +1,6 @@
 import { type ContextStore, checkSize } from '../../src/eventstore/index.js'
 import type { SharedBytes, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { ServerError } from '../../src/wire/index.js'
+import { type Interception, ServerError } from '../../src/wire/index.js'
 import { checkReadable } from './event-size.js'
 
 /** The encoded field 1, `success: true`. It is a valid `Confirmation` and a valid `ConfirmationWithConsistencyMarker`. */
@@ -18,11 +18,13 @@ export class AppendEventCall implements StreamListener {
     private readonly options: {
       /** Limits the bytes of all transactions that are being received. */ readonly budget: SharedBytes
       readonly messageBytesMax: number
+      readonly interception?: Interception
     }
   ) {}
 
-  onMessage(event: Buffer): void {
+  onMessage(received: Buffer): void {
     if (this.#ended) return
+    const event = this.options.interception?.event?.(received, this.call) ?? received
     checkReadable(event, this.options.messageBytesMax)
     const refused = checkSize(this.#events.length + 1, this.#bytes + event.length, this.store.limits)
     if (refused !== undefined) {

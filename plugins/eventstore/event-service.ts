@@ -23,6 +23,7 @@ import {
 import {
   decodeMessage,
   encodeMessage,
+  type Interception,
   type Operation,
   scanEvent,
   scanReadFromLeader
@@ -40,6 +41,7 @@ export interface EventServiceOptions {
   readonly limits: AppendLimits
   /** axoniq.axonserver.max-message-size */
   readonly messageBytesMax: number
+  readonly interception?: Interception
 }
 
 const SNAPSHOTS_PER_READ = 16
@@ -60,9 +62,10 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
     unaryMethod(
       `${SERVICE}/AppendSnapshot`,
       async (request, call) => {
-        checkReadable(request, options.messageBytesMax)
+        const snapshot = options.interception?.snapshot?.(request, call) ?? request
+        checkReadable(snapshot, options.messageBytesMax)
         const { stats } = store(call)
-        await stats.snapshotAppends.watch(() => store(call).parts.snapshots.append(request))
+        await stats.snapshotAppends.watch(() => store(call).parts.snapshots.append(snapshot))
         return CONFIRMED
       },
       { place: 'leader', operation: 'APPEND_SNAPSHOT' }

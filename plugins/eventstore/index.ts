@@ -19,6 +19,7 @@ import {
 } from '../../src/kernel/index.js'
 import { FileSystem, journalDirectory, KeyValueStore } from '../../src/storage/index.js'
 import { GrpcService, messageBytesMax, SharedBytes } from '../../src/wire/grpc/index.js'
+import { interceptionOf } from '../../src/wire/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
 import { eventStoreMetrics } from './metrics.js'
@@ -47,11 +48,15 @@ export default definePlugin({
         stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
         budget,
         limits: limitsOf(settings),
+        interception: interceptionOf(bound, settings),
         messageBytesMax: messageBytesMax(settings)
       })
     )
     services.add(GrpcService, bound =>
-      schedulerService(bound.get(EventStoreToken), { messageBytesMax: messageBytesMax(settings) })
+      schedulerService(bound.get(EventStoreToken), {
+        interception: interceptionOf(bound, settings),
+        messageBytesMax: messageBytesMax(settings)
+      })
     )
     services.add(HealthCheck, bound => eventStoreHealth(bound.get(EventStoreToken)))
     services.add(MetricsSource, bound =>

@@ -11,6 +11,7 @@ import {
   decodeMessage,
   embeddedMessage,
   encodeMessage,
+  type Interception,
   type Operation,
   ServerError
 } from '../../src/wire/index.js'
@@ -23,11 +24,15 @@ const EventField = { schedule: 2, reschedule: 3 } as const
 /** io.axoniq.axonserver.grpc.event.EventScheduler */
 export function schedulerService(
   eventStore: EventStore,
-  { messageBytesMax }: { readonly messageBytesMax: number }
+  {
+    messageBytesMax,
+    interception
+  }: { readonly messageBytesMax: number; readonly interception?: Interception }
 ): GrpcService {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
-  const eventOf = (request: Buffer, field: number): Buffer => {
-    const event = eventIn(request, field)
+  const eventOf = (request: Buffer, field: number, call: ServerCall): Buffer => {
+    const received = eventIn(request, field)
+    const event = interception?.event?.(received, call) ?? received
     checkReadable(event, messageBytesMax)
     return event
   }
@@ -36,13 +41,17 @@ export function schedulerService(
       leaderMethod('ScheduleEvent', 'SCHEDULE_EVENT', async (request, call) => {
         const { instant } = decodeMessage(ScheduleEventRequest, request)
         return scheduleToken(
-          await store(call).parts.schedules.schedule(instant, eventOf(request, EventField.schedule))
+          await store(call).parts.schedules.schedule(instant, eventOf(request, EventField.schedule, call))
         )
       }),
       leaderMethod('RescheduleEvent', 'RESCHEDULE_EVENT', async (request, call) => {
         const { instant, token } = decodeMessage(RescheduleEventRequest, request)
         return scheduleToken(
-          await store(call).parts.schedules.schedule(instant, eventOf(request, EventField.reschedule), token)
+          await store(call).parts.schedules.schedule(
+            instant,
+            eventOf(request, EventField.reschedule, call),
+            token
+          )
         )
       }),
       leaderMethod('CancelScheduledEvent', 'CANCEL_SCHEDULED_EVENT', async (request, call) => {

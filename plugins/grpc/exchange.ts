@@ -10,9 +10,10 @@ import {
 import { CallFault, type CallListener, type TransportCall } from '../../src/wire/http2/index.js'
 import {
   type AccessGate,
-  type CallRights,
+  anonymousRights,
+  CallRights,
   GrpcStatus,
-  letIn,
+  type Identity,
   MalformedMessageError,
   ServerError
 } from '../../src/wire/index.js'
@@ -35,19 +36,22 @@ export type ExchangeSubject = Pick<GrpcMethod, 'path' | 'kind' | 'anyContext' | 
 export abstract class Exchange implements ServerCall, CallListener {
   readonly path: string
   readonly context: string
-  rights: CallRights | undefined
+  rights: CallRights
+  /** The service has paused the call. */
+  protected isPaused = false
   #over = false
   #gone = false
   #letGo: (() => void) | undefined
 
   constructor(
     protected readonly call: TransportCall,
-    subject: ExchangeSubject,
+    private readonly subject: ExchangeSubject,
     protected readonly counters: MethodCounters,
     protected readonly options: ExchangeOptions
   ) {
     this.path = subject.path
     this.context = contextOf(call.metadata)
+    this.rights = anonymousRights(options.access)
     counters.calls++
     counters.active++
   }
@@ -69,6 +73,18 @@ export abstract class Exchange implements ServerCall, CallListener {
     return this.#over
   }
 
+  /** Checks caller and context before any message is read, and then gives the call to the service. */
+  open(): void {
+    try {
+      const identity = this.#identify()
+      if (identity instanceof Promise) this.#admitLater(identity)
+      else this.#admit(identity)
+    } catch (error) {
+      this.fail(error)
+    }
+    if (!this.#over) this.call.start(this, this.subject.kind)
+  }
+
   fail(error: unknown): void {
     if (this.#over) return
     if (error instanceof CallFault) {
@@ -88,6 +104,8 @@ export abstract class Exchange implements ServerCall, CallListener {
   abstract onMessage(message: Buffer): void
   abstract onEnd(): void
   abstract onDrain(): void
+  /** The call has passed all checks; its messages follow. */
+  protected abstract onAdmitted(): void
   /** Tells the service, once, that the caller gets no more answers. True: the service goes on, and will end the call later. */
   protected abstract release(): boolean
 
@@ -105,19 +123,6 @@ export abstract class Exchange implements ServerCall, CallListener {
       isWorking = this.release()
     })
     return isWorking
-  }
-
-  /** Checks access and context before any message is read. False: the call has ended with an error. */
-  protected admit(subject: ExchangeSubject): boolean {
-    try {
-      if (this.options.access !== undefined) this.#letIn(subject, this.options.access)
-      const refusal = refusalOf(subject, this.context, this.options.gate)
-      if (refusal === undefined) return true
-      throw refusal
-    } catch (error) {
-      this.fail(error)
-      return false
-    }
   }
 
   protected finish(status: GrpcStatus, description: string, errorCode?: string): void {
@@ -143,17 +148,43 @@ export abstract class Exchange implements ServerCall, CallListener {
     }
   }
 
-  #letIn({ kind, anyContext, operation = 'AUTHENTICATED' }: ExchangeSubject, gate: AccessGate): void {
+  /** Undefined: access control is off, or the method is open to everyone. */
+  #identify(): Identity | Promise<Identity> | undefined {
+    const { access, clientAt } = this.options
+    if (access === undefined || this.subject.operation === 'OPEN') return undefined
     const { metadata, peer } = this.call
-    const token = metadata.get('axoniq-access-token') ?? metadata.get('access-token')
+    return access.identify({
+      token: metadata.get('axoniq-access-token') ?? metadata.get('access-token'),
+      authorization: metadata.get('authorization'),
+      certificate: clientAt?.(peer),
+      from: peer.slice(0, peer.lastIndexOf(':'))
+    })
+  }
+
+  /** Flow control holds the messages back while an authenticator is asked. */
+  #admitLater(identified: Promise<Identity>): void {
+    this.call.pause()
+    identified
+      .then(identity => {
+        if (!this.#over) this.#admit(identity)
+        if (!this.#over && !this.isPaused) this.call.resume()
+      })
+      .catch((error: unknown) => this.abort(() => this.fail(error)))
+  }
+
+  #admit(identity: Identity | undefined): void {
+    if (identity !== undefined) this.#checkRights(identity)
+    const refusal = refusalOf(this.subject, this.context, this.options.gate)
+    if (refusal !== undefined) throw refusal
+    this.onAdmitted()
+  }
+
+  #checkRights(identity: Identity): void {
+    const { kind, anyContext, operation = 'AUTHENTICATED' } = this.subject
     const context = anyContext ? undefined : this.context
-    const certificate = this.options.clientAt?.(peer)
-    const from = peer.slice(0, peer.lastIndexOf(':'))
-    this.rights = letIn(gate, { token, certificate, from }, { operation, context })
-    if (this.rights === undefined || kind === 'unary') return
-    const { identity } = this.rights
-    const refuse = (error: ServerError) => this.abort(() => this.fail(error))
-    this.#letGo = gate.hold({ identity, operation, context, refuse })
+    this.rights = new CallRights(this.options.access!, identity, operation)
+    this.rights.check(context)
+    if (kind !== 'unary') this.#letGo = this.rights.hold(context, error => this.abort(() => this.fail(error)))
   }
 
   #close(): void {

@@ -16,7 +16,7 @@ import {
   messageBytesMax,
   waitForLeaderMs
 } from '../../src/wire/grpc/index.js'
-import { AccessGate, closedGate, Tls, tlsOfPort } from '../../src/wire/index.js'
+import { AccessGate, closedGate, Interceptor, Tls, tlsOfPort } from '../../src/wire/index.js'
 import { Gateway, type GatewayOptions, GatewayToken } from './gateway.js'
 import type { TransportName } from './grpc-server.js'
 
@@ -29,7 +29,8 @@ export default definePlugin({
   kernel: '^0.2.0',
   requires: [Logger, Clock],
   optional: [Tls, AccessGate, ContextGate, ContextPlaces, NodeCalls, ClientMethods],
-  collects: [GrpcService, HealthCheck],
+  // The services run the interceptors, whose plugins must have started before the first call.
+  collects: [Interceptor, GrpcService, HealthCheck],
   extends: [MetricsSource],
   provides: [GatewayToken, GrpcEndpoint],
   // Above the maximum of `myelin.grpc.drain-timeout`, so that the drain timeout takes effect first.
@@ -60,7 +61,8 @@ export default definePlugin({
     // Other nodes forward appends here until this node has handed over its last leadership, which may be after this port has closed.
     services.find(ClientMethods)?.serve(
       served.flatMap(({ methods }) => methods),
-      gate
+      gate,
+      services.find(AccessGate)
     )
   },
   stop: ({ services }) => services.get(GatewayToken).stop()

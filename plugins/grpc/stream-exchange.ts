@@ -14,12 +14,8 @@ export class StreamExchange extends Exchange implements StreamCall {
     this.#method = method
   }
 
-  open(): void {
-    if (!this.admit(this.#method)) return
-    this.guarded(() => {
-      this.#listener = this.#method.open(this)
-    })
-    if (!this.over) this.call.start(this, this.#method.kind)
+  protected override onAdmitted(): void {
+    this.#listener = this.#method.open(this)
   }
 
   onMessage(message: Buffer): void {
@@ -66,11 +62,15 @@ export class StreamExchange extends Exchange implements StreamCall {
   }
 
   pause(): void {
+    this.isPaused = true
     this.call.pause()
   }
 
   resume(): void {
-    this.call.resume()
+    this.isPaused = false
+    // Inside `open`, the service has no listener yet for the messages that have waited for an authenticator.
+    if (this.#listener !== undefined) this.call.resume()
+    else queueMicrotask(() => this.isPaused || this.call.resume())
   }
 
   protected override release(): boolean {

@@ -16,9 +16,7 @@ export class UnaryExchange extends Exchange implements UnaryCall {
     this.#method = method
   }
 
-  open(): void {
-    if (this.admit(this.#method)) this.call.start(this, 'unary')
-  }
+  protected override onAdmitted(): void {}
 
   onMessage(message: Buffer): void {
     this.counters.messagesReceived++

@@ -3,8 +3,9 @@ import type { CommandHandlerStream, Messaging } from '../../src/messaging/index.
 import { CommandSubscription } from '../../src/wire/generated/command.js'
 import { FlowControl } from '../../src/wire/generated/common.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { decodeMessage } from '../../src/wire/index.js'
+import { decodeMessage, type Interception } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
+import { interceptedCommand } from './intercepted-methods.js'
 
 const service = '/io.axoniq.axonserver.grpc.command.CommandService'
 /** command.proto, `CommandProviderOutbound`: what a handler sends; `outboundAck` is `CommandProviderInbound.ack`. */
@@ -19,7 +20,11 @@ const fields = {
 }
 
 /** io.axoniq.axonserver.grpc.command.CommandService */
-export function commandService(messaging: Messaging, log: Logger): GrpcService {
+export function commandService(
+  messaging: Messaging,
+  log: Logger,
+  interception: Interception = {}
+): GrpcService {
   return {
     methods: [
       {
@@ -32,7 +37,9 @@ export function commandService(messaging: Messaging, log: Logger): GrpcService {
         path: `${service}/Dispatch`,
         kind: 'unary',
         operation: 'DISPATCH_COMMAND',
-        handle: (command, call) => {
+        handle: (received, call) => {
+          const command = interceptedCommand(received, call, interception.command)
+          if (command === undefined) return
           const pending = messaging.commands.dispatch(call.context, command, response => call.reply(response))
           if (pending !== undefined) call.onCancel(() => messaging.commands.abandon(pending))
         }

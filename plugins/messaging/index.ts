@@ -3,6 +3,7 @@ import { Clock, definePlugin, HealthCheck, Logger, MetricsSource } from '../../s
 import { Messaging, MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { GrpcService } from '../../src/wire/grpc/index.js'
+import { interceptionOf } from '../../src/wire/index.js'
 import { commandHealth } from './command-health.js'
 import { commandMetrics } from './command-metrics.js'
 import { commandService } from './command-service.js'
@@ -45,17 +46,24 @@ export default definePlugin({
       return messaging
     })
     services.add(GrpcService, bound =>
-      commandService(bound.get(MessagingToken), bound.get(Logger).child({ logger: grpcLogger }))
+      commandService(
+        bound.get(MessagingToken),
+        bound.get(Logger).child({ logger: grpcLogger }),
+        interceptionOf(bound, settings)
+      )
     )
     services.add(GrpcService, bound =>
       platformService(bound.get(MessagingToken), bound.get(Logger).child({ logger: grpcLogger }))
     )
     services.add(GrpcService, bound =>
-      queryService({
-        queries: bound.get(MessagingToken).queries,
-        nodeName: bound.get(MessagingToken).node.name,
-        log: bound.get(Logger).child({ logger: grpcLogger })
-      })
+      queryService(
+        {
+          queries: bound.get(MessagingToken).queries,
+          nodeName: bound.get(MessagingToken).node.name,
+          log: bound.get(Logger).child({ logger: grpcLogger })
+        },
+        interceptionOf(bound, settings)
+      )
     )
     services.add(GrpcService, bound => processorAdminService(bound.get(MessagingToken).processors))
     services.add(NodeService, bound => bound.get(MessagingToken).peers ?? { methods: [] })

@@ -35,7 +35,7 @@ export function platformService(messaging: Messaging, log: Logger): GrpcService 
           return messaging.served.isInCluster
         },
         handle: (request, call) => {
-          call.rights?.check(call.context)
+          call.rights.check(call.context)
           call.reply(placeClient(messaging, call.context, decodeMessage(ClientIdentification, request)))
         }
       },

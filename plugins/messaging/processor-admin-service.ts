@@ -100,7 +100,7 @@ function many(
 }
 
 function visible(processors: readonly ProcessorStatus[], { rights }: ServerCall): ProcessorStatus[] {
-  return processors.filter(({ context }) => rights?.may(context) !== false)
+  return processors.filter(({ context }) => rights.may(context))
 }
 
 function actionResult(outcome: InstructionOutcome): Buffer {
@@ -113,7 +113,7 @@ function actionResult(outcome: InstructionOutcome): Buffer {
 function identityOf(identifier: EventProcessorIdentifier | undefined, call: ServerCall): ProcessorIdentity {
   const { processorName = '', tokenStoreIdentifier = '', contextName = '' } = identifier ?? {}
   const context = contextName === '' ? call.context : contextName
-  call.rights?.check(context)
+  call.rights.check(context)
   return { name: processorName, tokenStoreIdentifier, context }
 }
 

@@ -1,11 +1,13 @@
 import type { ActiveQuery, Queries } from '../../src/messaging/index.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import type { Intercept, Interception } from '../../src/wire/index.js'
+import { interceptedQuery, interceptedSubscription } from './intercepted-methods.js'
 import { openQueryStream, type QueryServiceOptions } from './query-stream.js'
 
 const service = '/io.axoniq.axonserver.grpc.query.QueryService'
 
 /** io.axoniq.axonserver.grpc.query.QueryService */
-export function queryService(options: QueryServiceOptions): GrpcService {
+export function queryService(options: QueryServiceOptions, interception: Interception = {}): GrpcService {
   const { queries } = options
   return {
     methods: [
@@ -19,13 +21,18 @@ export function queryService(options: QueryServiceOptions): GrpcService {
         path: `${service}/Query`,
         kind: 'serverStream',
         operation: 'DISPATCH_QUERY',
-        open: call => new QueryCall(call, queries)
+        open: call => new QueryCall(call, queries, interception.query)
       },
       {
         path: `${service}/Subscription`,
         kind: 'bidiStream',
         operation: 'DISPATCH_SUBSCRIPTION_QUERY',
-        open: call => queries.openSubscription(call.context, call, clientIdOf(call))
+        open: call =>
+          interceptedSubscription(
+            queries.openSubscription(call.context, call, clientIdOf(call)),
+            call,
+            interception.subscriptionRequest
+          )
       }
     ]
   }
@@ -42,11 +49,14 @@ class QueryCall implements StreamListener {
 
   constructor(
     private readonly call: StreamCall,
-    private readonly queries: Queries
+    private readonly queries: Queries,
+    private readonly intercept: Intercept | undefined
   ) {}
 
-  onMessage(request: Buffer): void {
+  onMessage(received: Buffer): void {
     try {
+      const request = interceptedQuery(received, this.call, this.intercept)
+      if (request === undefined) return
       this.#query = this.queries.query(this.call.context, request, this.call, clientIdOf(this.call))
     } catch (error) {
       this.call.fail(error)

@@ -17,7 +17,15 @@ import {
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
 import { journalDirectory } from '../../src/storage/index.js'
-import { AccessGate, anonymousRights, closedGate, HttpRoutes, Tls, tlsOfPort } from '../../src/wire/index.js'
+import {
+  AccessGate,
+  anonymousRights,
+  closedGate,
+  HttpRoutes,
+  Interceptor,
+  Tls,
+  tlsOfPort
+} from '../../src/wire/index.js'
 import { accountRoutes } from './access/account-routes.js'
 import { guard } from './access/guard.js'
 import { loginRoutes } from './access/login-routes.js'
@@ -65,7 +73,7 @@ export default definePlugin({
     ConfigurationReport
   ],
   optional: [Tls, AccessGate, ClusterWait],
-  collects: [HttpRoutes, HealthCheck, MetricsSource],
+  collects: [Interceptor, HttpRoutes, HealthCheck, MetricsSource],
   start: async ({ services, settings, log }) => {
     const options = restOptions(settings)
     const { hosts, port, contextPath, trustProxy, connectionsMax, actuatorPort } = options

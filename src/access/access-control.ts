@@ -11,8 +11,11 @@ import {
 import { NAME_CHARACTERS_MAX } from './access-change.js'
 import type { AccessState } from './access-records.js'
 import { Attempts } from './attempts.js'
-import { allows } from './grants.js'
-import { type FixedToken, KnownCallers } from './known-callers.js'
+import { AuthenticatedCallers } from './authenticated-callers.js'
+import type { Authenticator } from './authenticator.js'
+import { AuthenticatorChain } from './authenticator-chain.js'
+import { allows, type Grants } from './grants.js'
+import { KnownCallers } from './known-callers.js'
 import { LoginMemory } from './login-memory.js'
 import { networkOf } from './network-of.js'
 import type { Passwords } from './passwords.js'
@@ -23,7 +26,8 @@ export interface AccessControlOptions {
   /** The applications and users of the cluster. Returns another object after each change. */
   readonly state: () => AccessState
   readonly passwords: Passwords
-  /** How long a correct password is remembered. */
+  readonly authenticators?: readonly Authenticator[]
+  /** How long a correct password, or the answer of an authenticator, is remembered. */
   readonly loginTtlMs: number
   readonly clock: Clock
   /** Gets a line for every login, and a limited number of lines for refusals. */
@@ -37,9 +41,10 @@ export type RefusalReason =
   | 'wrong password'
   | 'too many attempts'
 
-/** Identifies callers and checks their rights, with the applications and users of the cluster and the tokens of this node. */
+/** Identifies callers and checks their rights, with the applications and users of the cluster and the authenticators of this node. */
 export class AccessControl implements AccessGate {
   readonly refusals = new Map<RefusalReason, number>()
+  readonly authenticated: AuthenticatedCallers
   readonly #attempts: Attempts
   readonly #held = new Set<HeldCall>()
   /** Limits the log lines for unknown callers, separately, so that these cannot use up the lines for known ones. */
@@ -47,8 +52,6 @@ export class AccessControl implements AccessGate {
   /** Limits the log lines for known callers that lack a right. */
   readonly #lacking: RefusalLines
   readonly #logins: LoginMemory
-  /** Callers whose tokens come from properties and files. */
-  #fixed: readonly FixedToken[] = []
   #known: KnownCallers
 
   constructor(private readonly options: AccessControlOptions) {
@@ -56,7 +59,9 @@ export class AccessControl implements AccessGate {
     this.#strangers = new RefusalLines(options.clock)
     this.#lacking = new RefusalLines(options.clock)
     this.#logins = new LoginMemory(options.clock, options.loginTtlMs)
-    this.#known = new KnownCallers(options.state(), this.#fixed)
+    const chain = new AuthenticatorChain(options.authenticators ?? [], options.clock, options.audit)
+    this.authenticated = new AuthenticatedCallers(chain, options.clock, options.loginTtlMs)
+    this.#known = new KnownCallers(options.state())
   }
 
   get isClosed(): boolean {
@@ -67,22 +72,14 @@ export class AccessControl implements AccessGate {
     return this.#held.size
   }
 
-  /** Adds callers that only this node knows. */
-  addTokens(tokens: readonly FixedToken[]): void {
-    this.#fixed = [...this.#fixed, ...tokens]
-    this.#known = new KnownCallers(this.options.state(), this.#fixed)
-  }
-
-  identify({ token, certificate, from }: Credentials): Identity {
-    const known = this.#callers()
-    if (token !== undefined && token !== '') {
-      const found = known.byToken(token)
-      if (found !== undefined) return found
-      throw this.#refuse('unknown token', { from }, 'The access token is not known here')
-    }
-    const certified = certificate === undefined ? undefined : known.application(certificate)
-    if (certified !== undefined) return certified
-    throw this.#refuse('no token', { from }, 'This server wants an access token', 'AXONIQ-1000')
+  identify(credentials: Credentials): Identity | Promise<Identity> {
+    const { authenticated } = this
+    const found =
+      authenticated.remembered(credentials) ??
+      this.#application(credentials) ??
+      authenticated.ask(credentials)
+    if (found instanceof Promise) return found.then(identity => identity ?? this.#refuseStranger(credentials))
+    return found ?? this.#refuseStranger(credentials)
   }
 
   async login(name: string, password: string, from: string): Promise<Identity> {
@@ -101,21 +98,26 @@ export class AccessControl implements AccessGate {
       throw this.#refuse('too many attempts', { user: name, from }, message)
     }
     refuseHaste()
+    const question = { user: name, password, from }
+    const remembered = user === undefined ? this.authenticated.remembered(question) : undefined
+    if (remembered !== undefined) return remembered
     const isRight = await this.options.passwords.verify(password, user?.shown)
+    // Authenticators come after the slow check, so that guesses reach them no faster. They never get the password of a registered user.
+    const other = user === undefined ? await this.authenticated.ask(question) : undefined
     // Checked again after the wait: otherwise an attacker could test many passwords at the same time.
     refuseHaste()
-    if (isRight) {
+    if (isRight || other !== undefined) {
       this.#attempts.succeeded(...keys)
-      this.#logins.remember(name, password, user!.shown!)
+      if (isRight) this.#logins.remember(name, password, user!.shown!)
       this.options.audit.info({ from }, `[${name}] logged in`)
-      return user!
+      return other ?? user!
     }
     this.#attempts.failed(...keys)
     throw this.#refuse('wrong password', { user: name, from }, 'User name or password is wrong')
   }
 
   may(identity: Identity, operation: Operation, context: string | undefined): boolean {
-    const grants = this.#callers().grantsOf(identity)
+    const grants = this.#grantsOf(identity)
     return grants !== undefined && allows(grants, operation, context)
   }
 
@@ -139,15 +141,37 @@ export class AccessControl implements AccessGate {
     }
   }
 
+  /** Call this every few seconds. Asks the authenticators again about the callers of open calls, and ends those that they refuse now. */
+  async recheck(): Promise<void> {
+    const identities = new Set<Identity>()
+    for (const { identity } of this.#held) if (identity.roles !== undefined) identities.add(identity)
+    await Promise.all([...identities].map(identity => this.authenticated.recheck(identity)))
+    if (identities.size > 0) this.changed()
+  }
+
+  #application({ token, certificate }: Credentials): Identity | undefined {
+    if (token) return this.#callers().byToken(token)
+    return certificate === undefined ? undefined : this.#callers().application(certificate)
+  }
+
+  #refuseStranger({ token, from }: Credentials): never {
+    if (token) throw this.#refuse('unknown token', { from }, 'The access token is not known here')
+    throw this.#refuse('no token', { from }, 'This server wants an access token', 'AXONIQ-1000')
+  }
+
+  #grantsOf(identity: Identity): Grants | undefined {
+    return (identity.roles === undefined ? this.#callers() : this.authenticated).grantsOf(identity)
+  }
+
   #callers(): KnownCallers {
     const state = this.options.state()
-    if (this.#known.state !== state) this.#known = new KnownCallers(state, this.#fixed)
+    if (this.#known.state !== state) this.#known = new KnownCallers(state)
     return this.#known
   }
 
   #lackOf(identity: Identity, operation: Operation, context = 'any'): ServerError {
     const { name } = identity
-    if (this.#callers().grantsOf(identity) === undefined)
+    if (this.#grantsOf(identity) === undefined)
       return this.#refuse(
         'unknown token',
         { user: name },

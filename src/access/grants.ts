@@ -14,8 +14,6 @@ export interface Grant {
 
 export type Grants = readonly Grant[]
 
-export const FULL_RIGHTS: Grants = [{ context: EVERY_CONTEXT, roles }]
-
 /** Reads `ROLE@context`, or `ROLE` for every context. Throws AXONIQ-2510 for an unknown role. */
 export function parseGrants(texts: readonly string[]): Grants {
   const byContext = new Map<string, Set<Role>>()

@@ -8,9 +8,8 @@ export {
   type UserRecord
 } from './access-records.js'
 export { hashToken, keptOf, newToken } from './access-token.js'
+export { type AuthenticationRequest, Authenticator, type Principal } from './authenticator.js'
 export {
-  EVERY_CONTEXT,
-  FULL_RIGHTS,
   formatGrants,
   type Grant,
   type Grants,
@@ -18,7 +17,6 @@ export {
   parseGrants,
   seesContext
 } from './grants.js'
-export type { FixedToken } from './known-callers.js'
 export { networkOf } from './network-of.js'
 export { Passwords } from './passwords.js'
 export { RefusalLines } from './refusal-lines.js'

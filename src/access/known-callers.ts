@@ -3,34 +3,22 @@ import type { AccessState } from './access-records.js'
 import { hashToken } from './access-token.js'
 import type { Grants } from './grants.js'
 
-/** A caller whose token comes from a property or a file. */
-export interface FixedToken {
-  readonly name: string
-  readonly tokenHash: string
-  readonly grants: Grants
-}
-
 interface Caller extends Identity {
   readonly grants: Grants
 }
 
 const REMEMBERED_MAX = 10_000
 
-/** Index of all known callers for one `AccessState`. A new state needs a new index. */
+/** Index of the applications and users for one `AccessState`. A new state needs a new index. */
 export class KnownCallers {
   readonly #byHash = new Map<string, Caller>()
   readonly #byId = new Map<string, Caller>()
   /** Valid tokens that were used before, so that they need not be hashed again. */
   readonly #byToken = new Map<string, Caller>()
 
-  constructor(
-    readonly state: AccessState,
-    fixed: readonly FixedToken[]
-  ) {
+  constructor(readonly state: AccessState) {
     for (const { name, tokenHash, grants } of state.applications)
       this.#add({ id: applicationId(name), name, grants }, tokenHash)
-    for (const { name, tokenHash, grants } of fixed)
-      this.#add({ id: `token/${name}`, name, grants }, tokenHash)
     for (const user of state.users) {
       const { name, password, grants } = user
       this.#byId.set(userId(name), { id: userId(name), name, shown: password, grants })

@@ -10,6 +10,7 @@ export type {
   HandlerListener,
   HandlerRegistration
 } from './clients/handler-registration.js'
+export { commandError } from './command/command-error.js'
 export { CommandHandlerStream, type CommandSubscriptionRequest } from './command/command-handler-stream.js'
 export { CommandRouter, type CommandRouterOptions } from './command/command-router.js'
 export type { CommandStats } from './command/command-stats.js'
@@ -49,6 +50,7 @@ export type {
 export type { ActiveQuery } from './query/active-query.js'
 export { Queries, type QueryPorts } from './query/queries.js'
 export type { QueryContext } from './query/query-context.js'
+export { queryError } from './query/query-error.js'
 export type { QueryHandlerStream } from './query/query-handler-stream.js'
 export { defaultQueryOptions, type QueryOptions } from './query/query-options.js'
 export type { QueryRegistration } from './query/query-registration.js'

@@ -9,7 +9,6 @@ export { type CallNodeOptions, callNode, NodeCallError } from './calls/call-node
 export { InboundCalls, type InboundCallsOptions } from './calls/inbound-calls.js'
 export { OutboundCalls } from './calls/outbound-calls.js'
 export { RefusedCall } from './calls/refused-call.js'
-export { CALLER_HEADER } from './calls/served-call.js'
 export { Forwarding, type ForwardingOptions } from './forwarding/forwarding.js'
 export * from './frames/index.js'
 export {

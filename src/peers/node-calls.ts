@@ -17,7 +17,7 @@ export interface NodeCallRequest {
   readonly context?: string
   /** `messages`, unless given. Calls with much data use `data`, so that they do not delay the others. */
   readonly lane?: 'messages' | 'data'
-  /** The client on whose behalf the node calls, where access control has identified it. */
+  /** The client on whose behalf the node calls, from `encodeCaller`. */
   readonly caller?: string
 }
 

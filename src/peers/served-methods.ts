@@ -1,10 +1,17 @@
 import { token } from '../kernel/index.js'
 import { type ContextGate, type GrpcMethod, refusalOf } from '../wire/grpc/index.js'
-import { GrpcStatus, ServerError } from '../wire/index.js'
+import {
+  type AccessGate,
+  ALL_RIGHTS,
+  type CallRights,
+  forwardedRights,
+  GrpcStatus,
+  ServerError
+} from '../wire/index.js'
 
 /** Methods for clients. Other nodes call them, too, for their clients. The plugin that serves clients registers them when it is ready. */
 export interface ClientMethods {
-  serve(methods: readonly GrpcMethod[], gate?: ContextGate): void
+  serve(methods: readonly GrpcMethod[], gate?: ContextGate, access?: AccessGate): void
 }
 
 export const ClientMethods = token<ClientMethods>('peers/ClientMethods@1')
@@ -16,6 +23,7 @@ export class ServedMethods implements ClientMethods {
   #nodeMethods: () => readonly GrpcMethod[] | undefined = () => []
   #forNodes: MethodTable | undefined
   #forClients: MethodTable | undefined
+  #access: AccessGate | undefined
   #gate: ContextGate | undefined
 
   constructor(private readonly node: string) {}
@@ -26,9 +34,10 @@ export class ServedMethods implements ClientMethods {
     this.#forNodes = undefined
   }
 
-  serve(methods: readonly GrpcMethod[], gate?: ContextGate): void {
+  serve(methods: readonly GrpcMethod[], gate?: ContextGate, access?: AccessGate): void {
     this.#forClients = tableOf(methods)
     this.#gate = gate
+    this.#access = access
   }
 
   /** Throws a `ServerError` if the method is missing or refused. The call has had no effect then. */
@@ -39,6 +48,13 @@ export class ServedMethods implements ClientMethods {
     const refusal = refusalOf(method, context, this.#gate)
     if (refusal !== undefined) throw refusal
     return method
+  }
+
+  /** A node that calls a method for nodes in its own name may do everything. All other calls have the rights of a client. */
+  rightsOf(method: GrpcMethod, context: string, caller: string | undefined): CallRights {
+    const { path, anyContext, operation = 'AUTHENTICATED' } = method
+    if (caller === undefined && this.#forNodes?.has(path)) return ALL_RIGHTS
+    return forwardedRights(caller, { operation, context: anyContext ? undefined : context }, this.#access)
   }
 
   #missing(path: string): ServerError {

@@ -9,10 +9,9 @@ export {
   ALL_RIGHTS,
   anonymousRights,
   CallRights,
-  type CheckedCall,
-  letIn,
   NO_RIGHTS
 } from './access/call-rights.js'
+export { CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwarded-caller.js'
 export { type Operation, operations } from './access/operation.js'
 export { isRole, type Role, roles } from './access/role.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
@@ -34,6 +33,8 @@ export type {
   ParameterDescription,
   RouteDescription
 } from './http/route-description.js'
+export { type Intercept, type Interception, interceptionOf } from './intercept/interception.js'
+export { type InterceptedMessage, Interceptor } from './intercept/interceptor.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export {
   type CommandHead,

@@ -3,8 +3,6 @@ import {
   AccessControl,
   type AccessState,
   changeAccess,
-  FULL_RIGHTS,
-  hashToken,
   keptOf,
   NOBODY,
   Passwords,
@@ -12,7 +10,7 @@ import {
   withoutContext
 } from '../../src/access/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
-import type { ServerError } from '../../src/wire/index.js'
+import type { Identity, ServerError } from '../../src/wire/index.js'
 
 const TOKEN = 'a-token-that-is-long-enough'
 const contexts = new Set(['_admin', 'orders', 'bills'])
@@ -32,6 +30,12 @@ function controlWith(state: AccessState) {
     isClosed: true,
     state: () => world.state,
     passwords,
+    authenticators: [
+      {
+        name: 'fixed',
+        authenticate: ({ token }) => (token === 's' ? { name: 'system', roles: ['ADMIN'] } : undefined)
+      }
+    ],
     loginTtlMs: 30_000,
     clock,
     audit: silentLogger
@@ -48,7 +52,7 @@ t.test('a caller is identified by its token, and its roles decide what it may do
   t.throws(() => control.identify({ from: 'x' }), { code: 'AXONIQ-1000' })
   t.throws(() => control.identify({ token: TOKEN, from: 'x' }), { code: 'AXONIQ-1001' })
   change(application('shop', TOKEN, 'PUBLISH_EVENTS@orders'))
-  const identity = control.identify({ token: TOKEN, from: 'x' })
+  const identity = control.identify({ token: TOKEN, from: 'x' }) as Identity
   t.equal(identity.name, 'shop')
   t.equal(control.identify({ token: TOKEN, from: 'x' }), identity, 'a second call gets the cached identity')
   control.check(identity, 'APPEND_EVENT', 'orders')
@@ -57,8 +61,7 @@ t.test('a caller is identified by its token, and its roles decide what it may do
     message: /shop may not do APPEND_EVENT in context bills: it needs PUBLISH_EVENTS or/
   })
   t.same(Object.fromEntries(control.refusals), { 'no token': 1, 'unknown token': 1, 'missing role': 1 })
-  control.addTokens([{ name: 'system', tokenHash: hashToken('s'), grants: FULL_RIGHTS }])
-  control.check(control.identify({ token: 's', from: 'x' }), 'CREATE_CONTEXT', undefined)
+  control.check(control.identify({ token: 's', from: 'x' }) as Identity, 'CREATE_CONTEXT', undefined)
 })
 
 t.test('calls end when their caller loses the role they need, and other calls continue', async t => {
@@ -67,7 +70,7 @@ t.test('calls end when their caller loses the role they need, and other calls co
   const ended: string[] = []
   const hold = (operation: 'LIST_EVENTS' | 'AUTHENTICATED', context: string) =>
     control.hold({
-      identity: control.identify({ token: TOKEN, from: 'x' }),
+      identity: control.identify({ token: TOKEN, from: 'x' }) as Identity,
       operation,
       context,
       refuse: (error: ServerError) => ended.push(`${operation} ${error.code}`)
@@ -87,7 +90,7 @@ t.test('calls end when their caller loses the role they need, and other calls co
     { code: 'AXONIQ-1001' },
     'the old token is refused'
   )
-  const identity = control.identify({ certificate: 'shop', from: 'x' })
+  const identity = control.identify({ certificate: 'shop', from: 'x' }) as Identity
   control.hold({ identity, operation: 'AUTHENTICATED', context: 'bills', refuse: () => ended.push('last') })
   change({ kind: 'renewToken', name: 'shop', ...keptOf('a-third-token-long-enough') })
   t.equal(control.held, 1, 'a new token does not end calls that use a certificate')

@@ -1,7 +1,10 @@
 import t from 'tap'
 import { allows, seesContext } from '../../src/access/grants.js'
-import { FULL_RIGHTS, formatGrants, joinGrants, parseGrants } from '../../src/access/index.js'
+import { formatGrants, joinGrants, parseGrants } from '../../src/access/index.js'
 import type { Operation } from '../../src/wire/index.js'
+import { roles as ALL_ROLES } from '../../src/wire/index.js'
+
+const FULL_RIGHTS = parseGrants(ALL_ROLES)
 
 t.test('roles are written as ROLE@context; without a context they apply to all contexts', async t => {
   const grants = parseGrants(['READ_EVENTS@orders', 'USE_CONTEXT', 'PUBLISH_EVENTS@orders'])

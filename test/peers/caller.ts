@@ -1,5 +1,5 @@
 import type { CallMetadata, StreamCall, StreamListener, UnaryCall } from '../../src/wire/grpc/index.js'
-import { ServerError } from '../../src/wire/index.js'
+import { ALL_RIGHTS, ServerError } from '../../src/wire/index.js'
 
 /** A client's call, and all that it receives. */
 export class Caller implements StreamCall, UnaryCall {
@@ -19,7 +19,8 @@ export class Caller implements StreamCall, UnaryCall {
 
   constructor(
     readonly path: string,
-    open?: (call: StreamCall) => StreamListener
+    open?: (call: StreamCall) => StreamListener,
+    readonly rights = ALL_RIGHTS
   ) {
     this.#listener = open?.(this)
   }

@@ -21,20 +21,20 @@ t.test('a unary call gets its answer, and the service sees the caller and the co
   const seen: unknown[] = []
   const method = unaryMethod(
     path,
-    (request, { context, peer, metadata }) => {
-      seen.push([context, peer, metadata.get('axoniq-context'), metadata.get('myelin-caller')])
+    (request, { context, peer, metadata, rights }) => {
+      seen.push([context, peer, metadata.get('axoniq-context'), rights.identity.name])
       return request
     },
     { anyContext }
   )
   const nodes = linkNodes(['a', 'b'], { b: [method] })
-  const request = { path, context: 'orders', caller: 'jane' }
+  const request = { path, context: 'orders', caller: '{"id":"user/jane","name":"jane"}' }
   const answer = await callNode(nodes.callsOf('a'), 'b', request, Buffer.from('hello'), { timeoutMs: 5000 })
   t.equal(answer.toString(), 'hello')
   await callNode(nodes.callsOf('a'), 'b', { path }, Buffer.alloc(0), { timeoutMs: 5000 })
   t.strictSame(seen, [
     ['orders', 'a', 'orders', 'jane'],
-    ['default', 'a', 'default', undefined]
+    ['default', 'a', 'default', '<anonymous>']
   ])
   t.equal(nodes.pipeOf('a', 'b').calls.openCalls + nodes.pipeOf('a', 'b').served.openCalls, 0)
 })

@@ -3,6 +3,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import {
   type AccessGate,
   CallRights,
+  type Credentials,
   type Identity,
   type Operation,
   ServerError
@@ -37,7 +38,7 @@ export function guard(app: FastifyInstance, parts: GuardParts): void {
   app.addHook('onRequest', async (request, reply) => {
     const operation = request.routeOptions.config?.operation ?? 'AUTHENTICATED'
     if (operation === 'OPEN') {
-      request.rights = known(request, parts)
+      request.rights = await known(request, parts)
       return undefined
     }
     const identity = await identify(request, parts).catch((error: unknown) => {
@@ -55,12 +56,13 @@ export function guard(app: FastifyInstance, parts: GuardParts): void {
 class WrongPassword extends Error {}
 
 /** The caller of an open route, if it can be identified: known callers may see more there, such as the details of health. */
-function known(request: FastifyRequest, parts: GuardParts): CallRights | undefined {
+async function known(request: FastifyRequest, parts: GuardParts): Promise<CallRights | undefined> {
   const { gate } = parts
   const token = tokenOf(request)
   try {
-    const identity =
-      token === undefined ? lastingIdentity(request, parts) : gate.identify({ token, from: request.ip })
+    const identity = await (token === undefined
+      ? lastingIdentity(request, parts)
+      : gate.identify(credentialsOf(request, parts)))
     return identity && new CallRights(gate, identity, 'AUTHENTICATED')
   } catch {
     return undefined
@@ -70,11 +72,11 @@ function known(request: FastifyRequest, parts: GuardParts): CallRights | undefin
 async function identify(request: FastifyRequest, parts: GuardParts): Promise<Identity | undefined> {
   const { gate } = parts
   const token = tokenOf(request)
-  if (token !== undefined) return gate.identify({ token, from: request.ip })
+  if (token !== undefined) return gate.identify(credentialsOf(request, parts))
   const basic = basicOf(request)
   const identity =
     basic === undefined
-      ? lastingIdentity(request, parts)
+      ? await lastingIdentity(request, parts)
       : await gate.login(basic.name, basic.password, request.ip).catch(askAgain)
   if (identity === undefined || !gate.may(identity, 'AUTHENTICATED', undefined)) return undefined
   refuseForeignPage(request)
@@ -88,18 +90,27 @@ function askAgain(error: unknown): never {
     : error
 }
 
-/** The caller by the cookie of its login or by its certificate, which a browser sends with every request. */
-function lastingIdentity(
-  request: FastifyRequest,
-  { gate, sessions, clientOf }: GuardParts
-): Identity | undefined {
-  const identity = sessions.identityOf(request)
-  const certificate = identity === undefined ? clientOf(request.raw.socket) : undefined
-  if (certificate === undefined) return identity
+/** The caller by the cookie of its login, its certificate or `Authorization`, which a browser or its proxy sends with every request. */
+async function lastingIdentity(request: FastifyRequest, parts: GuardParts): Promise<Identity | undefined> {
+  const identity = parts.sessions.identityOf(request)
+  if (identity !== undefined) return identity
+  const credentials = credentialsOf(request, parts)
+  if (credentials.certificate === undefined && credentials.authorization === undefined) return undefined
   try {
-    return gate.identify({ certificate, from: request.ip })
-  } catch {
-    return undefined
+    return await parts.gate.identify(credentials)
+  } catch (error) {
+    if (error instanceof ServerError && ['AXONIQ-1000', 'AXONIQ-1001'].includes(error.code)) return undefined
+    throw error
+  }
+}
+
+/** Leaves out a name with a password: those go to `login`, which slows down guessing. */
+function credentialsOf(request: FastifyRequest, { clientOf }: GuardParts): Credentials {
+  return {
+    token: tokenOf(request),
+    authorization: basicOf(request) === undefined ? request.headers.authorization : undefined,
+    certificate: clientOf(request.raw.socket),
+    from: request.ip
   }
 }
 

@@ -1,5 +1,5 @@
 import type { GrpcMethod } from '../../wire/grpc/index.js'
-import { ServerError } from '../../wire/index.js'
+import { CALLER_BYTES_MAX, ServerError } from '../../wire/index.js'
 import type { OpenedFrame } from '../frames/index.js'
 import type { ServedMethods } from '../served-methods.js'
 import { CallChannel, type CallChannelOptions, type CallLink } from './call-channel.js'
@@ -14,7 +14,6 @@ export interface InboundCallsOptions extends CallChannelOptions {
 
 const PATH_BYTES_MAX = 1024
 const CONTEXT_BYTES_MAX = 4096
-const CALLER_BYTES_MAX = 4096
 
 /** Calls of another node on one connection, served by the methods of this node. */
 export class InboundCalls extends CallChannel<ServedCall> {
@@ -49,7 +48,8 @@ export class InboundCalls extends CallChannel<ServedCall> {
     this.counters.calls++
     const method = this.#find(id, path, context)
     if (method === undefined) return
-    const head: CallHead = { id, path, context, caller, peer: this.options.node }
+    const readRights = () => this.#methods.rightsOf(method, context, caller)
+    const head: CallHead = { id, path, context, readRights, peer: this.options.node }
     const call =
       method.kind === 'unary' ? new ServedUnary(this, head, method) : new ServedStream(this, head, method)
     this.calls.set(id, call)

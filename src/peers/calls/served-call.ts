@@ -1,5 +1,5 @@
 import type { CallMetadata, ServerCall } from '../../wire/grpc/index.js'
-import { MalformedMessageError, ServerError } from '../../wire/index.js'
+import { type CallRights, MalformedMessageError, ServerError } from '../../wire/index.js'
 import type { ChannelCall } from './call-channel.js'
 import type { InboundCalls } from './inbound-calls.js'
 import { MessageReceiver } from './message-receiver.js'
@@ -9,14 +9,11 @@ export interface CallHead {
   readonly id: number
   readonly path: string
   readonly context: string
-  /** The client on whose behalf the node calls, where access control has identified it. */
-  readonly caller: string | undefined
+  /** Reads the rights of the client on whose behalf the node calls. Most services never ask for them. */
+  readonly readRights: () => CallRights
   /** Name of the calling node. */
   readonly peer: string
 }
-
-/** Metadata key under which a service finds the client on whose behalf another node calls. */
-export const CALLER_HEADER = 'myelin-caller'
 
 /** A call of another node. Services see it in the same shape as a call of a client. */
 export abstract class ServedCall implements ServerCall, ChannelCall, CallMetadata {
@@ -27,6 +24,7 @@ export abstract class ServedCall implements ServerCall, ChannelCall, CallMetadat
   readonly receiver: MessageReceiver
   protected isOver = false
   #isCancelled = false
+  #rights: CallRights | undefined
 
   constructor(
     protected readonly channel: InboundCalls,
@@ -44,8 +42,12 @@ export abstract class ServedCall implements ServerCall, ChannelCall, CallMetadat
   }
 
   get(name: string): string | undefined {
-    if (name === 'axoniq-context') return this.context
-    return name === CALLER_HEADER ? this.head.caller : undefined
+    return name === 'axoniq-context' ? this.context : undefined
+  }
+
+  get rights(): CallRights {
+    this.#rights ??= this.head.readRights()
+    return this.#rights
   }
 
   get cancelled(): boolean {

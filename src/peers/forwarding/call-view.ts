@@ -1,4 +1,5 @@
 import type { CallMetadata, ServerCall } from '../../wire/grpc/index.js'
+import type { CallRights } from '../../wire/index.js'
 
 /** Wraps a call, so that the answers of a service can be handled before the caller gets them. */
 export abstract class CallView<Call extends ServerCall> implements ServerCall {
@@ -14,6 +15,10 @@ export abstract class CallView<Call extends ServerCall> implements ServerCall {
 
   get context(): string {
     return this.call.context
+  }
+
+  get rights(): CallRights {
+    return this.call.rights
   }
 
   get peer(): string {

@@ -1,5 +1,5 @@
 import type { ServerCall } from '../../wire/grpc/index.js'
-import { ServerError } from '../../wire/index.js'
+import { encodeCaller, ServerError } from '../../wire/index.js'
 import type { OutgoingCall } from '../node-calls.js'
 import { CallView } from './call-view.js'
 import type { ForwardingContext } from './forwarding.js'
@@ -93,7 +93,7 @@ export abstract class KeptCall<Call extends ServerCall> extends CallView<Call> {
     }
     const remote = calls.open(
       node,
-      { path, context, lane },
+      { path, context, lane, caller: encodeCaller(this) },
       {
         onMessage: answer => {
           if (isCurrent()) this.#answered(answer)

@@ -1,5 +1,5 @@
 import type { CallPlace, StreamCall, StreamListener, StreamMethod } from '../../wire/grpc/index.js'
-import type { ServerError } from '../../wire/index.js'
+import { encodeCaller, type ServerError } from '../../wire/index.js'
 import { EndingStream } from './ending-stream.js'
 import type { ForwardingContext } from './forwarding.js'
 import { isBroken, isUndoneThere, noNode, streamLost } from './forwarding-errors.js'
@@ -103,7 +103,8 @@ class RoutedStream implements StreamListener {
     counts.sent++
     const pipe: Pipe = new Pipe({
       call,
-      open: listener => calls.open(node, { path, context, lane: 'data' }, listener),
+      open: listener =>
+        calls.open(node, { path, context, lane: 'data', caller: encodeCaller(call) }, listener),
       failed: (error, isCertain) => {
         const mayRepeat = this.method.kind === 'serverStream' && !pipe.hasAnswered
         if (mayRepeat && (isBroken(error) || isUndoneThere(error, isCertain))) this.#lookAgain(node, error)

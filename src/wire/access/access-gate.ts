@@ -4,7 +4,10 @@ import type { Operation } from './operation.js'
 
 /** What identifies a caller. */
 export interface Credentials {
+  /** Header `AxonIQ-Access-Token`. */
   readonly token?: string | undefined
+  /** The whole header `Authorization`, such as `Bearer abc`. */
+  readonly authorization?: string | undefined
   /** Name from the client certificate, which was verified. */
   readonly certificate?: string | undefined
   /** Address of the caller. */
@@ -18,6 +21,8 @@ export interface Identity {
   readonly name: string
   /** Hash of the token or password that the caller used. When the token or password changes, this identity loses its rights. */
   readonly shown?: string | undefined
+  /** `ROLE@context`, for a caller that other nodes cannot look up. A forwarded call carries `id`, `name` and these. */
+  readonly roles?: readonly string[] | undefined
 }
 
 export interface HeldCall {
@@ -33,8 +38,8 @@ export interface HeldCall {
 export interface AccessGate {
   /** False: access control is off, and callers need no credentials. */
   readonly isClosed: boolean
-  /** Throws AXONIQ-1000 without credentials, AXONIQ-1001 if they are unknown. */
-  identify(credentials: Credentials): Identity
+  /** Throws AXONIQ-1000 without credentials, AXONIQ-1001 if they are unknown. With a promise, the call waits for it. */
+  identify(credentials: Credentials): Identity | Promise<Identity>
   /** Identifies a user by name and password. Asynchronous, because hashing a password is slow. */
   login(name: string, password: string, from: string): Promise<Identity>
   /** Also false if the identity is no longer valid. Context undefined: true if one context allows it. */

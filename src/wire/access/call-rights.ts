@@ -1,5 +1,5 @@
 import { ServerError } from '../server-error.js'
-import type { AccessGate, Credentials, Identity } from './access-gate.js'
+import type { AccessGate, Identity } from './access-gate.js'
 import type { Operation } from './operation.js'
 
 /** The rights of a caller in the contexts that the messages of its call name. */
@@ -63,16 +63,4 @@ export interface CheckedCall {
   readonly operation: Operation
   /** Context of the call. Undefined: its messages name the contexts, and the service checks each. */
   readonly context: string | undefined
-}
-
-/** Checks the caller before any message of the call is read. Throws AXONIQ-1000 or AXONIQ-1001. Undefined: open to everyone. */
-export function letIn(
-  gate: AccessGate,
-  credentials: Credentials,
-  { operation, context }: CheckedCall
-): CallRights | undefined {
-  if (operation === 'OPEN') return undefined
-  const identity = gate.identify(credentials)
-  gate.check(identity, operation, context)
-  return new CallRights(gate, identity, operation)
 }

@@ -18,8 +18,8 @@ export interface ServerCall {
   readonly metadata: CallMetadata
   /** The context of the call: header `axoniq-context`, else `context`, else `default`. It exists, unless the method is `anyContext`. */
   readonly context: string
-  /** Undefined: access control is off, the method is open to everyone, or another node forwards the call and has checked the caller. */
-  readonly rights?: CallRights | undefined
+  /** What the caller may do, also on the node to which its call was forwarded. Everything while access control is off. */
+  readonly rights: CallRights
   /** Address of the caller, for logs. */
   readonly peer: string
   /** True once the caller cancelled or the transport broke. Nothing written afterwards arrives. */

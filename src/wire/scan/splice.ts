@@ -64,6 +64,11 @@ export function withTimestamp(event: Buffer, timestampMs: number): Buffer {
   return replaceFields(event, tag => tag === timestampTag, field)
 }
 
+/** A copy of the message with `embedded` as the only value of its field `field`. */
+export function withEmbeddedMessage(message: Buffer, field: number, embedded: Buffer): Buffer {
+  return replaceFields(message, tag => tag >>> 3 === field, wrapMessage(field, embedded))
+}
+
 export interface QueryInstructionChanges {
   readonly timeoutMs?: number
   readonly serverSupportsStreaming?: boolean
@@ -88,7 +93,7 @@ export function withProcessingInstructions(request: Buffer, changes: QueryInstru
 }
 
 /** Copies the fields for which `isReplaced` is false, in their order, and appends `added`. */
-function replaceFields(
+export function replaceFields(
   message: Buffer,
   isReplaced: (tag: number, value: FieldReader) => boolean,
   added: Buffer

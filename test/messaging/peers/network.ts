@@ -1,6 +1,6 @@
 import type { NodeCallListener, NodeCallRequest, NodeCalls, OutgoingCall } from '../../../src/peers/index.js'
 import type { GrpcMethod, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
-import { ServerError } from '../../../src/wire/index.js'
+import { ALL_RIGHTS, ServerError } from '../../../src/wire/index.js'
 
 /** One direction of a call, with the messages that were sent but have not arrived. */
 class Lane {
@@ -107,6 +107,7 @@ class Call implements OutgoingCall {
       context,
       peer: this.from,
       cancelled: false,
+      rights: ALL_RIGHTS,
       metadata: { get: () => undefined },
       fail
     }

@@ -85,6 +85,11 @@ export const ownProperties = group('Myelin', 'myelin', [
     'The old internal-token, still accepted while the nodes change to a new one. See docs/security.md.',
     { sensitive: true }
   ),
+  flag(
+    '.audit.messages',
+    false,
+    'Log sender, name and id of every event, snapshot, command and query under AUDIT.messages. Lowers the throughput.'
+  ),
   text('.services.<service>', null, 'Plugin to use for a service that several plugins provide.'),
   flag('.config.strict', false, 'Refuse to start when the configuration causes a warning.'),
   duration(

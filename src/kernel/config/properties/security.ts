@@ -77,7 +77,7 @@ export const accessControlProperties = group('Access control', 'axoniq.axonserve
   duration(
     '.cache-ttl',
     '30s',
-    'How long a correct password is remembered before it is checked again. Tokens are checked at every call.'
+    'How long a correct password, or the answer of an authenticator, is remembered before it is checked again. Tokens of applications are checked at every call.'
   ),
   text('.token', null, 'Token of client applications.', { ...secret, aliases: ['axoniq.axonserver.token'] }),
   text('.admin-token', null, 'Token with the role ADMIN, for the command line.', {

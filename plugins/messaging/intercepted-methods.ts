@@ -1,0 +1,46 @@
+import { randomUUID } from 'node:crypto'
+import { commandError, queryError } from '../../src/messaging/index.js'
+import type { StreamCall, StreamListener, UnaryCall } from '../../src/wire/grpc/index.js'
+import { type Intercept, ServerError, scanCommand, scanQueryRequest } from '../../src/wire/index.js'
+
+/** The command to route. Undefined: it is refused, and the caller has the error in a response, where clients expect it. */
+export function interceptedCommand(
+  command: Buffer,
+  call: UnaryCall,
+  intercept?: Intercept
+): Buffer | undefined {
+  try {
+    return intercept?.(command, call) ?? command
+  } catch (error) {
+    if (!(error instanceof ServerError)) throw error
+    call.reply(commandError(randomUUID(), scanCommand(command).messageIdentifier, error.code, error.message))
+    return undefined
+  }
+}
+
+/** Like `interceptedCommand`, for a `QueryRequest`. */
+export function interceptedQuery(query: Buffer, call: StreamCall, intercept?: Intercept): Buffer | undefined {
+  try {
+    return intercept?.(query, call) ?? query
+  } catch (error) {
+    if (!(error instanceof ServerError)) throw error
+    call.write(queryError(randomUUID(), scanQueryRequest(query).messageIdentifier, error.code, error.message))
+    call.end()
+    return undefined
+  }
+}
+
+/** Intercepts the requests of a subscriber. A refusal is thrown, which ends the call and cancels the subscription. */
+export function interceptedSubscription(
+  subscription: Required<StreamListener>,
+  call: StreamCall,
+  intercept?: Intercept
+): StreamListener {
+  if (intercept === undefined) return subscription
+  return {
+    onMessage: request => subscription.onMessage(intercept(request, call)),
+    onHalfClose: () => subscription.onHalfClose(),
+    onCancel: () => subscription.onCancel(),
+    onDrain: () => subscription.onDrain()
+  }
+}

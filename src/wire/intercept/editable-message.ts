@@ -1,0 +1,126 @@
+import type { CallRights } from '../access/call-rights.js'
+import { decodeMessage, encodeMessage } from '../codec.js'
+import type { ErrorCode } from '../error-codes.js'
+import { MetaDataValue, SerializedObject } from '../generated/common.js'
+import { embeddedMessage } from '../scan/embedded-message.js'
+import { type FieldReader, WireType } from '../scan/field-reader.js'
+import { type MetaDataText, scanMetaData } from '../scan/meta-data-scan.js'
+import { replaceFields, withEmbeddedMessage, wrapMessage } from '../scan/splice.js'
+import { ServerError } from '../server-error.js'
+import type { InterceptedMessage, Payload } from './interceptor.js'
+
+/** What differs between events, commands and queries. */
+export interface MessageKind<Head> {
+  readonly payloadField: number
+  readonly metaDataField: number
+  readonly refusalCode: ErrorCode
+  scanHead(bytes: Buffer): Head
+}
+
+/** The gRPC call or HTTP request that has brought a message. */
+export interface MessageOrigin {
+  readonly context: string
+  readonly rights: CallRights
+}
+
+/** The fields of an entry of a protobuf map. */
+const KEY_FIELD = 1
+const VALUE_FIELD = 2
+const EMPTY = Buffer.alloc(0)
+
+/** Changes a message by replacing single fields in a copy, so that unknown fields and 64-bit numbers stay exact. */
+export class EditableMessage<Head> implements InterceptedMessage<Head> {
+  #bytes: Buffer
+  #head: Head | undefined
+  #payload: Payload | undefined
+  #metaData: MetaDataText | undefined
+
+  constructor(
+    private readonly kind: MessageKind<Head>,
+    bytes: Buffer,
+    private readonly origin: MessageOrigin
+  ) {
+    this.#bytes = bytes
+  }
+
+  get context(): string {
+    return this.origin.context
+  }
+
+  get rights(): CallRights {
+    return this.origin.rights
+  }
+
+  get bytes(): Buffer {
+    return this.#bytes
+  }
+
+  get head(): Head {
+    this.#head ??= this.kind.scanHead(this.#bytes)
+    return this.#head
+  }
+
+  get payload(): Payload {
+    this.#payload ??= decodeMessage(
+      SerializedObject,
+      embeddedMessage(this.#bytes, this.kind.payloadField) ?? EMPTY
+    )
+    return this.#payload
+  }
+
+  get metaData(): MetaDataText {
+    this.#metaData ??= scanMetaData(this.#bytes, tagOf(this.kind.metaDataField))
+    return this.#metaData
+  }
+
+  setMetaData(key: string, value: string | number | boolean | undefined): void {
+    const field = this.kind.metaDataField
+    const added = value === undefined ? EMPTY : wrapMessage(field, entryOf(key, value))
+    const isReplaced = (tag: number, entry: FieldReader) =>
+      tag === tagOf(field) && textField(entry.message(), KEY_FIELD) === key
+    this.#bytes = replaceFields(this.#bytes, isReplaced, added)
+    this.#metaData = undefined
+  }
+
+  setPayload(changes: Partial<Payload>): void {
+    const { type = this.payload.type, revision = this.payload.revision, data = this.payload.data } = changes
+    if (!Buffer.isBuffer(data)) throw new TypeError('The data of a payload must be a Buffer')
+    this.#payload = { type, revision, data }
+    this.#bytes = withEmbeddedMessage(
+      this.#bytes,
+      this.kind.payloadField,
+      encodeMessage(SerializedObject, this.#payload)
+    )
+  }
+
+  refuse(reason: string): never {
+    throw new ServerError(this.kind.refusalCode, reason)
+  }
+}
+
+/** The last value of a string field; empty if there is none. */
+export function textField(reader: FieldReader, field: number): string {
+  let text = ''
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === tagOf(field)) text = reader.string()
+    else reader.skip(tag)
+  }
+  return text
+}
+
+function tagOf(field: number): number {
+  return (field << 3) | WireType.lengthDelimited
+}
+
+function entryOf(key: string, value: unknown): Buffer {
+  const encoded = encodeMessage(MetaDataValue, { data: dataOf(value) })
+  return Buffer.concat([wrapMessage(KEY_FIELD, Buffer.from(key)), wrapMessage(VALUE_FIELD, encoded)])
+}
+
+function dataOf(value: unknown): MetaDataValue['data'] {
+  if (typeof value === 'string') return { $case: 'textValue', value }
+  if (typeof value === 'boolean') return { $case: 'booleanValue', value }
+  if (typeof value === 'number')
+    return { $case: Number.isSafeInteger(value) ? 'numberValue' : 'doubleValue', value }
+  throw new TypeError('A value of metadata must be a string, a number or a boolean')
+}

@@ -1,0 +1,163 @@
+import { Clock, Logger, type Services, type Settings } from '../../kernel/index.js'
+import { messageBytesMax } from '../grpc/message-limit.js'
+import { MalformedMessageError } from '../malformed-message-error.js'
+import { scanCommand } from '../scan/command-scan.js'
+import { embeddedMessage } from '../scan/embedded-message.js'
+import { scanEnvelope } from '../scan/envelope-scan.js'
+import { scanEvent } from '../scan/event-scan.js'
+import { FieldReader } from '../scan/field-reader.js'
+import { scanQueryRequest } from '../scan/query-scan.js'
+import { withEmbeddedMessage, wrapMessage } from '../scan/splice.js'
+import { ServerError } from '../server-error.js'
+import { EditableMessage, type MessageKind, type MessageOrigin, textField } from './editable-message.js'
+import { type InterceptedEventHead, type InterceptedMessage, Interceptor } from './interceptor.js'
+
+/** Runs the interceptors, and returns the message to go on with. Throws a `ServerError` if one refuses it or fails. */
+export type Intercept = (message: Buffer, origin: MessageOrigin) => Buffer
+
+/**
+ * What a service has to run for each message that it takes from a client. A member is undefined if no interceptor wants that kind of
+ * message, so that it costs nothing: `interception.event?.(event, call) ?? event`.
+ */
+export type Interception = {
+  readonly [Kind in 'event' | 'snapshot' | 'command' | 'query' | 'subscriptionRequest']?:
+    | Intercept
+    | undefined
+}
+
+export interface InterceptionOptions {
+  readonly messageBytesMax: number
+  readonly clock: Pick<Clock, 'monotonicMs'>
+  readonly log: Logger
+}
+
+/** The field numbers are those of event.proto, command.proto and query.proto. */
+const EVENT = {
+  payloadField: 6,
+  metaDataField: 7,
+  refusalCode: 'AXONIQ-3004',
+  scanHead: scanEventHead
+} as const
+const COMMAND = {
+  payloadField: 4,
+  metaDataField: 5,
+  refusalCode: 'AXONIQ-4004',
+  scanHead: scanCommand
+} as const
+const QUERY = {
+  payloadField: 4,
+  metaDataField: 5,
+  refusalCode: 'AXONIQ-5004',
+  scanHead: scanQueryRequest
+} as const
+const EVENT_FIELDS = { messageIdentifier: 1, aggregateType: 4 }
+const SUBSCRIPTION_FIELDS = { instructionId: 0, subscribe: 1, getInitialResult: 3, queryRequest: 3 }
+/** Room for what the server puts around a message before a client gets it. */
+const ENVELOPE_BYTES = 256
+/** A faulty interceptor may fail for every message. */
+const FAILURE_LOG_INTERVAL_MS = 10_000
+
+/** The interceptors of all plugins. */
+export function interceptionOf(services: Services, settings: Settings): Interception {
+  return chainInterceptors(services.all(Interceptor), {
+    messageBytesMax: messageBytesMax(settings),
+    clock: services.get(Clock),
+    log: services.get(Logger).child({ logger: 'io.axoniq.axonserver.interceptor' })
+  })
+}
+
+export function chainInterceptors(
+  interceptors: readonly Interceptor[],
+  options: InterceptionOptions
+): Interception {
+  const chainFor = <Head>(
+    kind: MessageKind<Head>,
+    hookOf: (interceptor: Interceptor) => Hook<Head> | undefined
+  ) => {
+    const steps = interceptors.flatMap(interceptor => {
+      const hook = hookOf(interceptor)
+      return hook === undefined ? [] : guarded(interceptor.name, hook.bind(interceptor), options)
+    })
+    return steps.length === 0 ? undefined : chain(kind, steps)
+  }
+  const subscription = chainFor({ ...QUERY, refusalCode: 'AXONIQ-5005' }, ({ query }) => query)
+  return {
+    event: chainFor(EVENT, ({ event }) => event),
+    snapshot: chainFor({ ...EVENT, refusalCode: 'AXONIQ-3005' }, ({ snapshot }) => snapshot),
+    command: chainFor(COMMAND, ({ command }) => command),
+    query: chainFor(QUERY, ({ query }) => query),
+    subscriptionRequest: subscription && inSubscriptionRequest(subscription)
+  }
+}
+
+type Hook<Head> = (message: InterceptedMessage<Head>) => unknown
+
+function chain<Head>(kind: MessageKind<Head>, steps: readonly Hook<Head>[]): Intercept {
+  return (bytes, origin) => {
+    const message = new EditableMessage(kind, bytes, origin)
+    for (const step of steps) step(message)
+    return message.bytes
+  }
+}
+
+/** A faulty interceptor fails the message. To skip it could store what it was meant to remove. */
+function guarded<Head>(
+  name: string,
+  hook: Hook<Head>,
+  { messageBytesMax, clock, log }: InterceptionOptions
+): Hook<Head> {
+  let loggedMs = Number.NEGATIVE_INFINITY
+  return message => {
+    const bytesMax = Math.max(message.bytes.length, messageBytesMax - ENVELOPE_BYTES)
+    try {
+      refusePromise(hook(message))
+      if (message.bytes.length > bytesMax)
+        message.refuse(
+          `With the changes of ${name}, the message is larger than ${bytesMax} bytes (axoniq.axonserver.max-message-size)`
+        )
+    } catch (error) {
+      if (error instanceof ServerError || error instanceof MalformedMessageError) throw error
+      if (clock.monotonicMs() - loggedMs >= FAILURE_LOG_INTERVAL_MS) {
+        loggedMs = clock.monotonicMs()
+        log.error(
+          { interceptor: name, context: message.context, error },
+          'an interceptor failed, and so did its message'
+        )
+      }
+      throw new ServerError('AXONIQ-6100', `The interceptor ${name} failed: see the log of the server`, {
+        cause: error
+      })
+    }
+  }
+}
+
+function refusePromise(result: unknown): void {
+  if (!(result instanceof Promise)) return
+  // An unhandled rejection would end the process.
+  result.catch(() => {})
+  throw new Error('The method returned a promise, but interceptors are synchronous: remove "async"')
+}
+
+/** Intercepts the query in a `SubscriptionQueryRequest`. Builds the request anew, so that it cannot carry a second query unseen. */
+function inSubscriptionRequest(intercept: Intercept): Intercept {
+  const { instructionId, subscribe, getInitialResult, queryRequest } = SUBSCRIPTION_FIELDS
+  return (request, origin) => {
+    const { field, start, end } = scanEnvelope(request, instructionId)
+    if (field !== subscribe && field !== getInitialResult) return request
+    const subscription = request.subarray(start, end)
+    const query = embeddedMessage(subscription, queryRequest)
+    if (query === undefined) return wrapMessage(field, subscription)
+    return wrapMessage(field, withEmbeddedMessage(subscription, queryRequest, intercept(query, origin)))
+  }
+}
+
+function scanEventHead(event: Buffer): InterceptedEventHead {
+  const { aggregateIdentifier, sequenceNumber, timestampMs } = scanEvent(event)
+  return {
+    messageIdentifier: textField(new FieldReader(event), EVENT_FIELDS.messageIdentifier),
+    aggregateType: textField(new FieldReader(event), EVENT_FIELDS.aggregateType),
+    aggregateIdentifier,
+    sequenceNumber,
+    timestampMs
+  }
+}

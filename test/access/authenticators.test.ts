@@ -1,0 +1,167 @@
+import t from 'tap'
+import type { AuthenticationRequest, Authenticator, Principal } from '../../src/access/index.js'
+import { ManualClock } from '../../src/kernel/index.js'
+import { unaryMethod } from '../../src/wire/grpc/index.js'
+import { ServerError } from '../../src/wire/index.js'
+import {
+  activeCalls,
+  connect,
+  eventually,
+  exchange,
+  recorder,
+  request,
+  serve
+} from '../plugins/grpc/fixture.js'
+import { accessControl } from '../support/access-control.js'
+
+const GUEST: Principal = { name: 'guest', roles: ['READ_EVENTS@default'] }
+const never = () => new Promise<never>(() => {})
+
+/** The authenticator under test stands between one that knows the token `first` and one that knows `last`. */
+function gateWith(authenticate: Authenticator['authenticate']) {
+  const clock = new ManualClock()
+  const asked: AuthenticationRequest[] = []
+  const knowing = (name: string, order: number): Authenticator => ({
+    name,
+    order,
+    authenticate: ({ token }) => (token === name ? { name, roles: [] } : undefined)
+  })
+  const tested: Authenticator = {
+    name: 'tested',
+    authenticate(request) {
+      asked.push(request)
+      return authenticate(request)
+    }
+  }
+  const { gate } = accessControl(
+    { shop: [] },
+    { clock, authenticators: [knowing('last', 1), tested, knowing('first', -1)] }
+  )
+  const identify = async (token: string, from = '10.0.0.1') => gate.identify({ token, from })
+  return { gate, clock, asked, identify }
+}
+
+t.test('applications come first, then authenticators in their order', async t => {
+  const { identify, asked } = gateWith(async () => undefined)
+  for (const name of ['shop', 'first', 'last']) t.equal((await identify(name)).name, name)
+  await t.rejects(identify('other'), { code: 'AXONIQ-1001' })
+  await t.rejects(identify(''), { code: 'AXONIQ-1000' })
+  t.same(
+    asked.map(({ token }) => token),
+    ['last', 'other']
+  )
+})
+
+t.test('an authenticator that refuses, fails or answers nonsense lets nobody in', async t => {
+  const last = (authenticate: Authenticator['authenticate']) => gateWith(authenticate).identify('last')
+  await t.rejects(
+    last(() => Promise.reject(new ServerError('AXONIQ-1001', 'no'))),
+    { code: 'AXONIQ-1001' }
+  )
+  for (const faulty of [
+    () => JSON.parse('{'),
+    async () => JSON.parse('{'),
+    () => true,
+    async () => ({ name: 'a', roles: ['KING'] })
+  ])
+    await t.rejects(last(faulty as never), { code: 'AXONIQ-1500' })
+})
+
+t.test('calls share a question, and answers are remembered for a time, up to a bound', async t => {
+  const { identify, asked, clock, gate } = gateWith(async () => ({ ...GUEST, ttlMs: 1000 }))
+  await Promise.all([identify('a'), identify('a')])
+  await identify('a')
+  t.equal(asked.length, 1)
+  clock.advance(1000)
+  await identify('a')
+  t.equal(asked.length, 2)
+  for (let i = 0; i < 10_001; i++) await identify(`${i}`)
+  t.equal(gate.authenticated.size, 10_000)
+})
+
+t.test('the waits for an authenticator that hangs are bounded, and other callers get in', async t => {
+  const { identify, asked, clock, gate } = gateWith(never)
+  const codes = (count: number, call: (index: number) => Promise<unknown>) =>
+    Array.from({ length: count }, (_, index) => call(index).catch(({ code }) => code))
+  const waits = [...codes(100, index => identify(`${index}`)), ...codes(5000, () => identify('0'))]
+  for (const token of ['new', '0']) await t.rejects(identify(token), { code: 'AXONIQ-1900' })
+  waits.push(...codes(400, index => identify(`${index}`, `10.1.${index % 4}.1`)))
+  await t.rejects(identify('new', '10.2.0.1'), { code: 'AXONIQ-1900' })
+  for (const name of ['shop', 'first']) t.equal((await identify(name)).name, name)
+  clock.advance(5000)
+  t.same([...new Set(await Promise.all(waits))], ['AXONIQ-1500'])
+  t.ok(asked[0]!.signal.aborted)
+  t.match(gate.authenticated, { chain: { pending: 0, failures: 500 }, waiting: { total: 0 } })
+})
+
+for (const [what, last] of [
+  ['is refused', undefined],
+  ['has other roles', { ...GUEST, roles: ['READ'] }]
+] as const) {
+  t.test(`a stream outlasts a failure of the authenticator, and ends when its caller ${what}`, async t => {
+    const answers = [() => GUEST, () => GUEST, () => JSON.parse('{'), () => last]
+    const { identify, clock, gate } = gateWith(async () => answers.shift()!())
+    let isOpen = true
+    gate.hold({
+      identity: await identify('a'),
+      operation: 'LIST_EVENTS',
+      context: 'default',
+      refuse: () => (isOpen = false)
+    })
+    for (const expected of [true, true, false]) {
+      clock.advance(30_000)
+      await gate.recheck()
+      t.equal(isOpen, expected)
+    }
+  })
+}
+
+t.test('a user of an authenticator logs in for an hour', async t => {
+  const { gate, clock } = gateWith(async ({ password }) => (password === 'wrong' ? undefined : GUEST))
+  const identity = await gate.login('guest', 'right', '10.0.0.1')
+  for (const password of ['wrong', ''])
+    await t.rejects(gate.login('guest', password, '10.0.0.1'), { code: 'AXONIQ-1001' })
+  t.ok(gate.may(identity, 'LIST_EVENTS', 'default'))
+  clock.advance(3_600_000)
+  t.notOk(gate.may(identity, 'LIST_EVENTS', 'default'))
+})
+
+for (const transport of ['own', 'grpc-js'] as const) {
+  t.test(`a call waits for the authenticator, and loses no message: ${transport}`, async t => {
+    let answer = () => {}
+    const answered = new Promise<void>(resolve => (answer = resolve))
+    const { gate } = gateWith(({ token }) => answered.then(() => (token === 'good' ? GUEST : undefined)))
+    const { method, calls } = recorder('/a.B/Stream', 'clientStream', ({ call }) => {
+      call.resume()
+      return { onHalfClose: () => call.end() }
+    })
+    const server = await serve(t, [method, unaryMethod('/a.B/Echo', message => message)], {
+      transport,
+      access: gate
+    })
+    const session = connect(t, server.port)
+    const good = { 'axoniq-access-token': 'good' }
+    const messages = [Buffer.from('1'), Buffer.alloc(200_000), Buffer.from('3')]
+    const outcomes = [
+      exchange(session, method.path, messages, good),
+      exchange(session, '/a.B/Echo', [messages[0]!], good),
+      exchange(session, method.path, messages, { 'axoniq-access-token': 'bad' }),
+      exchange(session, method.path, messages, { ...good, context: 'other' })
+    ]
+    const cancelled = request(session, method.path, good)
+    await eventually(() => activeCalls(server) === 5, 'all calls wait')
+    cancelled.destroy(new Error('gone'))
+    await eventually(() => activeCalls(server) === 4, 'one has gone')
+    t.equal(calls.length, 0)
+    answer()
+    t.same(
+      (await Promise.all(outcomes)).map(({ errorCode, status }) => errorCode ?? status),
+      ['0', '0', 'AXONIQ-1001', 'AXONIQ-1001']
+    )
+    t.same(
+      calls.map(call => call.messages.map(({ length }) => length)),
+      [[1, 200_000, 1]]
+    )
+    t.same([activeCalls(server), gate.held], [0, 0])
+  })
+}

@@ -1,0 +1,152 @@
+import { execFile, spawn } from 'node:child_process'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import t, { type Test } from 'tap'
+import { CommandResponse } from '../../src/wire/generated/command.js'
+import { Event } from '../../src/wire/generated/event.js'
+import { decodeMessage, wrapMessage } from '../../src/wire/index.js'
+import { connect, exchange } from '../plugins/grpc/fixture.js'
+import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { myelin } from '../support/command-line.js'
+import { EventClient, testEvent } from '../support/event-client.js'
+import { freePorts } from '../support/free-ports.js'
+import { repository } from '../support/repository.js'
+import { ServerProcess } from '../support/server-process.js'
+
+const PACKAGE = '/io.axoniq.axonserver.grpc'
+const [servicePort] = await freePorts(1)
+const page = readFileSync(join(repository, 'docs/plugins.md'), 'utf8').replaceAll('9000', `${servicePort}`)
+const directory = mkdtempSync(join(tmpdir(), 'myelin-recipes-'))
+t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+
+/** Does what a section of the page says: saves its files, starts its programs, and compares the output of its commands. */
+async function follow(t: Test, title: string): Promise<ServerProcess> {
+  const section = save(title)
+  const [, script] = /^node (\S+)$/m.exec(section) ?? []
+  if (script !== undefined) {
+    const service = spawn(process.execPath, [script], { cwd: directory })
+    t.teardown(() => void service.kill())
+    await until('the service listens', () =>
+      fetch(`http://localhost:${servicePort}`).then(
+        () => true,
+        () => false
+      )
+    )
+  }
+  const options = /^myelin start --(.*)/m.exec(section)![1]!.split(' --')
+  const server = await ServerProcess.start({
+    directory,
+    properties: Object.fromEntries(options.map(option => option.split('=')))
+  })
+  t.teardown(() => server.stop())
+  for (const [, line, expected] of section
+    .replaceAll('8024', `${server.httpPort}`)
+    .matchAll(/^\$ (.*)\n(.*)/gm))
+    t.equal(await outputOf(line!), expected, line!)
+  return server
+}
+
+function save(title: string): string {
+  const section = page.split(/^#+ /m).find(text => text.startsWith(`${title}\n`))!
+  for (const [, name, text] of section.matchAll(/Save this as `(\S+)`:\n\n```\w+\n(.*?)```/gs))
+    writeFileSync(join(directory, name!), text!)
+  return section
+}
+
+async function outputOf(line: string): Promise<string> {
+  const [program, ...words] = line.split(' ')
+  if (program === 'myelin') return (await myelin(directory, ...words)).printed.trim()
+  const headers = Object.fromEntries([...line.matchAll(/-H '(.*?): (.*?)'/g)].map(match => match.slice(1)))
+  return (await fetch(`http://${words.at(-1)}`, { headers })).text()
+}
+
+/** Appends an event, and returns the metadata that a reader gets. */
+async function storedMetaData(t: Test, { grpcPort }: ServerProcess, aggregate: string, headers = {}) {
+  const session = connect(t, grpcPort)
+  const call = (method: string, message: Buffer) =>
+    exchange(session, `${PACKAGE}.event.EventStore/${method}`, [message], headers)
+  t.match(await call('AppendEvent', testEvent(aggregate, 0)), { status: /^0$/ })
+  const { messages } = await call('ListAggregateEvents', wrapMessage(1, Buffer.from(aggregate)))
+  const { metaData } = decodeMessage(Event, messages[0]!)
+  return Object.fromEntries(Object.entries(metaData).map(([key, { data }]) => [key, data?.value]))
+}
+
+t.test('the recipe for a page works', async t => {
+  await follow(t, 'A page')
+})
+
+t.test('the recipe for an interceptor works', async t => {
+  const server = await follow(t, 'An interceptor')
+  t.same(await storedMetaData(t, server, 'order-1'), { region: 'north', sender: '<anonymous>' })
+  await server.waitFor(/stamped Happened of order-1/, 10_000)
+  const command = wrapMessage(2, Buffer.from('DropEverything'))
+  const { messages } = await exchange(
+    connect(t, server.grpcPort),
+    `${PACKAGE}.command.CommandService/Dispatch`,
+    [command]
+  )
+  t.match(decodeMessage(CommandResponse, messages[0]!), {
+    errorCode: 'AXONIQ-4004',
+    errorMessage: { message: 'Not on this server' }
+  })
+})
+
+t.test('the recipe for an authenticator works', async t => {
+  const server = await follow(t, 'An authenticator')
+  t.same(await storedMetaData(t, server, 'order-2', { 'axoniq-access-token': 'open-sesame' }), {})
+
+  await t.test('its caller is known to the interceptors of a leader on another node', async t => {
+    const nodes = new ClusterProcesses({
+      'myelin.plugins': `+${directory}/directory.mjs,+${directory}/stamp.mjs`,
+      'myelin.audit.messages': 'true',
+      'axoniq.axonserver.accesscontrol.enabled': 'true',
+      'axoniq.axonserver.accesscontrol.internal-token': 'the-token-of-the-nodes',
+      'axoniq.axonserver.autocluster.contexts': 'default'
+    })
+    t.teardown(() => nodes.remove())
+    const properties = {
+      'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports('a')).internal}`
+    }
+    const servers = [await nodes.start('a', { properties }), await nodes.start('b', { properties })]
+    for (const [index, server] of servers.entries()) {
+      const client = new EventClient(server.address, 'default', 'open-sesame')
+      t.teardown(() => client.close())
+      await until('the node serves the context', () =>
+        client.lastToken().then(
+          () => true,
+          () => false
+        )
+      )
+      t.same(await storedMetaData(t, server, `order-${index}`, { authorization: 'Bearer open-sesame' }), {
+        region: 'north',
+        sender: 'shop'
+      })
+    }
+    await until('the audit log has the sender', () =>
+      servers.some(({ output }) => /\[shop\] sends an event.*order-1\/0/.test(output))
+    )
+  })
+})
+
+t.test('the recipe for a verb works, and a broken verb affects no other', async t => {
+  await follow(t, 'A verb')
+  writeFileSync(join(directory, 'moon-command.mjs'), 'throw new Error("eclipse")')
+  t.match(await myelin(directory, 'help'), {
+    exitCode: 0,
+    printed: /Plugins:\n +moon +a verb of/,
+    complaint: /^$/
+  })
+  t.match(await myelin(directory, 'moon'), {
+    exitCode: 1,
+    complaint: /verb moon of .* cannot be loaded: eclipse/
+  })
+})
+
+t.test('the sample test passes', async t => {
+  save('Testing')
+  mkdirSync(join(directory, 'node_modules'))
+  symlinkSync(repository, join(directory, 'node_modules/myelin'))
+  await t.resolves(promisify(execFile)(process.execPath, ['moon.test.mjs'], { cwd: directory }))
+})

@@ -1,0 +1,110 @@
+import t from 'tap'
+import { ManualClock } from '../../src/kernel/index.js'
+import { callNode, Forwarding } from '../../src/peers/index.js'
+import type { GrpcMethod, ServerCall } from '../../src/wire/grpc/index.js'
+import { ALL_RIGHTS, CallRights, encodeCaller, NO_RIGHTS } from '../../src/wire/index.js'
+import { eventually } from '../plugins/grpc/fixture.js'
+import { accessControl } from '../support/access-control.js'
+import { linkNodes } from '../support/linked-nodes.js'
+import { Caller } from './caller.js'
+import { Places } from './forwarding-nodes.js'
+
+const PATH = '/test.Store/Copy'
+const CONTEXTS = ['default', 'orders', 'secret']
+const ROLES = ['PUBLISH_EVENTS@default', 'PUBLISH_EVENTS@orders', 'READ_EVENTS@secret']
+
+/** A method of the leader that answers with the contexts in which its caller may append. */
+function methodOf(kind: GrpcMethod['kind']): GrpcMethod {
+  const common = { path: PATH, place: 'leader', operation: 'APPEND_EVENT' } as const
+  const allowed = ({ rights }: ServerCall) =>
+    Buffer.from(CONTEXTS.filter(context => rights.may(context)).join())
+  if (kind === 'unary') return { ...common, kind, handle: (_request, call) => call.reply(allowed(call)) }
+  return {
+    ...common,
+    kind,
+    placeOf: () => 'leader',
+    open: call => ({
+      onMessage: () => {},
+      onCancel: () => {},
+      onHalfClose() {
+        call.write(allowed(call))
+        call.end()
+      }
+    })
+  }
+}
+
+function twoNodes(method: GrpcMethod, isClosed = true) {
+  const links = linkNodes(['leader', 'follower'])
+  const { gate, deleteAll } = accessControl({ shop: ROLES }, { isClosed })
+  links.methodsOf('leader').serve([method], undefined, gate)
+  const ask = async (node: string, rights: CallRights) => {
+    const clock = new ManualClock()
+    const places = new Places(node, clock)
+    places.learn({ leader: 'leader' })
+    const forwarding = new Forwarding({ places, clock, calls: links.callsOf(node), waitForLeaderMs: 1000 })
+    const placed = forwarding.apply({ methods: [method] }).methods[0]!
+    const caller = new Caller(PATH, placed.kind === 'unary' ? undefined : call => placed.open(call), rights)
+    if (placed.kind === 'unary') placed.handle(Buffer.from('?'), caller)
+    caller.send('?')
+    caller.halfClose()
+    await eventually(() => caller.isOver, 'an answer')
+    return caller.heard[0]
+  }
+  return { links, ask, deleteAll }
+}
+
+/** The token `shop` is that of an application. All others are known only to an authenticator of the caller's node. */
+async function rightsOf(token: string, roles = ROLES): Promise<CallRights> {
+  const { gate } = accessControl(
+    { shop: ROLES },
+    { authenticators: [{ name: 'any', authenticate: () => ({ name: 'guest', roles }) }] }
+  )
+  return new CallRights(gate, await gate.identify({ token, from: 'here' }), 'APPEND_EVENT')
+}
+
+for (const kind of ['unary', 'clientStream', 'serverStream', 'bidiStream'] as const) {
+  t.test(`a forwarded call cannot do more than its caller: ${kind}`, async t => {
+    const { ask } = twoNodes(methodOf(kind))
+    for (const node of ['leader', 'follower']) {
+      t.equal(await ask(node, await rightsOf('shop')), 'default,orders')
+      t.equal(await ask(node, await rightsOf('other')), 'default,orders')
+      t.equal(await ask(node, NO_RIGHTS), '')
+    }
+  })
+}
+
+t.test('the serving node uses the current roles of an application, and gets no secret', async t => {
+  const { ask, deleteAll } = twoNodes(methodOf('unary'))
+  const rights = await rightsOf('shop')
+  t.equal(encodeCaller({ rights, context: 'default' }), '{"id":"application/shop","name":"shop"}')
+  deleteAll()
+  t.equal(await ask('follower', rights), '')
+})
+
+t.test('a serving node without access control still keeps to the rights of a caller', async t => {
+  const { ask } = twoNodes(methodOf('unary'), false)
+  t.equal(await ask('follower', await rightsOf('shop')), 'default,orders')
+  t.equal(await ask('follower', ALL_RIGHTS), CONTEXTS.join())
+})
+
+t.test('a caller with more roles than a frame takes keeps those for the context of its call', async t => {
+  const many = Array.from({ length: 1000 }, (_, index) => `WRITE@tenant-${index}`)
+  t.equal(
+    await twoNodes(methodOf('unary')).ask('follower', await rightsOf('other', [...many, ...ROLES])),
+    'default'
+  )
+})
+
+t.test('a call of version 0.2.0, which names no caller, may do only what its node has checked', async t => {
+  for (const [anyContext, allowed] of [
+    [false, 'orders'],
+    [true, '']
+  ] as const) {
+    const calls = twoNodes({ ...methodOf('unary'), anyContext }).links.callsOf('follower')
+    const answer = await callNode(calls, 'leader', { path: PATH, context: 'orders' }, Buffer.from('?'), {
+      timeoutMs: 5000
+    })
+    t.equal(answer.toString(), allowed)
+  }
+})
