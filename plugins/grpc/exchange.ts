@@ -163,7 +163,7 @@ export abstract class Exchange implements ServerCall, CallListener {
 
   /** Flow control holds the messages back while an authenticator is asked. */
   #admitLater(identified: Promise<Identity>): void {
-    this.call.pause()
+    this.call.pause(true)
     identified
       .then(identity => {
         if (!this.#over) this.#admit(identity)

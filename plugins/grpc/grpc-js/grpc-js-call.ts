@@ -66,9 +66,9 @@ export class GrpcJsCall implements TransportCall, MessageSink {
     if (!this.#isPaused) stream.resume()
   }
 
-  pause(): void {
+  pause(isStranger?: boolean): void {
     this.#isPaused = true
-    this.#cutter.pause()
+    this.#cutter.pause(isStranger)
     this.call.stream.pause()
   }
 

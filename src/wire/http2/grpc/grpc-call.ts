@@ -61,8 +61,8 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
     this.#kind = kind
   }
 
-  pause(): void {
-    this.#cutter.pause()
+  pause(isStranger?: boolean): void {
+    this.#cutter.pause(isStranger)
   }
 
   resume(): void {

@@ -33,6 +33,7 @@ export class MessageCutter {
   #countedBytes = 0
   #neededBytes = prefixBytes
   #isPaused = false
+  #isStranger = false
   #hasEnded = false
   #isDone = false
   #isDelivering = false
@@ -73,7 +74,9 @@ export class MessageCutter {
     this.#deliver()
   }
 
-  pause(): void {
+  /** See `TransportCall.pause`. */
+  pause(isStranger = false): void {
+    this.#isStranger = isStranger
     this.#isPaused = true
   }
 
@@ -120,7 +123,8 @@ export class MessageCutter {
     if (awaited === undefined || change === 0) return
     this.#countedBytes = this.#bufferedBytes
     awaited.change(change)
-    if (change > 0 && awaited.isOver && !this.#isPaused) this.#fail(tooManyAwaited(awaited))
+    if (change > 0 && awaited.isOver && (!this.#isPaused || this.#isStranger))
+      this.#fail(tooManyAwaited(awaited))
   }
 
   /** Stops counting the bytes of a message that is complete. Its receiver may count them again. */

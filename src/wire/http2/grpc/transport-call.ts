@@ -27,8 +27,11 @@ export interface TransportCall {
   readonly isGone: boolean
   /** Begins to deliver messages. */
   start(listener: CallListener, kind: GrpcMethod['kind']): void
-  /** Delivers no messages until `resume`. Meanwhile flow control stops the caller. */
-  pause(): void
+  /**
+   * Delivers no messages until `resume`. Meanwhile flow control stops the caller. `isStranger`: the caller is not identified yet, so
+   * its call also fails if it adds to `awaited` beyond the limit.
+   */
+  pause(isStranger?: boolean): void
   resume(): void
   /** False: write no more until `onDrain`. This message is sent all the same. */
   write(message: Buffer): boolean
