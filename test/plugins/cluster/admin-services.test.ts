@@ -19,7 +19,7 @@ import {
   UpdateContextPropertiesRequest
 } from '../../../src/wire/generated/admin.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
-import { type Codec, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { ALL_RIGHTS, type Codec, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { startServer } from '../messaging/grpc-fixture.js'
 
@@ -175,7 +175,8 @@ t.test('clients are told of new, changed and deleted contexts, slow ones only of
     },
     end: () => {
       isEnded = true
-    }
+    },
+    rights: ALL_RIGHTS
   } as unknown as StreamCall)
   const heard = () => told.splice(0)
 
