@@ -60,6 +60,21 @@ module.exports = {
       to: { pathNot: '^src/consensus/core/' }
     },
     {
+      name: 'driver-parts-not-the-whole',
+      comment:
+        'a part of the driver states what it needs, and takes neither a whole group nor all that groups share',
+      severity: 'error',
+      from: { path: '^src/consensus/driver/', pathNot: '/driver/(consensus|group/group|group/parts)\\.ts$' },
+      to: { path: '^src/consensus/driver/(consensus|shared|group/group|group/parts)\\.ts$' }
+    },
+    {
+      name: 'driver-without-cycles',
+      comment: 'of two parts of the driver, at most one knows the other, even as a type',
+      severity: 'error',
+      from: { path: '^src/consensus/driver/' },
+      to: { circular: true }
+    },
+    {
       name: 'libraries-at-the-edge',
       severity: 'error',
       from: { path: '^src/' },

@@ -2,28 +2,32 @@ import { StorageBusyError } from '../../storage/index.js'
 import type { RawNode } from '../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../ports.js'
 import type { StateTransfers } from '../transfer/index.js'
-import { assemble } from './assemble.js'
-import { beingStarted, beingStopped, finishGroups, handOverAll } from './closing.js'
-import type { DriverContext } from './context.js'
-import { GroupFailedError, NotLeaderError, NotStoredError, RetryReadError } from './errors.js'
-import { FoundLog } from './found-log.js'
-import { foundationOf } from './foundation.js'
-import { Group } from './group.js'
-import { Inbound } from './inbound.js'
-import { transferLeadership } from './leadership.js'
-import type { LogCache } from './log-cache.js'
-import type { Loop } from './loop.js'
-import { MembershipChange } from './membership-change.js'
-import type { MemberChange } from './membership-plan.js'
+import {
+  beingStarted,
+  beingStopped,
+  GroupFailedError,
+  NotLeaderError,
+  NotStoredError,
+  RetryReadError
+} from './errors.js'
+import { Group } from './group/group.js'
+import type { Parts } from './group/parts.js'
+import { type GroupStatus, statusOf } from './group/status.js'
+import { finishGroups, handOverAll } from './lifecycle/closing.js'
+import { FoundLog } from './lifecycle/found-log.js'
+import { foundationOf } from './lifecycle/foundation.js'
+import { startGroup } from './lifecycle/starting.js'
+import { surviveAlone } from './lifecycle/survivor.js'
+import type { LogCache } from './log/log-cache.js'
+import type { MemberChange } from './members/membership-plan.js'
+import { Inbound } from './messages/inbound.js'
+import { ObservedGroups } from './messages/observed-groups.js'
 import type { ConsensusMetrics } from './metrics.js'
-import { ObservedGroups } from './observed-groups.js'
 import type { ConsensusEvents, ConsensusOptions } from './options.js'
-import { startGroup } from './starting.js'
-import { type GroupStatus, statusOf } from './status.js'
-import { isStuck } from './stuck.js'
-import { Supervisor } from './supervisor.js'
-import { surviveAlone } from './survivor.js'
-import { Ticker } from './ticker.js'
+import type { Loop } from './scheduling/loop.js'
+import { Supervisor } from './scheduling/supervisor.js'
+import { Ticker } from './scheduling/ticker.js'
+import { createShared, type Shared } from './shared.js'
 
 export interface OpenedGroup {
   readonly group: number
@@ -43,40 +47,41 @@ export class Consensus {
   readonly observed: ObservedGroups
   readonly found: FoundLog
   readonly #groups = new Map<number, Group>()
-  readonly #context: DriverContext
+  readonly #shared: Shared
   readonly #ticker: Ticker
   readonly #supervisor: Supervisor
-  readonly #changes = new MembershipChange()
   /** Leaderships are being handed over. Groups in which this node is the sole voter accept no more proposals. */
   #isClosing = false
   #isClosed = false
 
   constructor(private readonly options: ConsensusOptions) {
-    const { context, loop } = assemble(options)
-    this.#context = context
-    this.loop = loop
-    this.metrics = context.metrics
-    this.cache = context.cache
-    this.transfers = context.transfers
-    this.#supervisor = new Supervisor(this.#groups, context, options.onFatal)
+    const shared = createShared(options)
+    this.#shared = shared
+    this.loop = shared.loop
+    this.metrics = shared.metrics
+    this.cache = shared.cache
+    this.transfers = shared.transfers
+    this.#supervisor = new Supervisor(this.#groups, shared)
     this.#ticker = new Ticker({
       clock: options.clock,
       runtime: options.runtime,
-      ticks: context.ticks,
-      timing: context.timing,
+      ticks: shared.ticks,
+      timing: shared.timing,
       metrics: this.metrics,
       tick: nowMs => this.#supervisor.tick(nowMs)
     })
-    this.found = new FoundLog(options.log, () => [...this.#groups.values()].map(group => group.membership))
+    this.found = new FoundLog(options.log, () =>
+      [...this.#groups.values()].map(({ parts }) => parts.replica.membership)
+    )
     this.observed = new ObservedGroups(options.node, ({ group, leader, term }) =>
-      context.events.leaderChanged(group, leader, term)
+      shared.events.leaderChanged(group, leader, term)
     )
     options.transport?.receive(new Inbound(this.#groups, this.observed, this.metrics))
   }
 
   /** The listener gets the events of all groups from now on. */
   subscribe(listener: ConsensusEvents): void {
-    this.#context.events.add(listener)
+    this.#shared.events.add(listener)
   }
 
   /** Log bytes that a restart would have to read again. */
@@ -86,7 +91,7 @@ export class Consensus {
 
   /** Bytes of proposals without an answer. */
   get queuedBytes(): number {
-    return this.#context.budget.bytes
+    return this.#shared.budget.bytes
   }
 
   /** Opens the log; `checkpoints` says per group which prefix is already contained in its state. */
@@ -101,21 +106,23 @@ export class Consensus {
 
   /** Makes this node the only member of a group whose majority is lost for good (`survivor.ts`). Must be called before `start`. */
   surviveAlone(group: number, applied: GroupPosition): Promise<void> {
-    return surviveAlone(group, applied, this.#context)
+    return surviveAlone(group, applied, this.#shared)
   }
 
   /** Applies the entries of the log that are known to be committed, then accepts proposals. */
   async start(group: number, machine: StateMachine, applied: GroupPosition): Promise<void> {
     if (this.#groups.has(group)) throw new GroupFailedError(`replication group ${group} is running already`)
     await this.options.log.beginGroup(group)
-    const foundation = await foundationOf(group, applied, this.#context)
-    const started = new Group(group, machine, foundation, this.#context)
+    const foundation = await foundationOf(group, applied, this.#shared)
+    const started = new Group({ id: group, machine, foundation }, this.#shared)
     this.#groups.set(group, started)
     this.observed.forget(group)
-    this.#context.events.created(group, started.node)
+    this.#shared.events.created(group, started.parts.replica.core)
     this.#ticker.start()
+    // The group's log contains the kept entries now, and counts their bytes.
+    this.cache.release(group)
     try {
-      await startGroup(started)
+      await startGroup(started, this.options.log)
     } catch (error) {
       this.#groups.delete(group)
       throw error
@@ -124,7 +131,7 @@ export class Consensus {
 
   /** Resolves with the result of `apply`. When it rejects, the class of the error tells whether the entry may be stored (`errors.ts`). */
   propose(group: number, data: Buffer): Promise<unknown> {
-    const target = this.#groups.get(group)
+    const target = this.#groups.get(group)?.parts
     const refusal = this.#refusalOf(group, data.length)
     if (target === undefined || refusal !== undefined) {
       this.metrics.refusedProposals++
@@ -132,64 +139,57 @@ export class Consensus {
     }
     this.metrics.proposals++
     return new Promise((resolve, reject) => {
-      const proposedMs = this.#context.now()
+      const proposedMs = this.#shared.now()
       target.pending.add({ data, resolve, reject, proposedMs, index: 0, term: 0 })
-      this.loop.wake(target)
+      this.loop.wake(target.turn)
     })
   }
 
   /** Resolves when everything that was confirmed before the call is applied here. */
   readBarrier(group: number): Promise<void> {
-    const target = this.#groups.get(group)
+    const target = this.#groups.get(group)?.parts
     if (target === undefined) return Promise.reject(new RetryReadError(group, NOT_HERE))
     if (this.#isClosed) return Promise.reject(new RetryReadError(group, 'this node is being stopped'))
-    if (target.failure !== undefined) return Promise.reject(target.failure)
-    if (target.isCurrent) return Promise.resolve()
-    const waiting = target.reads.wait(this.#context.now())
-    this.loop.wake(target)
-    return waiting
+    if (target.replica.failure !== undefined) return Promise.reject(target.replica.failure)
+    if (target.replica.isCurrent) return Promise.resolve()
+    return target.reader.wait()
   }
 
   /** True on a backup that has been without a leader for as long as a read waits for one. */
   isLeftAlone(group: number): boolean {
-    return this.#groups.get(group)?.isLeftAlone ?? false
+    return this.#groups.get(group)?.parts.reader.isLeftAlone ?? false
   }
 
   /** Stops a group and deletes its log. */
   remove(group: number): void {
-    const target = this.#groups.get(group)
+    const removed = this.#groups.get(group)
     this.#groups.delete(group)
-    target?.close(new GroupFailedError(`replication group ${group} was removed`))
-    if (target !== undefined) this.loop.forget(target)
+    removed?.remove()
     this.observed.forget(group)
     this.options.log.removeGroup(group)
   }
 
   /** The checkpoint is durable: entries up to it are not needed any more. */
   checkpointed(group: number, position: GroupPosition): void {
-    const target = this.#groups.get(group)
+    const target = this.#groups.get(group)?.parts
     if (target === undefined)
       this.options.log.dropPrefix(group, { index: position.index, term: position.term })
-    else target.snapshots.checkpointed(position)
+    else target.states.checkpointed(position)
   }
 
   /** The applied position. The caller stores it with each checkpoint, and passes it to `start` after a restart. */
   applied(group: number): GroupPosition {
-    return this.#groups.get(group)?.state.position ?? { index: 0, term: 0 }
+    return this.#groups.get(group)?.parts.replica.position ?? { index: 0, term: 0 }
   }
 
   /** Hands the leadership over, to the best member unless one is named. Resolves with the name of the new leader's node. */
   transferLeadership(group: number, node?: string): Promise<string> {
-    return transferLeadership(this.#running(group), node)
-  }
-
-  async stepDown(group: number): Promise<void> {
-    await this.transferLeadership(group)
+    return this.#running(group).leadership.transfer(node)
   }
 
   /** Works only on the leader. New members catch up first. Resolves when the change is applied here. */
   async proposeMembership(group: number, changes: readonly MemberChange[]): Promise<Membership> {
-    return this.#changes.run(this.#running(group), changes)
+    return this.#running(group).membershipChange.run(changes)
   }
 
   /** Lets entries be committed with fewer active backups than configured, for `forMs` or until this node no longer leads. */
@@ -199,37 +199,36 @@ export class Consensus {
   ): void {
     const target = this.#running(group)
     this.options.logger.warn({ group, required, reason, forMs }, 'the commit gate was relaxed by an operator')
-    target.tell(() => target.peers.relaxGate({ required, untilMs: this.#context.now() + forMs }))
+    target.gate.relax({ required, untilMs: this.#shared.now() + forMs })
   }
 
   /** For tests and operators. */
   campaign(group: number): void {
-    this.#running(group).tell(core => core.campaign())
+    this.#running(group).replica.tell(core => core.campaign())
   }
 
   status(group: number): GroupStatus | undefined {
-    const target = this.#groups.get(group)
-    return target === undefined ? undefined : statusOf(target)
+    const target = this.#groups.get(group)?.parts
+    return target === undefined ? undefined : statusOf(group, target)
   }
 
   /** Name of the node that leads the group, as far as this node knows. Called for every client request, for which `status` is too slow. */
   leaderOf(group: number): string | undefined {
-    const target = this.#groups.get(group)
+    const target = this.#groups.get(group)?.parts
     // A group that has stopped on this node does not learn of new leaders, and does not lead.
-    if (target?.failure !== undefined) return undefined
+    if (target?.replica.failure !== undefined) return undefined
     // The member table may still contain an earlier name of this node.
-    if (target?.isLeader === true) return this.options.node
-    return target?.leaderNode ?? this.observed.get(group)?.leader
+    if (target?.replica.isLeader === true) return this.options.node
+    return target?.peers.leaderNode ?? this.observed.get(group)?.leader
   }
 
-  /** This node's copy of the group does not advance, so that reads of it would wait (`stuck.ts`). */
+  /** This node's copy of the group does not advance, so that reads of it would wait. */
   isStuck(group: number): boolean {
-    const target = this.#groups.get(group)
-    return target !== undefined && isStuck(target)
+    return this.#groups.get(group)?.isStuck ?? false
   }
 
   membershipOf(group: number): Membership | undefined {
-    return this.#groups.get(group)?.membership
+    return this.#groups.get(group)?.parts.replica.membership
   }
 
   groups(): number[] {
@@ -238,7 +237,7 @@ export class Consensus {
 
   /** Access to the internal state, for the simulator and tests. */
   raftOf(group: number): RawNode | undefined {
-    return this.#groups.get(group)?.node
+    return this.#groups.get(group)?.parts.replica.core
   }
 
   /** Hands leaderships over, finishes what is under way, closes the log. */
@@ -246,19 +245,19 @@ export class Consensus {
     if (this.#isClosing) return
     this.#isClosing = true
     const groups = [...this.#groups.values()]
-    await handOverAll(groups, this.#context)
+    await handOverAll(groups, this.#shared)
     this.#isClosed = true
-    await finishGroups(groups)
+    await finishGroups(groups, this.#shared)
     this.#ticker.stop()
     await this.transfers.close()
     await this.options.transport?.close()
     await this.options.log.close()
   }
 
-  #running(group: number): Group {
-    const target = this.#groups.get(group)
+  #running(group: number): Parts {
+    const target = this.#groups.get(group)?.parts
     if (target === undefined || this.#isClosed) throw this.#notRunning(group)
-    if (target.failure !== undefined) throw target.failure
+    if (target.replica.failure !== undefined) throw target.replica.failure
     return target
   }
 
@@ -272,16 +271,17 @@ export class Consensus {
 
   /** Why a proposal of this size is refused now. Undefined: it is accepted. */
   #refusalOf(group: number, bytes: number): Error | undefined {
-    const target = this.#groups.get(group)
-    if (target === undefined || (this.#isClosing && target.isSoleVoter)) return this.#notRunning(group)
+    const target = this.#groups.get(group)?.parts
+    if (target === undefined || (this.#isClosing && target.replica.isSoleVoter))
+      return this.#notRunning(group)
     // While this node stops or starts, another node may accept the proposal.
     if (this.#isClosed) return beingStopped(group)
-    if (target.failure === undefined && !target.isRunning) return beingStarted(group)
-    return target.refusal() ?? this.#refusalForRoom(bytes)
+    if (target.replica.failure === undefined && !target.replica.isRunning) return beingStarted(group)
+    return target.proposer.refusal() ?? this.#refusalForRoom(bytes)
   }
 
   #refusalForRoom(bytes: number): StorageBusyError | undefined {
-    const { budget, limits } = this.#context
+    const { budget, limits } = this.#shared
     if (budget.bytes === 0 || budget.bytes + bytes <= limits.queueBytesMax) return undefined
     return new StorageBusyError(
       `${budget.bytes} bytes wait for the journal (myelin.journal.queue-bytes-max): try again later`

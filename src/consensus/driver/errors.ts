@@ -31,6 +31,15 @@ export class NotStoredError extends ServerError {
   }
 }
 
+/** The proposal is not stored: the client may repeat it at another node. */
+export function beingStopped(group: number): NotStoredError {
+  return new NotStoredError(group, 'this node is being stopped')
+}
+
+export function beingStarted(group: number): NotStoredError {
+  return new NotStoredError(group, 'this node is being started')
+}
+
 /** The entry may or may not be stored, now or later. A client that repeats it must be able to detect a duplicate. */
 export class OutcomeUnknownError extends ServerError {
   constructor(group: number, reason: string, cause?: unknown) {

@@ -1,9 +1,9 @@
 import type { Clock, Logger } from '../../kernel/index.js'
 import type { LogStorage } from '../../storage/index.js'
-import type { RaftDefaults, RawNode } from '../core/index.js'
+import { RAFT_DEFAULTS, type RaftDefaults, type RawNode } from '../core/index.js'
 import type { Transport } from '../ports.js'
 import type { TransferLimits } from '../transfer/index.js'
-import { TIMING_DEFAULTS, type Timing } from './timing.js'
+import { TIMING_DEFAULTS, type Ticks, type Timing, ticksOf } from './timing.js'
 
 /** Turns of the event loop as a port, so that a simulator decides when they come. */
 export interface Runtime {
@@ -84,11 +84,35 @@ export interface ConsensusOptions {
   readonly events?: ConsensusEvents
 }
 
-export function timingOf({ timing = {} }: ConsensusOptions): Timing {
-  return { ...TIMING_DEFAULTS, ...timing }
+/** The values among the options, with their defaults. */
+export interface Settings {
+  readonly node: string
+  readonly limits: Limits
+  readonly timing: Timing
+  readonly ticks: Ticks
+  readonly raft: RaftDefaults
+  readonly minActiveBackups: number
+  readonly replicationRoundsMax: number
+  readonly stateOnJoin: boolean
 }
 
-export function limitsOf({ limits = {} }: ConsensusOptions): Limits {
+export function settingsOf(options: ConsensusOptions): Settings {
+  const timing = { ...TIMING_DEFAULTS, ...options.timing }
+  const ticks = ticksOf(timing)
+  const { tickMs: _, ...raftTicks } = ticks
+  return {
+    node: options.node,
+    limits: limitsOf(options),
+    timing,
+    ticks,
+    raft: { ...RAFT_DEFAULTS, ...raftTicks, holdsCommits: timing.commitNoticeMs > 0, ...options.raft },
+    minActiveBackups: options.minActiveBackups ?? 1,
+    replicationRoundsMax: options.replicationRoundsMax ?? 10,
+    stateOnJoin: options.stateOnJoin ?? true
+  }
+}
+
+function limitsOf({ limits = {} }: ConsensusOptions): Limits {
   const all = { ...LIMITS_DEFAULTS, ...limits }
   for (const [name, value] of Object.entries(all)) {
     if (!(value > 0)) throw new Error(`${name} must be greater than 0`)

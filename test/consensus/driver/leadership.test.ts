@@ -12,7 +12,7 @@ t.test('leadership is handed over to a named member, or to the best one', async 
   t.equal(await moved, 'c')
   t.equal(cluster.c.status.role, 'leader')
   await cluster.advance(400)
-  const back = cluster.c.consensus.stepDown(GROUP)
+  const back = cluster.c.consensus.transferLeadership(GROUP)
   await cluster.settle()
   await back
   t.not(cluster.leader, cluster.c)
@@ -28,7 +28,7 @@ t.test('an impossible transfer of leadership is refused with the reason', async 
   t.match(await refused('a'), { code: 'AXONIQ-2307', message: /leads .* already/ })
   t.ok((await outcome(cluster.b.consensus.transferLeadership(GROUP, 'a'))) instanceof NotLeaderError)
   const alone = await TestCluster.start({ roles: ['PRIMARY'] })
-  t.match(await outcome(alone.a.consensus.stepDown(GROUP)), {
+  t.match(await outcome(alone.a.consensus.transferLeadership(GROUP)), {
     code: 'AXONIQ-2100',
     message: /no other active primary/
   })

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Loop, type LoopTask } from '../../../src/consensus/driver/loop.js'
+import { type ApplyTask, Loop, type StepTask } from '../../../src/consensus/driver/scheduling/loop.js'
 
 function loop(costMs = 0) {
   let nowMs = 0
@@ -11,7 +11,7 @@ function loop(costMs = 0) {
     sliceMs: 2,
     flush: () => order.push('flush')
   })
-  const task = (name: string, turns: number): LoopTask => ({
+  const task = (name: string, turns: number): StepTask & ApplyTask => ({
     step: () => {
       order.push(name)
       nowMs += costMs

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { foundationOf } from '../../../src/consensus/driver/foundation.js'
-import { LogCache } from '../../../src/consensus/driver/log-cache.js'
+import { foundationOf } from '../../../src/consensus/driver/lifecycle/foundation.js'
+import { LogCache } from '../../../src/consensus/driver/log/log-cache.js'
 import { LIMITS_DEFAULTS } from '../../../src/consensus/driver/options.js'
 import { MemoryLogStorage } from '../../../src/storage/index.js'
 

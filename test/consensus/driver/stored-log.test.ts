@@ -1,8 +1,8 @@
 import t from 'tap'
 import type { Entry } from '../../../src/consensus/core/index.js'
-import { LogCache } from '../../../src/consensus/driver/log-cache.js'
+import { LogCache } from '../../../src/consensus/driver/log/log-cache.js'
+import { StoredLog } from '../../../src/consensus/driver/log/stored-log.js'
 import { LIMITS_DEFAULTS, type Limits } from '../../../src/consensus/driver/options.js'
-import { StoredLog } from '../../../src/consensus/driver/stored-log.js'
 import { HeldLog } from './held-log.js'
 
 const entries = (from: number, to: number, term = 1, bytes = 100): Entry[] =>

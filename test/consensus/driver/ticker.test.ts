@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Ticker } from '../../../src/consensus/driver/ticker.js'
+import { Ticker } from '../../../src/consensus/driver/scheduling/ticker.js'
 import { TIMING_DEFAULTS, ticksOf } from '../../../src/consensus/driver/timing.js'
 import { ConsensusMetrics } from '../../../src/consensus/index.js'
 import { TestCluster } from './test-cluster.js'

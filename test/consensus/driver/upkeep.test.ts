@@ -1,6 +1,6 @@
 import t from 'tap'
 import { MessageType } from '../../../src/consensus/core/index.js'
-import { DigestChain } from '../../../src/consensus/driver/digest.js'
+import { DigestChain } from '../../../src/consensus/driver/apply/digest.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import { Recorder } from './recorder.js'
 import { GROUP, outcome, TestCluster } from './test-cluster.js'

@@ -1,0 +1,134 @@
+import { type Logger, reasonOf } from '../../../kernel/index.js'
+import { decodeConfChange, type Entry, type Index, type Message } from '../../core/index.js'
+import type { GroupPosition, Membership, StateMachine } from '../../ports.js'
+import { GroupFailedError } from '../errors.js'
+import type { Replica } from '../group/replica.js'
+import type { StoredLog } from '../log/stored-log.js'
+import type { CommitGate } from '../members/commit-gate.js'
+import { afterChange } from '../members/membership.js'
+import type { Peers } from '../members/peers.js'
+import type { Inbox } from '../messages/inbox.js'
+import type { ConsensusMetrics } from '../metrics.js'
+import type { PendingProposals } from '../requests/pending-proposals.js'
+import type { ReadBarriers } from '../requests/read-barriers.js'
+import type { ApplyingGroup } from './applier.js'
+
+export interface AppliedStateNeeds {
+  readonly replica: Pick<
+    Replica,
+    'group' | 'core' | 'applied' | 'membership' | 'digest' | 'digestDiffers' | 'stop' | 'wake' | 'changed'
+  >
+  readonly machine: Pick<StateMachine, 'rulesMax' | 'useRules' | 'stateDigest'>
+  readonly pending: Pick<PendingProposals, 'applied'>
+  readonly reads: Pick<ReadBarriers, 'applied'>
+  readonly inbox: Pick<Inbox, 'deliver'>
+  readonly view: Pick<StoredLog, 'settle'>
+  readonly peers: Pick<Peers, 'storedByActive'>
+  readonly gate: Pick<CommitGate, 'rule'>
+  readonly logger: Logger
+  readonly metrics: ConsensusMetrics
+  /** The configuration entry at `index` is applied. */
+  readonly configured: (before: Membership, index: Index) => void
+}
+
+/** What follows from an applied entry: the replica's position, members and digest advance, and waiting callers get their answer. */
+export class AppliedState implements ApplyingGroup {
+  #seenIndex: Index = 0
+  #movedMs = 0
+  #checkedMs = 0
+
+  constructor(private readonly needs: AppliedStateNeeds) {}
+
+  get index(): Index {
+    return this.needs.replica.applied.index
+  }
+
+  /** How long no entry was applied although committed entries were waiting. */
+  get idleMs(): number {
+    return this.#checkedMs - this.#movedMs
+  }
+
+  checkProgress(nowMs: number): void {
+    const { replica } = this.needs
+    const { index } = replica.applied
+    if (index !== this.#seenIndex || index >= replica.core.raft.log.committed) this.#movedMs = nowMs
+    this.#seenIndex = index
+    this.#checkedMs = nowMs
+    if (this.idleMs > 0) replica.changed()
+  }
+
+  entryApplied(entry: Entry, result: unknown): void {
+    const { replica, machine, pending, reads, metrics } = this.needs
+    const { index, term } = entry
+    const stateDigest = machine.stateDigest === undefined ? undefined : () => machine.stateDigest!()
+    replica.applied = { index, term }
+    metrics.appliedEntries++
+    pending.applied(index, term, result)
+    reads.applied(index)
+    if (!replica.digest.add(entry, stateDigest)) replica.digestDiffers(index)
+  }
+
+  roundApplied(responses: readonly Message[]): void {
+    const { replica, inbox, view, peers } = this.needs
+    const { index } = replica.applied
+    inbox.deliver(responses)
+    // Entries that are applied here and stored on every active member will probably not be read soon.
+    view.settle(index, peers.storedByActive(index))
+    replica.wake()
+    replica.changed()
+  }
+
+  configure(entry: Entry): void {
+    const { replica, machine, gate, configured } = this.needs
+    const change = decodeConfChange(entry.data)
+    const before = replica.membership
+    replica.core.applyConfChange(entry.index, change, conf => {
+      replica.membership = afterChange(before, conf, change)
+      return gate.rule
+    })
+    if (replica.membership.rules !== before.rules) useRules(machine, replica)
+    configured(before, entry.index)
+  }
+
+  passConfiguration(entry: Entry): void {
+    this.needs.replica.core.applyConfChange(entry.index, decodeConfChange(entry.data))
+  }
+
+  /** The state of another node has replaced this node's state. Entries that it contains are not applied again. */
+  installed({ index, term, membership, digest }: GroupPosition): void {
+    const { replica, machine } = this.needs
+    if (membership !== undefined) replica.membership = { ...membership, self: replica.membership.self }
+    replica.digest.reset(digest)
+    replica.applied = { index, term }
+    useRules(machine, replica)
+  }
+
+  /** If an entry can't be applied, this copy would differ from the others. So the group stops on this node; other groups continue. */
+  applyFailed(entry: Entry | undefined, cause: unknown): void {
+    const { replica, logger } = this.needs
+    const { group } = replica
+    const index = entry?.index ?? replica.applied.index
+    logger.error({ group, index, error: cause }, 'replication group stops: an entry cannot be applied')
+    replica.stop(
+      new GroupFailedError(
+        `Replication group ${group} has stopped at log index ${index}: ${reasonOf(cause)}. Restart the node; if it stops again, report this with the log`,
+        cause
+      )
+    )
+  }
+}
+
+/** The rules change with an entry, so that all members use them from the same entry on. */
+export function useRules(
+  machine: Pick<StateMachine, 'rulesMax' | 'useRules'>,
+  { group, membership }: Pick<Replica, 'group' | 'membership'>
+): void {
+  const { rules = 1 } = membership
+  const { rulesMax = 1 } = machine
+  if (rules > rulesMax) {
+    throw new GroupFailedError(
+      `Replication group ${group} uses rules ${rules} and this version knows ${rulesMax}: update this node`
+    )
+  }
+  machine.useRules?.(rules)
+}

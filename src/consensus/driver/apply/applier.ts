@@ -1,0 +1,159 @@
+import { type Entry, EntryKind, type Index, type Message } from '../../core/index.js'
+import type { StateMachine } from '../../ports.js'
+import type { ApplyTask, Loop } from '../scheduling/loop.js'
+
+/** The part of a group that its applier uses. */
+export interface ApplyingGroup {
+  /** The index of the last entry that is applied, or that an installed state contains. */
+  readonly index: Index
+  /** Applies a configuration entry. */
+  configure(entry: Entry): void
+  /** A configuration entry that an installed state contains: only the core may still need it. */
+  passConfiguration(entry: Entry): void
+  /** An entry is applied, with the result of the state machine. */
+  entryApplied(entry: Entry, result: unknown): void
+  /** A round is applied: its responses go back to the core. */
+  roundApplied(responses: readonly Message[]): void
+  applyFailed(entry: Entry | undefined, error: unknown): void
+}
+
+export interface ApplierNeeds {
+  readonly state: ApplyingGroup
+  readonly machine: Pick<StateMachine, 'prepare' | 'apply' | 'endRound'>
+  readonly loop: Pick<Loop, 'wakeApply'>
+  readonly now: () => number
+}
+
+/** The clock is read once in this many steps. */
+const CHECK_EVERY = 16
+
+/** Applies committed entries in order, each one once. Waits only for promises of the state machine. */
+export class Applier implements ApplyTask {
+  #queue: Message[] = []
+  #position = 0
+  #isPrepared = false
+  #isWaiting = false
+  #isStopped = false
+  #isHeld = false
+  #onHeld: () => void = () => {}
+
+  constructor(private readonly needs: ApplierNeeds) {}
+
+  get isIdle(): boolean {
+    return this.#queue.length === 0
+  }
+
+  add(round: Message): void {
+    this.#queue.push(round)
+    this.needs.loop.wakeApply(this)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#queue = []
+  }
+
+  /** Once the promise resolves, nothing is prepared or applied until `release`. */
+  hold(): Promise<void> {
+    this.#isHeld = true
+    if (!this.#isWaiting) return Promise.resolve()
+    return new Promise(resolve => {
+      this.#onHeld = resolve
+    })
+  }
+
+  release(): void {
+    this.#isHeld = false
+    this.needs.loop.wakeApply(this)
+  }
+
+  /** One turn. True: the time is over, and work is left. */
+  apply(untilMs: number): boolean {
+    if (this.#isStopped) return false
+    let steps = 0
+    while (!this.#isWaiting && !this.#isHeld && this.#queue.length > 0) {
+      if (++steps % CHECK_EVERY === 0 && this.needs.now() >= untilMs) return true
+      const round = this.#queue[0]!
+      const entry = round.entries[this.#position]
+      if (entry === undefined) this.#endRound(round)
+      else this.#applyNext(entry)
+    }
+    return false
+  }
+
+  #applyNext(entry: Entry): void {
+    const applied = this.needs.state.index
+    try {
+      if (entry.index <= applied) {
+        this.#skip(entry)
+        return
+      }
+      if (entry.index !== applied + 1) {
+        throw new Error(`entry ${entry.index} does not follow ${applied}`)
+      }
+      this.#apply(entry)
+    } catch (error) {
+      this.needs.state.applyFailed(entry, error)
+    }
+  }
+
+  #skip(entry: Entry): void {
+    if (entry.kind !== EntryKind.normal) this.needs.state.passConfiguration(entry)
+    this.#isPrepared = false
+    this.#position++
+  }
+
+  #apply(entry: Entry): void {
+    let result: unknown
+    if (entry.kind !== EntryKind.normal) this.needs.state.configure(entry)
+    else if (entry.data.length > 0) {
+      if (!this.#isPrepared) {
+        const preparing = this.needs.machine.prepare(entry.data)
+        if (preparing !== undefined) {
+          this.#wait(preparing, entry, () => {
+            this.#isPrepared = true
+          })
+          return
+        }
+      }
+      this.#isPrepared = false
+      result = this.needs.machine.apply(entry)
+    }
+    this.#position++
+    this.needs.state.entryApplied(entry, result)
+  }
+
+  #endRound(round: Message): void {
+    try {
+      const ending = this.needs.machine.endRound()
+      if (ending === undefined) this.#finish(round)
+      else this.#wait(ending, undefined, () => this.#finish(round))
+    } catch (error) {
+      this.needs.state.applyFailed(undefined, error)
+    }
+  }
+
+  #finish(round: Message): void {
+    this.#queue.shift()
+    this.#position = 0
+    this.needs.state.roundApplied(round.responses)
+  }
+
+  #wait(promise: Promise<void>, entry: Entry | undefined, then: () => void): void {
+    this.#isWaiting = true
+    promise.then(
+      () => {
+        this.#isWaiting = false
+        if (!this.#isStopped) then()
+        // Resolves `hold` even if the group was stopped meanwhile.
+        this.#onHeld()
+        if (!this.#isStopped) this.needs.loop.wakeApply(this)
+      },
+      (error: unknown) => {
+        this.#isWaiting = false
+        if (!this.#isStopped) this.needs.state.applyFailed(entry, error)
+        this.#onHeld()
+      }
+    )
+  }
+}

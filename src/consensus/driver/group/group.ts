@@ -1,0 +1,153 @@
+import { type Index, NONE, type NodeId, Role, type SoftState } from '../../core/index.js'
+import type { GroupPosition, Membership, StateMachine } from '../../ports.js'
+import { GroupFailedError } from '../errors.js'
+import type { Shared } from '../shared.js'
+import { createParts, type GroupOrigin, type Parts } from './parts.js'
+
+/**
+ * One replication group on this node. It tells its parts (`parts.ts`) what concerns several of them: time, a new leader,
+ * new members, a received state, the end. No part knows the group, and entries do not pass through it (`turn.ts`).
+ */
+export class Group {
+  readonly id: number
+  readonly parts: Parts
+  readonly #machine: StateMachine
+  #leader: NodeId = NONE
+
+  constructor(
+    origin: GroupOrigin,
+    private readonly shared: Shared
+  ) {
+    this.id = origin.id
+    this.#machine = origin.machine
+    this.parts = createParts(origin, shared, {
+      roleChanged: now => this.#roleChanged(now),
+      configured: (before, index) => this.#configured(before, index),
+      installed: position => this.#installed(position),
+      failed: failure => this.#failed(failure)
+    })
+  }
+
+  /** True while writes, responses or committed entries of this group are pending. */
+  get isBusy(): boolean {
+    const { inbox, applier, appender } = this.parts
+    return !appender.isIdle || !applier.isIdle || inbox.hasResponses
+  }
+
+  /**
+   * True if this node's copy falls behind and will not recover by itself: the group has stopped here, the disk is stalled or full,
+   * or the state machine applies nothing. Reads should go to another node.
+   */
+  get isStuck(): boolean {
+    const { replica, state } = this.parts
+    const { watchdog, timing } = this.shared
+    return replica.failure !== undefined || watchdog.isStalled || state.idleMs > 2 * timing.minElectionMs
+  }
+
+  tick(nowMs: number): void {
+    const { replica, proposer, reader, state, turn } = this.parts
+    if (replica.failure !== undefined) return
+    turn.tick()
+    state.checkProgress(nowMs)
+    proposer.expire(nowMs)
+    reader.expire(nowMs)
+    if (proposer.waiting > 0 || replica.core.hasReady()) replica.wake()
+  }
+
+  /** Called once a second. */
+  upkeep(nowMs: number): void {
+    const { replica, gate, states, notices, leadership, preference, agreements } = this.parts
+    if (replica.failure !== undefined) return
+    gate.checkRelaxed(nowMs)
+    notices.repeat(nowMs)
+    states.tidy(nowMs)
+    const better = preference.find(nowMs)
+    if (!replica.isLeader || !replica.isRunning) return
+    agreements.agreeOnRules()
+    agreements.agreeOnDisks()
+    if (better !== undefined) leadership.handOver(better)
+    // As leader it would refuse every append, although the others have space.
+    else if (this.#machine.isShortOfSpace === true) leadership.handOverIfDispensable()
+  }
+
+  agreeOnPurgeFloor(): void {
+    const { replica, agreements } = this.parts
+    const { failure, isLeader, isRunning } = replica
+    if (failure === undefined && isLeader && isRunning) agreements.agreeOnPurgeFloor()
+  }
+
+  /** Releases all resources. Waiting callers get the error. */
+  close(error: GroupFailedError): void {
+    const { view, replica, states, inbox, commits, pending, reads, applier, appender } = this.parts
+    replica.failure ??= error
+    inbox.clear()
+    applier.stop()
+    states.stop()
+    appender.stop()
+    commits.cancel()
+    view.close()
+    pending.rejectAll(error)
+    reads.rejectAll(error)
+    replica.changed()
+  }
+
+  remove(): void {
+    const { applier, turn } = this.parts
+    this.close(new GroupFailedError(`replication group ${this.id} was removed`))
+    this.shared.loop.forget(turn, applier)
+  }
+
+  #failed(failure: GroupFailedError): void {
+    const { replica, pending } = this.parts
+    this.shared.metrics.failedGroups++
+    if (!replica.isSoleVoter) pending.leaveToOthers(failure)
+    this.close(failure)
+    this.shared.events.failed(this.id, failure)
+  }
+
+  #roleChanged({ leader, role }: SoftState): void {
+    const { replica, peers, reads } = this.parts
+    const { id } = this
+    const { events, logger, metrics } = this.shared
+    const { term } = replica.core.hardState
+    reads.leadershipChanged(term, leader === this.#leader)
+    if (leader === this.#leader) return
+    this.#leader = leader
+    metrics.leaderChanges++
+    const name = peers.leaderNode
+    if (role === Role.leader) logger.debug({ group: id, term }, 'became leader')
+    else logger.debug({ group: id, term, leader: name }, 'leader changed')
+    this.#membersOrLeaderChanged()
+    this.#machine.leads?.(leader === replica.membership.self)
+    events.leaderChanged(id, name, term)
+    replica.changed()
+  }
+
+  #configured(before: Membership, index: Index): void {
+    const { replica, states, notices } = this.parts
+    states.giveToNewcomers(before)
+    this.#membersOrLeaderChanged()
+    notices.tellRemoved(before, index)
+    const { removed = [], self } = replica.membership
+    if (removed.includes(self)) replica.removedFromGroup()
+    replica.changed()
+  }
+
+  #installed(position: GroupPosition): void {
+    const { replica, states, pending, reads, state } = this.parts
+    state.installed(position)
+    states.received(position)
+    this.#membersOrLeaderChanged()
+    pending.passed(position.index)
+    reads.applied(position.index)
+    replica.changed()
+  }
+
+  #membersOrLeaderChanged(): void {
+    const { peers, gate, disks, notices } = this.parts
+    peers.membershipChanged()
+    disks.membershipChanged()
+    gate.membershipChanged()
+    notices.tellMembers()
+  }
+}

@@ -1,0 +1,200 @@
+import { reasonOf } from '../../../kernel/index.js'
+import type { Index, SoftState } from '../../core/index.js'
+import type { GroupPosition, Membership, StateMachine } from '../../ports.js'
+import { AppliedState, useRules } from '../apply/applied-state.js'
+import { Applier } from '../apply/applier.js'
+import type { GroupFailedError } from '../errors.js'
+import { Leadership } from '../leadership/leadership.js'
+import { Preference } from '../leadership/preference.js'
+import type { Foundation } from '../lifecycle/foundation.js'
+import { Appender } from '../log/appender.js'
+import { StoredLog } from '../log/stored-log.js'
+import { Agreements } from '../members/agreements.js'
+import { CommitGate } from '../members/commit-gate.js'
+import { Disks } from '../members/disks.js'
+import { MembershipChange } from '../members/membership-change.js'
+import { Peers } from '../members/peers.js'
+import { Inbox } from '../messages/inbox.js'
+import { Notices } from '../messages/notices.js'
+import { Sender } from '../messages/sender.js'
+import { PendingProposals } from '../requests/pending-proposals.js'
+import { Proposer } from '../requests/proposer.js'
+import { ReadBarriers } from '../requests/read-barriers.js'
+import { Reader } from '../requests/reader.js'
+import type { Shared } from '../shared.js'
+import { StateReceiver } from '../snapshots/state-receiver.js'
+import { StateSender } from '../snapshots/state-sender.js'
+import { Replica } from './replica.js'
+import { Turn } from './turn.js'
+
+/** What a group is made from. */
+export interface GroupOrigin {
+  readonly id: number
+  readonly machine: StateMachine
+  readonly foundation: Foundation
+}
+
+/** What one part finds out, and several others must hear of. */
+export interface GroupEvents {
+  readonly roleChanged: (now: SoftState) => void
+  /** The configuration entry at `index` is applied. */
+  readonly configured: (before: Membership, index: Index) => void
+  /** The state machine now contains the state of another node. */
+  readonly installed: (position: GroupPosition) => void
+  readonly failed: (failure: GroupFailedError) => void
+}
+
+export type Parts = Readonly<ReturnType<typeof createParts>>
+
+/** Who knows whom in a group. A part gets only parts that are made before it; the callbacks here are the only ways back. */
+export function createParts(
+  { id, machine, foundation }: GroupOrigin,
+  shared: Shared,
+  { roleChanged, configured, installed, failed }: GroupEvents
+) {
+  const { log, cache, loop, writer, batchRoom, transfers, transport, outbox, watchdog } = shared
+  const { events, logger, metrics, clock, now, random } = shared
+  const { raft, limits, timing, ticks, minActiveBackups, replicationRoundsMax, stateOnJoin } = shared
+  useRules(machine, { group: id, membership: foundation.membership })
+
+  // The core and its log.
+  const view: StoredLog = new StoredLog({
+    group: id,
+    log,
+    cache,
+    snapshot: peer => states.offerFor(peer),
+    loaded: () => replica.tell(core => core.entriesLoaded()),
+    failed: error => replica.fail(`its log cannot be read: ${reasonOf(error)}`, error)
+  })
+  view.put(foundation.founding)
+  view.put(foundation.kept)
+  const replica: Replica = new Replica(id, foundation, {
+    view,
+    raft,
+    random,
+    clock,
+    events,
+    logger,
+    metrics,
+    wake: () => loop.wake(turn),
+    failed
+  })
+
+  // The other members, and the messages to and from them.
+  const peers = new Peers({ replica, timing, now })
+  const gate = new CommitGate({ replica, peers, minActiveBackups, logger, timing, now })
+  const disks = new Disks({ replica, peers, log })
+  disks.appended(foundation.confEntries)
+  const states = new StateSender(foundation.position, {
+    replica,
+    machine,
+    peers,
+    log,
+    transfers,
+    transport,
+    events,
+    stateOnJoin,
+    metrics,
+    now
+  })
+  const sender = new Sender({ replica, machine, peers, disks, states, watchdog, outbox, metrics })
+  const notices = new Notices({ replica, sender, peers, disks })
+  const inbox = new Inbox({ replica, notices, sender, peers, limits, now })
+  const commits = shared.commitNotices.of(replica)
+
+  // Callers that wait.
+  const pending = new PendingProposals(id, shared.budget)
+  const proposer = new Proposer({ replica, pending, peers, gate, writer, batchRoom, limits, timing })
+  const reads = new ReadBarriers(id, limits.readsMax, random)
+  const reader = new Reader({ replica, reads, peers, timing, ticks, now })
+
+  // The way of an entry, from its end to its beginning.
+  const state = new AppliedState({
+    replica,
+    machine,
+    pending,
+    reads,
+    inbox,
+    view,
+    peers,
+    gate,
+    logger,
+    metrics,
+    configured
+  })
+  const applier = new Applier({ state, machine, loop, now })
+  const appender = new Appender(id, foundation, {
+    replica,
+    writer,
+    view,
+    inbox,
+    applier,
+    pending,
+    disks,
+    states
+  })
+  const turn = new Turn({
+    replica,
+    inbox,
+    proposer,
+    reader,
+    sender,
+    appender,
+    commits,
+    timing,
+    ticks,
+    roleChanged
+  })
+
+  // Tasks that take many turns.
+  const leadership = new Leadership({ replica, peers, logger, metrics, limits, timing, now })
+  const preference = new Preference({ replica, peers, timing })
+  const agreements = new Agreements({ replica, machine, peers, disks, logger })
+  const membershipChange = new MembershipChange({
+    replica,
+    peers,
+    leadership,
+    gate,
+    disks,
+    states,
+    view,
+    replicationRoundsMax,
+    timing,
+    now
+  })
+  const stateReceiver = new StateReceiver({
+    replica,
+    machine,
+    turn,
+    applier,
+    appender,
+    transfers,
+    metrics,
+    installed
+  })
+
+  return {
+    view,
+    replica,
+    peers,
+    gate,
+    disks,
+    states,
+    notices,
+    inbox,
+    commits,
+    pending,
+    proposer,
+    reads,
+    reader,
+    state,
+    applier,
+    appender,
+    turn,
+    stateReceiver,
+    leadership,
+    preference,
+    agreements,
+    membershipChange
+  }
+}

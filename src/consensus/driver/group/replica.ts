@@ -1,0 +1,210 @@
+import { type Clock, type Logger, reasonOf } from '../../../kernel/index.js'
+import {
+  type Index,
+  type LogView,
+  NONE,
+  type RaftDefaults,
+  RawNode,
+  Role,
+  TraceLevel,
+  type TraceSink
+} from '../../core/index.js'
+import type { GroupPosition, Membership } from '../../ports.js'
+import { DigestChain } from '../apply/digest.js'
+import { GroupFailedError } from '../errors.js'
+import type { EventHub } from '../event-hub.js'
+import type { Foundation } from '../lifecycle/foundation.js'
+import { isSoleVoter, memberById, type Position } from '../members/membership.js'
+import type { ConsensusMetrics } from '../metrics.js'
+
+export interface ReplicaNeeds {
+  readonly view: LogView
+  readonly raft: RaftDefaults
+  readonly random: () => number
+  readonly clock: Pick<Clock, 'after'>
+  readonly events: Pick<EventHub, 'removed'>
+  readonly logger: Logger
+  readonly metrics: ConsensusMetrics
+  /** Asks the loop for a turn of the group. */
+  readonly wake: () => void
+  /** Must close the group, and with it this replica. */
+  readonly failed: (failure: GroupFailedError) => void
+}
+
+/**
+ * This node's member of one group: its Raft core, what it has applied, and whether it still works. The other parts of the group
+ * build on it, and it knows none of them.
+ */
+export class Replica {
+  readonly core: RawNode
+  /** The last applied entry. Only `AppliedState` changes it, and keeps `membership` and `digest` at the same entry. */
+  applied: Position
+  membership: Membership
+  readonly digest: DigestChain
+  /** Why the group has stopped on this node. */
+  failure: GroupFailedError | undefined
+  /** The start is over, and proposals are accepted. */
+  isRunning = false
+  isRemoved = false
+  /** Asks the loop for a turn, in which the core's output is handled. */
+  readonly wake: () => void
+  readonly #watchers = new Set<() => void>()
+
+  constructor(
+    readonly group: number,
+    { position, membership, hardState, confEntries }: Foundation,
+    private readonly needs: ReplicaNeeds
+  ) {
+    this.applied = { index: position.index, term: position.term }
+    this.membership = membership
+    this.digest = new DigestChain(position.index === 0 ? 0 : position.digest)
+    this.wake = needs.wake
+    this.core = new RawNode({
+      ...needs.raft,
+      id: membership.self,
+      log: needs.view,
+      hardState,
+      applied: position.index,
+      conf: membership.conf,
+      confIndexes: confEntries.map(({ index }) => index),
+      random: () => shapedTimeout(needs.random(), this.membership),
+      trace: traceTo(needs.logger, group)
+    })
+  }
+
+  get isLeader(): boolean {
+    return this.core.raft.role === Role.leader
+  }
+
+  get hasLeader(): boolean {
+    return this.core.raft.leader !== NONE
+  }
+
+  /** This node is the only voter: it needs no other voter to commit. */
+  get isSoleVoter(): boolean {
+    return isSoleVoter(this.membership)
+  }
+
+  /** All confirmed entries are applied: this sole voter leads, and has applied an entry of its term, which follows all older ones. */
+  get isCurrent(): boolean {
+    const { raft } = this.core
+    return this.isSoleVoter && this.isLeader && this.applied.term === raft.term
+  }
+
+  /** What a checkpoint stores of the group. */
+  get position(): GroupPosition {
+    const digest = this.digest.value
+    return { ...this.applied, membership: this.membership, ...(digest === undefined ? {} : { digest }) }
+  }
+
+  /** Calls the core between two turns, and asks for the next turn. */
+  tell(action: (core: RawNode) => void): void {
+    if (this.failure !== undefined) return
+    this.guarded(action)
+    this.wake()
+  }
+
+  /** Calls the core. Undefined: an invariant did not hold, and the group has stopped. */
+  guarded<T>(action: (core: RawNode) => T): T | undefined {
+    try {
+      return action(this.core)
+    } catch (error) {
+      this.fail(
+        `${reasonOf(error)}. Its data is kept as it is; restart the node, and report this error with the log`,
+        error
+      )
+      return undefined
+    }
+  }
+
+  /** Leader, term, members, log or applied index may have changed. */
+  changed(): void {
+    if (this.#watchers.size > 0) for (const watcher of this.#watchers) watcher()
+  }
+
+  /** Calls `watcher` after each change, until the returned function is called. */
+  watch(watcher: () => void): () => void {
+    this.#watchers.add(watcher)
+    return () => this.#watchers.delete(watcher)
+  }
+
+  /**
+   * Resolves with true when the condition holds; it is checked whenever the group changes. False: the time is over, or the group
+   * has stopped.
+   */
+  until(withinMs: number, holds: () => boolean): Promise<boolean> {
+    if (holds()) return Promise.resolve(true)
+    return new Promise(resolve => {
+      const finish = (result: boolean) => {
+        timer.cancel()
+        unwatch()
+        resolve(result)
+      }
+      const check = () => {
+        if (holds()) finish(true)
+        else if (this.failure !== undefined) finish(false)
+      }
+      const timer = this.needs.clock.after(withinMs, () => finish(holds()))
+      const unwatch = this.watch(check)
+    })
+  }
+
+  removedFromGroup(): void {
+    if (this.isRemoved) return
+    this.isRemoved = true
+    this.needs.logger.info({ group: this.group }, 'this node was removed from the replication group')
+    this.needs.events.removed(this.group)
+    this.changed()
+  }
+
+  digestDiffers(index: Index): void {
+    this.needs.metrics.digestMismatches++
+    this.fail(
+      `the data of this node differs from the leader's at log index ${index}: remove the node's data and let it join again`,
+      undefined
+    )
+  }
+
+  /** The group stops on this node only: it neither votes nor acknowledges any more, and its data stays as it is. */
+  fail(reason: string, cause: unknown): void {
+    if (this.failure !== undefined) return
+    this.needs.logger.error(
+      { group: this.group, reason, error: cause },
+      'replication group stops on this node'
+    )
+    this.stop(new GroupFailedError(`Replication group ${this.group} has stopped: ${reason}`, cause))
+  }
+
+  /** Like `fail`, for a caller that has written the reason to the log. */
+  stop(failure: GroupFailedError): void {
+    if (this.failure === undefined) this.needs.failed(failure)
+  }
+}
+
+/**
+ * Members of the highest priority usually campaign first: their election timeout is in the first third of the range, that of the
+ * others in the rest. This is only a preference: no vote is ever refused because of it.
+ */
+function shapedTimeout(drawn: number, membership: Membership): number {
+  const own = memberById(membership, membership.self)?.priority ?? 0
+  let highest = 0
+  let lowest = 255
+  for (const { id, priority } of membership.members) {
+    if (!membership.conf.voters.includes(id)) continue
+    highest = Math.max(highest, priority)
+    lowest = Math.min(lowest, priority)
+  }
+  if (highest <= lowest) return drawn
+  return own === highest ? drawn / 3 : (1 + 2 * drawn) / 3
+}
+
+/** Writes errors of a core to the log as errors, and its warnings at debug level. */
+function traceTo(logger: Logger, group: number): TraceSink {
+  return {
+    level: TraceLevel.warn,
+    write: (level, text) => {
+      if (level === TraceLevel.error) logger.error({ group, text }, 'raft')
+      else logger.debug({ group, text }, 'raft')
+    }
+  }
+}

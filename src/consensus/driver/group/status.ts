@@ -1,0 +1,120 @@
+import { type Index, type NodeId, Role, type Term } from '../../core/index.js'
+import { ProgressState } from '../../core/progress.js'
+import type { Membership } from '../../ports.js'
+import type { StoredLog } from '../log/stored-log.js'
+import type { CommitGate } from '../members/commit-gate.js'
+import { memberById } from '../members/membership.js'
+import type { Peers } from '../members/peers.js'
+import type { PendingProposals } from '../requests/pending-proposals.js'
+import type { ReadBarriers } from '../requests/read-barriers.js'
+import type { Replica } from './replica.js'
+
+export interface PeerStatus {
+  readonly id: NodeId
+  readonly node: string | undefined
+  readonly match: Index
+  readonly next: Index
+  readonly state: 'probe' | 'replicate' | 'snapshot'
+  readonly isActive: boolean
+  readonly isLearner: boolean
+  /** As the member reported last. */
+  readonly applied: Index | undefined
+  /** When the member last answered a heartbeat, by the monotonic clock. */
+  readonly heardMs?: number | undefined
+}
+
+export interface GroupStatus {
+  readonly group: number
+  readonly self: NodeId
+  readonly role: 'leader' | 'follower' | 'candidate' | 'preCandidate' | 'fatal' | 'removed'
+  readonly term: Term
+  readonly leaderId: NodeId
+  /** Name of the leader's node. */
+  readonly leader: string | undefined
+  readonly commit: Index
+  readonly applied: Index
+  readonly first: Index
+  readonly last: Index
+  /** Data of the entries that were written since the group was started here. */
+  readonly writtenBytes: number
+  readonly isTransferring: boolean
+  readonly pendingProposals: number
+  readonly pendingReads: number
+  readonly gateRequired: number
+  readonly membership: Membership
+  readonly failure: string | undefined
+  /** What the leader knows of the other members. Empty if this node does not lead. */
+  readonly peers: readonly PeerStatus[]
+}
+
+export interface DescribedGroup {
+  readonly replica: Pick<Replica, 'core' | 'membership' | 'applied' | 'isLeader' | 'isRemoved' | 'failure'>
+  readonly peers: Pick<Peers, 'leaderNode' | 'isActive' | 'reportOf'>
+  readonly view: Pick<StoredLog, 'writtenBytes'>
+  readonly pending: Pick<PendingProposals, 'count'>
+  readonly reads: Pick<ReadBarriers, 'count'>
+  readonly gate: Pick<CommitGate, 'required'>
+}
+
+const ROLE_NAMES = {
+  [Role.follower]: 'follower',
+  [Role.candidate]: 'candidate',
+  [Role.leader]: 'leader',
+  [Role.preCandidate]: 'preCandidate'
+} as const
+
+const STATE_NAMES = {
+  [ProgressState.probe]: 'probe',
+  [ProgressState.replicate]: 'replicate',
+  [ProgressState.snapshot]: 'snapshot'
+} as const
+
+export function statusOf(id: number, group: DescribedGroup): GroupStatus {
+  const { replica, peers } = group
+  const { raft } = replica.core
+  return {
+    group: id,
+    self: replica.membership.self,
+    role: roleOf(group),
+    term: raft.term,
+    leaderId: raft.leader,
+    leader: peers.leaderNode,
+    commit: raft.log.committed,
+    applied: replica.applied.index,
+    first: raft.log.firstIndex,
+    last: raft.log.lastIndex,
+    writtenBytes: group.view.writtenBytes,
+    isTransferring: raft.leadTransferee !== 0,
+    pendingProposals: group.pending.count,
+    pendingReads: group.reads.count,
+    gateRequired: group.gate.required,
+    membership: replica.membership,
+    failure: replica.failure?.message,
+    peers: replica.isLeader ? peersOf(group) : []
+  }
+}
+
+function roleOf({ replica }: DescribedGroup): GroupStatus['role'] {
+  if (replica.isRemoved) return 'removed'
+  return replica.failure === undefined ? ROLE_NAMES[replica.core.raft.role] : 'fatal'
+}
+
+function peersOf({ replica, peers }: DescribedGroup): PeerStatus[] {
+  const { tracker } = replica.core.raft
+  return tracker.ids
+    .filter(id => id !== replica.membership.self)
+    .map(id => {
+      const { match, next, state, isLearner } = tracker.progress.get(id)!
+      return {
+        id,
+        node: memberById(replica.membership, id)?.node,
+        match,
+        next,
+        state: STATE_NAMES[state],
+        isActive: peers.isActive(id),
+        isLearner,
+        applied: peers.reportOf(id)?.applied,
+        heardMs: peers.reportOf(id)?.heardMs
+      }
+    })
+}

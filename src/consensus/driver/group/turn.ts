@@ -1,0 +1,94 @@
+import type { RawNode, SoftState } from '../../core/index.js'
+import type { Appender } from '../log/appender.js'
+import type { CommitNotice } from '../messages/commit-notices.js'
+import type { Inbox } from '../messages/inbox.js'
+import type { Sender } from '../messages/sender.js'
+import type { Proposer } from '../requests/proposer.js'
+import type { Reader } from '../requests/reader.js'
+import type { StepTask } from '../scheduling/loop.js'
+import type { Ticks, Timing } from '../timing.js'
+import type { Replica } from './replica.js'
+
+export interface TurnNeeds {
+  readonly replica: Pick<Replica, 'core' | 'failure' | 'hasLeader' | 'guarded' | 'changed' | 'wake'>
+  readonly inbox: Pick<Inbox, 'stepResponses' | 'stepMessages'>
+  readonly proposer: Pick<Proposer, 'waiting' | 'offer' | 'awaitRoom'>
+  readonly reader: Pick<Reader, 'ask' | 'confirm'>
+  readonly sender: Pick<Sender, 'send'>
+  readonly appender: Pick<Appender, 'commit' | 'store' | 'applyAfterWrite'>
+  readonly timing: Timing
+  readonly ticks: Ticks
+  readonly commits: Pick<CommitNotice, 'note'>
+  readonly roleChanged: (now: SoftState) => void
+}
+
+/** Drives the core of one group: gives it time, messages, proposals and reads, and passes its output on. */
+export class Turn implements StepTask {
+  /** Ticks that the core does not get while it has no leader (initial-election-timeout). */
+  #idleTicks: number
+  #isHeld = false
+
+  constructor(private readonly needs: TurnNeeds) {
+    this.#idleTicks = Math.ceil(needs.timing.initialElectionMs / needs.ticks.tickMs)
+  }
+
+  /** One turn in the loop. True: messages are left in the inbox. */
+  step(untilMs: number): boolean {
+    const { replica } = this.needs
+    if (replica.failure !== undefined || this.#isHeld) return false
+    const isMore = replica.guarded(() => this.#run(untilMs)) ?? false
+    replica.changed()
+    return isMore
+  }
+
+  tick(): void {
+    const { replica } = this.needs
+    if (this.#idleTicks > 0 && !replica.hasLeader) this.#idleTicks--
+    else if (!this.#isHeld) replica.guarded(core => this.#tickCore(core))
+  }
+
+  /** The core gets no input until `release`. */
+  hold(): void {
+    this.#isHeld = true
+  }
+
+  release(): void {
+    this.#isHeld = false
+    this.needs.replica.wake()
+  }
+
+  #run(untilMs: number): boolean {
+    const { replica, inbox, proposer, reader } = this.needs
+    if (inbox.stepResponses()) replica.changed()
+    const isMore = inbox.stepMessages(untilMs)
+    const waitingBefore = proposer.waiting
+    proposer.offer()
+    reader.ask()
+    this.#passOutputOn(replica.core)
+    proposer.awaitRoom(waitingBefore)
+    return isMore
+  }
+
+  #passOutputOn(core: RawNode): void {
+    const { inbox, reader, sender, appender, commits, roleChanged } = this.needs
+    const { commit } = appender
+    while (core.hasReady()) {
+      const ready = core.ready()
+      if (ready.soft !== undefined) roleChanged(ready.soft)
+      for (const read of ready.reads) reader.confirm(read)
+      for (const message of ready.messages) sender.send(message)
+      if (ready.append !== undefined) appender.store(ready.append)
+      if (ready.apply !== undefined) appender.applyAfterWrite(ready.apply)
+      inbox.stepResponses()
+    }
+    commits.note(commit)
+  }
+
+  #tickCore(core: RawNode): void {
+    const { raft } = core
+    core.tick()
+    // A voter campaigns when its leader is silent. Other members forget the leader here; otherwise they would wait for it forever.
+    const isSilent = raft.electionElapsed >= this.needs.ticks.electionTicksMax
+    if (isSilent && !raft.isPromotable && this.needs.replica.hasLeader) core.forgetLeader()
+  }
+}

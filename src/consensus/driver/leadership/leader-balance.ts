@@ -1,0 +1,82 @@
+import { NONE } from '../../core/index.js'
+import type { Replica } from '../group/replica.js'
+import { memberById } from '../members/membership.js'
+import type { Peers } from '../members/peers.js'
+import type { Leadership } from './leadership.js'
+import type { Preference } from './preference.js'
+
+/** How many groups more than its share a node may lead. With a lower limit, leaderships would move back and forth. */
+const EXCESS_MAX = 2
+
+export interface BalancedGroup {
+  readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader' | 'failure'>
+  readonly peers: Pick<Peers, 'leaderNode' | 'canTakeOver'>
+  readonly preference: Pick<Preference, 'isSettled'>
+  readonly leadership: Pick<Leadership, 'handOver'>
+}
+
+interface HandOver {
+  readonly group: BalancedGroup
+  readonly node: string
+}
+
+/**
+ * Spreads leaderships over the nodes: a node that leads too many groups hands one over to the node that leads the fewest. Only
+ * one at a time, because other nodes do the same meanwhile, and each node sees only its own groups.
+ */
+export class LeaderBalance {
+  #nextMs = 0
+
+  constructor(
+    /** 0: leaderships stay where they are. */
+    private readonly intervalMs: number,
+    private readonly applyLagMax: number
+  ) {}
+
+  check(groups: Iterable<{ readonly parts: BalancedGroup }>, nowMs: number): void {
+    if (this.intervalMs === 0 || nowMs < this.#nextMs) return
+    this.#nextMs = nowMs + this.intervalMs
+    const shared = Array.from(groups, ({ parts }) => parts).filter(({ replica: { failure, core } }) => {
+      return failure === undefined && core.raft.tracker.voterIds().length > 1
+    })
+    const own = shared.filter(({ replica }) => replica.isLeader)
+    const offers = own.flatMap(group => offersOf(group, this.applyLagMax))
+    const ledBy = leadershipsOf(shared, new Set(offers.map(({ node }) => node)))
+    let others = 0
+    for (const count of ledBy.values()) others += count
+    const share = (own.length + others) / (ledBy.size + 1)
+    if (own.length <= share + EXCESS_MAX) return
+    const [best] = offers
+      .filter(({ group }) => group.preference.isSettled(nowMs))
+      .sort((a, b) => ledBy.get(a.node)! - ledBy.get(b.node)!)
+    best?.group.leadership.handOver(best.node)
+  }
+}
+
+/**
+ * Members that can take over: active, with a working disk, and not far behind. Their priority must not be lower, or they would
+ * hand the leadership back.
+ */
+function offersOf(group: BalancedGroup, applyLagMax: number): HandOver[] {
+  const { core, membership } = group.replica
+  const { tracker, log, leadTransferee } = core.raft
+  if (leadTransferee !== NONE) return []
+  const own = memberById(membership, membership.self)?.priority ?? 0
+  return membership.members
+    .filter(({ id, priority }) => {
+      const isVoter = id !== membership.self && tracker.config.voters.has(id)
+      const isNear = (tracker.progress.get(id)?.match ?? 0) + applyLagMax >= log.committed
+      return isVoter && priority >= own && isNear && group.peers.canTakeOver(id)
+    })
+    .map(({ node }) => ({ group, node }))
+}
+
+function leadershipsOf(groups: readonly BalancedGroup[], nodes: ReadonlySet<string>): Map<string, number> {
+  const ledBy = new Map([...nodes].map(node => [node, 0]))
+  for (const { peers } of groups) {
+    const { leaderNode = '' } = peers
+    const count = ledBy.get(leaderNode)
+    if (count !== undefined) ledBy.set(leaderNode, count + 1)
+  }
+  return ledBy
+}

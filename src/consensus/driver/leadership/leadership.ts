@@ -1,0 +1,160 @@
+import { type Logger, reasonOf } from '../../../kernel/index.js'
+import { Message, MessageType, NONE, type NodeId } from '../../core/index.js'
+import { MembershipError } from '../errors.js'
+import type { Replica } from '../group/replica.js'
+import { memberById } from '../members/membership.js'
+import type { Peers } from '../members/peers.js'
+import type { ConsensusMetrics } from '../metrics.js'
+import type { Limits } from '../options.js'
+import type { Timing } from '../timing.js'
+
+export interface LeadershipNeeds {
+  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'tell' | 'until'>
+  readonly peers: Pick<Peers, 'nodeOf' | 'leaderNode' | 'notLeader' | 'isActive' | 'canTakeOver' | 'reportOf'>
+  readonly logger: Logger
+  readonly metrics: ConsensusMetrics
+  readonly limits: Limits
+  readonly timing: Timing
+  readonly now: () => number
+}
+
+/** Hands the leadership of one group from this node to another member. */
+export class Leadership {
+  #isHandingOver = false
+
+  constructor(private readonly needs: LeadershipNeeds) {}
+
+  /** Resolves with the name of the new leader's node. Rejects if no member took over in time. */
+  async transfer(node?: string): Promise<string> {
+    const { replica, peers, metrics, timing } = this.needs
+    if (!replica.isLeader) throw peers.notLeader()
+    const target = node === undefined ? this.#bestTarget() : this.#namedTarget(node)
+    metrics.transfersStarted++
+    try {
+      await this.#awaitReadiness(target)
+      replica.tell(core => core.transferLeadership(target))
+      const hasMoved = () => !replica.isLeader && replica.core.raft.leader !== NONE
+      // The core aborts the transfer after an election timeout. Then the old leader continues as before.
+      const hasGivenUp = () => replica.isLeader && replica.core.raft.leadTransferee === NONE
+      await replica.until(timing.transferTimeoutMs, () => hasMoved() || hasGivenUp())
+      if (!hasMoved()) {
+        throw new MembershipError('AXONIQ-10003', `member ${target} did not take the leadership over in time`)
+      }
+      return peers.leaderNode ?? ''
+    } catch (error) {
+      metrics.transfersFailed++
+      throw error
+    }
+  }
+
+  /** Like `transfer`, but nobody waits for it. Does nothing while an earlier call is under way. */
+  handOver(node?: string): void {
+    const { replica, logger } = this.needs
+    if (this.#isHandingOver) return
+    this.#isHandingOver = true
+    this.transfer(node)
+      .catch((error: unknown) =>
+        logger.info({ group: replica.group, reason: reasonOf(error) }, 'leadership was not handed over')
+      )
+      .finally(() => {
+        this.#isHandingOver = false
+      })
+  }
+
+  /** Hands over only if the group can do without this node. A group that needs its vote would be left without a leader and reads. */
+  handOverIfDispensable(): void {
+    const { replica } = this.needs
+    if (replica.failure === undefined && replica.isLeader && this.#canDoWithoutSelf()) this.handOver()
+  }
+
+  /** Tries one member after the other until one takes over the leadership, for at most `closeTimeoutMs`. */
+  async handOverToAnyone(): Promise<void> {
+    const { replica, peers, logger, timing, now } = this.needs
+    const untilMs = now() + timing.closeTimeoutMs
+    const tried = new Set<NodeId>()
+    while (replica.failure === undefined && replica.isLeader && now() < untilMs) {
+      const target = this.findTarget(tried)
+      if (target === undefined) return
+      tried.add(target)
+      const node = peers.nodeOf(target)
+      try {
+        await this.transfer(node)
+      } catch (error) {
+        logger.info({ group: replica.group, node, reason: reasonOf(error) }, 'leadership was not handed over')
+      }
+    }
+  }
+
+  /** The best voter to take over: by priority, then by the length of its log. Undefined: there is none. */
+  findTarget(excluded: ReadonlySet<NodeId> = new Set()): NodeId | undefined {
+    const { replica, peers } = this.needs
+    const { tracker } = replica.core.raft
+    const rank = (id: NodeId) => memberById(replica.membership, id)?.priority ?? 0
+    const candidates = [...tracker.config.voters].filter(
+      id => id !== replica.membership.self && !excluded.has(id) && peers.canTakeOver(id)
+    )
+    candidates.sort(
+      (a, b) => rank(b) - rank(a) || tracker.progress.get(b)!.match - tracker.progress.get(a)!.match || a - b
+    )
+    return candidates[0]
+  }
+
+  /** True if the other members can elect a leader and commit entries without this one. */
+  #canDoWithoutSelf(): boolean {
+    const { replica, peers } = this.needs
+    const { self } = replica.membership
+    const { voters, outgoing } = replica.core.raft.tracker.config
+    return [voters, outgoing].every(half => {
+      const able = [...half].filter(id => id !== self && peers.canTakeOver(id))
+      return half.size === 0 || able.length * 2 > half.size
+    })
+  }
+
+  #bestTarget(): NodeId {
+    const { replica } = this.needs
+    const target = this.findTarget()
+    if (target !== undefined) return target
+    throw new MembershipError('AXONIQ-2100', `replication group ${replica.group} has no other active primary`)
+  }
+
+  #namedTarget(node: string): NodeId {
+    const { replica, peers } = this.needs
+    const member = replica.membership.members.find(candidate => candidate.node === node)
+    if (member === undefined) {
+      throw new MembershipError('AXONIQ-2307', `${node} is no member of replication group ${replica.group}`)
+    }
+    const { tracker } = replica.core.raft
+    if (!tracker.config.voters.has(member.id)) {
+      throw new MembershipError(
+        'AXONIQ-2307',
+        `${node} is ${member.role} in replication group ${replica.group} and cannot lead`
+      )
+    }
+    if (member.id === replica.membership.self) {
+      throw new MembershipError('AXONIQ-2307', `${node} leads replication group ${replica.group} already`)
+    }
+    if (!peers.isActive(member.id)) {
+      throw new MembershipError('AXONIQ-1500', `${node} does not answer`)
+    }
+    return member.id
+  }
+
+  /**
+   * Waits until the target can take over. The core refuses a target that has not answered since its last quorum check, and a leader
+   * that still has many entries to apply could not serve clients at first.
+   */
+  async #awaitReadiness(target: NodeId): Promise<void> {
+    const { replica, peers, limits, timing } = this.needs
+    const { raft } = replica.core
+    const hasAnswered = () => raft.tracker.progress.get(target)?.recentActive === true
+    const isNear = () => (peers.reportOf(target)?.applied ?? 0) + limits.applyLagMax >= raft.log.committed
+    if (!hasAnswered() || !isNear()) replica.tell(core => core.raft.step(new Message(MessageType.beat)))
+    const isReady = () => !replica.isLeader || (hasAnswered() && isNear())
+    if (!(await replica.until(timing.transferTimeoutMs, isReady))) {
+      throw isNear()
+        ? new MembershipError('AXONIQ-1500', `member ${target} does not answer`)
+        : new MembershipError('AXONIQ-10001', `member ${target} is too far behind with applying to lead`)
+    }
+    if (!replica.isLeader) throw peers.notLeader()
+  }
+}

@@ -1,0 +1,74 @@
+import { type Index, NONE, type NodeId } from '../../core/index.js'
+import type { Replica } from '../group/replica.js'
+import { memberById } from '../members/membership.js'
+import type { Peers } from '../members/peers.js'
+import type { Timing } from '../timing.js'
+
+export interface PreferenceNeeds {
+  readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader'>
+  readonly peers: Pick<Peers, 'canTakeOver'>
+  readonly timing: Timing
+}
+
+/**
+ * A member of higher priority gets the leadership once it has kept up for a while. If the previous leader took over only
+ * recently, this waits: otherwise an unstable member would take the leadership each time it returns.
+ */
+export class Preference {
+  #candidate: string | undefined
+  #sinceMs = 0
+  #pausedUntilMs = 0
+  #committedBefore: Index = 0
+  #leader: NodeId = NONE
+  #ledSinceMs: number | undefined
+
+  constructor(private readonly needs: PreferenceNeeds) {}
+
+  /**
+   * The node to hand the leadership to now, if there is one. Called regularly on every member, so that each one notices changes
+   * of the leader.
+   */
+  find(nowMs: number): string | undefined {
+    const { replica, timing } = this.needs
+    this.#noteLeader(replica.core.raft.leader, nowMs)
+    const candidate = replica.isLeader ? this.#betterMember(this.#committedBefore) : undefined
+    this.#committedBefore = replica.core.raft.log.committed
+    if (candidate !== this.#candidate) {
+      this.#candidate = candidate
+      this.#sinceMs = nowMs
+    }
+    if (candidate === undefined || nowMs < this.#pausedUntilMs) return undefined
+    if (nowMs - this.#sinceMs < timing.preferAfterMs) return undefined
+    this.#pausedUntilMs = nowMs + timing.preferPauseMs
+    return candidate
+  }
+
+  /** The leader has not changed lately. */
+  isSettled(nowMs: number): boolean {
+    const { timing } = this.needs
+    return this.#ledSinceMs !== undefined && nowMs - this.#ledSinceMs >= timing.preferPauseMs
+  }
+
+  #noteLeader(leader: NodeId, nowMs: number): void {
+    const { timing } = this.needs
+    if (leader === NONE || leader === this.#leader) return
+    if (this.#ledSinceMs !== undefined) this.#pausedUntilMs = this.#ledSinceMs + timing.preferPauseMs
+    this.#leader = leader
+    this.#ledSinceMs = nowMs
+  }
+
+  /** Under load, no member has the newest entry. So a member keeps up if it has what was committed at the previous check. */
+  #betterMember(committedBefore: Index): string | undefined {
+    const { replica, peers } = this.needs
+    const { tracker } = replica.core.raft
+    const own = memberById(replica.membership, replica.membership.self)?.priority ?? 0
+    let best: { readonly node: string; readonly priority: number } | undefined
+    for (const { id, node, priority } of replica.membership.members) {
+      const match = tracker.progress.get(id)?.match ?? 0
+      const keepsUp = match > 0 && match >= committedBefore && peers.canTakeOver(id)
+      if (!tracker.config.voters.has(id) || !keepsUp || priority <= (best?.priority ?? own)) continue
+      best = { node, priority }
+    }
+    return best?.node
+  }
+}

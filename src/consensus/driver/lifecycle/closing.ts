@@ -1,0 +1,59 @@
+import type { Clock } from '../../../kernel/index.js'
+import { beingStopped, GroupFailedError, OutcomeUnknownError } from '../errors.js'
+import type { Replica } from '../group/replica.js'
+import type { Leadership } from '../leadership/leadership.js'
+import type { LogWriter } from '../log/log-writer.js'
+import type { PendingProposals } from '../requests/pending-proposals.js'
+import type { Timing } from '../timing.js'
+
+export interface ClosingGroup {
+  readonly id: number
+  readonly parts: {
+    readonly replica: Pick<Replica, 'isSoleVoter' | 'failure' | 'until'>
+    readonly pending: Pick<PendingProposals, 'count' | 'refuseWaiting' | 'rejectInLog'>
+    readonly leadership: Pick<Leadership, 'handOverToAnyone'>
+  }
+  readonly isBusy: boolean
+  readonly close: (error: GroupFailedError) => void
+}
+
+export interface ClosingNeeds {
+  readonly writer: Pick<LogWriter, 'refusal'>
+  readonly clock: Pick<Clock, 'after'>
+  readonly timing: Timing
+}
+
+/** Hands over all leaderships at the same time, within `closeTimeoutMs`. Proposals wait meanwhile, and are then told the new leader. */
+export async function handOverAll(
+  groups: readonly ClosingGroup[],
+  { clock, timing }: ClosingNeeds
+): Promise<void> {
+  await Promise.race([
+    Promise.all(groups.map(group => group.parts.leadership.handOverToAnyone())),
+    new Promise<void>(resolve => clock.after(timing.closeTimeoutMs, resolve))
+  ])
+}
+
+/** Waits until the pending proposals are answered, then closes the groups. */
+export async function finishGroups(groups: readonly ClosingGroup[], needs: ClosingNeeds): Promise<void> {
+  await Promise.all(groups.map(group => settle(group, needs)))
+  for (const group of groups) {
+    group.parts.pending.refuseWaiting(() => beingStopped(group.id))
+    // The next leader may or may not have these entries.
+    group.parts.pending.rejectInLog(
+      () => new OutcomeUnknownError(group.id, 'this node stopped before it was committed')
+    )
+    group.close(new GroupFailedError(`replication group ${group.id} is not running`))
+  }
+}
+
+/**
+ * Waits up to `closeTimeoutMs` until nothing is pending. A sole voter waits longer, as long as its log has space: no other node
+ * can finish its work.
+ */
+async function settle(group: ClosingGroup, { writer, timing }: ClosingNeeds): Promise<void> {
+  const { replica, pending } = group.parts
+  const isSettled = () => replica.failure !== undefined || (pending.count === 0 && !group.isBusy)
+  const isAlone = () => replica.isSoleVoter && writer.refusal === undefined
+  while (!(await replica.until(timing.closeTimeoutMs, isSettled)) && isAlone());
+}

@@ -1,0 +1,144 @@
+import { type LogStorage, StorageDamagedError } from '../../../storage/index.js'
+import {
+  EMPTY_CONF_STATE,
+  EMPTY_HARD_STATE,
+  type Entry,
+  type HardState,
+  type Index
+} from '../../core/index.js'
+import type { GroupPosition, Membership } from '../../ports.js'
+import { DigestChain } from '../apply/digest.js'
+import { costOf } from '../log/entry-tail.js'
+import type { LogCache } from '../log/log-cache.js'
+import {
+  foundingEntries,
+  isConfChange,
+  isEmptyConf,
+  ownIdIn,
+  soleMembership,
+  withGate
+} from '../members/membership.js'
+import type { Limits } from '../options.js'
+
+/** The state from which a group starts. */
+export interface Foundation {
+  readonly position: GroupPosition
+  readonly membership: Membership
+  readonly hardState: HardState
+  /** For a new group: the entries with its founding members, which are not in the log yet. */
+  readonly founding: readonly Entry[]
+  /** Entries above the position, if the cache has space for all of them. The space is reserved until the group starts to apply. */
+  readonly kept: readonly Entry[]
+  /** Configuration entries in the log above the position. */
+  readonly confEntries: readonly Entry[]
+}
+
+export interface FoundationNeeds {
+  /** This node's name. */
+  readonly node: string
+  readonly log: LogStorage
+  readonly cache: Pick<LogCache, 'reserve' | 'release'>
+  readonly limits: Limits
+}
+
+export async function foundationOf(
+  group: number,
+  position: GroupPosition,
+  needs: FoundationNeeds
+): Promise<Foundation> {
+  const { log, node } = needs
+  if (position.index === 0 && log.lastIndex(group) === 0) return newGroup(group, position, needs)
+  const scan = await scanLog(group, position.index, needs).catch((error: unknown) => {
+    needs.cache.release(group)
+    throw error
+  })
+  const membership = membershipAt(position, scan.confEntries, node)
+  const stored = log.hardState(group) ?? EMPTY_HARD_STATE
+  checkNothingLost(group, position, { membership, stored, last: log.lastIndex(group) })
+  return {
+    position,
+    membership,
+    hardState: { ...stored, term: Math.max(stored.term, position.term) },
+    founding: [],
+    kept: scan.kept,
+    confEntries: scan.confEntries
+  }
+}
+
+/** A group without entries. This node founds it, alone or with others, or waits for a leader that adds it. */
+function newGroup(group: number, position: GroupPosition, { log, node }: FoundationNeeds): Foundation {
+  const membership = withGate(position.membership ?? soleMembership(node))
+  const stored = log.hardState(group) ?? EMPTY_HARD_STATE
+  const founding = isEmptyConf(membership.conf) ? [] : foundingEntries(membership)
+  const last = founding.at(-1)
+  if (last === undefined) {
+    return { position, membership, hardState: stored, founding, kept: [], confEntries: [] }
+  }
+  const { index, term } = last
+  return {
+    position: { ...position, index, term, digest: DigestChain.atStart(founding) },
+    membership,
+    hardState: { term: Math.max(term, stored.term), vote: stored.vote, commit: index },
+    founding,
+    kept: [],
+    confEntries: []
+  }
+}
+
+/** If the log still begins with the founding entries, these contain the members. */
+function membershipAt(
+  { index, membership }: GroupPosition,
+  confEntries: readonly Entry[],
+  node: string
+): Membership {
+  if (index > 0 || confEntries[0]?.index !== 1) return withGate(membership ?? soleMembership(node))
+  const self = membership?.self ?? ownIdIn(confEntries, node) ?? 1
+  return { self, conf: EMPTY_CONF_STATE, members: membership?.members ?? [] }
+}
+
+/** A member that has lost votes or confirmed entries must not vote: the group could lose committed entries. */
+function checkNothingLost(
+  group: number,
+  position: GroupPosition,
+  { membership, stored, last }: { membership: Membership; stored: HardState; last: Index }
+): void {
+  const remedy =
+    'Restore this node from a backup of all its directories, or remove its data and let it join again as a new member'
+  if (stored.commit > last) {
+    throw new StorageDamagedError(
+      `The log of replication group ${group} ends at ${last}, before ${stored.commit}, which was committed. ${remedy}`
+    )
+  }
+  if (membership.members.length > 1 && stored.term < position.term) {
+    throw new StorageDamagedError(
+      `Replication group ${group} has a state of term ${position.term}, but its log knows only term ${stored.term}: the journal was lost. ${remedy}`
+    )
+  }
+}
+
+interface LogScan {
+  readonly confEntries: readonly Entry[]
+  readonly kept: readonly Entry[]
+}
+
+/** Finds the configuration entries above the applied index. Keeps all entries in memory if they fit, so that they are not read twice. */
+async function scanLog(group: number, applied: Index, needs: FoundationNeeds): Promise<LogScan> {
+  const { log, limits, cache } = needs
+  const last = log.lastIndex(group)
+  const confEntries: Entry[] = []
+  let kept: Entry[] | undefined = []
+  for (let next = Math.max(applied + 1, log.firstIndex(group)); next <= last; ) {
+    const entries = await log.entries(group, next, last, limits.loadBytesMax)
+    if (entries.length === 0) break
+    for (const entry of entries) {
+      if (kept !== undefined && cache.reserve(group, costOf(entry))) kept.push(entry)
+      else if (kept !== undefined) {
+        kept = undefined
+        cache.release(group)
+      }
+      if (isConfChange(entry)) confEntries.push(entry)
+    }
+    next += entries.length
+  }
+  return { confEntries, kept: kept ?? [] }
+}

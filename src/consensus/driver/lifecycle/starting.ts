@@ -1,0 +1,60 @@
+import type { LogStorage } from '../../../storage/index.js'
+import { Role } from '../../core/index.js'
+import type { Replica } from '../group/replica.js'
+import type { Appender } from '../log/appender.js'
+import type { CommitGate } from '../members/commit-gate.js'
+
+export interface StartingGroup {
+  readonly id: number
+  readonly parts: {
+    readonly replica: Pick<
+      Replica,
+      'core' | 'applied' | 'isSoleVoter' | 'failure' | 'isRunning' | 'tell' | 'wake' | 'watch'
+    >
+    readonly gate: Pick<CommitGate, 'isDecidedHere'>
+    readonly appender: Pick<Appender, 'writeFounding'>
+  }
+  readonly isBusy: boolean
+  readonly isStuck: boolean
+}
+
+/**
+ * Resolves when all entries of the log that are known to be committed are applied. A sole voter campaigns first: once an entry of
+ * its own term is committed, all entries before it are too. If active backups guard the commits, it does not wait for that,
+ * because they may need a state from this node, which it can send only after its start. In a group with other voters, a start
+ * does not wait for a full disk: the others serve clients.
+ */
+export function startGroup(group: StartingGroup, log: Pick<LogStorage, 'lastIndex'>): Promise<void> {
+  const { replica, gate, appender } = group.parts
+  const { raft } = replica.core
+  const { committed, lastIndex } = raft.log
+  // Entries that other members send from now on do not delay the start: under load, new ones always follow.
+  const isFollowing = () => !replica.isSoleVoter && log.lastIndex(group.id) >= lastIndex
+  return new Promise((resolve, reject) => {
+    let hasCampaigned = false
+    const check = () => {
+      if (replica.failure !== undefined) return finish(() => reject(replica.failure))
+      if (!replica.isSoleVoter && group.isStuck) return finish(resolve)
+      // The core must know it, too: it does not campaign while a committed configuration change is not applied.
+      if (replica.applied.index < committed || raft.log.applied < committed) return
+      if (replica.isSoleVoter && raft.role !== Role.leader && !hasCampaigned) {
+        hasCampaigned = true
+        replica.tell(core => core.campaign())
+        return
+      }
+      const isReady = gate.isDecidedHere
+        ? raft.role === Role.leader && replica.applied.term === raft.term
+        : !group.isBusy || isFollowing()
+      if (isReady) finish(resolve)
+    }
+    const finish = (settle: () => void) => {
+      unwatch()
+      replica.isRunning = replica.failure === undefined
+      settle()
+    }
+    const unwatch = replica.watch(check)
+    if (!replica.isSoleVoter) appender.writeFounding()
+    replica.wake()
+    check()
+  })
+}

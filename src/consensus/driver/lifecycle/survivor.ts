@@ -1,0 +1,77 @@
+import { StorageDamagedError } from '../../../storage/index.js'
+import {
+  type ConfChangeStep,
+  ConfChangeType,
+  type ConfState,
+  confStateAfter,
+  decodeConfChange,
+  EMPTY_HARD_STATE,
+  type Entry,
+  EntryKind,
+  encodeConfChange,
+  LEAVE_JOINT,
+  type NodeId,
+  Transition
+} from '../../core/index.js'
+import type { GroupPosition, Member } from '../../ports.js'
+import { decodeTable, encodeTable } from '../members/membership.js'
+import { type FoundationNeeds, foundationOf } from './foundation.js'
+
+/**
+ * Makes this node the only member of a group whose majority is lost for good. Runs before the group starts. It appends entries
+ * that remove all other members, and marks the whole log as committed. Entries that only the other members had are lost, and none
+ * of these members may ever be in the same cluster as this node again.
+ */
+export async function surviveAlone(
+  group: number,
+  position: GroupPosition,
+  needs: FoundationNeeds
+): Promise<void> {
+  const { log } = needs
+  const { membership, confEntries, hardState } = await foundationOf(group, position, needs)
+  needs.cache.release(group)
+  const last = log.lastIndex(group)
+  if (last === 0)
+    throw new StorageDamagedError(
+      `The log of replication group ${group} is not on this node: this node cannot continue the group alone`
+    )
+  const changes = confEntries.map(({ data }) => decodeConfChange(data))
+  const tables = changes.flatMap(({ context: bytes }) => decodeTable(bytes) ?? [])
+  const { self } = membership
+  const members = tables.at(-1)?.members ?? membership.members
+  const removed = tables.at(-1)?.removed ?? membership.removed ?? []
+  const conf = changes.reduce((state, change) => confStateAfter(state, change), membership.conf)
+  const term = Math.max(hardState.term, (log.hardState(group) ?? EMPTY_HARD_STATE).term) + 1
+  const entries = stepsToAlone(conf, self).map(
+    (step, i): Entry => ({
+      index: last + 1 + i,
+      term,
+      kind: EntryKind.confChange,
+      data: step === undefined ? encodeConfChange(LEAVE_JOINT) : encodeStep(step, self, { members, removed })
+    })
+  )
+  await log.append([{ group, entries, hardState: { term, vote: 0, commit: last + entries.length } }])
+}
+
+/** Changes one member at a time, so that no step needs a joint configuration. Undefined: leave the joint configuration first. */
+function stepsToAlone(conf: ConfState, self: NodeId): (ConfChangeStep | undefined)[] {
+  const isJoint = conf.outgoing.length > 0
+  const voters = new Set(conf.voters)
+  const others = new Set([...conf.voters, ...conf.learners, ...conf.learnersNext].filter(id => id !== self))
+  return [
+    ...(isJoint ? [undefined] : []),
+    ...(voters.has(self) ? [] : [{ type: ConfChangeType.addVoter, node: self }]),
+    ...[...others].map(node => ({ type: ConfChangeType.removeNode, node }))
+  ]
+}
+
+function encodeStep(
+  step: ConfChangeStep,
+  self: NodeId,
+  { members, removed }: { members: readonly Member[]; removed: readonly NodeId[] }
+): Buffer {
+  const own = members.filter(({ id }) => id === self).map(member => ({ ...member, role: 'PRIMARY' as const }))
+  const gone = members.map(({ id }) => id).filter(id => id !== self)
+  const context = encodeTable({ members: own, removed: [...new Set([...removed, ...gone])] })
+  return encodeConfChange({ transition: Transition.auto, changes: [step], context })
+}

@@ -1,0 +1,118 @@
+import type { Entry, HardState, Index, Message } from '../../core/index.js'
+import type { Applier } from '../apply/applier.js'
+import type { Replica } from '../group/replica.js'
+import type { Foundation } from '../lifecycle/foundation.js'
+import type { Disks } from '../members/disks.js'
+import type { Inbox } from '../messages/inbox.js'
+import type { PendingProposals } from '../requests/pending-proposals.js'
+import type { StateSender } from '../snapshots/state-sender.js'
+import type { LogWriter, WritingGroup } from './log-writer.js'
+import type { StoredLog } from './stored-log.js'
+
+export interface AppenderNeeds {
+  readonly replica: Pick<Replica, 'core' | 'isLeader' | 'failure' | 'fail' | 'wake' | 'changed'>
+  readonly writer: Pick<LogWriter, 'write' | 'joinPending' | 'hasPending' | 'forget'>
+  readonly view: Pick<StoredLog, 'put' | 'installed'>
+  readonly inbox: Pick<Inbox, 'deliver'>
+  readonly applier: Pick<Applier, 'add'>
+  readonly pending: Pick<PendingProposals, 'noRoom'>
+  readonly disks: Pick<Disks, 'appended'>
+  readonly states: Pick<StateSender, 'logReplaced'>
+}
+
+/** Hands one group's entries and votes to the log writer, and holds back what must wait for the write. */
+export class Appender implements WritingGroup {
+  #hard: HardState
+  /** Entries with the founding members. They are written together with the group's first write. */
+  #founding: readonly Entry[]
+  /** Committed entries that a follower applies once its write has ended. */
+  #later: Message[] = []
+
+  constructor(
+    readonly id: number,
+    { hardState, founding }: Foundation,
+    private readonly needs: AppenderNeeds
+  ) {
+    this.#hard = hardState
+    this.#founding = founding
+  }
+
+  /** The commit index when the core last asked for a write. */
+  get commit(): Index {
+    return this.#hard.commit
+  }
+
+  get isWriting(): boolean {
+    return this.needs.writer.hasPending(this)
+  }
+
+  get isIdle(): boolean {
+    return !this.isWriting && this.#later.length === 0
+  }
+
+  /**
+   * A new commit index alone is not written, because the next entries are written with the whole hard state. Responses that come
+   * without a write wait for the earlier writes that they depend on.
+   */
+  store(append: Message): void {
+    const { replica, writer, view, disks, states, inbox } = this.needs
+    const hard = replica.core.hardState
+    if (append.snapshot !== undefined) {
+      states.logReplaced(append.snapshot)
+      view.installed(append.snapshot.index)
+    }
+    view.put(append.entries)
+    disks.appended(append.entries)
+    const isPromise = hard.term !== this.#hard.term || hard.vote !== this.#hard.vote
+    this.#hard = hard
+    if (isPromise || append.entries.length > 0 || append.snapshot !== undefined) {
+      this.writeFounding()
+      writer.write(this, hard, append)
+    } else if (append.responses.length > 0 && !writer.joinPending(this, append.responses)) {
+      inbox.deliver(append.responses)
+    }
+  }
+
+  writeFounding(): void {
+    if (this.#founding.length === 0) return
+    this.#hard = this.needs.replica.core.hardState
+    this.needs.writer.write(this, this.#hard, { entries: this.#founding, responses: [] })
+    this.#founding = []
+  }
+
+  /** A follower writes before it applies: the leader waits for the write, but few callers wait for entries to be applied here. */
+  applyAfterWrite(round: Message): void {
+    const { replica, applier } = this.needs
+    if ((!replica.isLeader && this.isWriting) || this.#later.length > 0) this.#later.push(round)
+    else applier.add(round)
+  }
+
+  stored(responses: readonly Message[]): void {
+    const { replica, inbox } = this.needs
+    if (replica.failure !== undefined) return
+    inbox.deliver(responses)
+    this.#writeEnded()
+    replica.wake()
+    replica.changed()
+  }
+
+  noRoom(error: Error): void {
+    this.#writeEnded()
+    this.needs.pending.noRoom(error)
+  }
+
+  fail(reason: string, cause: unknown): void {
+    this.needs.replica.fail(reason, cause)
+  }
+
+  stop(): void {
+    this.#later = []
+    this.needs.writer.forget(this)
+  }
+
+  #writeEnded(): void {
+    const rounds = this.#later
+    this.#later = []
+    for (const round of rounds) this.needs.applier.add(round)
+  }
+}

@@ -1,0 +1,181 @@
+import { type Index, NONE, type NodeId } from '../../core/index.js'
+import type { Membership } from '../../ports.js'
+import { MembershipError, NotLeaderError } from '../errors.js'
+import type { Replica } from '../group/replica.js'
+import type { Leadership } from '../leadership/leadership.js'
+import type { StoredLog } from '../log/stored-log.js'
+import type { StateSender } from '../snapshots/state-sender.js'
+import type { Timing } from '../timing.js'
+import type { CommitGate } from './commit-gate.js'
+import type { Disks } from './disks.js'
+import { isChanging, nameOf } from './membership.js'
+import { type ChangePlan, confChangeTo, type MemberChange, planOf } from './membership-plan.js'
+import type { Peers } from './peers.js'
+
+export interface MembershipChangeNeeds {
+  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'applied' | 'isLeader' | 'tell' | 'until'>
+  readonly peers: Pick<Peers, 'nodeOf' | 'notLeader'>
+  readonly leadership: Pick<Leadership, 'findTarget' | 'transfer'>
+  readonly gate: Pick<CommitGate, 'relaxForDead'>
+  readonly disks: Pick<Disks, 'known'>
+  readonly states: Pick<StateSender, 'isSendingTo'>
+  readonly view: Pick<StoredLog, 'term'>
+  readonly replicationRoundsMax: number
+  readonly timing: Timing
+  readonly now: () => number
+}
+
+/**
+ * Changes the members of a group, one change at a time. New members catch up as learners before they count, and a leader that is
+ * to be removed hands over its leadership first (Raft dissertation §4).
+ */
+export class MembershipChange {
+  #isRunning = false
+
+  constructor(private readonly needs: MembershipChangeNeeds) {}
+
+  async run(changes: readonly MemberChange[]): Promise<Membership> {
+    const { replica } = this.needs
+    if (this.#isRunning) {
+      throw new MembershipError(
+        'AXONIQ-2107',
+        `members of replication group ${replica.group} are being changed already`
+      )
+    }
+    this.#isRunning = true
+    try {
+      return await this.#change(changes)
+    } finally {
+      this.#isRunning = false
+    }
+  }
+
+  async #change(changes: readonly MemberChange[]): Promise<Membership> {
+    const { replica, peers } = this.needs
+    if (!replica.isLeader) throw peers.notLeader()
+    const intended = planOf(replica.membership, changes)
+    if (intended.leavers.has(replica.membership.self)) await this.#handOver(intended)
+    await this.#previousIsOver(intended)
+    // Plan again: a change that an earlier leader proposed may have been applied meanwhile.
+    const plan = planOf(replica.membership, changes)
+    const planned = plan.staged === undefined ? replica.membership : await this.#propose(plan, plan.staged)
+    for (const id of plan.mustCatchUp) await this.#catchUp(id)
+    // `Agreements` may just have proposed a fact, which also is a configuration change.
+    await this.#previousIsOver(plan)
+    this.#checkUnchanged(planned)
+    return this.#propose(plan, plan.final)
+  }
+
+  #checkUnchanged({ members, removed }: Membership): void {
+    const { replica } = this.needs
+    const current = replica.membership
+    if (JSON.stringify([members, removed]) === JSON.stringify([current.members, current.removed])) return
+    throw new MembershipError(
+      'AXONIQ-10002',
+      `the members of replication group ${replica.group} have changed meanwhile: try again`
+    )
+  }
+
+  /**
+   * A leader never removes or demotes itself. The voters that remain may not know yet that the change is committed: they would still
+   * need the vote of the former leader, which denies it because its own log is longer. Then no node could ever lead.
+   */
+  async #handOver({ leavers }: ChangePlan): Promise<never> {
+    const { replica, peers, leadership } = this.needs
+    const target = leadership.findTarget(leavers)
+    const node = target === undefined ? undefined : peers.nodeOf(target)
+    if (node === undefined) {
+      throw new MembershipError(
+        'AXONIQ-10003',
+        `this node leads replication group ${replica.group}, and no other active primary can take over: it cannot leave the group`
+      )
+    }
+    throw new NotLeaderError(replica.group, await leadership.transfer(node))
+  }
+
+  async #previousIsOver(plan: ChangePlan): Promise<void> {
+    const { replica, peers, gate, timing } = this.needs
+    const { raft } = replica.core
+    const isOver = () => !replica.isLeader || (!isChanging(replica.core) && raft.hasCommittedInTerm)
+    const isOverSoon = () => replica.until(timing.transferTimeoutMs, isOver)
+    let isUsable = await isOverSoon()
+    // The previous change may wait for a dead backup that this change removes. A new leader knows only now which members are dead.
+    if (!isUsable && gate.relaxForDead(plan.leavers)) isUsable = await isOverSoon()
+    if (!replica.isLeader) throw peers.notLeader()
+    if (isUsable) return
+    throw raft.hasCommittedInTerm
+      ? new MembershipError(
+          'AXONIQ-10002',
+          `the last change of replication group ${replica.group} is not committed yet`
+        )
+      : new MembershipError(
+          'AXONIQ-10007',
+          `the leader of replication group ${replica.group} has not committed anything yet`
+        )
+  }
+
+  /** Resolves when the wanted membership is applied here. */
+  async #propose(plan: ChangePlan, wanted: Membership): Promise<Membership> {
+    const { replica, gate, disks, view, timing } = this.needs
+    gate.relaxForDead(plan.leavers)
+    const { raft } = replica.core
+    const { term } = raft
+    const step = confChangeTo(replica.membership, { ...wanted, disks: disks.known })
+    let index: Index = NONE
+    replica.tell(core => {
+      const before = core.raft.pendingConfIndex
+      if (core.proposeConfChange(step) === undefined && core.raft.pendingConfIndex > before) {
+        index = core.raft.pendingConfIndex
+      }
+    })
+    if (index === NONE) {
+      throw new MembershipError(
+        'AXONIQ-10002',
+        `replication group ${replica.group} accepts no change of members at the moment: try again`
+      )
+    }
+    const isApplied = () => replica.applied.index >= index && !raft.tracker.config.isJoint
+    const isLost = () => raft.term !== term && replica.applied.index < index
+    const isOver = await replica.until(timing.catchUpTimeoutMs, () => isApplied() || isLost())
+    if (isOver && isApplied() && view.term(index) === term) return replica.membership
+    throw new MembershipError(
+      'AXONIQ-10003',
+      `outcome unknown: the change of members of replication group ${replica.group} was not committed in time`
+    )
+  }
+
+  /**
+   * Replicates the log to a member in rounds: first all entries, then those that were added meanwhile, and so on. When a round
+   * takes less than an election timeout, the member no longer delays the group (Raft dissertation §4.2.1).
+   */
+  async #catchUp(id: NodeId): Promise<void> {
+    const { replica, replicationRoundsMax, timing, now } = this.needs
+    for (let round = 0; round < replicationRoundsMax; round++) {
+      const startedMs = now()
+      await this.#reach(id, replica.core.raft.log.lastIndex)
+      if (now() - startedMs < timing.minElectionMs) return
+    }
+    throw new MembershipError(
+      'AXONIQ-10001',
+      `${nameOf(replica.membership, id)} does not catch up with replication group ${replica.group} within ${replicationRoundsMax} rounds; it stays a passive backup`
+    )
+  }
+
+  async #reach(id: NodeId, index: number): Promise<void> {
+    const { replica, peers, states, timing } = this.needs
+    const matchOf = () => replica.core.raft.tracker.progress.get(id)?.match ?? 0
+    while (matchOf() < index) {
+      const last = matchOf()
+      const isMoving = await replica.until(
+        timing.catchUpTimeoutMs,
+        () => !replica.isLeader || matchOf() > last
+      )
+      if (!replica.isLeader) throw peers.notLeader()
+      if (isMoving || states.isSendingTo(id)) continue
+      throw new MembershipError(
+        'AXONIQ-10003',
+        `${nameOf(replica.membership, id)} makes no progress with replication group ${replica.group}; it stays a passive backup`
+      )
+    }
+  }
+}

@@ -1,0 +1,139 @@
+import { type ConfChange, ConfChangeType, type NodeId, Transition } from '../../core/index.js'
+import type { GroupRole, Member, Membership } from '../../ports.js'
+import { MembershipError } from '../errors.js'
+import { encodeTable, memberById, storesLog } from './membership.js'
+
+export type MemberChange =
+  /** `id` must never have been used in this group. */
+  | { readonly kind: 'add'; readonly member: Member }
+  | { readonly kind: 'remove'; readonly id: NodeId }
+  | { readonly kind: 'role'; readonly id: NodeId; readonly role: GroupRole }
+  | { readonly kind: 'priority'; readonly id: NodeId; readonly priority: number }
+  /** The member's node has a new name. */
+  | { readonly kind: 'rename'; readonly id: NodeId; readonly node: string }
+
+export interface ChangePlan {
+  /** First step: new members join as learners that do not count yet. Undefined: there are no new members. */
+  readonly staged: Membership | undefined
+  /** Members that must have the log before they count. */
+  readonly mustCatchUp: readonly NodeId[]
+  readonly final: Membership
+  /** Primaries and active backups that are removed or get another role. */
+  readonly leavers: ReadonlySet<NodeId>
+}
+
+const PRIORITY_MAX = 255
+const LEARNING: GroupRole = 'PASSIVE_BACKUP'
+
+export function planOf(before: Membership, changes: readonly MemberChange[]): ChangePlan {
+  if (changes.length === 0)
+    throw new MembershipError('AXONIQ-2311', 'the request contains no change of members')
+  let members = before.members
+  for (const change of changes) members = changed({ ...before, members }, change)
+  if (!members.some(({ role }) => role === 'PRIMARY'))
+    throw new MembershipError('AXONIQ-2310', 'a replication group needs a primary')
+  const goingIds = before.members
+    .filter(({ id }) => !members.some(member => member.id === id))
+    .map(({ id }) => id)
+  const removed = [...(before.removed ?? []), ...goingIds]
+  const counting = members.filter(member => isCounting(member) && !isSameRole(before, member))
+  const isNew = ({ id }: Member) => memberById(before, id) === undefined
+  const newcomers = counting.filter(isNew)
+  return {
+    staged:
+      newcomers.length === 0
+        ? undefined
+        : {
+            ...before,
+            members: [...before.members, ...newcomers.map(member => ({ ...member, role: LEARNING }))]
+          },
+    mustCatchUp: counting.map(({ id }) => id),
+    final: { ...before, members, removed },
+    leavers: leaversOf(before, members)
+  }
+}
+
+/** The configuration change from the current members to the wanted ones. */
+export function confChangeTo(before: Membership, { members, removed, disks }: Membership): ConfChange {
+  const { voters, learners, learnersNext } = before.conf
+  const steps: { type: number; node: NodeId }[] = []
+  for (const { id, role } of members.filter(storesLog)) {
+    const isVoter = voters.includes(id)
+    const isLearner = learners.includes(id) || learnersNext.includes(id)
+    if (role === 'PRIMARY' && !isVoter) steps.push({ type: ConfChangeType.addVoter, node: id })
+    if (role !== 'PRIMARY' && !isLearner) steps.push({ type: ConfChangeType.addLearner, node: id })
+  }
+  for (const { id } of before.members.filter(storesLog)) {
+    if (!members.some(member => member.id === id)) steps.push({ type: ConfChangeType.removeNode, node: id })
+  }
+  if (steps.length === 0) steps.push({ type: ConfChangeType.update, node: before.self })
+  const context = encodeTable({
+    members,
+    ...(removed === undefined || removed.length === 0 ? {} : { removed }),
+    ...(disks === undefined ? {} : { disks })
+  })
+  return { transition: Transition.auto, changes: steps, context }
+}
+
+function changed(before: Membership, change: MemberChange): readonly Member[] {
+  const { members, removed = [] } = before
+  if (change.kind === 'add') {
+    const { member } = change
+    if (members.some(({ id }) => id === member.id) || removed.includes(member.id))
+      throw new MembershipError(
+        'AXONIQ-2306',
+        `id ${member.id} was used by another member before: each join needs a new id`
+      )
+    if (members.some(({ node }) => node === member.node))
+      throw new MembershipError('AXONIQ-2306', `${member.node} is a member already`)
+    checkPriority(member.priority)
+    return [...members, member]
+  }
+  const { id } = change
+  if (memberById(before, id) === undefined)
+    throw new MembershipError('AXONIQ-2307', `there is no member ${id} in the group`)
+  if (change.kind === 'remove') return members.filter(member => member.id !== id)
+  if (change.kind === 'priority') checkPriority(change.priority)
+  if (change.kind === 'role') checkRole(memberById(before, id)!, change.role)
+  return members.map(member => {
+    if (member.id !== id) return member
+    if (change.kind === 'role') return { ...member, role: change.role }
+    return change.kind === 'rename'
+      ? { ...member, node: change.node }
+      : { ...member, priority: change.priority }
+  })
+}
+
+/**
+ * A member that changes to or from MESSAGING_ONLY may lose its log, and with it the votes that it gave under this id. So it needs
+ * a new id.
+ */
+function checkRole(member: Member, role: GroupRole): void {
+  if (storesLog(member) === storesLog({ ...member, role })) return
+  throw new MembershipError(
+    'AXONIQ-2311',
+    `${member.node} is ${member.role} and cannot become ${role} under the same id: remove it and add it again, in one change`
+  )
+}
+
+function checkPriority(priority: number): void {
+  if (Number.isInteger(priority) && priority >= 0 && priority <= PRIORITY_MAX) return
+  throw new MembershipError('AXONIQ-2311', `a priority is 0 to ${PRIORITY_MAX}, not ${priority}`)
+}
+
+/** True if the group may have to wait for this member, as a voter or in the commit gate. */
+function isCounting({ role }: Member): boolean {
+  return role === 'PRIMARY' || role === 'ACTIVE_BACKUP'
+}
+
+function isSameRole(before: Membership, { id, role }: Member): boolean {
+  return memberById(before, id)?.role === role
+}
+
+function leaversOf(before: Membership, members: readonly Member[]): ReadonlySet<NodeId> {
+  const leaving = before.members.filter(member => {
+    const after = members.find(({ id }) => id === member.id)
+    return isCounting(member) && after?.role !== member.role
+  })
+  return new Set(leaving.map(({ id }) => id))
+}

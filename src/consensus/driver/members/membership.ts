@@ -1,0 +1,168 @@
+import {
+  type ConfChange,
+  ConfChangeType,
+  type ConfState,
+  decodeConfChange,
+  EMPTY_CONF_STATE,
+  type Entry,
+  EntryKind,
+  encodeConfChange,
+  type Index,
+  isMember,
+  type NodeId,
+  type RawNode,
+  Transition
+} from '../../core/index.js'
+import type { Member, Membership } from '../../ports.js'
+
+/** The context of a configuration change, as JSON: the members and facts that are valid once the change is applied. */
+export interface MembershipTable {
+  readonly members: readonly Member[]
+  readonly removed?: readonly NodeId[]
+  readonly rules?: number
+  readonly purgeFloor?: Index
+  readonly disks?: Readonly<Record<NodeId, number>>
+}
+
+export function encodeTable(table: MembershipTable): Buffer {
+  return Buffer.from(JSON.stringify(table), 'utf8')
+}
+
+export function decodeTable(context: Buffer): MembershipTable | undefined {
+  return context.length === 0 ? undefined : (JSON.parse(context.toString('utf8')) as MembershipTable)
+}
+
+/** A configuration change that carries a table, and leaves voters and learners as they are. */
+export function tableUpdate(self: NodeId, table: MembershipTable): ConfChange {
+  return {
+    transition: Transition.auto,
+    changes: [{ type: ConfChangeType.update, node: self }],
+    context: encodeTable(table)
+  }
+}
+
+/** On the leader: a change of the configuration is under way, or may be. */
+export function isChanging({ raft }: RawNode): boolean {
+  return raft.pendingConfIndex > raft.log.applied || raft.tracker.config.isJoint
+}
+
+/** The membership of a group whose only member is this node. */
+export function soleMembership(node: string): Membership {
+  return {
+    self: 1,
+    conf: { ...EMPTY_CONF_STATE, voters: [1] },
+    members: [{ id: 1, node, role: 'PRIMARY', priority: 0 }]
+  }
+}
+
+export function isSoleVoter({ self, conf }: Membership): boolean {
+  return conf.voters.length === 1 && conf.voters[0] === self && conf.outgoing.length === 0
+}
+
+/** A member in the sense of Raft: voter or learner. */
+export function storesLog({ role }: Member): boolean {
+  return role !== 'MESSAGING_ONLY'
+}
+
+export function isEmptyConf({ voters, learners }: ConfState): boolean {
+  return voters.length === 0 && learners.length === 0
+}
+
+/**
+ * The membership after a configuration change. A member that leaves in a joint configuration still votes and must be reachable
+ * until the joint configuration ends. Only then is it removed from the table.
+ */
+export function afterChange(before: Membership, conf: ConfState, change: ConfChange): Membership {
+  const table = decodeTable(change.context)
+  const { self } = before
+  const isIn = ({ id }: Member) => isMember(conf, id)
+  const stays = (member: Member) => isIn(member) || !storesLog(member)
+  const wanted = table?.members ?? before.members.filter(stays)
+  const leaving = before.members.filter(member => isIn(member) && !wanted.some(({ id }) => id === member.id))
+  const gone = table === undefined ? before.members.filter(member => !stays(member)).map(({ id }) => id) : []
+  const members = [...wanted, ...leaving]
+  const removed = [...(table?.removed ?? before.removed ?? []), ...gone].filter(id => !isMember(conf, id))
+  const rules = table?.rules ?? before.rules
+  const purgeFloor = table?.purgeFloor ?? before.purgeFloor
+  const disks = Object.entries(table?.disks ?? before.disks ?? {}).filter(([id]) =>
+    isMember(conf, Number(id))
+  )
+  const gate = gateOf(conf, members, before.gate)
+  return {
+    self,
+    conf,
+    members,
+    ...(disks.length === 0 ? {} : { disks: Object.fromEntries(disks) }),
+    ...(gate.length === 0 ? {} : { gate }),
+    ...(removed.length === 0 ? {} : { removed }),
+    ...(rules === undefined ? {} : { rules }),
+    ...(purgeFloor === undefined ? {} : { purgeFloor })
+  }
+}
+
+/** Adds the commit gate at the start of a group. While the configuration is joint, the stored gate stays. */
+export function withGate(membership: Membership): Membership {
+  const { conf, members } = membership
+  const gate = gateOf(conf, members, membership.gate)
+  return gate.length === 0 ? membership : { ...membership, gate }
+}
+
+/**
+ * The active backups that are learners. In a joint configuration, the gate from before stays until it ends, but without removed
+ * members, because these never acknowledge an entry again.
+ */
+function gateOf(
+  conf: ConfState,
+  members: readonly Member[],
+  before: readonly NodeId[] = []
+): readonly NodeId[] {
+  if (conf.outgoing.length > 0) return before.filter(id => isMember(conf, id))
+  return members
+    .filter(({ id, role }) => role === 'ACTIVE_BACKUP' && conf.learners.includes(id))
+    .map(({ id }) => id)
+}
+
+const FOUNDING_TERM = 1
+
+/** The first entries of a group's log. They contain its founding members, so that nodes that join later learn them from the log. */
+export function foundingEntries({ conf, members }: Membership): Entry[] {
+  const context = encodeTable({ members })
+  const steps = [
+    ...conf.voters.map(node => ({ type: ConfChangeType.addVoter, node })),
+    ...conf.learners.map(node => ({ type: ConfChangeType.addLearner, node }))
+  ]
+  return steps.map((step, i) => ({
+    index: i + 1,
+    term: FOUNDING_TERM,
+    kind: EntryKind.confChange,
+    data: encodeConfChange({ transition: Transition.auto, changes: [step], context })
+  }))
+}
+
+export function isConfChange({ kind }: Pick<Entry, 'kind'>): boolean {
+  return kind !== EntryKind.normal
+}
+
+/** The id of a node's latest membership, according to the configuration entries of a log. */
+export function ownIdIn(entries: readonly Entry[], node: string): NodeId | undefined {
+  let found: NodeId | undefined
+  for (const { data } of entries) {
+    const members = decodeTable(decodeConfChange(data).context)?.members ?? []
+    found = members.find(member => member.node === node)?.id ?? found
+  }
+  return found
+}
+
+export function memberById({ members }: Membership, id: NodeId): Member | undefined {
+  return members.find(member => member.id === id)
+}
+
+/** How a message to an operator names the member. */
+export function nameOf(membership: Membership, id: NodeId): string {
+  return memberById(membership, id)?.node ?? `member ${id}`
+}
+
+export interface Position {
+  readonly index: Index
+  readonly term: number
+}

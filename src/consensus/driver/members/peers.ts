@@ -1,0 +1,94 @@
+import { type Index, NONE, type NodeId } from '../../core/index.js'
+import { NotLeaderError } from '../errors.js'
+import type { Replica } from '../group/replica.js'
+import type { Report } from '../messages/extensions.js'
+import type { Timing } from '../timing.js'
+import { memberById } from './membership.js'
+
+export interface PeersNeeds {
+  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader'>
+  readonly timing: Timing
+  readonly now: () => number
+}
+
+export interface PeerReport extends Report {
+  readonly heardMs: number
+}
+
+/** Limit for `#learned`: more than the members of a group. */
+const LEARNED_MAX = 64
+
+/** What this node knows of the other members of one group: their nodes, which one leads, and how they are. */
+export class Peers {
+  /** Node names of members that are not in the table yet. A new member needs them to answer the leader that contacts it first. */
+  readonly #learned = new Map<NodeId, string>()
+  readonly #reports = new Map<NodeId, PeerReport>()
+
+  constructor(private readonly needs: PeersNeeds) {}
+
+  get leaderNode(): string | undefined {
+    const { leader } = this.needs.replica.core.raft
+    return leader === NONE ? undefined : this.nodeOf(leader)
+  }
+
+  /** The error that sends a caller to the leader. */
+  notLeader(): NotLeaderError {
+    return new NotLeaderError(this.needs.replica.group, this.leaderNode)
+  }
+
+  nodeOf(id: NodeId): string | undefined {
+    return memberById(this.needs.replica.membership, id)?.node ?? this.#learned.get(id)
+  }
+
+  idsOn(node: string): NodeId[] {
+    return this.needs.replica.membership.members.filter(member => member.node === node).map(({ id }) => id)
+  }
+
+  learn(id: NodeId, node: string): void {
+    if (memberById(this.needs.replica.membership, id) !== undefined) return
+    this.#learned.set(id, node)
+    if (this.#learned.size <= LEARNED_MAX) return
+    const [oldest] = this.#learned.keys()
+    this.#learned.delete(oldest!)
+  }
+
+  noteReport(id: NodeId, { applied, rules, isDiskStalled }: Report): void {
+    this.#reports.set(id, { applied, rules, isDiskStalled, heardMs: this.needs.now() })
+  }
+
+  reportOf(id: NodeId): PeerReport | undefined {
+    return this.#reports.get(id)
+  }
+
+  /** True if the member has answered lately. The core's flag alone is not enough, because each quorum check resets it. */
+  isActive(id: NodeId): boolean {
+    if (this.needs.replica.core.raft.tracker.progress.get(id)?.recentActive === true) return true
+    const { now, timing } = this.needs
+    const heardMs = this.#reports.get(id)?.heardMs
+    return heardMs !== undefined && now() - heardMs < timing.maxElectionMs
+  }
+
+  /** True if the member can take over the leadership. With a stalled disk it can't store its own vote, so it is not elected. */
+  canTakeOver(id: NodeId): boolean {
+    return this.isActive(id) && this.#reports.get(id)?.isDiskStalled !== true
+  }
+
+  /** The index up to which no active member needs entries from this node, at most `indexMax`. */
+  storedByActive(indexMax: Index): Index {
+    const { isLeader, core, membership } = this.needs.replica
+    if (!isLeader) return indexMax
+    let stored = indexMax
+    for (const [id, { match }] of core.raft.tracker.progress) {
+      if (id !== membership.self && this.isActive(id)) stored = Math.min(stored, match)
+    }
+    return stored
+  }
+
+  membershipChanged(): void {
+    const { members } = this.needs.replica.membership
+    for (const { id } of members) this.#learned.delete(id)
+    for (const id of this.#reports.keys()) {
+      if (!members.some(member => member.id === id)) this.#reports.delete(id)
+    }
+  }
+}

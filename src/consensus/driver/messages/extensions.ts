@@ -1,0 +1,122 @@
+import {
+  decodeConfChange,
+  EntryKind,
+  encodeConfChange,
+  type Index,
+  Message,
+  MessageType
+} from '../../core/index.js'
+import type { Member } from '../../ports.js'
+import type { TakenDigest } from '../apply/digest.js'
+import { decodeTable, tableUpdate } from '../members/membership.js'
+
+/*
+ * What the driver adds to Raft's messages. It uses fields that Raft leaves empty in these types of messages, and no other file
+ * knows which. The table is part of the protocol between nodes: rows may be added, but never changed.
+ *
+ * | name           | message                               | fields                                                          |
+ * |----------------|---------------------------------------|-----------------------------------------------------------------|
+ * | disk           | all but append, heartbeat, snapshot   | vote: identity of the sender's log; 0: none                     |
+ * | digest         | heartbeat                             | index: where it was taken, 0: none; context: the digest         |
+ * | report         | heartbeatResponse                     | index: applied; context: newest rules; hint: 1 if disk stalled  |
+ * | removal notice | preVoteResponse with reject and force | hint: 0; index: an entry at which the receiver is removed       |
+ * | refusal notice | preVoteResponse with reject and force | hint: the refused identity, never 0                             |
+ * | members notice | append with force                     | entries: one configuration entry with the table of members      |
+ */
+
+/** What a member reports with its answers to heartbeats. */
+export interface Report {
+  readonly applied: Index
+  /** The newest rules of apply that the member knows. */
+  readonly rules: number
+  /** The member answers, but its disk is stalled, full or nearly full. */
+  readonly isDiskStalled: boolean
+}
+
+/** Tells a member that the others no longer work with it. */
+export type Exclusion =
+  /** It was removed by the entry at `index`, or by an earlier one. */
+  | { readonly kind: 'removal'; readonly index: Index }
+  /** `disk` is not the one on which it has stored its votes and confirmed entries. */
+  | { readonly kind: 'refusal'; readonly disk: number }
+
+/** Tells a member without a log who the members are. Its sender leads the group. */
+export interface MembersNotice {
+  /** Index of the leader's configuration entry that these members come from. */
+  readonly epoch: Index
+  readonly members: readonly Member[]
+}
+
+export type Envelope = Pick<Message, 'to' | 'from' | 'term'>
+
+/** These messages contain no disk identity: they promise nothing, and they are frequent or large. */
+const WITHOUT_DISK: ReadonlySet<number> = new Set([
+  MessageType.append,
+  MessageType.heartbeat,
+  MessageType.snapshot
+])
+
+export function attachDisk(message: Message, disk: number): void {
+  if (!WITHOUT_DISK.has(message.type)) message.vote = disk
+}
+
+/** 0: the message does not say. */
+export function diskIn({ vote }: Message): number {
+  return vote
+}
+
+export function attachDigest(heartbeat: Message, taken: TakenDigest | undefined): void {
+  if (taken === undefined) return
+  heartbeat.index = taken.index
+  heartbeat.context = taken.digest
+}
+
+export function digestIn({ type, index, context }: Message): TakenDigest | undefined {
+  return type === MessageType.heartbeat && index > 0 ? { index, digest: context } : undefined
+}
+
+export function attachReport(response: Message, { applied, rules, isDiskStalled }: Report): void {
+  response.index = applied
+  response.context = rules
+  response.hint = isDiskStalled ? 1 : 0
+}
+
+export function reportIn({ type, index, context, hint }: Message): Report | undefined {
+  if (type !== MessageType.heartbeatResponse) return undefined
+  return { applied: index, rules: Math.max(1, context), isDiskStalled: hint !== 0 }
+}
+
+export function encodeExclusion(envelope: Envelope, exclusion: Exclusion): Message {
+  const message = notice(MessageType.preVoteResponse, envelope)
+  message.reject = true
+  if (exclusion.kind === 'removal') message.index = exclusion.index
+  else message.hint = exclusion.disk
+  return message
+}
+
+export function exclusionIn(message: Message): Exclusion | undefined {
+  if (message.type !== MessageType.preVoteResponse || !message.reject || !message.force) return undefined
+  const { hint, index } = message
+  return hint === 0 ? { kind: 'removal', index } : { kind: 'refusal', disk: hint }
+}
+
+export function encodeMembers(envelope: Envelope, { epoch, members }: MembersNotice): Message {
+  const message = notice(MessageType.append, envelope)
+  const data = encodeConfChange(tableUpdate(envelope.from, { members }))
+  message.entries = [{ index: epoch, term: envelope.term, kind: EntryKind.confChange, data }]
+  return message
+}
+
+export function membersIn({ type, force, entries: [entry] }: Message): MembersNotice | undefined {
+  if (type !== MessageType.append || !force || entry === undefined) return undefined
+  const table = decodeTable(decodeConfChange(entry.data).context)
+  return table === undefined ? undefined : { epoch: entry.index, members: table.members }
+}
+
+/** Raft sets `force` only in requests for votes, so it marks a notice in the other types. */
+function notice(type: MessageType, { to, from, term }: Envelope): Message {
+  const message = new Message(type, to, from)
+  message.term = term
+  message.force = true
+  return message
+}

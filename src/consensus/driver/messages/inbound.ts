@@ -1,0 +1,78 @@
+import type { NodeId } from '../../core/index.js'
+import type { GroupMessage, PeerStream, TransportReceiver } from '../../ports.js'
+import { decodeTransferHeader } from '../../transfer/index.js'
+import type { Replica } from '../group/replica.js'
+import type { Peers } from '../members/peers.js'
+import type { ConsensusMetrics } from '../metrics.js'
+import type { StateReceiver } from '../snapshots/state-receiver.js'
+import type { Inbox } from './inbox.js'
+import type { ObservedGroups } from './observed-groups.js'
+
+export interface ReceivingGroup {
+  readonly replica: Pick<Replica, 'core' | 'membership' | 'failure' | 'tell'>
+  readonly peers: Pick<Peers, 'learn' | 'idsOn'>
+  readonly inbox: Pick<Inbox, 'receive'>
+  readonly stateReceiver: Pick<StateReceiver, 'receive'>
+}
+
+/** Passes the messages and streams of other nodes to their groups. */
+export class Inbound implements TransportReceiver {
+  constructor(
+    private readonly groups: ReadonlyMap<number, { readonly parts: ReceivingGroup }>,
+    private readonly observed: ObservedGroups,
+    private readonly metrics: ConsensusMetrics
+  ) {}
+
+  received(node: string, messages: readonly GroupMessage[]): void {
+    for (const { group, message } of messages) {
+      this.metrics.receivedMessages++
+      const target = this.groups.get(group)?.parts
+      // With another id, the message is meant for an earlier membership of this node.
+      if (target === undefined || message.to !== target.replica.membership.self) {
+        if (!this.observed.take(node, group, message)) this.metrics.misdirectedMessages++
+        continue
+      }
+      target.peers.learn(message.from, node)
+      if (!target.inbox.receive(message)) this.metrics.droppedMessages++
+    }
+  }
+
+  unreachable(node: string, group: number | undefined): void {
+    this.#eachPeer(node, group, ({ replica }, peer) => replica.tell(core => core.reportUnreachable(peer)))
+  }
+
+  /** The node's process has ended: the groups that it led forget it at once, and need not wait for a timeout. */
+  ended(node: string): void {
+    this.#eachPeer(node, undefined, ({ replica }, peer) => {
+      if (replica.core.raft.leader === peer) replica.tell(core => core.forgetLeader())
+    })
+  }
+
+  streamOpened(node: string, headerBytes: Buffer, stream: PeerStream): void {
+    const header = decodeTransferHeader(headerBytes)
+    const target = header === undefined ? undefined : this.groups.get(header.group)?.parts
+    if (header === undefined || target === undefined || target.replica.failure !== undefined) {
+      stream.abort(new Error('this node has no running replication group for this stream'))
+      return
+    }
+    target.peers.learn(header.from, node)
+    void target.stateReceiver.receive(header, stream)
+  }
+
+  isMember(group: number, id: NodeId): boolean {
+    const self = this.groups.get(group)?.parts.replica.membership.self
+    return self === undefined || self === id
+  }
+
+  #eachPeer(
+    node: string,
+    only: number | undefined,
+    action: (group: ReceivingGroup, peer: NodeId) => void
+  ): void {
+    for (const [id, { parts: group }] of this.groups) {
+      if (only !== undefined && id !== only) continue
+      for (const peer of group.peers.idsOn(node))
+        if (peer !== group.replica.membership.self) action(group, peer)
+    }
+  }
+}

@@ -1,0 +1,89 @@
+import type { Message } from '../../core/index.js'
+import type { Replica } from '../group/replica.js'
+import type { Peers } from '../members/peers.js'
+import type { Limits } from '../options.js'
+import { digestIn, reportIn } from './extensions.js'
+import type { Notices } from './notices.js'
+import type { Sender } from './sender.js'
+
+export interface InboxNeeds {
+  readonly replica: Pick<Replica, 'core' | 'membership' | 'digest' | 'digestDiffers' | 'failure' | 'wake'>
+  readonly notices: Pick<Notices, 'intercept' | 'hearRemoval'>
+  readonly sender: Pick<Sender, 'send'>
+  readonly peers: Pick<Peers, 'noteReport'>
+  readonly limits: Limits
+  readonly now: () => number
+}
+
+/** The clock is read once in this many messages. */
+const CHECK_EVERY = 8
+
+/** What waits for the next turn of one group's core: messages of peers, and responses of the log and the state machine. */
+export class Inbox {
+  #messages: Message[] = []
+  #responses: Message[] = []
+
+  constructor(private readonly needs: InboxNeeds) {}
+
+  get hasResponses(): boolean {
+    return this.#responses.length > 0
+  }
+
+  /** A message of a peer. False: it was dropped, because the inbox is full or the group has stopped. */
+  receive(message: Message): boolean {
+    const { replica, notices, limits } = this.needs
+    if (replica.failure !== undefined) return notices.hearRemoval(message)
+    if (this.#messages.length >= limits.inboxMessagesMax) return false
+    this.#messages.push(message)
+    replica.wake()
+    return true
+  }
+
+  /** Responses to this member go back to its core, the others to peers. */
+  deliver(responses: readonly Message[]): void {
+    const { replica, sender } = this.needs
+    for (const response of responses) {
+      if (response.to === replica.membership.self) this.#responses.push(response)
+      else sender.send(response)
+    }
+  }
+
+  clear(): void {
+    this.#messages = []
+    this.#responses = []
+  }
+
+  /** Gives the core all responses. True: there were any. */
+  stepResponses(): boolean {
+    if (this.#responses.length === 0) return false
+    while (this.#responses.length > 0) {
+      const responses = this.#responses
+      this.#responses = []
+      for (const response of responses) this.needs.replica.core.step(response)
+    }
+    return true
+  }
+
+  /** Gives the core one slice of the messages. True: some are left. */
+  stepMessages(untilMs: number): boolean {
+    const { limits, now } = this.needs
+    let count = 0
+    while (count < this.#messages.length && count < limits.sliceMessagesMax) {
+      this.#step(this.#messages[count++]!)
+      if (count % CHECK_EVERY === 0 && now() >= untilMs) break
+    }
+    this.#messages = count === this.#messages.length ? [] : this.#messages.slice(count)
+    return this.#messages.length > 0
+  }
+
+  #step(message: Message): void {
+    const { replica, notices, peers } = this.needs
+    if (notices.intercept(message)) return
+    const taken = digestIn(message)
+    if (taken !== undefined && !replica.digest.expect(taken.index, taken.digest))
+      replica.digestDiffers(taken.index)
+    const report = reportIn(message)
+    if (report !== undefined) peers.noteReport(message.from, report)
+    if (replica.failure === undefined) replica.core.step(message)
+  }
+}

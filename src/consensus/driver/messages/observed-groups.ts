@@ -1,0 +1,57 @@
+import type { Index, Message, NodeId, Term } from '../../core/index.js'
+import type { Member } from '../../ports.js'
+import { exclusionIn, membersIn } from './extensions.js'
+
+/** What a MESSAGING_ONLY member knows of its group. */
+export interface ObservedGroup {
+  readonly group: number
+  /** This node's member id in the group. */
+  readonly self: NodeId
+  readonly term: Term
+  /** Name of the leader's node. */
+  readonly leader: string
+  /** Index of the leader's configuration entry that these members come from. */
+  readonly epoch: Index
+  readonly members: readonly Member[]
+}
+
+/**
+ * Groups in which this node is a member without a log. It neither stores entries nor votes, and is told who leads and who the
+ * members are.
+ */
+export class ObservedGroups {
+  readonly #groups = new Map<number, ObservedGroup>()
+
+  constructor(
+    /** This node's name. */
+    private readonly node: string,
+    private readonly changed: (group: ObservedGroup) => void
+  ) {}
+
+  get(group: number): ObservedGroup | undefined {
+    return this.#groups.get(group)
+  }
+
+  forget(group: number): void {
+    this.#groups.delete(group)
+  }
+
+  /** False: the message is for a member with a log. */
+  take(leader: string, group: number, message: Message): boolean {
+    // A member without a log also gets a notice when it is removed.
+    if (exclusionIn(message) !== undefined)
+      return this.get(group)?.self === message.to && this.#groups.delete(group)
+    const notice = membersIn(message)
+    if (notice === undefined) return false
+    const { to: self, term } = message
+    const { epoch, members } = notice
+    const isMeant = members.some(({ id, node }) => id === self && node === this.node)
+    const known = this.#groups.get(group)
+    const isOld = known !== undefined && (term < known.term || (term === known.term && epoch < known.epoch))
+    if (!isMeant || isOld) return true
+    const next = { group, self, term, leader, epoch, members }
+    this.#groups.set(group, next)
+    if (known?.term !== term || known.epoch !== epoch) this.changed(next)
+    return true
+  }
+}

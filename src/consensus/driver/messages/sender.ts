@@ -1,0 +1,50 @@
+import { type Message, MessageType } from '../../core/index.js'
+import type { StateMachine } from '../../ports.js'
+import type { Replica } from '../group/replica.js'
+import type { DiskWatchdog } from '../log/disk-watchdog.js'
+import type { Disks } from '../members/disks.js'
+import type { Peers } from '../members/peers.js'
+import type { ConsensusMetrics } from '../metrics.js'
+import type { StateSender } from '../snapshots/state-sender.js'
+import { attachDigest, attachDisk, attachReport, type Report } from './extensions.js'
+import type { Outbox } from './outbox.js'
+
+export interface SenderNeeds {
+  readonly replica: Pick<Replica, 'group' | 'membership' | 'applied' | 'digest'>
+  readonly machine: Pick<StateMachine, 'rulesMax' | 'isShortOfSpace'>
+  readonly peers: Pick<Peers, 'nodeOf'>
+  readonly disks: Pick<Disks, 'own'>
+  readonly states: Pick<StateSender, 'send'>
+  readonly watchdog: Pick<DiskWatchdog, 'isStalled'>
+  readonly outbox: Pick<Outbox, 'add'>
+  readonly metrics: ConsensusMetrics
+}
+
+/** Sends the messages of one group to the nodes of their receivers, with what the driver adds to them (`extensions.ts`). */
+export class Sender {
+  constructor(private readonly needs: SenderNeeds) {}
+
+  send(message: Message): void {
+    const { replica, peers, disks, states, outbox, metrics } = this.needs
+    if (message.type === MessageType.snapshot) {
+      states.send(message)
+      return
+    }
+    if (message.type === MessageType.heartbeat) attachDigest(message, replica.digest.newest)
+    else if (message.type === MessageType.heartbeatResponse) attachReport(message, this.#report())
+    // A message that is forwarded for another member says nothing about this node's disk.
+    if (message.from === replica.membership.self) attachDisk(message, disks.own)
+    const node = peers.nodeOf(message.to)
+    if (node === undefined) metrics.misdirectedMessages++
+    else outbox.add(node, replica.group, message)
+  }
+
+  #report(): Report {
+    const { replica, machine, watchdog } = this.needs
+    return {
+      applied: replica.applied.index,
+      rules: machine.rulesMax ?? 1,
+      isDiskStalled: watchdog.isStalled || machine.isShortOfSpace === true
+    }
+  }
+}

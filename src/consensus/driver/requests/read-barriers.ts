@@ -1,0 +1,164 @@
+import type { Index, RawNode, ReadState, Term } from '../../core/index.js'
+import { RetryReadError } from '../errors.js'
+
+interface Waiter {
+  readonly resolve: () => void
+  readonly reject: (error: unknown) => void
+  readonly sinceMs: number
+}
+
+interface Round {
+  readonly context: number
+  readonly term: Term
+  readonly askedMs: number
+  readonly waiters: readonly Waiter[]
+}
+
+interface Confirmed {
+  readonly index: Index
+  readonly waiters: readonly Waiter[]
+}
+
+/** The first request has a random number below this limit. */
+const FIRST_CONTEXT_MAX = 2 ** 32
+
+/**
+ * Reads of one group that must show everything committed before they arrived (Raft dissertation §6.4). One request to the leader
+ * at a time serves all reads that wait when it is sent. The next one follows after its answer.
+ */
+export class ReadBarriers {
+  rounds = 0
+  #waiting: Waiter[] = []
+  #asked: Round | undefined
+  #confirmed: Confirmed[] = []
+  #lastContext: number | undefined
+
+  constructor(
+    private readonly group: number,
+    private readonly readsMax: number,
+    private readonly random: () => number
+  ) {}
+
+  get count(): number {
+    let count = this.#waiting.length + (this.#asked?.waiters.length ?? 0)
+    for (const { waiters } of this.#confirmed) count += waiters.length
+    return count
+  }
+
+  get hasQuestion(): boolean {
+    return this.#asked === undefined && this.#waiting.length > 0
+  }
+
+  wait(nowMs: number): Promise<void> {
+    if (this.count >= this.readsMax) {
+      return Promise.reject(new RetryReadError(this.group, `${this.readsMax} reads wait already`))
+    }
+    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject, sinceMs: nowMs }))
+  }
+
+  ask(core: RawNode, nowMs: number): void {
+    if (!this.hasQuestion) return
+    const waiters = this.#waiting
+    this.#waiting = []
+    // The first number is random: a late answer to a request from before a restart must not count as the answer to a new one.
+    const context = (this.#lastContext ?? Math.floor(this.random() * FIRST_CONTEXT_MAX)) + 1
+    this.#lastContext = context
+    const error = core.readIndex(context)
+    if (error !== undefined) {
+      this.#reject(waiters, 'too many reads wait for their confirmation')
+      return
+    }
+    this.rounds++
+    this.#asked = { context, term: core.hardState.term, askedMs: nowMs, waiters }
+  }
+
+  /** All entries committed before the request are at or below `index`. If these are applied already, the reads continue at once. */
+  confirm({ context, index }: ReadState, applied: Index): void {
+    const asked = this.#asked
+    if (asked?.context !== context) return
+    this.#asked = undefined
+    if (index <= applied) for (const { resolve } of asked.waiters) resolve()
+    else this.#confirmed.push({ index, waiters: asked.waiters })
+  }
+
+  applied(index: Index): void {
+    if (this.#confirmed.length === 0) return
+    const ready = this.#confirmed.filter(confirmed => confirmed.index <= index)
+    if (ready.length === 0) return
+    this.#confirmed = this.#confirmed.filter(confirmed => confirmed.index > index)
+    for (const { waiters } of ready) for (const { resolve } of waiters) resolve()
+  }
+
+  /** If the leader that was asked no longer leads, its successor is asked. The time limits of the reads stay the same. */
+  leadershipChanged(term: Term, isSame: boolean): void {
+    const asked = this.#asked
+    if (asked !== undefined && !(isSame && asked.term === term)) this.#takeBack(asked)
+  }
+
+  /** Request or answer may be lost: a request from before `beforeMs` is sent again. False: there is none. */
+  askAgain(beforeMs: number): boolean {
+    const asked = this.#asked
+    if (asked === undefined || asked.askedMs > beforeMs) return false
+    this.#takeBack(asked)
+    return true
+  }
+
+  /** Rejects reads that are older than `beforeMs`. Later ones keep waiting for the same answer. */
+  expire(beforeMs: number): void {
+    const asked = this.#asked
+    if (asked !== undefined) {
+      const waiters = this.#rejectLate(asked.waiters, beforeMs, 'the leader did not answer in time')
+      this.#asked = waiters.length === 0 ? undefined : { ...asked, waiters }
+    }
+    this.expireWaiting(beforeMs, () => new RetryReadError(this.group, 'no leader was asked in time'))
+    this.#confirmed = this.#confirmed
+      .map(({ index, waiters }) => ({
+        index,
+        waiters: this.#rejectLate(waiters, beforeMs, 'this node is behind with applying')
+      }))
+      .filter(({ waiters }) => waiters.length > 0)
+  }
+
+  /** Rejects reads that are older than `beforeMs` and for which no request was sent. */
+  expireWaiting(beforeMs: number, error: () => unknown): void {
+    for (const { reject } of this.#takeWaiting(beforeMs)) reject(error())
+  }
+
+  /** Like `expireWaiting`, but lets these reads continue with this node's copy. */
+  releaseWaiting(beforeMs: number): void {
+    for (const { resolve } of this.#takeWaiting(beforeMs)) resolve()
+  }
+
+  rejectAll(error: unknown): void {
+    const waiters = [...this.#waiting, ...(this.#asked?.waiters ?? [])]
+    for (const confirmed of this.#confirmed) waiters.push(...confirmed.waiters)
+    this.#waiting = []
+    this.#asked = undefined
+    this.#confirmed = []
+    for (const { reject } of waiters) reject(error)
+  }
+
+  #takeWaiting(beforeMs: number): readonly Waiter[] {
+    const taken = this.#waiting.filter(({ sinceMs }) => sinceMs <= beforeMs)
+    if (taken.length > 0) this.#waiting = this.#waiting.filter(({ sinceMs }) => sinceMs > beforeMs)
+    return taken
+  }
+
+  /** Lets the reads of a request wait for the next one. A late answer to the old request is ignored. */
+  #takeBack({ waiters }: Round): void {
+    this.#asked = undefined
+    this.#waiting = [...waiters, ...this.#waiting]
+  }
+
+  /** Returns the reads that keep waiting. */
+  #rejectLate(waiters: readonly Waiter[], beforeMs: number, reason: string): readonly Waiter[] {
+    const isLate = ({ sinceMs }: Waiter) => sinceMs <= beforeMs
+    if (!waiters.some(isLate)) return waiters
+    this.#reject(waiters.filter(isLate), reason)
+    return waiters.filter(waiter => !isLate(waiter))
+  }
+
+  #reject(waiters: readonly Waiter[], reason: string): void {
+    for (const { reject } of waiters) reject(new RetryReadError(this.group, reason))
+  }
+}

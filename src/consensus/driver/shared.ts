@@ -1,0 +1,87 @@
+import type { Clock, Logger } from '../../kernel/index.js'
+import type { LogStorage } from '../../storage/index.js'
+import type { Transport } from '../ports.js'
+import { StateTransfers } from '../transfer/index.js'
+import { EventHub } from './event-hub.js'
+import { BatchRoom } from './log/batch-room.js'
+import { DiskWatchdog } from './log/disk-watchdog.js'
+import { LogCache } from './log/log-cache.js'
+import { LogWriter } from './log/log-writer.js'
+import { CommitNotices } from './messages/commit-notices.js'
+import { Outbox } from './messages/outbox.js'
+import { ConsensusMetrics } from './metrics.js'
+import { type ConsensusOptions, type Settings, settingsOf } from './options.js'
+import type { ProposalBudget } from './requests/pending-proposals.js'
+import { Loop } from './scheduling/loop.js'
+
+/** What the groups of a process share. Only `Consensus` and `Group` know all of it, and hand each part what it needs. */
+export interface Shared extends Settings {
+  readonly log: LogStorage
+  readonly transport: Transport | undefined
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly random: () => number
+  readonly now: () => number
+  readonly loop: Loop
+  readonly writer: LogWriter
+  readonly batchRoom: BatchRoom
+  readonly watchdog: DiskWatchdog
+  readonly cache: LogCache
+  readonly budget: ProposalBudget
+  readonly outbox: Outbox
+  readonly commitNotices: CommitNotices
+  readonly transfers: StateTransfers
+  readonly events: EventHub
+  readonly metrics: ConsensusMetrics
+}
+
+export function createShared(options: ConsensusOptions): Shared {
+  const { clock, log, logger, runtime, transport, random, onFatal } = options
+  const settings = settingsOf(options)
+  const { limits, timing } = settings
+  const metrics = new ConsensusMetrics()
+  const now = () => clock.monotonicMs()
+  const outbox = new Outbox(transport)
+  const batchRoom = new BatchRoom()
+  const writer = new LogWriter({
+    log,
+    now,
+    ended: () => loop.run(),
+    retryLater: () => clock.after(timing.fullRetryMs, () => writer.retry())
+  })
+  const loop = new Loop({
+    runtime,
+    now,
+    sliceMs: limits.sliceMs,
+    flush: () => {
+      // The leader sends its appends before its own write begins (Raft dissertation §10.2.1).
+      outbox.flush()
+      writer.submit()
+      if (writer.fillingBytes === 0) batchRoom.opened()
+    }
+  })
+  return {
+    ...settings,
+    log,
+    transport,
+    clock,
+    logger,
+    random,
+    now,
+    loop,
+    writer,
+    batchRoom,
+    watchdog: new DiskWatchdog({ writer, timing, logger, onFatal }),
+    cache: new LogCache(log, limits),
+    budget: { bytes: 0 },
+    outbox,
+    commitNotices: new CommitNotices(timing.commitNoticeMs, clock, metrics),
+    transfers: new StateTransfers({
+      clock,
+      log: logger,
+      ...(options.transfer === undefined ? {} : { limits: options.transfer })
+    }),
+    events: new EventHub(options.events),
+    metrics
+  }
+}

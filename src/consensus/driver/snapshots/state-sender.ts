@@ -1,0 +1,182 @@
+import type { LogStorage } from '../../../storage/index.js'
+import { type Index, isMember, type Message, type NodeId, type SnapshotMeta } from '../../core/index.js'
+import type { GroupPosition, Membership, StateMachine, StateSource, Transport } from '../../ports.js'
+import type { StateTransfers, TransferHeader } from '../../transfer/index.js'
+import type { EventHub } from '../event-hub.js'
+import type { Replica } from '../group/replica.js'
+import { memberById, storesLog } from '../members/membership.js'
+import type { Peers } from '../members/peers.js'
+import type { ConsensusMetrics } from '../metrics.js'
+
+export interface StateSenderNeeds {
+  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'tell'>
+  readonly machine: Pick<StateMachine, 'transfer'>
+  readonly peers: Pick<Peers, 'nodeOf'>
+  readonly log: Pick<LogStorage, 'term' | 'dropPrefix'>
+  readonly transfers: Pick<StateTransfers, 'send' | 'pinnedIndex' | 'notOffered'>
+  readonly transport: Pick<Transport, 'openStream'> | undefined
+  readonly events: Pick<EventHub, 'checkpointNeeded'>
+  readonly stateOnJoin: boolean
+  readonly metrics: ConsensusMetrics
+  readonly now: () => number
+}
+
+/** After a failed attempt, the peer is offered a state again after this time. */
+const RETRY_MS = 1000
+/** An offered state is released after this time if the core has not sent it. */
+const OFFER_MS = 10_000
+
+interface Offer {
+  readonly source: StateSource
+  readonly untilMs: number
+}
+
+/** Sends the state of one group to peers that need more than the log has, and keeps the entries that they need after it. */
+export class StateSender {
+  #newest: GroupPosition
+  readonly #opening = new Set<NodeId>()
+  readonly #offers = new Map<NodeId, Offer>()
+  readonly #sending = new Set<NodeId>()
+  readonly #notBeforeMs = new Map<NodeId, number>()
+  #received: GroupPosition | undefined
+
+  constructor(
+    position: GroupPosition,
+    private readonly needs: StateSenderNeeds
+  ) {
+    this.#newest = position
+  }
+
+  isSendingTo(peer: NodeId): boolean {
+    return this.#sending.has(peer)
+  }
+
+  /** The checkpoint is durable: the log up to it may be deleted, except for entries that a peer needs after a running transfer. */
+  checkpointed(position: GroupPosition): void {
+    const { replica, log, transfers } = this.needs
+    if (position.index > this.#newest.index) this.#newest = position
+    const pinned = Math.min(
+      transfers.pinnedIndex(replica.group) ?? position.index,
+      ...[...this.#offers.values()].map(({ source }) => source.position.index)
+    )
+    const index = Math.min(position.index, pinned)
+    const term = index === position.index ? position.term : log.term(replica.group, index)
+    if (term !== undefined) log.dropPrefix(replica.group, { index, term })
+  }
+
+  /** New members get a state first, even if the log has all entries (force-snapshot-on-join). */
+  giveToNewcomers(before: Membership): void {
+    const { replica, machine, transport, stateOnJoin } = this.needs
+    const canGive = machine.transfer !== undefined && transport !== undefined
+    if (!replica.isLeader || !canGive || !stateOnJoin) return
+    for (const member of replica.membership.members) {
+      if (storesLog(member) && memberById(before, member.id) === undefined)
+        replica.core.giveState(member.id, true)
+    }
+  }
+
+  /**
+   * A state for the peer. The peer must be a member in it: it refuses any other, and a new voter without a state can keep the group
+   * from committing. Undefined: no such state is ready; the core asks again.
+   */
+  offerFor(peer: NodeId): SnapshotMeta | undefined {
+    const offer = this.#offers.get(peer)
+    if (offer !== undefined) {
+      const { index, term, membership } = offer.source.position
+      return { index, term, conf: membership!.conf }
+    }
+    void this.#open(peer)
+    return undefined
+  }
+
+  /** Sends a state to a peer for the core, and always tells the core the result. */
+  send(message: Message): void {
+    const { replica, peers, transfers, transport, metrics } = this.needs
+    const { to: peer, from, term } = message
+    const source = this.#offers.get(peer)?.source
+    const node = peers.nodeOf(peer)
+    if (source === undefined || node === undefined || transport === undefined) {
+      replica.tell(core => core.reportSnapshot(peer, false))
+      return
+    }
+    this.#offers.delete(peer)
+    this.#sending.add(peer)
+    metrics.snapshotsSent++
+    const header: TransferHeader = { group: replica.group, from, to: peer, term }
+    void transfers
+      .send({ header, source, open: bytes => transport.openStream(node, bytes) })
+      .then(({ ok }) => this.#sent(peer, ok))
+  }
+
+  /** The state machine now contains the state at this position. The core is told next. */
+  received(position: GroupPosition): void {
+    this.#received = position
+  }
+
+  /** The core has replaced its log with the received state. */
+  logReplaced({ index, term }: SnapshotMeta): void {
+    const { replica, log } = this.needs
+    if (this.#received?.index === index) this.#newest = this.#received
+    log.dropPrefix(replica.group, { index, term })
+  }
+
+  /** Releases offered states that the core has not sent in time. */
+  tidy(nowMs: number): void {
+    for (const [peer, { source, untilMs }] of this.#offers) {
+      if (nowMs < untilMs) continue
+      this.#offers.delete(peer)
+      source.release()
+    }
+  }
+
+  stop(): void {
+    this.tidy(Number.POSITIVE_INFINITY)
+  }
+
+  async #open(peer: NodeId): Promise<void> {
+    const { replica, machine, transfers, now } = this.needs
+    const { transfer } = machine
+    const nowMs = now()
+    if (transfer === undefined || this.#opening.has(peer) || this.#sending.has(peer)) return
+    if (nowMs < (this.#notBeforeMs.get(peer) ?? 0)) return
+    this.#opening.add(peer)
+    this.#notBeforeMs.set(peer, nowMs + RETRY_MS)
+    try {
+      const source = await transfer.openSource(this.#atLeastFor(peer))
+      const { membership } = source.position
+      const isUsable =
+        replica.failure === undefined && membership !== undefined && isMember(membership.conf, peer)
+      if (isUsable) this.#offers.set(peer, { source, untilMs: now() + OFFER_MS })
+      else source.release()
+    } catch (error) {
+      transfers.notOffered(replica.group, peer, error)
+      // Without a state, the peer gets log entries, if the log goes back far enough.
+      replica.tell(core => core.giveState(peer, false))
+    } finally {
+      this.#opening.delete(peer)
+    }
+  }
+
+  /**
+   * The index that a state for the peer must contain. The newest checkpoint is enough if the peer is a member in it. Otherwise
+   * the state must contain the entry that added the peer.
+   */
+  #atLeastFor(peer: NodeId): Index {
+    const { replica, events } = this.needs
+    const { membership, index } = this.#newest
+    const isThere = membership !== undefined && isMember(membership.conf, peer)
+    if (isThere) return index
+    events.checkpointNeeded(replica.group)
+    return replica.core.raft.confIndex
+  }
+
+  #sent(peer: NodeId, isInstalled: boolean): void {
+    const { replica, metrics, now } = this.needs
+    this.#sending.delete(peer)
+    if (!isInstalled) {
+      metrics.snapshotsFailed++
+      this.#notBeforeMs.set(peer, now() + RETRY_MS)
+    }
+    replica.tell(core => core.reportSnapshot(peer, isInstalled))
+  }
+}
