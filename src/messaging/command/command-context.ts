@@ -2,22 +2,22 @@ import type { Clock } from '../../kernel/index.js'
 import { AwaitedHandlers } from '../clients/awaited-handlers.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import type { HandlerRegistration } from '../clients/handler-registration.js'
-import type { CommandHandler, CommandHandlerOwner } from './command-handler.js'
+import type { CommandHandler, CommandHandlerListener } from './command-handler.js'
 import type { CommandHandlerStream } from './command-handler-stream.js'
 import { CommandRoutes } from './command-routes.js'
 import type { PendingCommand } from './pending-command.js'
 import { PendingCommands } from './pending-commands.js'
 
-/** Is notified of changes to the handlers that are connected to this node. */
-export type CommandFollower = Omit<CommandHandlerOwner<CommandHandlerStream>, 'responded'>
+/** Offers the handlers that are connected to this node to another node, and so is notified of their changes. */
+export type CommandOffer = Omit<CommandHandlerListener<CommandHandlerStream>, 'responded'>
 
 /** The command handlers and pending commands of one context. */
 export class CommandContext {
   /** Of clients that are connected here. */
   readonly streams = new Set<CommandHandlerStream>()
   /** Of clients that are connected to other nodes. */
-  readonly foreign = new Set<CommandHandler>()
-  readonly followers = new Set<CommandFollower>()
+  readonly remote = new Set<CommandHandler>()
+  readonly offers = new Set<CommandOffer>()
   readonly pending = new PendingCommands()
   readonly routes: CommandRoutes
   readonly awaited: AwaitedHandlers<PendingCommand>
@@ -32,30 +32,30 @@ export class CommandContext {
     this.awaited = new AwaitedHandlers(clock, retry)
   }
 
-  /** Wraps `owner` so that the followers, too, are notified by the streams of this node. */
-  followed(owner: CommandHandlerOwner): CommandHandlerOwner<CommandHandlerStream> {
+  /** Wraps `listener` so that the offers, too, are notified by the streams of this node. */
+  streamListener(listener: CommandHandlerListener): CommandHandlerListener<CommandHandlerStream> {
     return {
       subscribed: (stream, registration) => {
-        owner.subscribed(stream, registration)
-        for (const follower of this.followers) follower.subscribed(stream, registration)
+        listener.subscribed(stream, registration)
+        for (const offer of this.offers) offer.subscribed(stream, registration)
       },
       unsubscribed: (stream, registration) => {
-        // Followers first, or other nodes would choose this handler again for the commands that it returns.
-        for (const follower of this.followers) follower.unsubscribed(stream, registration)
-        owner.unsubscribed(stream, registration)
+        // Offers first, or other nodes would choose this handler again for the commands that it returns.
+        for (const offer of this.offers) offer.unsubscribed(stream, registration)
+        listener.unsubscribed(stream, registration)
       },
-      responded: (source, response) => owner.responded(source, response),
+      responded: (from, response) => listener.responded(from, response),
       closed: (stream, reason) => {
         this.streams.delete(stream)
-        owner.closed(stream, reason)
-        for (const follower of this.followers) follower.closed(stream, reason)
+        listener.closed(stream, reason)
+        for (const offer of this.offers) offer.closed(stream, reason)
       }
     }
   }
 
   *registrations(): Iterable<HandlerRegistration> {
     for (const { registrations } of this.streams) yield* registrations
-    for (const { registrations } of this.foreign) yield* registrations
+    for (const { registrations } of this.remote) yield* registrations
   }
 
   /** Also routes the commands that waited for a handler of this name. */

@@ -4,7 +4,7 @@ import { clientStreamId } from '../clients/client-stream-id.js'
 import type { HandlerRegistration } from '../clients/handler-registration.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { PermitQueue } from '../flow/permit-queue.js'
-import type { CommandHandler, CommandHandlerOwner } from './command-handler.js'
+import type { CommandHandler, CommandHandlerListener } from './command-handler.js'
 import type { PendingCommand } from './pending-command.js'
 
 /** command.proto, `CommandProviderInbound.command`. */
@@ -24,7 +24,7 @@ export interface CommandSubscriptionRequest {
 export interface CommandHandlerStreamOptions {
   readonly context: string
   readonly out: OutboundStream
-  readonly owner: CommandHandlerOwner<CommandHandlerStream>
+  readonly listener: CommandHandlerListener<CommandHandlerStream>
   readonly clients: ClientRegistry
   readonly waitingMax: number
   readonly randomId: () => string
@@ -95,14 +95,14 @@ export class CommandHandlerStream implements CommandHandler {
       loadFactor: loadFactor === 0 ? defaultLoadFactor : loadFactor
     }
     this.#registrations.set(command, registration)
-    this.options.owner.subscribed(this, registration)
+    this.options.listener.subscribed(this, registration)
   }
 
   unsubscribe(command: string): void {
     const registration = this.#registrations.get(command)
     if (registration === undefined) return
     this.#registrations.delete(command)
-    this.options.owner.unsubscribed(this, registration)
+    this.options.listener.unsubscribed(this, registration)
   }
 
   unsubscribeAll(): void {
@@ -117,7 +117,7 @@ export class CommandHandlerStream implements CommandHandler {
 
   /** Takes a `CommandResponse`. */
   respond(response: Buffer): void {
-    if (!this.#isClosed) this.options.owner.responded(this, response)
+    if (!this.#isClosed) this.options.listener.responded(this, response)
   }
 
   /** The protocol cannot cancel a command: the client completes it, and its answer is discarded. */
@@ -135,7 +135,7 @@ export class CommandHandlerStream implements CommandHandler {
     if (this.#isClosed) return
     this.#isClosed = true
     this.unsubscribeAll()
-    this.options.owner.closed(this, reason)
+    this.options.listener.closed(this, reason)
   }
 
   /** Closes, and ends the call: normally, or with an error. */

@@ -22,23 +22,23 @@ export interface CommandHandler {
   drop(pending: PendingCommand): boolean
 }
 
-/** The sender of an answer: the stream of a handler, or another node. */
-export type CommandSource = Pick<CommandHandler, 'context' | 'streamId' | 'node'>
+/** Where an answer comes from: the stream of a handler, or another node. */
+export type HandlerAddress = Pick<CommandHandler, 'context' | 'streamId' | 'node'>
 
 /** Is notified by a handler stream. */
-export interface CommandHandlerOwner<H extends CommandHandler = CommandHandler> {
+export interface CommandHandlerListener<H extends CommandHandler = CommandHandler> {
   subscribed(handler: H, registration: HandlerRegistration): void
   unsubscribed(handler: H, registration: HandlerRegistration): void
   /** With a `CommandResponse`. */
-  responded(source: CommandSource, response: Buffer): void
+  responded(from: HandlerAddress, response: Buffer): void
   closed(handler: H, reason: string): void
 }
 
 /** Also gets what another node reports about commands that were sent to its handlers. */
-export interface ForeignCommandOwner extends CommandHandlerOwner {
+export interface RemoteCommandHandlerListener extends CommandHandlerListener {
   /** The connection behind this queue is lost, with all commands that were sent through it. */
-  closed(source: Pick<CommandHandler, 'context' | 'queue'>, reason: string): void
+  closed(from: Pick<CommandHandler, 'context' | 'queue'>, reason: string): void
   /** The handler left before it got this `Command`. */
-  returned(source: CommandSource, command: Buffer): void
-  failed(source: CommandSource, messageId: string, code: ErrorCode, message: string): void
+  returned(from: HandlerAddress, command: Buffer): void
+  failed(from: HandlerAddress, messageId: string, code: ErrorCode, message: string): void
 }

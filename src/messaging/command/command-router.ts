@@ -10,15 +10,15 @@ import type {
 import type { ContextEnd } from '../context-end.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { CommandContext } from './command-context.js'
-import type { CommandHandler, CommandSource, ForeignCommandOwner } from './command-handler.js'
+import type { CommandHandler, HandlerAddress, RemoteCommandHandlerListener } from './command-handler.js'
 import { CommandHandlerStream } from './command-handler-stream.js'
 import { CommandStats } from './command-stats.js'
 import { type CommandLimits, CommandsInProgress } from './commands-in-progress.js'
 import {
   type CommandReply,
-  type CommandSender,
   newPendingCommand,
-  type PendingCommand
+  type PendingCommand,
+  type RemoteCommandCaller
 } from './pending-command.js'
 
 export interface CommandRouterOptions extends CommandLimits {
@@ -39,7 +39,7 @@ export interface CommandRouterPorts {
 }
 
 /** Forwards commands to their handlers and answers to their callers, byte for byte as received. */
-export class CommandRouter implements HandlerDirectory, ForeignCommandOwner {
+export class CommandRouter implements HandlerDirectory, RemoteCommandHandlerListener {
   readonly stats: CommandStats
   readonly #contexts = new Map<string, CommandContext>()
   readonly #scan: Timer
@@ -78,17 +78,17 @@ export class CommandRouter implements HandlerDirectory, ForeignCommandOwner {
   }
 
   /** Takes a `Command` that another node has sent to this handler. It is never given to a different one here. */
-  take(handler: CommandHandlerStream, command: Buffer, sender: CommandSender): void {
+  take(handler: CommandHandlerStream, command: Buffer, caller: RemoteCommandCaller): void {
     const receivedAtMs = this.ports.clock.monotonicMs()
     const { context } = handler
     const pending = newPendingCommand({
       context,
       head: scanCommand(command),
       command,
-      caller: sender,
+      caller,
       receivedAtMs
     })
-    if (!handler.handles(pending.head.name)) sender.returned(pending)
+    if (!handler.handles(pending.head.name)) caller.returned(pending)
     else if (this.#active.admit(this.context(context), pending)) this.#offer(pending, handler)
   }
 
@@ -104,8 +104,8 @@ export class CommandRouter implements HandlerDirectory, ForeignCommandOwner {
     const state = this.context(context)
     const { clients, randomId } = this.ports
     const { waitingMax } = this.options
-    const owner = state.followed(this)
-    const stream = new CommandHandlerStream({ context, out, owner, clients, waitingMax, randomId })
+    const listener = state.streamListener(this)
+    const stream = new CommandHandlerStream({ context, out, listener, clients, waitingMax, randomId })
     state.streams.add(stream)
     return stream
   }
@@ -120,7 +120,7 @@ export class CommandRouter implements HandlerDirectory, ForeignCommandOwner {
   /** The same, and the handlers that are connected to other nodes. */
   *allHandlers(): Iterable<CommandHandler> {
     yield* this.handlers()
-    for (const { foreign } of this.#contexts.values()) yield* foreign
+    for (const { remote } of this.#contexts.values()) yield* remote
   }
 
   contexts(): Iterable<CommandContext> {
@@ -179,14 +179,14 @@ export class CommandRouter implements HandlerDirectory, ForeignCommandOwner {
     for (const pending of state?.removed(handler, registration) ?? []) this.#chooseAnew(state!, pending)
   }
 
-  responded(source: CommandSource, response: Buffer): void {
+  responded(from: HandlerAddress, response: Buffer): void {
     const { requestIdentifier, isError } = scanCommandResponse(response)
-    const pending = this.#contexts.get(source.context)?.pending.get(requestIdentifier)
+    const pending = this.#contexts.get(from.context)?.pending.get(requestIdentifier)
     // The answer may come from another stream than the command went to: a client that reconnects uses either of its streams.
     if (pending === undefined || !pending.isDelivered) {
       this.stats.lateResponses++
       this.ports.log.debug(
-        { requestIdentifier, clientStreamId: source.streamId },
+        { requestIdentifier, clientStreamId: from.streamId },
         'answer to a command that is no longer awaited'
       )
       return
@@ -211,7 +211,7 @@ export class CommandRouter implements HandlerDirectory, ForeignCommandOwner {
     }
   }
 
-  returned({ context, node }: CommandSource, command: Buffer): void {
+  returned({ context, node }: HandlerAddress, command: Buffer): void {
     const state = this.#contexts.get(context)
     const pending = state?.pending.get(scanCommand(command).messageIdentifier)
     if (state === undefined || pending === undefined || pending.handler?.node !== node) return
@@ -220,7 +220,7 @@ export class CommandRouter implements HandlerDirectory, ForeignCommandOwner {
     this.#chooseAnew(state, pending)
   }
 
-  failed({ context, node }: CommandSource, messageId: string, code: ErrorCode, message: string): void {
+  failed({ context, node }: HandlerAddress, messageId: string, code: ErrorCode, message: string): void {
     const pending = this.#contexts.get(context)?.pending.get(messageId)
     if (pending !== undefined && pending.handler?.node === node) this.#active.fail(pending, code, message)
   }

@@ -37,9 +37,9 @@ export function newPendingCommand(arrived: ArrivedCommand): PendingCommand {
 export type CommandReply = (response: Buffer) => void
 
 /** The sender of a command: a client, or another node that has chosen the handler and answers the client itself. */
-export type CommandCaller = CommandReply | CommandSender
+export type CommandCaller = CommandReply | RemoteCommandCaller
 
-export interface CommandSender {
+export interface RemoteCommandCaller {
   answered(pending: PendingCommand, response: Buffer): void
   failed(pending: PendingCommand, code: ErrorCode, message: string): void
   /** The handler has left before it got the command. */

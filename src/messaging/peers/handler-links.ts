@@ -2,8 +2,8 @@ import type { Clock, Timer } from '../../kernel/index.js'
 import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
 import { nodeStops } from '../admission.js'
 import type { ContextEnd } from '../context-end.js'
-import { HandlerLink, type HandlerLinkParts } from './handler-link.js'
-import { HandlerShare, type HandlerShareParts } from './handler-share.js'
+import { OfferedHandlers, type OfferedHandlersParts } from './offered-handlers.js'
+import { RemoteHandlers, type RemoteHandlersParts } from './remote-handlers.js'
 import type { ServedContexts } from './served-contexts.js'
 
 /** How long a node may take to report its handlers. After that, messages without a handler fail. */
@@ -11,10 +11,10 @@ const settleMs = 5_000
 /** Pause before a broken connection is opened again. */
 const retryMs = 250
 
-type LinkPorts = Omit<HandlerLinkParts, 'ready' | 'closed'>
-type SharePorts = Omit<HandlerShareParts, 'closed'>
+type RemotePorts = Omit<RemoteHandlersParts, 'ready' | 'closed'>
+type OfferedPorts = Omit<OfferedHandlersParts, 'closed'>
 
-export interface HandlerLinksPorts extends LinkPorts, SharePorts {
+export interface HandlerLinksPorts extends RemotePorts, OfferedPorts {
   readonly clock: Clock
   readonly served: ServedContexts
 }
@@ -22,8 +22,8 @@ export interface HandlerLinksPorts extends LinkPorts, SharePorts {
 /** The connections by which nodes use each other's handlers: for every context, one to each node and one from it. */
 export class HandlerLinks {
   /** By context and node. */
-  readonly #links = new Map<string, HandlerLink>()
-  readonly #shares = new Set<HandlerShare>()
+  readonly #remote = new Map<string, RemoteHandlers>()
+  readonly #offered = new Set<OfferedHandlers>()
   /** Nodes that have not reported their handlers yet, by context and node. The timer ends the wait for them. */
   readonly #unheard = new Map<string, Timer>()
   /** All nodes that were ever waited for. A node is waited for only once: handlers that it loses later are awaited by name. */
@@ -38,30 +38,30 @@ export class HandlerLinks {
 
   /** Number of messages that wait for each node because the node or the connection is slow. */
   queues(): Iterable<{ context: string; node: string; waiting: number }> {
-    return this.#links.values()
+    return this.#remote.values()
   }
 
   /** Another node wants to use the handlers here. */
-  share(call: StreamCall): StreamListener {
-    const share = new HandlerShare(call, {
+  offer(call: StreamCall): StreamListener {
+    const offered = new OfferedHandlers(call, {
       ...this.ports,
-      closed: closed => this.#shares.delete(closed)
+      closed: closed => this.#offered.delete(closed)
     })
-    this.#shares.add(share)
-    if (this.#isWithdrawn) share.withdraw()
-    return share
+    this.#offered.add(offered)
+    if (this.#isWithdrawn) offered.withdraw()
+    return offered
   }
 
   /** No other node sends messages to the handlers here any more. */
   get isLeftAlone(): boolean {
-    return this.#isWithdrawn && [...this.#shares].every(({ isLeftAlone }) => isLeftAlone)
+    return this.#isWithdrawn && [...this.#offered].every(({ isLeftAlone }) => isLeftAlone)
   }
 
   /** This node is about to stop: asks other nodes not to use its handlers any more. */
   withdraw(): void {
     if (this.#isWithdrawn) return
     this.#isWithdrawn = true
-    for (const share of this.#shares) share.withdraw()
+    for (const offered of this.#offered) offered.withdraw()
   }
 
   closeContext(context: string, { reason, error }: ContextEnd): void {
@@ -70,15 +70,15 @@ export class HandlerLinks {
       this.#unheard.get(key)?.cancel()
       this.#unheard.delete(key)
     }
-    for (const share of [...this.#shares]) if (share.context === context) share.terminate(error)
-    for (const link of [...this.#links.values()]) if (link.context === context) link.close(reason)
+    for (const offered of [...this.#offered]) if (offered.context === context) offered.terminate(error)
+    for (const remote of [...this.#remote.values()]) if (remote.context === context) remote.close(reason)
   }
 
   stop(): void {
     this.#isStopped = true
     this.#retry?.cancel()
-    for (const share of [...this.#shares]) share.terminate(nodeStops())
-    for (const link of [...this.#links.values()]) link.close('this node stops')
+    for (const offered of [...this.#offered]) offered.terminate(nodeStops())
+    for (const remote of [...this.#remote.values()]) remote.close('this node stops')
   }
 
   /** Opens and closes connections, so that they match the nodes that the cluster reports. */
@@ -92,21 +92,21 @@ export class HandlerLinks {
       for (const node of nodes) {
         const key = keyOf(context, node)
         wanted.add(key)
-        if (!this.#links.has(key)) this.#open(context, node)
+        if (!this.#remote.has(key)) this.#open(context, node)
       }
     }
-    for (const [key, link] of [...this.#links])
+    for (const [key, remote] of [...this.#remote])
       if (!wanted.has(key))
-        link.close('that node is disconnected, or one of the two nodes does not serve the context any more')
+        remote.close('that node is disconnected, or one of the two nodes does not serve the context any more')
   }
 
   #open(context: string, node: string): void {
-    const link = new HandlerLink(context, node, {
+    const remote = new RemoteHandlers(context, node, {
       ...this.ports,
       ready: () => this.#heard(context, node),
       closed: closed => this.#closed(closed)
     })
-    this.#links.set(keyOf(context, node), link)
+    this.#remote.set(keyOf(context, node), remote)
   }
 
   /** A new node does not know the handlers of other nodes yet. Messages for them wait, even before these nodes are connected. */
@@ -133,8 +133,8 @@ export class HandlerLinks {
     return [commands.context(context).awaited, queries.context(context).awaited]
   }
 
-  #closed(link: HandlerLink): void {
-    this.#links.delete(keyOf(link.context, link.node))
+  #closed(remote: RemoteHandlers): void {
+    this.#remote.delete(keyOf(remote.context, remote.node))
     if (this.#isStopped || this.#retry !== undefined) return
     this.#retry = this.ports.clock.after(retryMs, () => {
       this.#retry = undefined

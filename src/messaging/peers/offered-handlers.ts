@@ -1,78 +1,135 @@
+import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
+import type { Admission } from '../admission.js'
+import type { ClientListener, ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
 import { CommandHandlerStream } from '../command/command-handler-stream.js'
-import type { QueryHandlerStream } from '../query/query-handler-stream.js'
-import { type HandlerText, type RegistrationText, type RemovalText, recordKinds } from './link-records.js'
-import type { RecordOutput } from './record-output.js'
+import type { CommandRouter } from '../command/command-router.js'
+import { PermitGrant } from '../flow/permit-grant.js'
+import type { Queries } from '../query/queries.js'
+import { QueryHandlerStream } from '../query/query-handler-stream.js'
+import { decodeRecord, type LinkRecord, type PermitsText, recordKinds } from './link-records.js'
+import { OfferedCommandHandlers } from './offered-command-handlers.js'
+import { OfferedQueryHandlers } from './offered-query-handlers.js'
+import { OfferedStreams } from './offered-streams.js'
+import type { PeerOptions } from './peer-options.js'
+import { RecordOutput } from './record-output.js'
 
-type Stream = CommandHandlerStream | QueryHandlerStream
+export interface OfferedHandlersParts {
+  readonly options: PeerOptions
+  readonly commands: CommandRouter
+  readonly queries: Queries
+  readonly clients: ClientRegistry
+  readonly admission: Admission
+  closed(offered: OfferedHandlers): void
+}
 
-/** Reports the handler streams of this node, and their registrations, to another node. Each stream gets a number there. */
-export class OfferedHandlers {
-  readonly #numbers = new Map<Stream, number>()
-  readonly #streams = new Map<number, Stream>()
-  #last = 0
-  #isWithdrawn = false
+/** A call by which another node uses the handlers of one context that are connected here. */
+export class OfferedHandlers implements StreamListener, ClientListener {
+  readonly #output: RecordOutput
+  readonly #handlers: OfferedStreams
+  readonly #commands: OfferedCommandHandlers
+  readonly #queries: OfferedQueryHandlers
+  readonly #commandPermits: PermitGrant
+  readonly #queryPermits: PermitGrant
+  #isLeftAlone = false
 
   constructor(
-    readonly output: RecordOutput,
-    private readonly isLeaving: () => boolean
-  ) {}
-
-  find(number: number): Stream | undefined {
-    return this.#streams.get(number)
+    private readonly call: StreamCall,
+    private readonly parts: OfferedHandlersParts
+  ) {
+    const { options, commands, queries, clients, admission } = parts
+    this.#output = new RecordOutput(call, options.unsentBytesMax)
+    this.#handlers = new OfferedStreams(this.#output, () => admission.isLeaving)
+    this.#commands = new OfferedCommandHandlers(call.context, commands, this.#handlers)
+    this.#queries = new OfferedQueryHandlers(call.context, queries, this.#handlers)
+    this.#commandPermits = new PermitGrant(options.commandPermits, permits =>
+      this.#output.sendJson<PermitsText>(recordKinds.permits, 0, { commands: permits })
+    )
+    this.#queryPermits = new PermitGrant(options.queryPermits, permits =>
+      this.#output.sendJson<PermitsText>(recordKinds.permits, 0, { queries: permits })
+    )
+    clients.addListener(this)
+    this.#commandPermits.begin()
+    this.#queryPermits.begin()
+    this.#output.send(recordKinds.ready)
   }
 
-  /** 0 if the other node does not know the stream. */
-  numberOf(stream: Stream): number {
-    return this.#numbers.get(stream) ?? 0
+  get context(): string {
+    return this.call.context
   }
 
-  added(stream: Stream, registration: RegistrationText): void {
-    if (this.#isWithdrawn) return
-    if (!this.#numbers.has(stream)) this.#introduce(stream)
-    this.output.sendJson<RegistrationText>(recordKinds.added, this.numberOf(stream), registration)
+  onMessage(message: Buffer): void {
+    try {
+      this.#receive(decodeRecord(message))
+    } catch (error) {
+      this.terminate(error)
+    }
   }
 
-  removed(stream: Stream, name: string): void {
-    const number = this.numberOf(stream)
-    if (number === 0 || this.#isWithdrawn) return
-    const isMoving = stream.isMoving || this.isLeaving()
-    this.output.sendJson<RemovalText>(recordKinds.removed, number, { name, isMoving })
+  onHalfClose(): void {
+    this.#close()
+    this.call.end()
   }
 
-  closed(stream: Stream, reason: string): void {
-    const number = this.numberOf(stream)
-    if (number === 0) return
-    this.#numbers.delete(stream)
-    this.#streams.delete(number)
-    this.output.sendText(recordKinds.gone, number, reason)
+  onCancel(): void {
+    this.#close()
   }
 
-  /** The tags of a client may have changed. */
-  describeClient(clientId: string): void {
-    for (const [stream, number] of this.#numbers)
-      if (stream.clientId === clientId) this.#describe(stream, number)
+  onDrain(): void {
+    this.#output.caughtUp()
   }
 
-  /** Reports no more registrations, because this node is about to stop. All removals have been reported before. */
+  clientConnected({ context, clientId }: ConnectedClient): void {
+    if (context === this.context) this.#handlers.describeClient(clientId)
+  }
+
+  /** The other node has confirmed that it does not use the handlers here any more. */
+  get isLeftAlone(): boolean {
+    return this.#isLeftAlone
+  }
+
+  /** This node is about to stop. */
   withdraw(): void {
-    this.#isWithdrawn = true
+    this.#commands.withdraw()
+    this.#queries.withdraw()
+    this.#handlers.withdraw()
+    this.#output.send(recordKinds.withdrawn)
   }
 
-  #introduce(stream: Stream): void {
-    const number = ++this.#last
-    this.#numbers.set(stream, number)
-    this.#streams.set(number, stream)
-    this.#describe(stream, number)
+  terminate(error: unknown): void {
+    this.#close()
+    this.call.fail(error)
   }
 
-  #describe(stream: Stream, number: number): void {
-    const { clientId, streamId, componentName, tags } = stream
-    this.output.sendJson<HandlerText>(recordKinds.handler, number, {
-      kind: stream instanceof CommandHandlerStream ? 'command' : 'query',
-      clientId,
-      streamId,
-      componentName,
-      tags: Object.fromEntries(tags)
-    })
+  #receive({ kind, handler, body }: LinkRecord): void {
+    switch (kind) {
+      case recordKinds.command: {
+        const stream = this.#handlers.find(handler)
+        this.#commands.take(stream instanceof CommandHandlerStream ? stream : undefined, body)
+        this.#commandPermits.used()
+        break
+      }
+      case recordKinds.query: {
+        const stream = this.#handlers.find(handler)
+        const hasCostPermit =
+          stream instanceof QueryHandlerStream
+            ? this.#queries.receive(stream, body)
+            : this.#queries.return(handler, body)
+        if (hasCostPermit) this.#queryPermits.used()
+        break
+      }
+      case recordKinds.commandDropped:
+        this.#commands.drop(body.toString('utf8'))
+        break
+      case recordKinds.leftAlone:
+        this.#isLeftAlone = true
+        break
+    }
+  }
+
+  #close(): void {
+    this.parts.clients.removeListener(this)
+    this.#commands.close()
+    this.#queries.close()
+    this.parts.closed(this)
   }
 }

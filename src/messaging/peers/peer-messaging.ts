@@ -7,11 +7,11 @@ import { countClients, loadPath, type NodeLoad, NodeLoads } from '../placement/n
 import type { Platform } from '../platform/platform.js'
 import type { ProcessorInfos } from '../processor/processor-infos.js'
 import type { Queries } from '../query/queries.js'
-import { ForeignClients } from './foreign-clients.js'
-import { useHandlers } from './handler-link.js'
 import { HandlerLinks } from './handler-links.js'
 import type { PeerOptions } from './peer-options.js'
 import { PeerQuestions, questionMethod } from './peer-questions.js'
+import { RemoteClients } from './remote-clients.js'
+import { useHandlers } from './remote-handlers.js'
 import type { ServedContexts } from './served-contexts.js'
 
 export interface PeerMessagingPorts {
@@ -32,7 +32,7 @@ export interface PeerMessagingPorts {
 export class PeerMessaging implements NodeService {
   readonly links: HandlerLinks
   readonly loads: NodeLoads
-  readonly clients: ForeignClients
+  readonly clients: RemoteClients
 
   constructor(
     options: PeerOptions,
@@ -41,14 +41,14 @@ export class PeerMessaging implements NodeService {
     const questions = new PeerQuestions(ports.calls, ports.clock)
     this.links = new HandlerLinks({ ...ports, options, leaves: node => this.loads.leaves(node) })
     this.loads = new NodeLoads({ ...ports, questions }, options.loadIntervalMs, options.loadDelayMs)
-    this.clients = new ForeignClients({ ...ports, questions })
+    this.clients = new RemoteClients({ ...ports, questions })
   }
 
   get methods(): NodeService['methods'] {
     const { admission, clients } = this.ports
     const load = (): NodeLoad => ({ counts: countClients(clients), isLeaving: admission.isLeaving })
     return [
-      { path: useHandlers, kind: 'bidiStream', anyContext: true, open: call => this.links.share(call) },
+      { path: useHandlers, kind: 'bidiStream', anyContext: true, open: call => this.links.offer(call) },
       questionMethod(loadPath, load),
       ...this.clients.methods()
     ]

@@ -1,5 +1,5 @@
+import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import { BoundedOutput } from '../query/bounded-output.js'
 import { encodeRecord, type RecordKind } from './link-records.js'
 
 const nothing = Buffer.alloc(0)

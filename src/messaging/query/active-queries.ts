@@ -6,16 +6,16 @@ import {
   scanQueryResponse
 } from '../../wire/index.js'
 import type { AwaitedHandlers } from '../clients/awaited-handlers.js'
+import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { ActiveQuery, type QueryOwner } from './active-query.js'
-import { BoundedOutput } from './bounded-output.js'
 import { queryError } from './query-error.js'
 import { noHandler, type QueryFailure, tooMany } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
 import type { QueryHandlers } from './query-handlers.js'
-import type { QueryNode } from './query-node.js'
 import type { QueryRegistration } from './query-registration.js'
 import type { RunningQuery } from './running-query.js'
+import type { SharedQueryState } from './shared-query-state.js'
 
 /** The queries of one context that have not ended, by message id. */
 export class ActiveQueries implements QueryOwner {
@@ -24,7 +24,7 @@ export class ActiveQueries implements QueryOwner {
   constructor(
     private readonly context: string,
     private readonly handlers: QueryHandlers,
-    private readonly node: QueryNode,
+    private readonly shared: SharedQueryState,
     private readonly awaited: Pick<AwaitedHandlers<ActiveQuery>, 'canHold' | 'hold' | 'remove' | 'waiting'>
   ) {}
 
@@ -39,15 +39,15 @@ export class ActiveQueries implements QueryOwner {
   dispatch(request: Buffer, caller: OutboundStream, clientId: string): ActiveQuery | undefined {
     const scanned = scanQueryRequest(request)
     const head = scanned.clientId === '' ? { ...scanned, clientId } : scanned
-    this.node.admission.checkMessage(this.context, head.clientId, () => scanQueryMetaData(request))
-    this.node.stats.received(this.context)
+    this.shared.admission.checkMessage(this.context, head.clientId, () => scanQueryMetaData(request))
+    this.shared.stats.received(this.context)
     const registrations = this.#select(head, request)
     const refusal = this.#refusal(head, registrations)
     if (refusal !== undefined) {
       this.#refuse(head, caller, refusal)
       return undefined
     }
-    const { unsentBytesMax, waitMs } = this.node.options
+    const { unsentBytesMax, waitMs } = this.shared.options
     const output = new BoundedOutput(caller, unsentBytesMax)
     // Copied, because these bytes are a slice of a larger receive buffer and would keep all of it in memory during the query.
     const query = new ActiveQuery({ head, request: Buffer.from(request), output, owner: this, waitMs })
@@ -80,7 +80,7 @@ export class ActiveQueries implements QueryOwner {
   respond(stream: QueryHandler, response: Buffer): void {
     const { requestIdentifier, isError } = scanQueryResponse(response)
     const isWanted = this.#queries.get(requestIdentifier)?.respond(stream, response, isError)
-    if (isWanted !== true) this.node.stats.lateResponses++
+    if (isWanted !== true) this.shared.stats.lateResponses++
   }
 
   complete(stream: QueryHandler, requestId: string): void {
@@ -103,7 +103,7 @@ export class ActiveQueries implements QueryOwner {
 
   /** Ends queries that take too long. A streaming query has no time limit once its handler has got it. */
   giveUpOld(): void {
-    const { timeoutMs } = this.node.options
+    const { timeoutMs } = this.shared.options
     const receivedUntilMs = this.now() - timeoutMs
     for (const query of [...this.#queries.values()]) {
       if (!query.isStreaming && query.receivedAtMs <= receivedUntilMs) query.timeOut(timeoutMs)
@@ -116,16 +116,16 @@ export class ActiveQueries implements QueryOwner {
   }
 
   now(): number {
-    return this.node.clock.monotonicMs()
+    return this.shared.clock.monotonicMs()
   }
 
   randomId(): string {
-    return this.node.randomId()
+    return this.shared.randomId()
   }
 
   answered({ head }: ActiveQuery, registration: QueryRegistration, durationMs: number): void {
     registration.recordDuration(durationMs)
-    this.node.stats.timers.record(
+    this.shared.stats.timers.record(
       this.context,
       head.query,
       head.clientId,
@@ -135,11 +135,11 @@ export class ActiveQueries implements QueryOwner {
   }
 
   handlerFailed(): void {
-    this.node.stats.handlerErrors++
+    this.shared.stats.handlerErrors++
   }
 
   failed(code: ErrorCode): void {
-    this.node.stats.failed(code)
+    this.shared.stats.failed(code)
   }
 
   substitute({ head, request }: ActiveQuery, { stream }: QueryRegistration): QueryRegistration | undefined {
@@ -154,7 +154,7 @@ export class ActiveQueries implements QueryOwner {
 
   ended(query: RunningQuery): void {
     this.#queries.delete(query.head.messageIdentifier)
-    this.node.active--
+    this.shared.active--
     if (this.awaited.waiting > 0 && query instanceof ActiveQuery) this.awaited.remove(query)
   }
 
@@ -167,7 +167,7 @@ export class ActiveQueries implements QueryOwner {
 
   #select(head: QueryRequestHead, request: Buffer): QueryRegistration[] {
     const registrations = this.handlers.select(head.query, request)
-    const { admission } = this.node
+    const { admission } = this.shared
     if (registrations.length > 0 || !admission.isLeaving) return registrations
     return admission.isNeeded(head.clientId, () => scanQueryMetaData(request))
       ? this.handlers.retired(head.query)
@@ -176,7 +176,7 @@ export class ActiveQueries implements QueryOwner {
 
   #add(query: RunningQuery): void {
     this.#queries.set(query.head.messageIdentifier, query)
-    this.node.active++
+    this.shared.active++
   }
 
   #refusal(head: QueryRequestHead, registrations: readonly QueryRegistration[]): QueryFailure | undefined {
@@ -185,12 +185,12 @@ export class ActiveQueries implements QueryOwner {
   }
 
   #lackOfRoom({ query, messageIdentifier }: QueryRequestHead): QueryFailure | undefined {
-    const { activeMax, activePerContextMax } = this.node.options
+    const { activeMax, activePerContextMax } = this.shared.options
     if (this.#queries.has(messageIdentifier)) {
       const message = `A query with the id ${messageIdentifier} is still active. Give every query an id of its own.`
       return { code: 'AXONIQ-5007', message }
     }
-    if (this.node.active >= activeMax) {
+    if (this.shared.active >= activeMax) {
       return tooMany(
         `${activeMax} queries are in progress on this server, which is the limit. Send ${query} again later.`
       )

@@ -1,5 +1,5 @@
 import { type ErrorCode, type QueryRequestHead, ServerError } from '../../wire/index.js'
-import type { BoundedOutput } from './bounded-output.js'
+import type { BoundedOutput } from '../flow/bounded-output.js'
 import { firstGrant, laterGrant, queryMessage } from './handler-instructions.js'
 import { HandlerTarget, type TargetQuery } from './handler-target.js'
 import { queryError } from './query-error.js'

@@ -13,10 +13,10 @@ import type { SubscriptionCounts } from '../subscription/subscription-stats.js'
 import type { ActiveQuery } from './active-query.js'
 import { QueryContext } from './query-context.js'
 import { QueryHandlerStream } from './query-handler-stream.js'
-import { QueryNode } from './query-node.js'
 import type { QueryOptions } from './query-options.js'
 import type { QueryRegistration } from './query-registration.js'
 import type { QueryStats } from './query-stats.js'
+import { SharedQueryState } from './shared-query-state.js'
 
 export interface QueryPorts {
   readonly clock: Clock
@@ -28,7 +28,7 @@ export interface QueryPorts {
 
 /** Forwards queries to their handlers, and responses and updates to their callers, without decoding the payload. */
 export class Queries implements HandlerDirectory {
-  readonly #node: QueryNode
+  readonly #shared: SharedQueryState
   readonly #contexts = new Map<string, QueryContext>()
   readonly #scan: Timer
 
@@ -36,22 +36,22 @@ export class Queries implements HandlerDirectory {
     private readonly options: QueryOptions,
     private readonly ports: QueryPorts
   ) {
-    this.#node = new QueryNode(options, ports.clock, ports.randomId, ports.admission)
+    this.#shared = new SharedQueryState(options, ports.clock, ports.randomId, ports.admission)
     this.#scan = ports.clock.every(options.scanIntervalMs, () => this.#giveUpOld())
   }
 
   get stats(): QueryStats {
-    return this.#node.stats
+    return this.#shared.stats
   }
 
   /** Queries in progress. */
   get active(): number {
-    return this.#node.active
+    return this.#shared.active
   }
 
   /** Counts of all subscription queries. */
   get subscriptions(): Readonly<SubscriptionCounts> {
-    return this.#node.subscriptions
+    return this.#shared.subscriptions
   }
 
   /**
@@ -72,7 +72,7 @@ export class Queries implements HandlerDirectory {
     const stream = new QueryHandlerStream({
       context,
       out,
-      owner: state.followed(),
+      listener: state.streamListener(),
       clients,
       waitingMax,
       unsentBytesMax,
@@ -157,7 +157,7 @@ export class Queries implements HandlerDirectory {
     const found = this.#contexts.get(name)
     if (found !== undefined) return found
     const { clients, handlers } = this.ports
-    const created = new QueryContext(name, this.#node, clients, handlers)
+    const created = new QueryContext(name, this.#shared, clients, handlers)
     this.#contexts.set(name, created)
     return created
   }

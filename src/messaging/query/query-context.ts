@@ -7,22 +7,22 @@ import { Subscriptions } from '../subscription/subscriptions.js'
 import { ActiveQueries } from './active-queries.js'
 import type { ActiveQuery } from './active-query.js'
 import { MetricsSelector } from './handler-selector.js'
-import type { QueryHandler, QueryHandlerOwner } from './query-handler.js'
+import type { QueryHandler, QueryHandlerListener } from './query-handler.js'
 import type { QueryHandlerStream } from './query-handler-stream.js'
 import { QueryHandlers } from './query-handlers.js'
-import type { QueryNode } from './query-node.js'
+import type { SharedQueryState } from './shared-query-state.js'
 
-/** Is notified of changes to the handlers that are connected to this node. */
-export type QueryFollower = Pick<
-  QueryHandlerOwner<QueryHandlerStream>,
+/** Offers the handlers that are connected to this node to another node, and so is notified of their changes. */
+export type QueryOffer = Pick<
+  QueryHandlerListener<QueryHandlerStream>,
   'subscribed' | 'unsubscribed' | 'closed'
 >
 
 /** The query handlers, queries and subscription queries of one context. */
-export class QueryContext implements QueryHandlerOwner {
+export class QueryContext implements QueryHandlerListener {
   /** Of clients that are connected here. */
   readonly streams = new Set<QueryHandlerStream>()
-  readonly followers = new Set<QueryFollower>()
+  readonly offers = new Set<QueryOffer>()
   readonly handlers: QueryHandlers
   readonly active: ActiveQueries
   readonly subscriptions: Subscriptions
@@ -31,32 +31,32 @@ export class QueryContext implements QueryHandlerOwner {
 
   constructor(
     name: string,
-    node: QueryNode,
+    shared: SharedQueryState,
     clients: ClientRegistry,
     private readonly listener: HandlerListener
   ) {
-    const { selector, selectorRequestsMin } = node.options
+    const { selector, selectorRequestsMin } = shared.options
     const createSelector = () =>
       selector === 'metrics' ? new MetricsSelector(selectorRequestsMin) : new RoundRobin()
     this.handlers = new QueryHandlers(name, clients, createSelector)
-    this.awaited = new AwaitedHandlers(node.clock, (query, isLate) => {
+    this.awaited = new AwaitedHandlers(shared.clock, (query, isLate) => {
       if (query instanceof SubscriptionQuery) this.subscriptions.retry(query, isLate)
       else this.active.retry(query, isLate)
     })
-    this.active = new ActiveQueries(name, this.handlers, node, this.awaited)
-    this.subscriptions = new Subscriptions(name, this.handlers, node, this.awaited)
+    this.active = new ActiveQueries(name, this.handlers, shared, this.awaited)
+    this.subscriptions = new Subscriptions(name, this.handlers, shared, this.awaited)
   }
 
-  /** The owner for streams of this node. It notifies this context and the followers. */
-  followed(): QueryHandlerOwner<QueryHandlerStream> {
+  /** The listener for streams of this node. It notifies this context and the offers. */
+  streamListener(): QueryHandlerListener<QueryHandlerStream> {
     return {
       subscribed: (stream, query, resultName) => {
         this.subscribed(stream, query, resultName)
-        for (const follower of this.followers) follower.subscribed(stream, query, resultName)
+        for (const offer of this.offers) offer.subscribed(stream, query, resultName)
       },
       unsubscribed: (stream, query) => {
-        // Followers first, or other nodes would choose this handler again for the queries that it returns.
-        for (const follower of this.followers) follower.unsubscribed(stream, query)
+        // Offers first, or other nodes would choose this handler again for the queries that it returns.
+        for (const offer of this.offers) offer.unsubscribed(stream, query)
         this.unsubscribed(stream, query)
       },
       responded: (stream, response) => this.responded(stream, response),
@@ -65,7 +65,7 @@ export class QueryContext implements QueryHandlerOwner {
       closed: (stream, reason) => {
         this.streams.delete(stream)
         this.closed(stream, reason)
-        for (const follower of this.followers) follower.closed(stream, reason)
+        for (const offer of this.offers) offer.closed(stream, reason)
       }
     }
   }

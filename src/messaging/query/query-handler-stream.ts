@@ -1,15 +1,15 @@
 import { ServerError } from '../../wire/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import { clientStreamId } from '../clients/client-stream-id.js'
+import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { PermitQueue } from '../flow/permit-queue.js'
-import { BoundedOutput } from './bounded-output.js'
-import type { HandlerTask, QueryHandler, QueryHandlerOwner, QueuedInstruction } from './query-handler.js'
+import type { HandlerTask, QueryHandler, QueryHandlerListener, QueuedInstruction } from './query-handler.js'
 
 export interface QueryHandlerStreamOptions {
   readonly context: string
   readonly out: OutboundStream
-  readonly owner: QueryHandlerOwner<QueryHandlerStream>
+  readonly listener: QueryHandlerListener<QueryHandlerStream>
   readonly clients: ClientRegistry
   readonly waitingMax: number
   readonly unsentBytesMax: number
@@ -79,11 +79,11 @@ export class QueryHandlerStream implements QueryHandler {
     this.#componentName ??= componentName
     if (!this.#queries.has(query)) this.#checkRegistrations(query)
     this.#queries.add(query)
-    this.options.owner.subscribed(this, query, resultName)
+    this.options.listener.subscribed(this, query, resultName)
   }
 
   unsubscribe(query: string): void {
-    if (this.#queries.delete(query)) this.options.owner.unsubscribed(this, query)
+    if (this.#queries.delete(query)) this.options.listener.unsubscribed(this, query)
   }
 
   unsubscribeAll(): void {
@@ -98,17 +98,17 @@ export class QueryHandlerStream implements QueryHandler {
 
   /** Takes a `QueryResponse`. */
   respond(response: Buffer): void {
-    if (!this.#isClosed) this.options.owner.responded(this, response)
+    if (!this.#isClosed) this.options.listener.responded(this, response)
   }
 
   /** The handler has sent all its responses to a query. */
   complete(requestId: string): void {
-    if (!this.#isClosed) this.options.owner.completed(this, requestId)
+    if (!this.#isClosed) this.options.listener.completed(this, requestId)
   }
 
   /** Takes a `SubscriptionQueryResponse`. */
   respondSubscription(response: Buffer): void {
-    if (!this.#isClosed) this.options.owner.subscriptionResponded(this, response)
+    if (!this.#isClosed) this.options.listener.subscriptionResponded(this, response)
   }
 
   /** Sends messages about subscription queries. They cost no permit and do not wait in the queue. */
@@ -137,7 +137,7 @@ export class QueryHandlerStream implements QueryHandler {
       if (task.isWaiting && this.isMoving) task.returned()
       else task.handlerLost(reason)
     }
-    this.options.owner.closed(this, reason)
+    this.options.listener.closed(this, reason)
   }
 
   /** Closes, and ends the call: normally, or with an error. */

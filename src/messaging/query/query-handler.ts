@@ -43,7 +43,7 @@ export interface HandlerTask {
 }
 
 /** Is notified by a handler stream. */
-export interface QueryHandlerOwner<H extends QueryHandler = QueryHandler> {
+export interface QueryHandlerListener<H extends QueryHandler = QueryHandler> {
   /** Called for every result name. */
   subscribed(handler: H, query: string, resultName: string): void
   unsubscribed(handler: H, query: string): void

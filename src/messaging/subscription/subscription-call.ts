@@ -11,7 +11,7 @@ import {
   ServerError,
   scanEnvelope
 } from '../../wire/index.js'
-import type { BoundedOutput } from '../query/bounded-output.js'
+import type { BoundedOutput } from '../flow/bounded-output.js'
 import { queryErrorMessage } from '../query/query-error.js'
 import type { Subscriber, SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 

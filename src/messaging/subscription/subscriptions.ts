@@ -6,18 +6,18 @@ import {
   scanSubscriptionQueryResponse
 } from '../../wire/index.js'
 import type { AwaitedHandlers } from '../clients/awaited-handlers.js'
+import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import { BoundedOutput } from '../query/bounded-output.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryHandlers } from '../query/query-handlers.js'
-import type { QueryNode } from '../query/query-node.js'
+import type { SharedQueryState } from '../query/shared-query-state.js'
 import { providerRequest, providerUnsubscribe, queryOf, unknownUnsubscribe } from './provider-messages.js'
 import { SubscriptionCall, type SubscriptionHost } from './subscription-call.js'
 import { type SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 import { SubscriptionCountTable } from './subscription-stats.js'
 
 /** Another node, whose subscription queries were forwarded to handlers here. */
-export interface GuestSubscriber {
+export interface RemoteSubscriptionCaller {
   /** With a `SubscriptionQueryResponse`. */
   responded(provider: QueryHandler, subscriptionId: string, response: Buffer): void
 }
@@ -29,14 +29,14 @@ export class Subscriptions implements SubscriptionHost {
   readonly #calls = new Set<SubscriptionCall>()
   readonly #subscriptions = new Map<string, SubscriptionQuery>()
   /** Subscription queries of other nodes, by id. */
-  readonly #guests = new Map<string, GuestSubscriber>()
+  readonly #remoteCallers = new Map<string, RemoteSubscriptionCaller>()
   readonly #ofQuery = new Map<string, Set<SubscriptionQuery>>()
   readonly #ofProvider = new Map<QueryHandler, Set<SubscriptionQuery>>()
 
   constructor(
     private readonly context: string,
     private readonly handlers: QueryHandlers,
-    private readonly node: QueryNode,
+    private readonly shared: SharedQueryState,
     private readonly awaited: Pick<AwaitedHandlers<SubscriptionQuery>, 'canHold' | 'hold' | 'remove'>
   ) {}
 
@@ -53,7 +53,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   openCall(out: OutboundStream, clientId: string): SubscriptionCall {
-    const output = new BoundedOutput(out, this.node.options.unsentBytesMax)
+    const output = new BoundedOutput(out, this.shared.options.unsentBytesMax)
     const call = new SubscriptionCall(output, this, clientId)
     this.#calls.add(call)
     return call
@@ -62,7 +62,7 @@ export class Subscriptions implements SubscriptionHost {
   /** Begins a subscription query and tells all its handlers. Throws if no handler exists or is expected, or a limit is reached. */
   open(description: SubscriptionDescription): SubscriptionQuery {
     const { clientId, subscriptionQuery } = description
-    this.node.admission.checkMessage(this.context, clientId, () =>
+    this.shared.admission.checkMessage(this.context, clientId, () =>
       scanQueryMetaData(queryOf(subscriptionQuery))
     )
     const providers = [...this.handlers.registrations(description.query)]
@@ -110,20 +110,20 @@ export class Subscriptions implements SubscriptionHost {
       subscription.deliver(kind, response)
       return
     }
-    const guest = this.#guests.get(subscriptionIdentifier)
-    if (guest === undefined) provider.write(unknownUnsubscribe(subscriptionIdentifier))
-    else guest.responded(provider, subscriptionIdentifier, response)
+    const remoteCaller = this.#remoteCallers.get(subscriptionIdentifier)
+    if (remoteCaller === undefined) provider.write(unknownUnsubscribe(subscriptionIdentifier))
+    else remoteCaller.responded(provider, subscriptionIdentifier, response)
   }
 
   /** False: the id is already in use. */
-  addGuest(id: string, guest: GuestSubscriber): boolean {
-    if (this.#subscriptions.has(id) || this.#guests.has(id)) return false
-    this.#guests.set(id, guest)
+  addRemoteCaller(id: string, remoteCaller: RemoteSubscriptionCaller): boolean {
+    if (this.#subscriptions.has(id) || this.#remoteCallers.has(id)) return false
+    this.#remoteCallers.set(id, remoteCaller)
     return true
   }
 
-  removeGuest(id: string): void {
-    this.#guests.delete(id)
+  removeRemoteCaller(id: string): void {
+    this.#remoteCallers.delete(id)
   }
 
   /** Another node has ended a subscription query. */
@@ -154,7 +154,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   randomId(): string {
-    return this.node.randomId()
+    return this.shared.randomId()
   }
 
   /** False: there is no handler. */
@@ -170,7 +170,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   #check({ id, query }: SubscriptionDescription, providers: number): void {
-    const { subscriptionsMax } = this.node.options
+    const { subscriptionsMax } = this.shared.options
     if (providers === 0 && !this.awaited.canHold(query)) {
       // Clients recognise this error by its description and by the status CANCELLED, which differs from the usual status of the code.
       throw new ServerError('AXONIQ-5000', `No handler for query: ${query}`, {
@@ -178,11 +178,11 @@ export class Subscriptions implements SubscriptionHost {
         description: 'AXONIQ-5000'
       })
     }
-    if (this.#subscriptions.has(id) || this.#guests.has(id)) {
+    if (this.#subscriptions.has(id) || this.#remoteCallers.has(id)) {
       const message = `A subscription query with the id ${id} is still active. Give every one an id of its own.`
       throw new ServerError('AXONIQ-5007', message)
     }
-    if (this.node.subscriptions.active >= subscriptionsMax) {
+    if (this.shared.subscriptions.active >= subscriptionsMax) {
       const message = `${subscriptionsMax} subscription queries are in progress on this server, which is the limit. Send ${query} again later.`
       throw new ServerError('AXONIQ-1900', message)
     }
@@ -190,7 +190,7 @@ export class Subscriptions implements SubscriptionHost {
 
   #add(description: SubscriptionDescription): SubscriptionQuery {
     const { id, query, componentName, request } = description
-    const counts = [this.node.subscriptions, this.byQuery.get(query), this.byComponent.get(componentName)]
+    const counts = [this.shared.subscriptions, this.byQuery.get(query), this.byComponent.get(componentName)]
     const subscription = new SubscriptionQuery(description, providerRequest(request), counts)
     this.#subscriptions.set(id, subscription)
     put(this.#ofQuery, query, subscription)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { BoundedOutput } from '../../../src/messaging/query/bounded-output.js'
+import { BoundedOutput } from '../../../src/messaging/flow/bounded-output.js'
 import { SubscriptionCall } from '../../../src/messaging/subscription/subscription-call.js'
 import type { SubscriptionDescription } from '../../../src/messaging/subscription/subscription-query.js'
 import { Caller, FakeStream, Handler, queriesWith, queryRequest, subscriptionRequest } from './fixtures.js'

@@ -1,10 +1,9 @@
 import { isErrorCode } from '../../wire/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
-import type { CommandSource } from '../command/command-handler.js'
+import type { HandlerAddress } from '../command/command-handler.js'
 import type { CommandRouter } from '../command/command-router.js'
 import type { PendingCommand } from '../command/pending-command.js'
 import { PermitQueue } from '../flow/permit-queue.js'
-import { type CommandRoad, ForeignCommandHandler } from './foreign-command-handler.js'
 import {
   type FailureText,
   type HandlerText,
@@ -15,10 +14,11 @@ import {
   textOf
 } from './link-records.js'
 import type { RecordOutput } from './record-output.js'
+import { type CommandLink, RemoteCommandHandler } from './remote-command-handler.js'
 
 const nothing = Buffer.alloc(0)
 
-export interface CommandLinkOptions {
+export interface RemoteCommandHandlersOptions {
   readonly context: string
   readonly node: string
   readonly router: CommandRouter
@@ -28,14 +28,14 @@ export interface CommandLinkOptions {
 }
 
 /** Uses the command handlers of another node. */
-export class CommandLink implements CommandRoad, CommandSource {
+export class RemoteCommandHandlers implements CommandLink, HandlerAddress {
   readonly context: string
   readonly node: string
   readonly streamId = ''
   readonly queue: PermitQueue<PendingCommand>
-  readonly #handlers = new Map<number, ForeignCommandHandler>()
+  readonly #handlers = new Map<number, RemoteCommandHandler>()
 
-  constructor(private readonly options: CommandLinkOptions) {
+  constructor(private readonly options: RemoteCommandHandlersOptions) {
     this.context = options.context
     this.node = options.node
     this.queue = new PermitQueue({ waitingMax: options.waitingMax, send: pending => this.#give(pending) })
@@ -68,11 +68,11 @@ export class CommandLink implements CommandRoad, CommandSource {
   describe(number: number, text: HandlerText): void {
     const { clients, router } = this.options
     const known = this.#handlers.get(number)
-    const handler = new ForeignCommandHandler(number, text, this)
+    const handler = new RemoteCommandHandler(number, text, this)
     clients.countTags(handler, 1)
     if (known === undefined) {
       this.#handlers.set(number, handler)
-      router.context(this.context).foreign.add(handler)
+      router.context(this.context).remote.add(handler)
       return
     }
     clients.countTags(known, -1)
@@ -92,7 +92,7 @@ export class CommandLink implements CommandRoad, CommandSource {
     this.options.router.closed(this, reason)
   }
 
-  #changed(handler: ForeignCommandHandler, record: LinkRecord): void {
+  #changed(handler: RemoteCommandHandler, record: LinkRecord): void {
     const { router } = this.options
     switch (record.kind) {
       case recordKinds.added: {
@@ -114,19 +114,19 @@ export class CommandLink implements CommandRoad, CommandSource {
     }
   }
 
-  #forget(handler: ForeignCommandHandler): void {
+  #forget(handler: RemoteCommandHandler): void {
     const { clients, router } = this.options
     for (const registration of [...handler.registrations]) {
       handler.remove(registration.name)
       router.unsubscribed(handler, registration)
     }
     this.#handlers.delete(handler.number)
-    router.context(this.context).foreign.delete(handler)
+    router.context(this.context).remote.delete(handler)
     clients.countTags(handler, -1)
   }
 
   #give(pending: PendingCommand): boolean {
-    const { number } = pending.handler as ForeignCommandHandler
+    const { number } = pending.handler as RemoteCommandHandler
     const { command } = pending
     pending.isDelivered = true
     pending.command = nothing

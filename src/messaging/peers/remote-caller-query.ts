@@ -7,7 +7,7 @@ import { QueryRegistration } from '../query/query-registration.js'
 import type { RunningQuery } from '../query/running-query.js'
 
 /** The node that sent a query to handlers here. It collects the responses and grants the permits for them. */
-export interface QuerySender {
+export interface RemoteQueryCaller {
   now(): number
   /** False: too much data waits for the other node, so the response was not sent. */
   answered(handler: QueryHandler, response: Buffer): boolean
@@ -17,11 +17,11 @@ export interface QuerySender {
   /** `isRefused`: the query ends for all its handlers, not only for this one. */
   failed(handler: QueryHandler, queryId: string, failure: QueryFailure, isRefused: boolean): void
   /** No handler here works on the query any more. */
-  ended(query: GuestQuery): void
+  ended(query: RemoteCallerQuery): void
 }
 
 /** A query of another node, until the handlers here have finished it. */
-export class GuestQuery implements RunningQuery, TargetQuery {
+export class RemoteCallerQuery implements RunningQuery, TargetQuery {
   readonly receivedAtMs: number
   readonly #targets: HandlerTarget[] = []
   readonly #expiresAtMs: number
@@ -31,9 +31,9 @@ export class GuestQuery implements RunningQuery, TargetQuery {
   constructor(
     readonly head: QueryRequestHead,
     private readonly request: Buffer,
-    readonly sender: QuerySender
+    readonly caller: RemoteQueryCaller
   ) {
-    this.receivedAtMs = sender.now()
+    this.receivedAtMs = caller.now()
     this.#expiresAtMs = this.receivedAtMs + (head.timeoutMs ?? 0)
   }
 
@@ -62,7 +62,7 @@ export class GuestQuery implements RunningQuery, TargetQuery {
     const target = new HandlerTarget(new QueryRegistration(this.head.query, handler), this)
     this.#targets.push(target)
     if (target.offer()) return
-    this.sender.failed(handler, this.id, overrun(this.head, handler), true)
+    this.caller.failed(handler, this.id, overrun(this.head, handler), true)
     this.#endIfFinished()
   }
 
@@ -80,7 +80,7 @@ export class GuestQuery implements RunningQuery, TargetQuery {
     const target = this.#targetOf(handler)
     if (target === undefined) return false
     this.#hasAnswer = true
-    if (!this.sender.answered(target.handler, response)) this.#cutOff(target)
+    if (!this.caller.answered(target.handler, response)) this.#cutOff(target)
     return true
   }
 
@@ -88,7 +88,7 @@ export class GuestQuery implements RunningQuery, TargetQuery {
     const target = this.#targetOf(handler)
     if (target === undefined) return
     target.finish()
-    this.sender.completed(target.handler, this.id)
+    this.caller.completed(target.handler, this.id)
     this.#endIfFinished()
   }
 
@@ -112,37 +112,37 @@ export class GuestQuery implements RunningQuery, TargetQuery {
   }
 
   isExpired(): boolean {
-    return this.sender.now() >= this.#expiresAtMs
+    return this.caller.now() >= this.#expiresAtMs
   }
 
   toMessage(): Buffer {
-    return queryMessage(this.request, this.#expiresAtMs - this.sender.now(), this.isStreaming)
+    return queryMessage(this.request, this.#expiresAtMs - this.caller.now(), this.isStreaming)
   }
 
   targetExpired({ handler }: HandlerTarget): void {
-    this.sender.failed(handler, this.id, expired(this.head, handler), false)
+    this.caller.failed(handler, this.id, expired(this.head, handler), false)
     this.#endIfFinished()
   }
 
   targetReturned({ handler }: HandlerTarget): void {
-    this.sender.returned(handler, this.id)
+    this.caller.returned(handler, this.id)
     this.#endIfFinished()
   }
 
   targetLost({ handler }: HandlerTarget, reason: string): void {
-    this.sender.failed(handler, this.id, lost(this.head, handler, reason), false)
+    this.caller.failed(handler, this.id, lost(this.head, handler, reason), false)
     this.#endIfFinished()
   }
 
   targetOverrun({ handler }: HandlerTarget): void {
-    this.sender.failed(handler, this.id, overrun(this.head, handler), false)
+    this.caller.failed(handler, this.id, overrun(this.head, handler), false)
     this.#endIfFinished()
   }
 
   /** Ends the query, because more responses would break the connection that all messages between the two nodes share. */
   #cutOff(target: HandlerTarget): void {
     target.cancel()
-    this.sender.failed(target.handler, this.id, congested(this.head), false)
+    this.caller.failed(target.handler, this.id, congested(this.head), false)
     this.#endIfFinished()
   }
 
@@ -159,6 +159,6 @@ export class GuestQuery implements RunningQuery, TargetQuery {
   #endIfFinished(): void {
     if (this.#isEnded || this.#targets.some(({ isFinished }) => !isFinished)) return
     this.#isEnded = true
-    this.sender.ended(this)
+    this.caller.ended(this)
   }
 }

@@ -4,7 +4,6 @@ import { PermitQueue } from '../flow/permit-queue.js'
 import { HandlerTarget } from '../query/handler-target.js'
 import type { QueryContext } from '../query/query-context.js'
 import type { QueuedInstruction } from '../query/query-handler.js'
-import { ForeignQueryHandler, type QueryRoad } from './foreign-query-handler.js'
 import {
   type FailureText,
   type HandlerText,
@@ -15,8 +14,9 @@ import {
   textOf
 } from './link-records.js'
 import type { RecordOutput } from './record-output.js'
+import { type QueryLink, RemoteQueryHandler } from './remote-query-handler.js'
 
-export interface QueryLinkOptions {
+export interface RemoteQueryHandlersOptions {
   readonly node: string
   readonly context: string
   readonly queries: QueryContext
@@ -28,13 +28,13 @@ export interface QueryLinkOptions {
 }
 
 /** Uses the query handlers of another node. */
-export class QueryLink implements QueryRoad {
+export class RemoteQueryHandlers implements QueryLink {
   readonly context: string
   readonly node: string
   readonly queue: PermitQueue<QueuedInstruction>
-  readonly #handlers = new Map<number, ForeignQueryHandler>()
+  readonly #handlers = new Map<number, RemoteQueryHandler>()
 
-  constructor(private readonly options: QueryLinkOptions) {
+  constructor(private readonly options: RemoteQueryHandlersOptions) {
     this.context = options.context
     this.node = options.node
     this.queue = new PermitQueue<QueuedInstruction>({
@@ -61,7 +61,7 @@ export class QueryLink implements QueryRoad {
   describe(number: number, text: HandlerText): void {
     const { clients } = this.options
     const known = this.#handlers.get(number)
-    const handler = new ForeignQueryHandler(number, text, this)
+    const handler = new RemoteQueryHandler(number, text, this)
     clients.countTags(handler, 1)
     if (known === undefined) this.#handlers.set(number, handler)
     else {
@@ -70,7 +70,7 @@ export class QueryLink implements QueryRoad {
     }
   }
 
-  write({ number }: ForeignQueryHandler, message: Buffer): void {
+  write({ number }: RemoteQueryHandler, message: Buffer): void {
     const { output, overrun } = this.options
     if (output.isFull) overrun()
     else output.send(recordKinds.query, number, message)
@@ -93,7 +93,7 @@ export class QueryLink implements QueryRoad {
     }
   }
 
-  #received(handler: ForeignQueryHandler, record: LinkRecord): void {
+  #received(handler: RemoteQueryHandler, record: LinkRecord): void {
     const { queries } = this.options
     switch (record.kind) {
       case recordKinds.queryAnswered:
@@ -134,14 +134,14 @@ export class QueryLink implements QueryRoad {
     }
   }
 
-  #unsubscribeAll(handler: ForeignQueryHandler): void {
+  #unsubscribeAll(handler: RemoteQueryHandler): void {
     for (const query of [...handler.queries]) {
       handler.queries.delete(query)
       this.options.queries.unsubscribed(handler, query)
     }
   }
 
-  #closed(handler: ForeignQueryHandler, reason: string): void {
+  #closed(handler: RemoteQueryHandler, reason: string): void {
     handler.isClosed = true
     this.options.clients.countTags(handler, -1)
     this.options.queries.closed(handler, reason)
@@ -154,7 +154,7 @@ export class QueryLink implements QueryRoad {
   }
 
   #give(instruction: QueuedInstruction): boolean {
-    const { number } = instruction.handler as ForeignQueryHandler
+    const { number } = instruction.handler as RemoteQueryHandler
     const isUpToDate = this.options.output.send(recordKinds.query, number, instruction.toMessage())
     instruction.sent()
     return isUpToDate

@@ -37,7 +37,7 @@ interface ReconnectText {
   readonly context?: string | undefined
 }
 
-export interface ForeignClientsPorts {
+export interface RemoteClientsPorts {
   readonly questions: PeerQuestions
   readonly served: ServedContexts
   readonly platform: Platform
@@ -47,8 +47,8 @@ export interface ForeignClientsPorts {
 }
 
 /** Clients that are connected to other nodes: gets the reports of their event processors, and sends them instructions. */
-export class ForeignClients implements OtherProcessors {
-  constructor(private readonly ports: ForeignClientsPorts) {}
+export class RemoteClients implements OtherProcessors {
+  constructor(private readonly ports: RemoteClientsPorts) {}
 
   async reports(): Promise<{ reports: ReportedProcessor[]; silent: readonly string[] }> {
     const { questions, served } = this.ports

@@ -1,26 +1,26 @@
 import type { ErrorCode } from '../../wire/index.js'
 import type { HandlerRegistration } from '../clients/handler-registration.js'
-import type { CommandContext, CommandFollower } from '../command/command-context.js'
+import type { CommandContext, CommandOffer } from '../command/command-context.js'
 import type { CommandHandlerStream } from '../command/command-handler-stream.js'
 import type { CommandRouter } from '../command/command-router.js'
-import type { CommandSender, PendingCommand } from '../command/pending-command.js'
+import type { PendingCommand, RemoteCommandCaller } from '../command/pending-command.js'
 import { type FailureText, recordKinds } from './link-records.js'
-import type { OfferedHandlers } from './offered-handlers.js'
+import type { OfferedStreams } from './offered-streams.js'
 
 /** Lets another node use the command handlers of this node. */
-export class CommandShare implements CommandFollower, CommandSender {
+export class OfferedCommandHandlers implements CommandOffer, RemoteCommandCaller {
   readonly #context: CommandContext
 
   constructor(
     context: string,
     private readonly router: CommandRouter,
-    private readonly handlers: OfferedHandlers
+    private readonly handlers: OfferedStreams
   ) {
     this.#context = router.context(context)
     for (const stream of this.#context.streams) {
       for (const registration of stream.registrations) this.subscribed(stream, registration)
     }
-    this.#context.followers.add(this)
+    this.#context.offers.add(this)
   }
 
   subscribed(stream: CommandHandlerStream, { name, loadFactor }: HandlerRegistration): void {
@@ -69,7 +69,7 @@ export class CommandShare implements CommandFollower, CommandSender {
 
   /** The connection is closed. The other node answers its callers itself, so waiting commands are not delivered any more. */
   close(): void {
-    this.#context.followers.delete(this)
+    this.#context.offers.delete(this)
     for (const pending of this.#context.pending.where(({ caller }) => caller === this)) {
       this.router.abandon(pending)
     }

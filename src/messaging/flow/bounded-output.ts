@@ -1,4 +1,4 @@
-import type { OutboundStream } from '../flow/outbound-stream.js'
+import type { OutboundStream } from './outbound-stream.js'
 
 /** Tracks the unsent bytes of a stream, because its transport accepts messages without a limit. */
 export class BoundedOutput {

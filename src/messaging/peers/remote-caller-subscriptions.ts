@@ -3,18 +3,18 @@ import type { ErrorCode } from '../../wire/index.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryHandlerStream } from '../query/query-handler-stream.js'
 import { unknownUnsubscribe } from '../subscription/provider-messages.js'
-import type { GuestSubscriber, Subscriptions } from '../subscription/subscriptions.js'
+import type { RemoteSubscriptionCaller, Subscriptions } from '../subscription/subscriptions.js'
 import { type FailureText, recordKinds } from './link-records.js'
-import type { OfferedHandlers } from './offered-handlers.js'
+import type { OfferedStreams } from './offered-streams.js'
 
 /** Subscription queries of another node that were forwarded to handlers here. */
-export class GuestSubscriptions implements GuestSubscriber {
+export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller {
   /** By id of the subscription query: the handlers that know it. */
   readonly #told = new Map<string, Set<QueryHandlerStream>>()
 
   constructor(
     private readonly subscriptions: Subscriptions,
-    private readonly handlers: OfferedHandlers
+    private readonly handlers: OfferedStreams
   ) {}
 
   /** Forwards a request of the other node to a handler. `message` is the `QueryProviderInbound` that contains the request. */
@@ -50,7 +50,7 @@ export class GuestSubscriptions implements GuestSubscriber {
 
   #begin(id: string, handler: QueryHandlerStream): boolean {
     const told = this.#told.get(id)
-    if (told === undefined && !this.subscriptions.addGuest(id, this)) {
+    if (told === undefined && !this.subscriptions.addRemoteCaller(id, this)) {
       const message = `A subscription query with the id ${id} is still active. Give every one an id of its own.`
       this.#refuse(id, 'AXONIQ-5007', message)
       return false
@@ -68,7 +68,7 @@ export class GuestSubscriptions implements GuestSubscriber {
     const told = this.#told.get(id)
     if (told?.delete(handler) !== true || told.size > 0) return
     this.#told.delete(id)
-    this.subscriptions.removeGuest(id)
+    this.subscriptions.removeRemoteCaller(id)
   }
 
   #end(id: string): void {

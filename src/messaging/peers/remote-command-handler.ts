@@ -7,7 +7,7 @@ import type { HandlerText } from './link-records.js'
 const defaultLoadFactor = 100
 
 /** The connection to another node, which all its command handlers share. */
-export interface CommandRoad {
+export interface CommandLink {
   readonly context: string
   readonly node: string
   readonly queue: PermitQueue<PendingCommand>
@@ -16,7 +16,7 @@ export interface CommandRoad {
 }
 
 /** A command handler that is connected to another node. */
-export class ForeignCommandHandler implements CommandHandler {
+export class RemoteCommandHandler implements CommandHandler {
   readonly context: string
   readonly node: string
   readonly queue: PermitQueue<PendingCommand>
@@ -31,11 +31,11 @@ export class ForeignCommandHandler implements CommandHandler {
     /** Identifies the handler in the records of this connection. */
     readonly number: number,
     { clientId, streamId, componentName, tags }: HandlerText,
-    private readonly road: CommandRoad
+    private readonly link: CommandLink
   ) {
-    this.context = road.context
-    this.node = road.node
-    this.queue = road.queue
+    this.context = link.context
+    this.node = link.node
+    this.queue = link.queue
     this.clientId = clientId
     this.streamId = streamId
     this.componentName = componentName
@@ -68,7 +68,7 @@ export class ForeignCommandHandler implements CommandHandler {
 
   /** The other node removes the command from the queue, or discards the answer. */
   drop(pending: PendingCommand): boolean {
-    this.road.drop(pending)
+    this.link.drop(pending)
     return true
   }
 }

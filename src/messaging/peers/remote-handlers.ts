@@ -3,7 +3,6 @@ import type { NodeCallListener, NodeCalls, OutgoingCall } from '../../peers/inde
 import type { ClientRegistry } from '../clients/client-registry.js'
 import type { CommandRouter } from '../command/command-router.js'
 import type { Queries } from '../query/queries.js'
-import { CommandLink } from './command-link.js'
 import {
   decodeRecord,
   type HandlerText,
@@ -13,13 +12,14 @@ import {
   textOf
 } from './link-records.js'
 import type { PeerOptions } from './peer-options.js'
-import { QueryLink } from './query-link.js'
 import { RecordOutput } from './record-output.js'
+import { RemoteCommandHandlers } from './remote-command-handlers.js'
+import { RemoteQueryHandlers } from './remote-query-handlers.js'
 
 /** The only method by which nodes send each other commands and queries. */
 export const useHandlers = '/myelin.Handlers/Use'
 
-export interface HandlerLinkParts {
+export interface RemoteHandlersParts {
   readonly options: PeerOptions
   readonly calls: NodeCalls
   readonly commands: CommandRouter
@@ -30,21 +30,21 @@ export interface HandlerLinkParts {
   /** All handlers of the other node are known. */
   ready(): void
   /** The connection is broken, and the handlers of the other node are not used any more. */
-  closed(link: HandlerLink): void
+  closed(remote: RemoteHandlers): void
 }
 
 /** Uses the handlers of one context that are connected to another node. */
-export class HandlerLink implements NodeCallListener {
+export class RemoteHandlers implements NodeCallListener {
   readonly #call: OutgoingCall
   readonly #output: RecordOutput
-  readonly #commands: CommandLink
-  readonly #queries: QueryLink
+  readonly #commands: RemoteCommandHandlers
+  readonly #queries: RemoteQueryHandlers
   #isClosed = false
 
   constructor(
     readonly context: string,
     readonly node: string,
-    private readonly parts: HandlerLinkParts
+    private readonly parts: RemoteHandlersParts
   ) {
     const { options, calls, commands, queries, clients } = parts
     const call = calls.open(node, { path: useHandlers, context }, this)
@@ -57,8 +57,15 @@ export class HandlerLink implements NodeCallListener {
     const output = new RecordOutput(out, options.unsentBytesMax)
     this.#output = output
     const { waitingMax } = options
-    this.#commands = new CommandLink({ context, node, router: commands, clients, output, waitingMax })
-    this.#queries = new QueryLink({
+    this.#commands = new RemoteCommandHandlers({
+      context,
+      node,
+      router: commands,
+      clients,
+      output,
+      waitingMax
+    })
+    this.#queries = new RemoteQueryHandlers({
       context,
       node,
       queries: queries.context(context),

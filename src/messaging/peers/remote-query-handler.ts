@@ -3,15 +3,15 @@ import type { HandlerTask, QueryHandler, QueuedInstruction } from '../query/quer
 import type { HandlerText } from './link-records.js'
 
 /** The connection to another node, which all its query handlers share. */
-export interface QueryRoad {
+export interface QueryLink {
   readonly context: string
   readonly node: string
   readonly queue: PermitQueue<QueuedInstruction>
-  write(handler: ForeignQueryHandler, message: Buffer): void
+  write(handler: RemoteQueryHandler, message: Buffer): void
 }
 
 /** A query handler that is connected to another node. */
-export class ForeignQueryHandler implements QueryHandler {
+export class RemoteQueryHandler implements QueryHandler {
   readonly context: string
   readonly node: string
   readonly queue: PermitQueue<QueuedInstruction>
@@ -29,11 +29,11 @@ export class ForeignQueryHandler implements QueryHandler {
     /** Identifies the handler in the records of this connection. */
     readonly number: number,
     { clientId, streamId, componentName, tags }: HandlerText,
-    private readonly road: QueryRoad
+    private readonly link: QueryLink
   ) {
-    this.context = road.context
-    this.node = road.node
-    this.queue = road.queue
+    this.context = link.context
+    this.node = link.node
+    this.queue = link.queue
     this.clientId = clientId
     this.streamId = streamId
     this.componentName = componentName
@@ -41,6 +41,6 @@ export class ForeignQueryHandler implements QueryHandler {
   }
 
   write(message: Buffer): void {
-    if (!this.isClosed) this.road.write(this, message)
+    if (!this.isClosed) this.link.write(this, message)
   }
 }

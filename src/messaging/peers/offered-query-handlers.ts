@@ -1,34 +1,34 @@
 import { QueryFlowControl, QueryReference, SubscriptionQueryRequest } from '../../wire/generated/query.js'
 import { decodeMessage, scanEnvelope, scanQueryRequest } from '../../wire/index.js'
 import type { Queries } from '../query/queries.js'
-import type { QueryContext, QueryFollower } from '../query/query-context.js'
+import type { QueryContext, QueryOffer } from '../query/query-context.js'
 import type { QueryFailure } from '../query/query-failure.js'
 import { QueryHandlerStream } from '../query/query-handler-stream.js'
-import { GuestQuery, type QuerySender } from './guest-query.js'
-import { GuestSubscriptions } from './guest-subscriptions.js'
 import { type FailureText, recordKinds } from './link-records.js'
-import type { OfferedHandlers } from './offered-handlers.js'
+import type { OfferedStreams } from './offered-streams.js'
+import { RemoteCallerQuery, type RemoteQueryCaller } from './remote-caller-query.js'
+import { RemoteCallerSubscriptions } from './remote-caller-subscriptions.js'
 
 /** query.proto, `QueryProviderInbound`. */
 const fields = { query: 2, subscription: 3, cancel: 5, flowControl: 6, instructionId: 4 }
 
 /** Lets another node use the query handlers of this node. */
-export class QueryShare implements QueryFollower, QuerySender {
+export class OfferedQueryHandlers implements QueryOffer, RemoteQueryCaller {
   readonly #context: QueryContext
-  readonly #subscriptions: GuestSubscriptions
+  readonly #subscriptions: RemoteCallerSubscriptions
 
   constructor(
     context: string,
     queries: Queries,
-    private readonly handlers: OfferedHandlers
+    private readonly handlers: OfferedStreams
   ) {
     this.#context = queries.context(context)
-    this.#subscriptions = new GuestSubscriptions(this.#context.subscriptions, handlers)
+    this.#subscriptions = new RemoteCallerSubscriptions(this.#context.subscriptions, handlers)
     for (const { query, stream, resultNames } of this.#context.handlers.registrations()) {
       if (!(stream instanceof QueryHandlerStream)) continue
       for (const resultName of resultNames) this.subscribed(stream, query, resultName)
     }
-    this.#context.followers.add(this)
+    this.#context.offers.add(this)
   }
 
   now(): number {
@@ -101,7 +101,7 @@ export class QueryShare implements QueryFollower, QuerySender {
     this.handlers.output.sendJson(recordKinds.queryFailed, this.handlers.numberOf(handler), failure)
   }
 
-  ended(query: GuestQuery): void {
+  ended(query: RemoteCallerQuery): void {
     this.#context.active.ended(query)
   }
 
@@ -114,9 +114,9 @@ export class QueryShare implements QueryFollower, QuerySender {
 
   /** The connection is closed. The other node answers its callers itself; the handlers here are told to stop. */
   close(): void {
-    this.#context.followers.delete(this)
+    this.#context.offers.delete(this)
     for (const query of [...this.#context.active.values()]) {
-      if (query instanceof GuestQuery && query.sender === this) query.terminate()
+      if (query instanceof RemoteCallerQuery && query.caller === this) query.terminate()
     }
     this.#subscriptions.close()
   }
@@ -129,14 +129,14 @@ export class QueryShare implements QueryFollower, QuerySender {
       return
     }
     const known = this.#find(id)
-    const query = known ?? new GuestQuery(head, Buffer.from(request), this)
+    const query = known ?? new RemoteCallerQuery(head, Buffer.from(request), this)
     const refusal = known === undefined ? this.#context.active.take(query) : undefined
     if (refusal === undefined) query.give(stream)
     else this.failed(stream, id, refusal, true)
   }
 
-  #find(id = ''): GuestQuery | undefined {
+  #find(id = ''): RemoteCallerQuery | undefined {
     const query = this.#context.active.get(id)
-    return query instanceof GuestQuery && query.sender === this ? query : undefined
+    return query instanceof RemoteCallerQuery && query.caller === this ? query : undefined
   }
 }

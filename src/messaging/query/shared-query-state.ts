@@ -5,7 +5,7 @@ import type { QueryOptions } from './query-options.js'
 import { QueryStats } from './query-stats.js'
 
 /** What the queries of all contexts share. */
-export class QueryNode {
+export class SharedQueryState {
   readonly stats: QueryStats
   readonly subscriptions = noSubscriptions()
   /** Queries in progress. */
