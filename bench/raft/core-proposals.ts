@@ -4,7 +4,7 @@ import {
   type LogView,
   type Message,
   RAFT_DEFAULTS,
-  RawNode,
+  RaftCore,
   Role,
   type Term
 } from '../../src/consensus/core/index.js'
@@ -82,12 +82,12 @@ class CoreGroup {
 
 class Replica {
   applied = 0
-  readonly core: RawNode
+  readonly core: RaftCore
   readonly #log = new RecentLog()
 
   constructor(id: number, seed: number) {
     const random = new SeededRandom(seed * VOTERS.length + id)
-    this.core = new RawNode({
+    this.core = new RaftCore({
       ...RAFT_DEFAULTS,
       id,
       log: this.#log,

@@ -1,4 +1,4 @@
-import type { ConfState, Index, Message, NodeId } from './core/index.js'
+import type { ConfState, Index, MemberId, Message } from './core/index.js'
 
 /**
  * A node's role in a group. Only primaries vote and lead; backups and secondaries are learners in Raft. A MESSAGING_ONLY member
@@ -8,7 +8,7 @@ export type GroupRole = 'PRIMARY' | 'ACTIVE_BACKUP' | 'PASSIVE_BACKUP' | 'SECOND
 
 export interface Member {
   /** Each join gets a new id. Ids are never used again. */
-  readonly id: NodeId
+  readonly id: MemberId
   /** The node's name, by which the transport finds it. */
   readonly node: string
   readonly role: GroupRole
@@ -19,19 +19,19 @@ export interface Member {
 /** The members of a group at one position of its log; stored with every checkpoint (JSON). */
 export interface Membership {
   /** This node's own id in the group. */
-  readonly self: NodeId
+  readonly self: MemberId
   readonly conf: ConfState
   readonly members: readonly Member[]
   /** Members of the commit gate. While the configuration is joint, these are still the previous ones. */
-  readonly gate?: readonly NodeId[]
+  readonly gate?: readonly MemberId[]
   /** Ids of removed members. Messages from them are refused forever. */
-  readonly removed?: readonly NodeId[]
+  readonly removed?: readonly MemberId[]
   /** Version of the rules of apply in force; absent: 1. */
   readonly rules?: number
   /** The secondaries have the events of all entries up to this index, so primaries may delete them. Absent: none may be deleted. */
   readonly purgeFloor?: number
   /** Identity of the log in which each member stored its votes and confirmed entries, as far as the members have agreed on it. */
-  readonly disks?: Readonly<Record<NodeId, number>>
+  readonly disks?: Readonly<Record<MemberId, number>>
 }
 
 /** A position in a group's log, and the configuration in force there. */
@@ -132,7 +132,7 @@ export interface TransportReceiver {
   ended(node: string): void
   streamOpened(node: string, header: Buffer, stream: PeerStream): void
   /** False: this node is not that member of the group, and the sender of the message is told so. Absent: all messages are accepted. */
-  isMember?(group: number, id: NodeId): boolean
+  isMember?(group: number, id: MemberId): boolean
 }
 
 /** An ordered stream in both directions. */

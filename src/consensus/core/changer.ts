@@ -3,7 +3,7 @@ import type { GroupConfig } from './group-config.js'
 import { invariant } from './invariant.js'
 import { Progress } from './progress.js'
 import { ProgressTracker } from './tracker.js'
-import type { Index, NodeId } from './types.js'
+import type { Index, MemberId } from './types.js'
 
 /** The current configuration does not allow this change. The configuration stays as it was. */
 export class ConfChangeError extends Error {
@@ -16,7 +16,7 @@ export class ConfChangeError extends Error {
  */
 export class Changer {
   readonly #config: GroupConfig
-  readonly #progress: Map<NodeId, Progress>
+  readonly #progress: Map<MemberId, Progress>
 
   constructor(
     private readonly tracker: ProgressTracker,
@@ -65,17 +65,17 @@ export class Changer {
   }
 
   #apply(changes: readonly ConfChangeStep[]): void {
-    for (const { type, node } of changes) {
-      if (node === 0) continue
-      if (type === ConfChangeType.addVoter) this.#makeVoter(node)
-      else if (type === ConfChangeType.addLearner) this.#makeLearner(node)
-      else if (type === ConfChangeType.removeNode) this.#remove(node)
+    for (const { type, memberId } of changes) {
+      if (memberId === 0) continue
+      if (type === ConfChangeType.addVoter) this.#makeVoter(memberId)
+      else if (type === ConfChangeType.addLearner) this.#makeLearner(memberId)
+      else if (type === ConfChangeType.removeNode) this.#remove(memberId)
       else if (type !== ConfChangeType.update) throw new ConfChangeError(`unexpected conf type ${type}`)
     }
     if (this.#config.voters.size === 0) throw new ConfChangeError('removed all voters')
   }
 
-  #makeVoter(id: NodeId): void {
+  #makeVoter(id: MemberId): void {
     const progress = this.#progress.get(id)
     if (progress === undefined) {
       this.#config.voters.add(id)
@@ -88,7 +88,7 @@ export class Changer {
     this.#config.voters.add(id)
   }
 
-  #makeLearner(id: NodeId): void {
+  #makeLearner(id: MemberId): void {
     const progress = this.#progress.get(id)
     if (progress === undefined) {
       this.#config.learners.add(id)
@@ -107,7 +107,7 @@ export class Changer {
     this.#config.learners.add(id)
   }
 
-  #remove(id: NodeId): void {
+  #remove(id: MemberId): void {
     if (!this.#progress.has(id)) return
     this.#config.voters.delete(id)
     this.#config.learners.delete(id)
@@ -115,7 +115,7 @@ export class Changer {
     if (!this.#config.outgoing.has(id)) this.#progress.delete(id)
   }
 
-  #addProgress(id: NodeId, isLearner: boolean): void {
+  #addProgress(id: MemberId, isLearner: boolean): void {
     const progress = new Progress(Math.max(this.lastIndex, 1), isLearner, this.tracker.limits)
     // A new member counts as active at the next quorum check: adding a voter must not make the leader step down.
     progress.recentActive = true
@@ -128,7 +128,7 @@ export class Changer {
   }
 }
 
-function differing(before: ReadonlySet<NodeId>, after: ReadonlySet<NodeId>): number {
+function differing(before: ReadonlySet<MemberId>, after: ReadonlySet<MemberId>): number {
   let count = 0
   for (const id of before) if (!after.has(id)) count++
   for (const id of after) if (!before.has(id)) count++
@@ -136,7 +136,7 @@ function differing(before: ReadonlySet<NodeId>, after: ReadonlySet<NodeId>): num
 }
 
 /** Every member has progress and exactly one role. Only a joint configuration has outgoing voters and voters that will become learners. */
-function checkConfig(config: GroupConfig, progress: ReadonlyMap<NodeId, Progress>): void {
+function checkConfig(config: GroupConfig, progress: ReadonlyMap<MemberId, Progress>): void {
   const { voters, outgoing, learners, learnersNext, autoLeave } = config
   for (const id of [...voters, ...outgoing, ...learners, ...learnersNext]) {
     invariant(progress.has(id), () => `no progress for ${id}`)

@@ -1,5 +1,5 @@
 import { invariant } from './invariant.js'
-import type { NodeId } from './types.js'
+import type { MemberId } from './types.js'
 
 /** Part of the log's format: never renumber. */
 export const ConfChangeType = { addVoter: 0, removeNode: 1, update: 2, addLearner: 3 } as const
@@ -17,7 +17,7 @@ export interface ConfChange {
 export interface ConfChangeStep {
   /** One of `ConfChangeType`. */
   readonly type: number
-  readonly node: NodeId
+  readonly memberId: MemberId
 }
 
 export const LEAVE_JOINT: ConfChange = { transition: Transition.auto, changes: [], context: Buffer.alloc(0) }
@@ -33,9 +33,9 @@ export function encodeConfChange({ transition, changes, context }: ConfChange): 
   head[0] = FORMAT
   head[1] = transition
   head.writeUInt16BE(changes.length, 2)
-  changes.forEach(({ type, node }, i) => {
+  changes.forEach(({ type, memberId }, i) => {
     head[HEADER_BYTES + i * STEP_BYTES] = type
-    head.writeUInt32BE(node, HEADER_BYTES + i * STEP_BYTES + 1)
+    head.writeUInt32BE(memberId, HEADER_BYTES + i * STEP_BYTES + 1)
   })
   return Buffer.concat([head, context])
 }
@@ -48,7 +48,7 @@ export function decodeConfChange(data: Buffer): ConfChange {
   invariant(data.length >= end, 'configuration change is cut off')
   const changes: ConfChangeStep[] = []
   for (let at = HEADER_BYTES; at < end; at += STEP_BYTES) {
-    changes.push({ type: data[at]!, node: data.readUInt32BE(at + 1) })
+    changes.push({ type: data[at]!, memberId: data.readUInt32BE(at + 1) })
   }
   return { transition: data[1]!, changes, context: data.subarray(end) }
 }
@@ -79,7 +79,9 @@ const TYPE_NAMES = [
 ]
 
 export function describeConfChange({ transition, changes, context }: ConfChange): string {
-  const steps = changes.map(({ type, node }) => ` changes:{type:${TYPE_NAMES[type] ?? type} node_id:${node}}`)
+  const steps = changes.map(
+    ({ type, memberId }) => ` changes:{type:${TYPE_NAMES[type] ?? type} node_id:${memberId}}`
+  )
   const tail = context.length === 0 ? '' : ` context:${JSON.stringify(context.toString('utf8'))}`
   return `transition:${TRANSITION_NAMES[transition] ?? transition}${steps.join('')}${tail}`
 }

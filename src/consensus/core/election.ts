@@ -4,7 +4,7 @@ import { Message, MessageType } from './message.js'
 import { messageName } from './names.js'
 import type { Raft } from './raft.js'
 import { broadcastAppend } from './replication.js'
-import { NONE, type NodeId, Role } from './types.js'
+import { type MemberId, NONE, Role } from './types.js'
 import { attachCommit, learnCommit } from './vote-commit.js'
 
 /** `transfer`: the leader asked for this election, so voters ignore its lease and no pre-vote is needed. */
@@ -50,7 +50,11 @@ function voteForSelf(raft: Raft, isPreElection: boolean, term: number): void {
   raft.send(vote)
 }
 
-function requestVote(raft: Raft, to: NodeId, { campaign, term }: { campaign: Campaign; term: number }): void {
+function requestVote(
+  raft: Raft,
+  to: MemberId,
+  { campaign, term }: { campaign: Campaign; term: number }
+): void {
   const type = campaign === 'preElection' ? MessageType.preVote : MessageType.vote
   const { lastIndex, lastTerm } = raft.log
   raft.trace.info(

@@ -1,8 +1,8 @@
-import { type Index, type NodeId, UNLIMITED } from './types.js'
+import { type Index, type MemberId, UNLIMITED } from './types.js'
 
 /** The learners that must have an entry before it is committed, and how many of them are required. */
 export interface GateRule {
-  readonly members: readonly NodeId[]
+  readonly members: readonly MemberId[]
   readonly required: number
 }
 
@@ -11,7 +11,7 @@ export interface GateRule {
  * gate can only lower the commit index that Raft allows, so the proofs of Raft stay valid. Only the leader uses it.
  */
 export class Gate implements GateRule {
-  members: readonly NodeId[] = []
+  members: readonly MemberId[] = []
   required = 0
 
   set({ members, required }: GateRule): void {
@@ -20,7 +20,7 @@ export class Gate implements GateRule {
   }
 
   /** The highest index that enough learners have. Unlimited when no learner is required. */
-  index(match: (id: NodeId) => Index): Index {
+  index(match: (id: MemberId) => Index): Index {
     const needed = Math.min(this.required, this.members.length)
     if (needed <= 0) return UNLIMITED
     const matches = this.members.map(match).sort((a, b) => b - a)

@@ -1,12 +1,12 @@
-import type { ConfState, NodeId } from './types.js'
+import type { ConfState, MemberId } from './types.js'
 
 /** The members of a group and their roles. The configuration is joint while `outgoing` is not empty (Raft §6). */
 export class GroupConfig {
-  voters = new Set<NodeId>()
-  outgoing = new Set<NodeId>()
-  learners = new Set<NodeId>()
+  voters = new Set<MemberId>()
+  outgoing = new Set<MemberId>()
+  learners = new Set<MemberId>()
   /** Demoted voters. They still vote, and become learners when the joint configuration ends. */
-  learnersNext = new Set<NodeId>()
+  learnersNext = new Set<MemberId>()
   autoLeave = false
 
   get isJoint(): boolean {
@@ -42,11 +42,11 @@ export class GroupConfig {
   }
 }
 
-export function ascending(ids: Iterable<NodeId>): NodeId[] {
+export function ascending(ids: Iterable<MemberId>): MemberId[] {
   return [...ids].sort((a, b) => a - b)
 }
 
-function describe(ids: ReadonlySet<NodeId>): string {
+function describe(ids: ReadonlySet<MemberId>): string {
   return `(${ascending(ids)
     .map(id => id.toString(16))
     .join(' ')})`

@@ -1,19 +1,19 @@
 import { majorityCommitted, majorityVote, VoteResult } from './majority.js'
-import type { Index, NodeId } from './types.js'
+import type { Index, MemberId } from './types.js'
 
 /** While a configuration is joint, decisions need a majority of each half (Raft §6). */
 export function jointCommitted(
-  incoming: ReadonlySet<NodeId>,
-  outgoing: ReadonlySet<NodeId>,
-  acknowledged: (id: NodeId) => Index | undefined
+  incoming: ReadonlySet<MemberId>,
+  outgoing: ReadonlySet<MemberId>,
+  acknowledged: (id: MemberId) => Index | undefined
 ): Index {
   return Math.min(majorityCommitted(incoming, acknowledged), majorityCommitted(outgoing, acknowledged))
 }
 
 export function jointVote(
-  incoming: ReadonlySet<NodeId>,
-  outgoing: ReadonlySet<NodeId>,
-  votes: (id: NodeId) => boolean | undefined
+  incoming: ReadonlySet<MemberId>,
+  outgoing: ReadonlySet<MemberId>,
+  votes: (id: MemberId) => boolean | undefined
 ): VoteResult {
   const first = majorityVote(incoming, votes)
   const second = majorityVote(outgoing, votes)

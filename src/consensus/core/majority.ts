@@ -1,4 +1,4 @@
-import { type Index, type NodeId, UNLIMITED } from './types.js'
+import { type Index, type MemberId, UNLIMITED } from './types.js'
 
 export const VoteResult = { pending: 0, lost: 1, won: 2 } as const
 export type VoteResult = (typeof VoteResult)[keyof typeof VoteResult]
@@ -8,8 +8,8 @@ export type VoteResult = (typeof VoteResult)[keyof typeof VoteResult]
  * Without voters the result is unlimited, so that an empty `outgoing` half has no effect.
  */
 export function majorityCommitted(
-  voters: ReadonlySet<NodeId>,
-  acknowledged: (id: NodeId) => Index | undefined
+  voters: ReadonlySet<MemberId>,
+  acknowledged: (id: MemberId) => Index | undefined
 ): Index {
   if (voters.size === 0) return UNLIMITED
   const indexes: Index[] = []
@@ -20,8 +20,8 @@ export function majorityCommitted(
 
 /** Won once a majority has granted its vote, lost once a majority is no longer possible (Raft §5.2). Without voters it is won. */
 export function majorityVote(
-  voters: ReadonlySet<NodeId>,
-  votes: (id: NodeId) => boolean | undefined
+  voters: ReadonlySet<MemberId>,
+  votes: (id: MemberId) => boolean | undefined
 ): VoteResult {
   if (voters.size === 0) return VoteResult.won
   let granted = 0

@@ -1,4 +1,4 @@
-import { type Entry, type Index, NONE, type NodeId, type SnapshotMeta, type Term } from './types.js'
+import { type Entry, type Index, type MemberId, NONE, type SnapshotMeta, type Term } from './types.js'
 
 /** Numbers are part of the peer protocol: never renumber. */
 export const MessageType = {
@@ -38,7 +38,7 @@ export class Message {
   logTerm: Term = 0
   index: Index = 0
   commit: Index = 0
-  vote: NodeId = NONE
+  vote: MemberId = NONE
   reject = false
   /** On a rejected append response: where the logs may agree (its term is `logTerm`). */
   hint: Index = 0
@@ -58,8 +58,8 @@ export class Message {
 
   constructor(
     readonly type: MessageType,
-    public to: NodeId = NONE,
-    public from: NodeId = NONE
+    public to: MemberId = NONE,
+    public from: MemberId = NONE
   ) {}
 }
 

@@ -1,14 +1,14 @@
 import { invariant } from './invariant.js'
 import type { LogView } from './log-view.js'
 import type { TraceSink } from './trace.js'
-import { type ConfState, type HardState, type Index, type NodeId, UNLIMITED } from './types.js'
+import { type ConfState, type HardState, type Index, type MemberId, UNLIMITED } from './types.js'
 
 /**
  * Times are in ticks. Sizes are in bytes: of `entrySize` for `messageBytesMax` and `applyBytesMax`, of `payloadSize` for the
  * others. Limits are at least 1: with 0, the group would stall without an error.
  */
 export interface RaftOptions {
-  readonly id: NodeId
+  readonly id: MemberId
   readonly log: LogView
   readonly hardState: HardState
   /** Last entry that the state machine contains, and the configuration at that entry. */

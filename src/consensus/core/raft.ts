@@ -22,8 +22,8 @@ import {
   EntryKind,
   type HardState,
   type Index,
+  type MemberId,
   NONE,
-  type NodeId,
   payloadSize,
   type ReadState,
   Role,
@@ -39,13 +39,13 @@ export type StepError = 'dropped' | 'unknownPeer' | 'localMessage'
  * in `afterAppend` if they promise that something is on disk. Has no clock, disk, socket, random source or promise of its own.
  */
 export class Raft {
-  readonly id: NodeId
+  readonly id: MemberId
   readonly log: RaftLog
   readonly trace: Trace
   readonly gate = new Gate()
   term: Term = 0
-  vote: NodeId = NONE
-  leader: NodeId = NONE
+  vote: MemberId = NONE
+  leader: MemberId = NONE
   role: Role = Role.follower
   isLearner = false
   tracker: ProgressTracker
@@ -56,7 +56,7 @@ export class Raft {
   messages: Message[] = []
   afterAppend: Message[] = []
   /** The peer that is to become leader while a transfer runs; proposals are refused meanwhile. */
-  leadTransferee: NodeId = NONE
+  leadTransferee: MemberId = NONE
   /**
    * No configuration change is accepted before all entries up to this index are applied: with two changes under way, old and new
    * majorities might not overlap.
@@ -148,7 +148,7 @@ export class Raft {
     this.messages.push(message)
   }
 
-  becomeFollower(term: Term, leader: NodeId): void {
+  becomeFollower(term: Term, leader: MemberId): void {
     this.#reset(term)
     this.leader = leader
     this.role = Role.follower

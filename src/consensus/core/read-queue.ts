@@ -1,12 +1,12 @@
 import { invariant } from './invariant.js'
-import type { Index, NodeId } from './types.js'
+import type { Index, MemberId } from './types.js'
 
 export interface ReadRequest {
   /** The round of heartbeats that confirms it. */
   readonly sequence: number
   /** The commit index when the request arrived. */
   readonly index: Index
-  readonly from: NodeId
+  readonly from: MemberId
   readonly context: number
 }
 
@@ -20,7 +20,7 @@ export class ReadQueue {
   #lastSequence = 0
   /** The heartbeats of the newest round are queued, but not sent yet. */
   #isLeaving = false
-  readonly #confirmed = new Map<NodeId, number>()
+  readonly #confirmed = new Map<MemberId, number>()
 
   /** Number of the newest round. */
   get lastSequence(): number {
@@ -51,17 +51,17 @@ export class ReadQueue {
   }
 
   /** A round that was sent before the request arrived can't confirm the request. */
-  add(index: Index, from: NodeId, context: number): void {
+  add(index: Index, from: MemberId, context: number): void {
     const sequence = this.#isLeaving ? this.#lastSequence : this.#lastSequence + 1
     this.#requests.push({ sequence, index, from, context })
   }
 
-  confirm(peer: NodeId, sequence: number): void {
+  confirm(peer: MemberId, sequence: number): void {
     invariant(sequence <= this.#lastSequence, () => `round ${sequence} was never sent`)
     if (sequence > this.confirmedBy(peer)) this.#confirmed.set(peer, sequence)
   }
 
-  confirmedBy(peer: NodeId): number {
+  confirmedBy(peer: MemberId): number {
     return this.#confirmed.get(peer) ?? 0
   }
 

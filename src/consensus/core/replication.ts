@@ -2,7 +2,7 @@ import { invariant } from './invariant.js'
 import { Message, MessageType, NO_ENTRIES } from './message.js'
 import { type Progress, ProgressState } from './progress.js'
 import type { Raft } from './raft.js'
-import { type Entry, type Index, isMember, type NodeId, payloadSize } from './types.js'
+import { type Entry, type Index, isMember, type MemberId, payloadSize } from './types.js'
 
 export function broadcastAppend(raft: Raft): void {
   for (const id of raft.tracker.ids) if (id !== raft.id) sendAppend(raft, id)
@@ -28,12 +28,12 @@ export function tellCommit(raft: Raft, index: Index): number {
   return told
 }
 
-export function sendAppend(raft: Raft, to: NodeId): void {
+export function sendAppend(raft: Raft, to: MemberId): void {
   maybeSendAppend(raft, to, true)
 }
 
 /** Sends appends until the peer has all entries or its window is full. */
-export function sendAllAppends(raft: Raft, to: NodeId): void {
+export function sendAllAppends(raft: Raft, to: MemberId): void {
   while (maybeSendAppend(raft, to, false)) {}
 }
 
@@ -41,7 +41,7 @@ export function sendAllAppends(raft: Raft, to: NodeId): void {
  * Sends the entries that the peer lacks, or the snapshot when they are gone (Raft §5.3, §7). An empty append tells it the commit
  * index, or asks where the logs agree. False: nothing was sent.
  */
-export function maybeSendAppend(raft: Raft, to: NodeId, sendIfEmpty: boolean): boolean {
+export function maybeSendAppend(raft: Raft, to: MemberId, sendIfEmpty: boolean): boolean {
   const progress = raft.tracker.progress.get(to)
   if (progress === undefined || progress.isPaused) return false
   const previous = progress.next - 1
@@ -81,7 +81,7 @@ export function resumeLoaded(raft: Raft): void {
   }
 }
 
-function maybeSendSnapshot(raft: Raft, to: NodeId, progress: Progress): boolean {
+function maybeSendSnapshot(raft: Raft, to: MemberId, progress: Progress): boolean {
   if (!progress.recentActive) {
     raft.trace.debug(() => `ignore sending snapshot to ${to.toString(16)} since it is not recently active`)
     return false
@@ -142,6 +142,6 @@ export function maybeCommit(raft: Raft): boolean {
   return true
 }
 
-export function sendTimeoutNow(raft: Raft, to: NodeId): void {
+export function sendTimeoutNow(raft: Raft, to: MemberId): void {
   raft.send(new Message(MessageType.timeoutNow, to))
 }

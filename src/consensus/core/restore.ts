@@ -4,7 +4,7 @@ import type { RaftOptions } from './options.js'
 import { Progress, type ProgressLimits } from './progress.js'
 import type { Raft } from './raft.js'
 import { ProgressTracker } from './tracker.js'
-import type { ConfState, Index, NodeId } from './types.js'
+import type { ConfState, Index, MemberId } from './types.js'
 
 /** The tracker of a stored configuration. Nothing is known of the members yet. */
 export function restoreConfig(conf: ConfState, lastIndex: Index, limits: ProgressLimits): ProgressTracker {
@@ -14,8 +14,8 @@ export function restoreConfig(conf: ConfState, lastIndex: Index, limits: Progres
   config.learners = new Set(conf.learners)
   config.learnersNext = new Set(conf.learnersNext)
   config.autoLeave = conf.autoLeave
-  const progress = new Map<NodeId, Progress>()
-  const add = (id: NodeId, isLearner: boolean) => {
+  const progress = new Map<MemberId, Progress>()
+  const add = (id: MemberId, isLearner: boolean) => {
     const fresh = new Progress(Math.max(lastIndex, 1), isLearner, limits)
     fresh.recentActive = true
     progress.set(id, fresh)

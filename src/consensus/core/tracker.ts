@@ -2,18 +2,18 @@ import { ascending, GroupConfig } from './group-config.js'
 import { jointCommitted, jointVote } from './joint.js'
 import { VoteResult } from './majority.js'
 import { Progress, type ProgressLimits } from './progress.js'
-import type { Index, NodeId } from './types.js'
+import type { Index, MemberId } from './types.js'
 
 /** The active configuration, the progress of each member, and the votes of a running campaign. */
 export class ProgressTracker {
   /** All members, ascending. Messages to them are sent in this order. */
-  readonly ids: readonly NodeId[]
-  readonly #voterIds: readonly NodeId[]
-  readonly #votes = new Map<NodeId, boolean>()
+  readonly ids: readonly MemberId[]
+  readonly #voterIds: readonly MemberId[]
+  readonly #votes = new Map<MemberId, boolean>()
 
   constructor(
     readonly config: GroupConfig,
-    readonly progress: Map<NodeId, Progress>,
+    readonly progress: Map<MemberId, Progress>,
     readonly limits: ProgressLimits
   ) {
     this.ids = ascending(progress.keys())
@@ -25,7 +25,7 @@ export class ProgressTracker {
   }
 
   /** Voters of both halves, ascending. */
-  voterIds(): readonly NodeId[] {
+  voterIds(): readonly MemberId[] {
     return this.#voterIds
   }
 
@@ -48,7 +48,7 @@ export class ProgressTracker {
   }
 
   /** Only the first answer of a voter counts. */
-  recordVote(id: NodeId, isGranted: boolean): void {
+  recordVote(id: MemberId, isGranted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, isGranted)
   }
 
@@ -64,7 +64,7 @@ export class ProgressTracker {
   }
 
   /** Forgets the progress of all other members. The own match is `lastIndex`. */
-  resetProgress(lastIndex: Index, self: NodeId): void {
+  resetProgress(lastIndex: Index, self: MemberId): void {
     for (const id of this.ids) {
       const fresh = new Progress(lastIndex + 1, this.progress.get(id)!.isLearner, this.limits)
       if (id === self) fresh.match = lastIndex
@@ -72,7 +72,7 @@ export class ProgressTracker {
     }
   }
 
-  #result(votes: (id: NodeId) => boolean | undefined): VoteResult {
+  #result(votes: (id: MemberId) => boolean | undefined): VoteResult {
     return jointVote(this.config.voters, this.config.outgoing, votes)
   }
 }

@@ -1,12 +1,12 @@
 /** Identifies one membership of a node in a group: 1 to 2^32-1. An id is never used again, also not after a removal. */
-export type NodeId = number
+export type MemberId = number
 export type Index = number
 export type Term = number
 
-export const NONE: NodeId = 0
+export const NONE: MemberId = 0
 /** Receivers of the messages that ask for storage writes and for applying (raft with asynchronous storage writes). */
-export const APPEND_THREAD: NodeId = -1
-export const APPLY_THREAD: NodeId = -2
+export const APPEND_THREAD: MemberId = -1
+export const APPLY_THREAD: MemberId = -2
 
 /** No limit, for numbers of bytes and entries. */
 export const UNLIMITED = Number.MAX_SAFE_INTEGER
@@ -25,22 +25,22 @@ export interface Entry {
 /** State that must be on disk before messages that depend on it are sent (Raft §5.1, figure 2: persistent state). */
 export interface HardState {
   readonly term: Term
-  readonly vote: NodeId
+  readonly vote: MemberId
   readonly commit: Index
 }
 
 export interface SoftState {
-  readonly leader: NodeId
+  readonly leader: MemberId
   readonly role: Role
 }
 
 /** A group's configuration as it is stored; `outgoing` is not empty while the configuration is joint. */
 export interface ConfState {
-  readonly voters: readonly NodeId[]
-  readonly outgoing: readonly NodeId[]
-  readonly learners: readonly NodeId[]
+  readonly voters: readonly MemberId[]
+  readonly outgoing: readonly MemberId[]
+  readonly learners: readonly MemberId[]
   /** Voters of the outgoing half that become learners when the joint configuration is left. */
-  readonly learnersNext: readonly NodeId[]
+  readonly learnersNext: readonly MemberId[]
   readonly autoLeave: boolean
 }
 
@@ -71,7 +71,7 @@ export const EMPTY_CONF_STATE: ConfState = {
 }
 
 /** True for members of both halves of a joint configuration, voters and learners. */
-export function isMember({ voters, outgoing, learners }: ConfState, id: NodeId): boolean {
+export function isMember({ voters, outgoing, learners }: ConfState, id: MemberId): boolean {
   return voters.includes(id) || outgoing.includes(id) || learners.includes(id)
 }
 

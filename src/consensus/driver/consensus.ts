@@ -1,5 +1,5 @@
 import { StorageBusyError } from '../../storage/index.js'
-import type { RawNode } from '../core/index.js'
+import type { RaftCore } from '../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../ports.js'
 import type { StateTransfers } from '../transfer/index.js'
 import {
@@ -174,7 +174,7 @@ export class Consensus {
     const target = this.#groups.get(group)?.parts
     if (target === undefined)
       this.options.log.dropPrefix(group, { index: position.index, term: position.term })
-    else target.states.checkpointed(position)
+    else target.stateSender.checkpointed(position)
   }
 
   /** The applied position. The caller stores it with each checkpoint, and passes it to `start` after a restart. */
@@ -236,7 +236,7 @@ export class Consensus {
   }
 
   /** Access to the internal state, for the simulator and tests. */
-  raftOf(group: number): RawNode | undefined {
+  raftOf(group: number): RaftCore | undefined {
     return this.#groups.get(group)?.parts.replica.core
   }
 

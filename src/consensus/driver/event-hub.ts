@@ -1,4 +1,4 @@
-import type { RawNode } from '../core/index.js'
+import type { RaftCore } from '../core/index.js'
 import type { ConsensusEvents } from './options.js'
 
 /** Passes the events of all groups to all listeners. */
@@ -13,7 +13,7 @@ export class EventHub implements Required<ConsensusEvents> {
     this.#listeners.push(listener)
   }
 
-  created(group: number, core: RawNode): void {
+  created(group: number, core: RaftCore): void {
     for (const listener of this.#listeners) listener.created?.(group, core)
   }
 

@@ -1,6 +1,6 @@
 import type { Clock, Logger } from '../../kernel/index.js'
 import type { LogStorage } from '../../storage/index.js'
-import { RAFT_DEFAULTS, type RaftDefaults, type RawNode } from '../core/index.js'
+import { RAFT_DEFAULTS, type RaftCore, type RaftDefaults } from '../core/index.js'
 import type { Transport } from '../ports.js'
 import type { TransferLimits } from '../transfer/index.js'
 import { TIMING_DEFAULTS, type Ticks, type Timing, ticksOf } from './timing.js'
@@ -48,7 +48,7 @@ export const LIMITS_DEFAULTS: Limits = {
 
 export interface ConsensusEvents {
   /** Called before the core gets any input. */
-  created?(group: number, core: RawNode): void
+  created?(group: number, core: RaftCore): void
   leaderChanged?(group: number, leader: string | undefined, term: number): void
   /** This node is no member of the group any more. */
   removed?(group: number): void
@@ -85,7 +85,7 @@ export interface ConsensusOptions {
 }
 
 /** The values among the options, with their defaults. */
-export interface Settings {
+export interface DriverSettings {
   readonly node: string
   readonly limits: Limits
   readonly timing: Timing
@@ -96,7 +96,7 @@ export interface Settings {
   readonly stateOnJoin: boolean
 }
 
-export function settingsOf(options: ConsensusOptions): Settings {
+export function settingsOf(options: ConsensusOptions): DriverSettings {
   const timing = { ...TIMING_DEFAULTS, ...options.timing }
   const ticks = ticksOf(timing)
   const { tickMs: _, ...raftTicks } = ticks

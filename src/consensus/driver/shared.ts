@@ -10,12 +10,12 @@ import { LogWriter } from './log/log-writer.js'
 import { CommitNotices } from './messages/commit-notices.js'
 import { Outbox } from './messages/outbox.js'
 import { ConsensusMetrics } from './metrics.js'
-import { type ConsensusOptions, type Settings, settingsOf } from './options.js'
+import { type ConsensusOptions, type DriverSettings, settingsOf } from './options.js'
 import type { ProposalBudget } from './requests/pending-proposals.js'
 import { Loop } from './scheduling/loop.js'
 
 /** What the groups of a process share. Only `Consensus` and `Group` know all of it, and hand each part what it needs. */
-export interface Shared extends Settings {
+export interface Shared extends DriverSettings {
   readonly log: LogStorage
   readonly transport: Transport | undefined
   readonly clock: Clock

@@ -1,10 +1,10 @@
-import type { NodeId, Term } from '../core/index.js'
+import type { MemberId, Term } from '../core/index.js'
 
 /** The header that opens a state transfer. It identifies the snapshot message (MsgSnap) that the transfer stands for (Raft §7). */
 export interface TransferHeader {
   readonly group: number
-  readonly from: NodeId
-  readonly to: NodeId
+  readonly from: MemberId
+  readonly to: MemberId
   readonly term: Term
 }
 

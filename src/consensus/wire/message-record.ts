@@ -1,6 +1,6 @@
 import { type ByteReader, type ByteWriter, U32_MAX } from '../../peers/index.js'
 import { isLocal, Message, MessageType } from '../core/message.js'
-import type { ConfState, Entry, NodeId, SnapshotMeta } from '../core/types.js'
+import type { ConfState, Entry, MemberId, SnapshotMeta } from '../core/types.js'
 import type { GroupMessage } from '../ports.js'
 
 /**
@@ -152,14 +152,14 @@ function readSnapshot(reader: ByteReader): SnapshotMeta {
   return { index, term, conf: { voters, outgoing, learners, learnersNext, autoLeave } }
 }
 
-function writeIds(writer: ByteWriter, ids: readonly NodeId[]): void {
+function writeIds(writer: ByteWriter, ids: readonly MemberId[]): void {
   writer.varint(ids.length)
   for (const id of ids) writer.varint(id)
 }
 
-function readIds(reader: ByteReader): NodeId[] {
+function readIds(reader: ByteReader): MemberId[] {
   const count = reader.integer(0, reader.remaining, 'number of members')
-  const ids: NodeId[] = []
+  const ids: MemberId[] = []
   for (let i = 0; i < count; i++) ids.push(reader.integer(1, U32_MAX, 'member id'))
   return ids
 }

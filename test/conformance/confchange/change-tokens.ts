@@ -15,13 +15,13 @@ export function parseChangeTokens(text: string): ConfChangeStep[] | string {
     if (token.length < 2) return `unknown token ${token}`
     const type = LETTERS[token[0]!]
     if (type === undefined) return `unknown input: ${token}`
-    changes.push({ type, node: toInteger(token.slice(1)) })
+    changes.push({ type, memberId: toInteger(token.slice(1)) })
   }
   return changes
 }
 
 export function describeChangeTokens(changes: readonly ConfChangeStep[]): string {
-  return changes.map(({ type, node }) => `${letterOf(type)}${node}`).join(' ')
+  return changes.map(({ type, memberId }) => `${letterOf(type)}${memberId}`).join(' ')
 }
 
 function letterOf(type: number): string {

@@ -10,8 +10,8 @@ import {
   EntryKind,
   type HardState,
   isEmptyHardState,
+  type MemberId,
   NONE,
-  type NodeId,
   type SnapshotMeta,
   type SoftState
 } from '../../../src/consensus/core/types.js'
@@ -58,7 +58,7 @@ function describeResponses(responses: readonly Message[], indent: string): strin
   return ` Responses:[${lines.join('')}\n${indent}]`
 }
 
-function nodeName(id: NodeId): string {
+function nodeName(id: MemberId): string {
   if (id === NONE) return 'None'
   if (id === APPEND_THREAD) return 'AppendThread'
   if (id === APPLY_THREAD) return 'ApplyThread'

@@ -1,5 +1,5 @@
 import type { Message } from '../../../src/consensus/core/message.js'
-import { APPEND_THREAD, APPLY_THREAD, type NodeId } from '../../../src/consensus/core/types.js'
+import { APPEND_THREAD, APPLY_THREAD, type MemberId } from '../../../src/consensus/core/types.js'
 import type { ScriptHandler } from '../script/replay.js'
 import type { Directive } from '../script/script.js'
 import { ScriptError } from '../script/script-error.js'
@@ -20,14 +20,14 @@ export class Environment implements ScriptHandler {
     return this.output.take(command === undefined ? 'unknown command' : command(this, directive))
   }
 
-  node(id: NodeId): InteractionNode {
+  node(id: MemberId): InteractionNode {
     const node = this.nodes[id - 1]
     if (node === undefined) throw new ScriptError(`there is no node ${id}`)
     return node
   }
 
   /** Removes the messages to a node from those under way, optionally only one type, and returns them. */
-  take(to: NodeId, isWanted: (message: Message) => boolean): readonly Message[] {
+  take(to: MemberId, isWanted: (message: Message) => boolean): readonly Message[] {
     const isTaken = (message: Message) => message.to === to && isWanted(message)
     const taken = this.messages.filter(isTaken)
     this.messages = this.messages.filter(message => !isTaken(message))

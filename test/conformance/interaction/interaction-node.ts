@@ -1,7 +1,7 @@
 import { decodeConfChange } from '../../../src/consensus/core/conf-change.js'
 import type { Message } from '../../../src/consensus/core/message.js'
 import type { RaftDefaults } from '../../../src/consensus/core/options.js'
-import { RawNode } from '../../../src/consensus/core/raw-node.js'
+import { RaftCore } from '../../../src/consensus/core/raft-core.js'
 import type { TraceSink } from '../../../src/consensus/core/trace.js'
 import {
   type ConfState,
@@ -10,7 +10,7 @@ import {
   type HardState,
   type Index,
   isEmptyHardState,
-  type NodeId,
+  type MemberId,
   type SnapshotMeta
 } from '../../../src/consensus/core/types.js'
 import { MemoryStorage } from './memory-storage.js'
@@ -29,7 +29,7 @@ export interface NodeSettings {
 
 /** A Raft node with its disk, its state machine, and the waiting work of its storage threads. */
 export class InteractionNode {
-  raw: RawNode
+  raw: RaftCore
   readonly storage: MemoryStorage
   appendWork: Message[] = []
   applyWork: Message[] = []
@@ -38,7 +38,7 @@ export class InteractionNode {
   offered: HistoryItem | undefined
 
   constructor(
-    readonly id: NodeId,
+    readonly id: MemberId,
     private readonly settings: NodeSettings
   ) {
     this.history = [settings.start]
@@ -85,9 +85,9 @@ export class InteractionNode {
     this.raw = this.#start(meta.index, meta.conf)
   }
 
-  #start(applied: Index, conf: ConfState): RawNode {
+  #start(applied: Index, conf: ConfState): RaftCore {
     const { options, trace } = this.settings
-    return new RawNode({
+    return new RaftCore({
       ...options,
       id: this.id,
       log: this.storage,

@@ -1,7 +1,7 @@
-import type { Index, NodeId } from '../../../src/consensus/core/types.js'
+import type { Index, MemberId } from '../../../src/consensus/core/types.js'
 
 /** Draws the acknowledged index of each voter as a bar. A longer bar means a higher index. */
-export function drawQuorum(voters: ReadonlySet<NodeId>, known: ReadonlyMap<NodeId, Index>): string {
+export function drawQuorum(voters: ReadonlySet<MemberId>, known: ReadonlyMap<MemberId, Index>): string {
   const count = voters.size
   if (count === 0) return '<empty majority quorum>'
   const bars = barLengths(voters, known)
@@ -18,10 +18,13 @@ export function drawQuorum(voters: ReadonlySet<NodeId>, known: ReadonlyMap<NodeI
 }
 
 /** The length of each bar is the number of voters with a lower index. */
-function barLengths(voters: ReadonlySet<NodeId>, known: ReadonlyMap<NodeId, Index>): Map<NodeId, number> {
-  const indexOf = (id: NodeId) => known.get(id) ?? 0
+function barLengths(
+  voters: ReadonlySet<MemberId>,
+  known: ReadonlyMap<MemberId, Index>
+): Map<MemberId, number> {
+  const indexOf = (id: MemberId) => known.get(id) ?? 0
   const sorted = [...voters].sort((a, b) => indexOf(a) - indexOf(b) || a - b)
-  const bars = new Map<NodeId, number>()
+  const bars = new Map<MemberId, number>()
   let length = 0
   sorted.forEach((id, i) => {
     if (i > 0 && indexOf(id) > indexOf(sorted[i - 1]!)) length = i

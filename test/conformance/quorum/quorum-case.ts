@@ -1,13 +1,13 @@
-import type { NodeId } from '../../../src/consensus/core/types.js'
+import type { MemberId } from '../../../src/consensus/core/types.js'
 import { type Arguments, toInteger } from '../script/arguments.js'
 import { ScriptError } from '../script/script-error.js'
 
 export interface QuorumCase {
-  readonly incoming: ReadonlySet<NodeId>
+  readonly incoming: ReadonlySet<MemberId>
   /** Undefined if the configuration is not joint. */
-  readonly outgoing: ReadonlySet<NodeId> | undefined
+  readonly outgoing: ReadonlySet<MemberId> | undefined
   /** The voters of both halves without duplicates, in the order in which they get their values. */
-  readonly ids: readonly NodeId[]
+  readonly ids: readonly MemberId[]
   readonly indexes: readonly string[]
   readonly votes: readonly string[]
 }
@@ -26,7 +26,7 @@ export function readQuorumCase(args: Arguments): QuorumCase {
   }
 }
 
-function readOutgoing(args: Arguments): ReadonlySet<NodeId> {
+function readOutgoing(args: Arguments): ReadonlySet<MemberId> {
   const words = args.values('cfgj')
   if (!words.includes('zero')) return new Set(args.ids('cfgj'))
   if (words.length > 1) throw new ScriptError("cannot mix 'zero' into a configuration")

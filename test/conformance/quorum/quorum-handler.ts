@@ -1,6 +1,6 @@
 import { jointCommitted, jointVote } from '../../../src/consensus/core/joint.js'
 import { majorityCommitted, majorityVote, VoteResult } from '../../../src/consensus/core/majority.js'
-import { type Index, type NodeId, UNLIMITED } from '../../../src/consensus/core/types.js'
+import { type Index, type MemberId, UNLIMITED } from '../../../src/consensus/core/types.js'
 import type { ScriptHandler } from '../script/replay.js'
 import type { Directive } from '../script/script.js'
 import { ScriptError } from '../script/script-error.js'
@@ -25,7 +25,7 @@ export class QuorumHandler implements ScriptHandler {
 
 function committed(quorum: QuorumCase): string {
   const known = byVoter(quorum.ids, quorum.indexes, Number)
-  const acknowledged = (id: NodeId) => known.get(id)
+  const acknowledged = (id: MemberId) => known.get(id)
   const { incoming, outgoing } = quorum
   const union = new Set([...incoming, ...(outgoing ?? [])])
   const drawing = drawQuorum(union, known)
@@ -39,8 +39,12 @@ function committed(quorum: QuorumCase): string {
 }
 
 /** Prints a line for each alternative calculation that has another result. */
-function checkMajority(voters: ReadonlySet<NodeId>, known: ReadonlyMap<NodeId, Index>, index: Index): string {
-  const acknowledged = (id: NodeId) => known.get(id)
+function checkMajority(
+  voters: ReadonlySet<MemberId>,
+  known: ReadonlyMap<MemberId, Index>,
+  index: Index
+): string {
+  const acknowledged = (id: MemberId) => known.get(id)
   let lines = difference(index, countedCommitted(voters, acknowledged), 'via alternative computation')
   lines += difference(index, jointCommitted(voters, new Set(), acknowledged), 'via zero-joint quorum')
   lines += difference(index, jointCommitted(voters, voters, acknowledged), 'via self-joint quorum')
@@ -68,7 +72,7 @@ const VOTE_NAMES: Record<VoteResult, string> = {
 
 function vote({ ids, votes, incoming, outgoing }: QuorumCase): string {
   const known = byVoter(ids, votes, value => value === 'y')
-  const of = (id: NodeId) => known.get(id)
+  const of = (id: MemberId) => known.get(id)
   if (outgoing === undefined) return `${VOTE_NAMES[majorityVote(incoming, of)]}\n`
   const result = VOTE_NAMES[jointVote(incoming, outgoing, of)]
   const swapped = VOTE_NAMES[jointVote(outgoing, incoming, of)]
@@ -77,11 +81,11 @@ function vote({ ids, votes, incoming, outgoing }: QuorumCase): string {
 
 /** `_` stands for a voter whose value is unknown. */
 function byVoter<T>(
-  ids: readonly NodeId[],
+  ids: readonly MemberId[],
   values: readonly string[],
   read: (value: string) => T
-): Map<NodeId, T> {
-  const known = new Map<NodeId, T>()
+): Map<MemberId, T> {
+  const known = new Map<MemberId, T>()
   ids.forEach((id, i) => {
     if (values[i] !== '_') known.set(id, read(values[i]!))
   })

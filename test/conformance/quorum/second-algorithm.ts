@@ -1,9 +1,9 @@
-import { type Index, type NodeId, UNLIMITED } from '../../../src/consensus/core/types.js'
+import { type Index, type MemberId, UNLIMITED } from '../../../src/consensus/core/types.js'
 
 /** Finds the committed index by counting, for each acknowledged index, the voters that have at least this index. */
 export function countedCommitted(
-  voters: ReadonlySet<NodeId>,
-  acknowledged: (id: NodeId) => Index | undefined
+  voters: ReadonlySet<MemberId>,
+  acknowledged: (id: MemberId) => Index | undefined
 ): Index {
   if (voters.size === 0) return UNLIMITED
   const indexes = [...voters].map(id => acknowledged(id) ?? 0)

@@ -225,7 +225,7 @@ t.test(
     leader.tick(E - 1)
     leader.raw.applyConfChange(2, {
       transition: Transition.auto,
-      changes: [{ type: ConfChangeType.addVoter, node: 2 }],
+      changes: [{ type: ConfChangeType.addVoter, memberId: 2 }],
       context: Buffer.alloc(0)
     })
     leader.tick()

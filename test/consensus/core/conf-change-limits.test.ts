@@ -6,8 +6,8 @@ import { Role } from '../../../src/consensus/core/types.js'
 import { confState, leaderOf, node } from './support/harness.js'
 
 const NO_CONTEXT = Buffer.alloc(0)
-const add = (id: number) => ({ type: ConfChangeType.addVoter, node: id })
-const remove = (id: number) => ({ type: ConfChangeType.removeNode, node: id })
+const add = (id: number) => ({ type: ConfChangeType.addVoter, memberId: id })
+const remove = (id: number) => ({ type: ConfChangeType.removeNode, memberId: id })
 
 t.test(
   'two voters at once can change only in a joint configuration, and a refused change has no effect',

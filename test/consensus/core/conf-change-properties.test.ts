@@ -10,17 +10,17 @@ import {
 } from '../../../src/consensus/core/conf-change.js'
 import { restoreConfig } from '../../../src/consensus/core/restore.js'
 import { ProgressTracker } from '../../../src/consensus/core/tracker.js'
-import type { ConfState, NodeId } from '../../../src/consensus/core/types.js'
+import type { ConfState, MemberId } from '../../../src/consensus/core/types.js'
 import { describeProgress } from '../../conformance/confchange/describe-progress.js'
 
 const RUNS = 1000
 const LAST_INDEX = 10
 const LIMITS = { inflightMessagesMax: 10, inflightBytesMax: 1000 }
 /** No change affects this voter, so that there is always one. */
-const ANCHOR: NodeId = 100
+const ANCHOR: MemberId = 100
 
 const type = fc.constantFrom(...Object.values(ConfChangeType))
-const step: fc.Arbitrary<ConfChangeStep> = fc.record({ type, node: fc.integer({ min: 0, max: 8 }) })
+const step: fc.Arbitrary<ConfChangeStep> = fc.record({ type, memberId: fc.integer({ min: 0, max: 8 }) })
 const steps = fc.array(step, { maxLength: 12 })
 const changerOf = (tracker: ProgressTracker) => new Changer(tracker, LAST_INDEX)
 const describe = (tracker: ProgressTracker) => `${tracker.config}\n${describeProgress(tracker)}`
@@ -37,9 +37,9 @@ function jointly(
   return changerOf(changerOf(start).enterJoint({ transition, changes })).leaveJoint()
 }
 
-const add = (node: NodeId) => ({ type: ConfChangeType.addVoter, node })
-const learn = (node: NodeId) => ({ type: ConfChangeType.addLearner, node })
-const remove = (node: NodeId) => ({ type: ConfChangeType.removeNode, node })
+const add = (memberId: MemberId) => ({ type: ConfChangeType.addVoter, memberId })
+const learn = (memberId: MemberId) => ({ type: ConfChangeType.addLearner, memberId })
+const remove = (memberId: MemberId) => ({ type: ConfChangeType.removeNode, memberId })
 
 t.test('changes one by one and in one joint step lead to the same configuration', async t => {
   const property = fc.property(steps, steps, (before, changes) => {
@@ -108,7 +108,7 @@ t.test('a stored configuration is restored as it was, and as changes would have 
 t.test('a change survives its encoding', async t => {
   const change = fc.record({
     transition: fc.constantFrom(...Object.values(Transition)),
-    changes: fc.array(fc.record({ type, node: fc.integer({ min: 0, max: 2 ** 32 - 1 }) })),
+    changes: fc.array(fc.record({ type, memberId: fc.integer({ min: 0, max: 2 ** 32 - 1 }) })),
     context: fc.uint8Array().map(bytes => Buffer.from(bytes))
   })
   fc.assert(

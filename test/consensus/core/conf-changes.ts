@@ -1,15 +1,15 @@
 import { type ConfChange, ConfChangeType, Transition } from '../../../src/consensus/core/conf-change.js'
-import { type ConfState, type NodeId, UNLIMITED } from '../../../src/consensus/core/types.js'
+import { type ConfState, type MemberId, UNLIMITED } from '../../../src/consensus/core/types.js'
 import type { TestNode } from './support/harness.js'
 
-export type Step = [keyof typeof ConfChangeType, NodeId]
+export type Step = [keyof typeof ConfChangeType, MemberId]
 
 export function change(...steps: Step[]): ConfChange {
   return changeBy(Transition.auto, ...steps)
 }
 
 export function changeBy(transition: number, ...steps: Step[]): ConfChange {
-  const changes = steps.map(([type, id]) => ({ type: ConfChangeType[type], node: id }))
+  const changes = steps.map(([type, id]) => ({ type: ConfChangeType[type], memberId: id }))
   return { transition, changes, context: Buffer.alloc(0) }
 }
 

@@ -80,14 +80,14 @@ t.test('a node that is removed or demoted stops campaigning, and one that is pro
     const member = node({ voters: [1, 2, 3] })
     member.raw.applyConfChange(1, {
       transition: Transition.auto,
-      changes: [{ type, node: 1 }],
+      changes: [{ type, memberId: 1 }],
       context: NO_CONTEXT
     })
     t.same(provoke(member), [])
     t.equal(member.raft.role, Role.follower)
   }
   const learner = node({ voters: [2, 3], learners: [1] })
-  const changes = [{ type: ConfChangeType.addVoter, node: 1 }]
+  const changes = [{ type: ConfChangeType.addVoter, memberId: 1 }]
   learner.raw.applyConfChange(1, { transition: Transition.auto, changes, context: NO_CONTEXT })
   learner.tick(learner.options.electionTicksMax)
   t.same(typesOf(learner.take()), ['vote', 'vote'])
@@ -110,7 +110,7 @@ function withUnappliedChange(kind: number): Network {
   net.campaign(1)
   net.beat(1)
   for (const member of net.nodes.values()) member.holdApplies = true
-  const changes = [{ type: ConfChangeType.removeNode, node: 3 }]
+  const changes = [{ type: ConfChangeType.removeNode, memberId: 3 }]
   net.at(1).raw.proposeConfChange({ transition: Transition.auto, changes, context: NO_CONTEXT }, kind)
   net.pump()
   net.beat(1)

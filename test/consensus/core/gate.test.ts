@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { GateRule } from '../../../src/consensus/core/gate.js'
 import { drawElectionTimeout } from '../../../src/consensus/core/ticks.js'
-import { type Index, type NodeId, Role, type Term } from '../../../src/consensus/core/types.js'
+import { type Index, type MemberId, Role, type Term } from '../../../src/consensus/core/types.js'
 import { change, type Step } from './conf-changes.js'
 import { ack, only, progressOf } from './peers.js'
 import { message, type NodeOptions, network, node, type TestNode } from './support/harness.js'
@@ -9,7 +9,7 @@ import { message, type NodeOptions, network, node, type TestNode } from './suppo
 const NO_GATE: GateRule = { members: [], required: 0 }
 
 /** Nodes 1, 2 and 3 are primaries. The active backups are learners, and the gate needs their confirmation. */
-function gated(backups: NodeId[], required: number, options: NodeOptions = {}): TestNode {
+function gated(backups: MemberId[], required: number, options: NodeOptions = {}): TestNode {
   const leader = node({ learners: backups, ...options }).becomeLeader()
   leader.raw.setGate({ members: backups, required })
   for (const id of [2, 3, ...backups]) ack(leader, id, leader.raft.log.lastIndex)
@@ -108,7 +108,7 @@ t.test(
 )
 
 t.test('when two backups are required, one is not enough', async t => {
-  const rows: [members: NodeId[], required: number, confirmed: NodeId[], isCommitted: boolean][] = [
+  const rows: [members: MemberId[], required: number, confirmed: MemberId[], isCommitted: boolean][] = [
     [[4, 5], 2, [4], false],
     [[4, 5], 2, [5], false],
     [[4, 5], 2, [4, 5], true],
@@ -163,8 +163,8 @@ t.test('the gate holds across joint configurations and changes between primary a
   const rows: [
     name: string,
     options: NodeOptions,
-    gate: NodeId[],
-    confirmed: NodeId[],
+    gate: MemberId[],
+    confirmed: MemberId[],
     isCommitted: boolean
   ][] = [
     ['a backup that becomes a primary stays in the gate while joint', joint, [4], [2, 3], false],

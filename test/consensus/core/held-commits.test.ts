@@ -81,7 +81,7 @@ t.test('the commit of a configuration change is not held back', async t => {
   const leader = leading()
   leader.holdApplies = true
   leader.raw.proposeConfChange(
-    { transition: 0, changes: [{ type: 1, node: 3 }], context: Buffer.alloc(0) },
+    { transition: 0, changes: [{ type: 1, memberId: 3 }], context: Buffer.alloc(0) },
     EntryKind.confChange
   )
   const last = leader.raft.log.lastIndex

@@ -37,7 +37,7 @@ t.test(
     acknowledge()
     t.equal(leader.propose('0123456789'), undefined)
     leader.settle()
-    const changes = [{ type: ConfChangeType.addLearner, node: 4 }]
+    const changes = [{ type: ConfChangeType.addLearner, memberId: 4 }]
     const change = { transition: Transition.auto, changes, context: Buffer.alloc(0) }
     t.equal(leader.raw.proposeConfChange(change), 'dropped')
     acknowledge()

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { encodeConfChange } from '../../../src/consensus/core/conf-change.js'
-import { EntryKind, type NodeId, Role } from '../../../src/consensus/core/types.js'
+import { EntryKind, type MemberId, Role } from '../../../src/consensus/core/types.js'
 import { apply, change } from './conf-changes.js'
 import { ack, heartbeatAnswer, only, progressOf, refuse, replicating } from './peers.js'
 import { confState, message, network, node } from './support/harness.js'
@@ -9,7 +9,7 @@ t.test(
   'a joint configuration needs a majority of both halves to commit, to elect, and to keep its leader',
   async t => {
     const joint = { voters: [1, 2, 3], outgoing: [1, 4, 5] }
-    const rows: [supporters: NodeId[], isEnough: boolean][] = [
+    const rows: [supporters: MemberId[], isEnough: boolean][] = [
       [[], false],
       [[2], false],
       [[2, 3], false],

@@ -7,7 +7,7 @@ import {
   LEAVE_JOINT,
   Transition
 } from '../../../src/consensus/core/conf-change.js'
-import { type ConfState, EntryKind, type NodeId } from '../../../src/consensus/core/types.js'
+import { type ConfState, EntryKind, type MemberId } from '../../../src/consensus/core/types.js'
 import { apply, change, changeBy, lastEntry, type Step } from './conf-changes.js'
 import { ack, only, replicating } from './peers.js'
 import { confState, message, network, node } from './support/harness.js'
@@ -15,7 +15,7 @@ import { confState, message, network, node } from './support/harness.js'
 t.test('nodes are added, removed, promoted and demoted, but the last voter cannot be removed', async t => {
   const rows: [
     name: string,
-    start: { voters: NodeId[]; learners?: NodeId[] },
+    start: { voters: MemberId[]; learners?: MemberId[] },
     steps: Step[],
     conf: ConfState
   ][] = [

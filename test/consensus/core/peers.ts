@@ -1,17 +1,17 @@
 import type { Message } from '../../../src/consensus/core/message.js'
 import type { Progress } from '../../../src/consensus/core/progress.js'
-import type { Index, NodeId } from '../../../src/consensus/core/types.js'
+import type { Index, MemberId } from '../../../src/consensus/core/types.js'
 import { message, nameOf, type TestNode } from './support/harness.js'
 
 /** A peer acknowledges everything up to `index`. Returns what the leader then sends. */
-export function ack(leader: TestNode, from: NodeId, index: Index): Message[] {
+export function ack(leader: TestNode, from: MemberId, index: Index): Message[] {
   return leader.answer(message('appendResponse', { from, term: leader.raft.term, index }))
 }
 
 /** A peer rejects an append because it has no matching entry at `index`. The logs may agree at `hint`. */
 export function refuse(
   leader: TestNode,
-  from: NodeId,
+  from: MemberId,
   index: Index,
   hint: { index: Index; term: number }
 ): Message[] {
@@ -21,24 +21,24 @@ export function refuse(
   )
 }
 
-export function heartbeatAnswer(leader: TestNode, from: NodeId): Message[] {
+export function heartbeatAnswer(leader: TestNode, from: MemberId): Message[] {
   return leader.answer(message('heartbeatResponse', { from, term: leader.raft.term }))
 }
 
-export function progressOf(leader: TestNode, id: NodeId): Progress {
+export function progressOf(leader: TestNode, id: MemberId): Progress {
   const progress = leader.raft.tracker.progress.get(id)
   if (progress === undefined) throw new Error(`no progress for ${id}`)
   return progress
 }
 
 /** Brings peers into state `replicate`, in which appends follow each other without waiting. */
-export function replicating(leader: TestNode, ...peers: NodeId[]): TestNode {
+export function replicating(leader: TestNode, ...peers: MemberId[]): TestNode {
   for (const id of peers) ack(leader, id, leader.raft.log.lastIndex)
   return leader.settle()
 }
 
 /** Messages of one type, and to one peer if `to` is given. */
-export function only(messages: readonly Message[], type: string, to?: NodeId): Message[] {
+export function only(messages: readonly Message[], type: string, to?: MemberId): Message[] {
   return messages.filter(each => nameOf(each.type) === type && (to === undefined || each.to === to))
 }
 

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { jointCommitted, jointVote } from '../../../src/consensus/core/joint.js'
 import { majorityCommitted, majorityVote, VoteResult } from '../../../src/consensus/core/majority.js'
-import type { Index, NodeId } from '../../../src/consensus/core/types.js'
+import type { Index, MemberId } from '../../../src/consensus/core/types.js'
 import { countedCommitted } from '../../conformance/quorum/second-algorithm.js'
 
 const RUNS = 50_000
@@ -23,7 +23,7 @@ function check<A, B, C>(
 t.test('the committed index of a quorum is the same that simple counting finds', async t => {
   t.doesNotThrow(() =>
     check([half, half, acknowledgements], (incoming, outgoing, known) => {
-      const acknowledged = (id: NodeId) => known.get(id)
+      const acknowledged = (id: MemberId) => known.get(id)
       const first = countedCommitted(incoming, acknowledged)
       const second = countedCommitted(outgoing, acknowledged)
       return (
@@ -37,8 +37,8 @@ t.test('the committed index of a quorum is the same that simple counting finds',
 t.test('more acknowledgements never lower the committed index', async t => {
   t.doesNotThrow(() =>
     check([half, acknowledgements, fc.tuple(id, fc.nat(5))], (voters, known, [one, more]) => {
-      const before = (id: NodeId) => known.get(id)
-      const after = (id: NodeId): Index | undefined =>
+      const before = (id: MemberId) => known.get(id)
+      const after = (id: MemberId): Index | undefined =>
         id === one ? (known.get(id) ?? 0) + more : known.get(id)
       return majorityCommitted(voters, after) >= majorityCommitted(voters, before)
     })
@@ -48,7 +48,7 @@ t.test('more acknowledgements never lower the committed index', async t => {
 t.test('an election is decided exactly when the missing answers cannot change it', async t => {
   t.doesNotThrow(() =>
     check([half, half, answers], (incoming, outgoing, known) => {
-      const of = (id: NodeId) => known.get(id)
+      const of = (id: MemberId) => known.get(id)
       return (
         majorityVote(incoming, of) === outcome([incoming], known) &&
         jointVote(incoming, outgoing, of) === outcome([incoming, outgoing], known)
@@ -58,7 +58,10 @@ t.test('an election is decided exactly when the missing answers cannot change it
 })
 
 /** The expected result: tries the missing answers as all rejected, and as all granted. */
-function outcome(halves: readonly ReadonlySet<NodeId>[], known: ReadonlyMap<NodeId, boolean>): VoteResult {
+function outcome(
+  halves: readonly ReadonlySet<MemberId>[],
+  known: ReadonlyMap<MemberId, boolean>
+): VoteResult {
   const isWonWith = (missing: boolean) =>
     halves.every(voters => {
       const granted = [...voters].filter(id => known.get(id) ?? missing).length

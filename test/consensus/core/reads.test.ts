@@ -187,7 +187,7 @@ t.test('a change to fewer voters confirms the waiting reads that have enough ans
   const remove = (gone: number) =>
     leader.raw.applyConfChange(index++, {
       transition: Transition.auto,
-      changes: [{ type: ConfChangeType.removeNode, node: gone }],
+      changes: [{ type: ConfChangeType.removeNode, memberId: gone }],
       context: Buffer.alloc(0)
     })
   remove(5)
@@ -209,7 +209,7 @@ t.test('an answer of a removed node does not confirm a read', async t => {
   ] as const) {
     leader.raw.applyConfChange(index, {
       transition: Transition.auto,
-      changes: [{ type: ConfChangeType.removeNode, node: gone }],
+      changes: [{ type: ConfChangeType.removeNode, memberId: gone }],
       context: Buffer.alloc(0)
     })
   }

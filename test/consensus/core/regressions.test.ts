@@ -75,7 +75,7 @@ t.test('a node that does not know of its demotion cannot disturb the group (hash
   const net = network([{}, {}, {}, {}], PRODUCTION)
   net.campaign(1)
   net.isolate(4)
-  const changes = [{ type: ConfChangeType.addLearner, node: 4 }]
+  const changes = [{ type: ConfChangeType.addLearner, memberId: 4 }]
   net.at(1).raw.proposeConfChange({ transition: Transition.auto, changes, context: NO_CONTEXT })
   net.pump()
   t.same(net.at(1).raw.confState.learners, [4])
@@ -134,7 +134,7 @@ t.test(
   async t => {
     const add = (id: number) => ({
       transition: Transition.auto,
-      changes: [{ type: ConfChangeType.addLearner, node: id }],
+      changes: [{ type: ConfChangeType.addLearner, memberId: id }],
       context: NO_CONTEXT
     })
     const member = node().becomeFollower(1, 2)
@@ -224,7 +224,7 @@ t.test(
 
 t.test('no configuration change before a commit in the term of the leader (Axon Server)', async t => {
   const leader = node({ terms: [1, 1], commit: 1, applied: 1 }).becomeLeader()
-  const changes = [{ type: ConfChangeType.addVoter, node: 4 }]
+  const changes = [{ type: ConfChangeType.addVoter, memberId: 4 }]
   const change = { transition: Transition.auto, changes, context: NO_CONTEXT }
   leader.raw.proposeConfChange(change)
   leader.settle()

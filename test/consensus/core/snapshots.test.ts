@@ -266,7 +266,7 @@ t.test('a leader offers a peer only a snapshot that contains it', async t => {
   const leader = leaderAbove(snapshotMeta(11, 11, confState([1])))
   leader.raw.applyConfChange(12, {
     transition: Transition.auto,
-    changes: [{ type: ConfChangeType.addVoter, node: 2 }],
+    changes: [{ type: ConfChangeType.addVoter, memberId: 2 }],
     context: Buffer.alloc(0)
   })
   leader.settle()
@@ -323,7 +323,7 @@ t.test(
   async t => {
     const change = encodeConfChange({
       transition: Transition.auto,
-      changes: [{ type: ConfChangeType.removeNode, node: 2 }],
+      changes: [{ type: ConfChangeType.removeNode, memberId: 2 }],
       context: Buffer.alloc(0)
     })
     const stored = [entry(1, 1, 'a'), entry(2, 1, change, EntryKind.confChange), entry(3, 1, 'b')]

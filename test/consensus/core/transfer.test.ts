@@ -210,7 +210,7 @@ t.test('proposals are refused while a transfer runs', async t => {
   const last = leader.raft.log.lastIndex
   leader.raw.transferLeadership(3)
   t.equal(leader.propose('x'), 'dropped')
-  const changes = [{ type: ConfChangeType.addLearner, node: 4 }]
+  const changes = [{ type: ConfChangeType.addLearner, memberId: 4 }]
   const change = { transition: Transition.auto, changes, context: NO_CONTEXT }
   t.equal(leader.raw.proposeConfChange(change), 'dropped')
   t.equal(leader.raft.log.lastIndex, last)
@@ -235,14 +235,14 @@ t.test('a transfer to a node that is removed or demoted is aborted', async t => 
   for (const [type, transition, target, ends] of rows) {
     const leader = leaderOf(3)
     leader.raw.transferLeadership(3)
-    leader.raw.applyConfChange(2, { transition, changes: [{ type, node: target }], context: NO_CONTEXT })
+    leader.raw.applyConfChange(2, { transition, changes: [{ type, memberId: target }], context: NO_CONTEXT })
     t.equal(leader.raft.leadTransferee, ends ? 0 : 3, `type ${type} for ${target}`)
   }
 })
 
 t.test('a transfer to a demoted voter ends when the joint configuration is left', async t => {
   const leader = leaderOf(3)
-  const demote = [{ type: ConfChangeType.addLearner, node: 3 }]
+  const demote = [{ type: ConfChangeType.addLearner, memberId: 3 }]
   const change = { transition: Transition.jointExplicit, changes: demote, context: NO_CONTEXT }
   leader.raw.applyConfChange(2, change)
   leader.raw.transferLeadership(3)

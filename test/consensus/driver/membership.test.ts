@@ -252,7 +252,7 @@ t.test('a change of members waits until a fact that was proposed before is appli
     from === 'd' || message.type !== MessageType.appendResponse
   cluster.a.consensus.raftOf(GROUP)!.proposeConfChange({
     transition: Transition.auto,
-    changes: [{ type: ConfChangeType.update, node: 1 }],
+    changes: [{ type: ConfChangeType.update, memberId: 1 }],
     context: Buffer.alloc(0)
   })
   cluster.network.heal()

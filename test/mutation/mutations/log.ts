@@ -162,7 +162,7 @@ export const LOG = [
       'log'
     ]
   ]),
-  ...mutationsOf('raw-node', [
+  ...mutationsOf('raft-core', [
     [
       'answers of strangers are heard',
       'isResponse(type) && !isFromStorage && !this.raft.tracker.progress.has(from)',

@@ -1,5 +1,5 @@
 import { type ConfChangeStep, ConfChangeType, Transition } from '../../../src/consensus/core/conf-change.js'
-import type { NodeId } from '../../../src/consensus/core/types.js'
+import type { MemberId } from '../../../src/consensus/core/types.js'
 import { PARTITIONS } from '../world/network.js'
 import { between, pick, randomFor } from '../world/randoms.js'
 import type { CoreNode } from './core-node.js'
@@ -133,39 +133,39 @@ export class CoreNemesis {
   /** Draws changes that leave at least one voter and change each member at most once. */
   #drawChanges(leader: CoreNode): ConfChangeStep[] {
     const { voters, learners } = leader.raw!.raft.tracker.config
-    const touched = new Set<NodeId>()
+    const touched = new Set<MemberId>()
     const changes: ConfChangeStep[] = []
     let votersLeft = voters.size
     const count = this.#random.chance(0.6) ? 1 : between(this.#random, 2, 3)
     for (let i = 0; i < count; i++) {
       const step = this.#drawStep([...voters], [...learners])
-      if (step === undefined || touched.has(step.node)) continue
-      const isVoter = voters.has(step.node)
+      if (step === undefined || touched.has(step.memberId)) continue
+      const isVoter = voters.has(step.memberId)
       const losesVoter = isVoter && step.type !== ConfChangeType.addVoter
       if (losesVoter && votersLeft === 1) continue
       if (losesVoter) votersLeft--
-      touched.add(step.node)
+      touched.add(step.memberId)
       changes.push(step)
     }
     return changes
   }
 
-  #drawStep(voters: readonly NodeId[], learners: readonly NodeId[]): ConfChangeStep | undefined {
+  #drawStep(voters: readonly MemberId[], learners: readonly MemberId[]): ConfChangeStep | undefined {
     const random = this.#random
     const members = [...voters, ...learners]
     const isFull = members.length >= MEMBERS_MAX
     const what = random.below(5)
     if (what === 0 && !isFull) {
-      return { type: ConfChangeType.addLearner, node: this.world.addNode(random.chance(0.3)).id }
+      return { type: ConfChangeType.addLearner, memberId: this.world.addNode(random.chance(0.3)).id }
     }
     if (what === 1 && !isFull && voters.length < VOTERS_MAX) {
-      return { type: ConfChangeType.addVoter, node: this.world.addNode(false).id }
+      return { type: ConfChangeType.addVoter, memberId: this.world.addNode(false).id }
     }
     if (what === 2 && learners.length > 0 && voters.length < VOTERS_MAX) {
-      return { type: ConfChangeType.addVoter, node: pick(random, learners) }
+      return { type: ConfChangeType.addVoter, memberId: pick(random, learners) }
     }
-    if (what === 3) return { type: ConfChangeType.addLearner, node: pick(random, voters) }
-    if (members.length > 2) return { type: ConfChangeType.removeNode, node: pick(random, members) }
+    if (what === 3) return { type: ConfChangeType.addLearner, memberId: pick(random, voters) }
+    if (members.length > 2) return { type: ConfChangeType.removeNode, memberId: pick(random, members) }
     return undefined
   }
 

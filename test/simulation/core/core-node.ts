@@ -1,9 +1,9 @@
 import type { GateRule } from '../../../src/consensus/core/gate.js'
 import { type Message, MessageType } from '../../../src/consensus/core/message.js'
 import { RAFT_DEFAULTS } from '../../../src/consensus/core/options.js'
-import { RawNode } from '../../../src/consensus/core/raw-node.js'
+import { RaftCore } from '../../../src/consensus/core/raft-core.js'
 import type { Ready } from '../../../src/consensus/core/ready.js'
-import { type Entry, type NodeId, Role, type Term } from '../../../src/consensus/core/types.js'
+import { type Entry, type MemberId, Role, type Term } from '../../../src/consensus/core/types.js'
 import type { Register } from '../history/register.js'
 import { demand } from '../world/violation.js'
 import { ApplyQueue } from './apply-queue.js'
@@ -16,20 +16,20 @@ import { WriteQueue } from './write-queue.js'
 
 /** One member: the core of the product, a disk, and a register as its state machine. A crash leaves only the disk. */
 export class CoreNode {
-  raw: RawNode | undefined
+  raw: RaftCore | undefined
   #state: CoreState | undefined
   /** Changes with every start and crash, so that tasks of an earlier life are not run. */
   #life = 0
   #pausedUntil = 0
   #backlog: (() => void)[] = []
-  readonly #offered = new Map<NodeId, Checkpoint>()
+  readonly #offered = new Map<MemberId, Checkpoint>()
   readonly #incoming = new Map<number, Checkpoint>()
   readonly #cache: LogCache
   readonly #writes: WriteQueue
   readonly #applies: ApplyQueue
 
   constructor(
-    readonly id: NodeId,
+    readonly id: MemberId,
     readonly disk: CoreDisk,
     private readonly world: CoreWorld
   ) {
@@ -64,7 +64,7 @@ export class CoreNode {
       mustLoad: from => this.#cache.mustLoad(from),
       offer: peer => this.#offer(peer)
     })
-    this.raw = new RawNode({
+    this.raw = new RaftCore({
       ...RAFT_DEFAULTS,
       ...world.config.raft,
       id: this.id,
@@ -146,7 +146,7 @@ export class CoreNode {
   }
 
   /** A gate rule for the active backups among the learners. */
-  gateOf(learners: Iterable<NodeId>, required = this.world.config.minActiveBackups): GateRule {
+  gateOf(learners: Iterable<MemberId>, required = this.world.config.minActiveBackups): GateRule {
     const members = [...learners].filter(id => this.world.isBackup(id)).sort((a, b) => a - b)
     return { members, required }
   }
@@ -175,7 +175,7 @@ export class CoreNode {
     this.setGate(world.config.minActiveBackups)
   }
 
-  #perform(ready: Ready, raw: RawNode): void {
+  #perform(ready: Ready, raw: RaftCore): void {
     const { world, disk } = this
     const { entries, snapshot, committed, messages, append, apply, hard, reads } = ready
     for (const { index, context } of reads) {
@@ -239,7 +239,7 @@ export class CoreNode {
     return content
   }
 
-  #offer(peer: NodeId): Checkpoint | undefined {
+  #offer(peer: MemberId): Checkpoint | undefined {
     const { checkpoint } = this.disk
     const { voters, learners, outgoing } = checkpoint.conf
     const hasPeer = [voters, learners, outgoing].some(ids => ids.includes(peer))

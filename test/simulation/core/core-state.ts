@@ -1,5 +1,5 @@
 import { decodeConfChange } from '../../../src/consensus/core/conf-change.js'
-import type { RawNode } from '../../../src/consensus/core/raw-node.js'
+import type { RaftCore } from '../../../src/consensus/core/raft-core.js'
 import { type ConfState, type Entry, EntryKind, type Term } from '../../../src/consensus/core/types.js'
 import { operationOf, Register } from '../history/register.js'
 import type { Checkpoint } from './core-disk.js'
@@ -13,7 +13,7 @@ interface OpenRead {
 
 export interface CoreStateOptions {
   readonly node: CoreNode
-  readonly raw: RawNode
+  readonly raw: RaftCore
   readonly world: CoreWorld
 }
 

@@ -1,6 +1,6 @@
 import type { Message } from '../../../src/consensus/core/message.js'
 import type { TraceSink } from '../../../src/consensus/core/trace.js'
-import type { ConfState, Entry, NodeId } from '../../../src/consensus/core/types.js'
+import type { ConfState, Entry, MemberId } from '../../../src/consensus/core/types.js'
 import { HistoryChecker } from '../history/checker.js'
 import type { LoggedValue } from '../history/operation.js'
 import { EMPTY_REGISTER } from '../history/register.js'
@@ -23,7 +23,7 @@ const PADDING_BYTES_MAX = 200
 export class CoreWorld {
   readonly clock = new VirtualClock()
   readonly hash = new TraceHash()
-  readonly nodes = new Map<NodeId, CoreNode>()
+  readonly nodes = new Map<MemberId, CoreNode>()
   readonly observer: Observer
   readonly network: SimulatedNetwork
   readonly checker = new HistoryChecker()
@@ -33,8 +33,8 @@ export class CoreWorld {
   readonly clockRandom
   readonly electionRandom: () => number
   readonly #snapshotRandom
-  readonly #stalledDisks = new Map<NodeId, number>()
-  readonly #backups = new Set<NodeId>()
+  readonly #stalledDisks = new Map<MemberId, number>()
+  readonly #backups = new Set<MemberId>()
   #isCalm = false
   #nextId = 1
 
@@ -76,7 +76,7 @@ export class CoreWorld {
     this.network.heal()
   }
 
-  isBackup(id: NodeId): boolean {
+  isBackup(id: MemberId): boolean {
     return this.#backups.has(id)
   }
 
@@ -123,11 +123,11 @@ export class CoreWorld {
     return this.#hasSnapshotFaults && this.#snapshotRandom.chance(0.3)
   }
 
-  stallDisk(id: NodeId, duration: number): void {
+  stallDisk(id: MemberId, duration: number): void {
     this.#stalledDisks.set(id, this.clock.now + duration)
   }
 
-  diskDelay(id: NodeId): number {
+  diskDelay(id: MemberId): number {
     const longest = this.#isCalm ? TICK / 2 : this.config.diskDelayMax * TICK
     const stalled = Math.max(0, (this.#stalledDisks.get(id) ?? 0) - this.clock.now)
     return 1 + stalled + this.diskRandom.below(longest)
@@ -153,11 +153,11 @@ export class CoreWorld {
     return this.config.faults.snapshot && !this.#isCalm
   }
 
-  #deliver(to: NodeId, message: Message, content: Checkpoint | undefined): void {
+  #deliver(to: MemberId, message: Message, content: Checkpoint | undefined): void {
     this.nodes.get(to)?.run(() => this.nodes.get(to)!.receive(message, content))
   }
 
-  #create(id: NodeId, checkpoint: Checkpoint): CoreNode {
+  #create(id: MemberId, checkpoint: Checkpoint): CoreNode {
     const disk = new CoreDisk(checkpoint)
     if (checkpoint.index > 0) disk.hardState = { term: checkpoint.term, vote: 0, commit: checkpoint.index }
     const node = new CoreNode(id, disk, this)

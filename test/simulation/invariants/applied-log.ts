@@ -1,5 +1,5 @@
 import type { ConfChange } from '../../../src/consensus/core/conf-change.js'
-import type { ConfState, Entry, Index, NodeId } from '../../../src/consensus/core/types.js'
+import type { ConfState, Entry, Index, MemberId } from '../../../src/consensus/core/types.js'
 import { demand } from '../world/violation.js'
 import { confKey, nextConf } from './conf-model.js'
 import type { KnownLog } from './known-log.js'
@@ -16,7 +16,7 @@ export class AppliedLog {
   changes = 0
   readonly #digests: (number | undefined)[] = []
   readonly #confs: KnownConf[] = []
-  readonly #applied = new Map<NodeId, Index>()
+  readonly #applied = new Map<MemberId, Index>()
   #highest: Index = 0
 
   constructor(private readonly known: KnownLog) {}
@@ -30,12 +30,12 @@ export class AppliedLog {
     return this.#highest
   }
 
-  appliedBy(node: NodeId): Index {
+  appliedBy(node: MemberId): Index {
     return this.#applied.get(node) ?? 0
   }
 
   /** Sets the state of a node after a start or an installed snapshot. */
-  loaded(node: NodeId, position: { index: Index; conf: ConfState; digest: number | undefined }): void {
+  loaded(node: MemberId, position: { index: Index; conf: ConfState; digest: number | undefined }): void {
     const { index, conf, digest } = position
     this.#applied.set(node, index)
     if (index === 0) return
@@ -49,7 +49,11 @@ export class AppliedLog {
   }
 
   /** Returns true if no other node has applied this entry before. */
-  applied(node: NodeId, { index, term }: Pick<Entry, 'index' | 'term'>, digest: number | undefined): boolean {
+  applied(
+    node: MemberId,
+    { index, term }: Pick<Entry, 'index' | 'term'>,
+    digest: number | undefined
+  ): boolean {
     const before = this.appliedBy(node)
     demand(
       index === before + 1,
@@ -70,7 +74,11 @@ export class AppliedLog {
   }
 
   /** The same for a state machine that gets only its own entries. The entries in between must be internal ones. */
-  appliedByMachine(node: NodeId, entry: Pick<Entry, 'index' | 'term'>, digest: number | undefined): boolean {
+  appliedByMachine(
+    node: MemberId,
+    entry: Pick<Entry, 'index' | 'term'>,
+    digest: number | undefined
+  ): boolean {
     const before = this.appliedBy(node)
     for (let index = before + 1; index < entry.index; index++) {
       demand(
@@ -84,7 +92,7 @@ export class AppliedLog {
   }
 
   /** Checks that the configuration of a node follows from its applied entries. */
-  configured(node: NodeId, index: Index, change: ConfChange, conf: ConfState): void {
+  configured(node: MemberId, index: Index, change: ConfChange, conf: ConfState): void {
     if (index <= this.known.beginning) return
     const last = this.#confs.at(-1)!
     if (index > last.index) {
@@ -105,7 +113,7 @@ export class AppliedLog {
     return this.#confs[0]!
   }
 
-  #checkDigest(node: NodeId, index: Index, digest: number | undefined): void {
+  #checkDigest(node: MemberId, index: Index, digest: number | undefined): void {
     if (digest === undefined) return
     const known = this.#digests[index]
     if (known === undefined) this.#digests[index] = digest

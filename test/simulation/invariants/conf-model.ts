@@ -1,5 +1,5 @@
 import { type ConfChange, ConfChangeType, Transition } from '../../../src/consensus/core/conf-change.js'
-import type { ConfState, NodeId } from '../../../src/consensus/core/types.js'
+import type { ConfState, MemberId } from '../../../src/consensus/core/types.js'
 import { demand } from '../world/violation.js'
 
 /** A second, simple implementation of Raft's membership rules: the configuration after a configuration entry. */
@@ -9,23 +9,23 @@ export function nextConf(conf: ConfState, { transition, changes }: ConfChange): 
   demand(conf.outgoing.length === 0, 'configuration', () => 'a change was applied to a joint configuration')
   const outgoing = isJoint ? conf.voters : []
   let { voters, learners, learnersNext } = conf
-  const without = (ids: readonly NodeId[], id: NodeId) => ids.filter(each => each !== id)
-  for (const { type, node } of changes) {
-    const isVoter = voters.includes(node)
+  const without = (ids: readonly MemberId[], id: MemberId) => ids.filter(each => each !== id)
+  for (const { type, memberId } of changes) {
+    const isVoter = voters.includes(memberId)
     const isKnown =
-      isVoter || learners.includes(node) || learnersNext.includes(node) || outgoing.includes(node)
+      isVoter || learners.includes(memberId) || learnersNext.includes(memberId) || outgoing.includes(memberId)
     if (type === ConfChangeType.addVoter) {
-      voters = [...without(voters, node), node]
-      learners = without(learners, node)
-      learnersNext = without(learnersNext, node)
+      voters = [...without(voters, memberId), memberId]
+      learners = without(learners, memberId)
+      learnersNext = without(learnersNext, memberId)
     } else if (type === ConfChangeType.removeNode && isKnown) {
-      voters = without(voters, node)
-      learners = without(learners, node)
-      learnersNext = without(learnersNext, node)
-    } else if (type === ConfChangeType.addLearner && !learners.includes(node)) {
-      voters = without(voters, node)
-      if (outgoing.includes(node)) learnersNext = [...without(learnersNext, node), node]
-      else learners = [...learners, node]
+      voters = without(voters, memberId)
+      learners = without(learners, memberId)
+      learnersNext = without(learnersNext, memberId)
+    } else if (type === ConfChangeType.addLearner && !learners.includes(memberId)) {
+      voters = without(voters, memberId)
+      if (outgoing.includes(memberId)) learnersNext = [...without(learnersNext, memberId), memberId]
+      else learners = [...learners, memberId]
     }
   }
   const autoLeave = isJoint && transition !== Transition.jointExplicit
@@ -57,7 +57,7 @@ function checkOverlap(before: ConfState, after: ConfState, isJoint: boolean): vo
 }
 
 function sorted(conf: ConfState): ConfState {
-  const up = (ids: readonly NodeId[]) => [...ids].sort((a, b) => a - b)
+  const up = (ids: readonly MemberId[]) => [...ids].sort((a, b) => a - b)
   return {
     voters: up(conf.voters),
     outgoing: up(conf.outgoing),

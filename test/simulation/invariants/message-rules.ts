@@ -1,13 +1,13 @@
 import { isLocal, type Message, MessageType } from '../../../src/consensus/core/message.js'
 import { messageName } from '../../../src/consensus/core/names.js'
-import type { NodeId } from '../../../src/consensus/core/types.js'
+import type { MemberId } from '../../../src/consensus/core/types.js'
 import { demand } from '../world/violation.js'
 import type { DurableLog } from './durable-log.js'
 
 const WITHOUT_TERM: ReadonlySet<number> = new Set([MessageType.propose, MessageType.readIndex])
 
 /** Checks a message when it is sent: it has a term if it needs one, and everything that it promises is on disk. */
-export function checkMessage(message: Message, sender: NodeId, disk: DurableLog): void {
+export function checkMessage(message: Message, sender: MemberId, disk: DurableLog): void {
   const { type, from, to, term } = message
   const name = () => `${messageName(type)} from ${from} to ${to} at term ${term}`
   demand(!isLocal(type), 'honest messages', () => `${name()} left its node`)

@@ -4,7 +4,7 @@ import {
   type Entry,
   EntryKind,
   type Index,
-  type NodeId,
+  type MemberId,
   Role,
   type Term
 } from '../../../src/consensus/core/types.js'
@@ -26,8 +26,8 @@ interface Seen {
 
 export interface ObserverOptions {
   /** The disk of a node, even while the node is down. */
-  disk(node: NodeId): DurableLog | undefined
-  isBackup(node: NodeId): boolean
+  disk(node: MemberId): DurableLog | undefined
+  isBackup(node: MemberId): boolean
   readonly entryBytesMax: number
 }
 
@@ -40,10 +40,10 @@ export class Observer {
   readonly known = new KnownLog()
   readonly applied = new AppliedLog(this.known)
   elections = 0
-  readonly #seen = new Map<NodeId, Seen>()
-  readonly #leaders = new Map<Term, NodeId>()
-  readonly #votes = new Map<NodeId, Map<Term, NodeId>>()
-  readonly #diskTerms = new Map<NodeId, { term: Term; commit: Index }>()
+  readonly #seen = new Map<MemberId, Seen>()
+  readonly #leaders = new Map<Term, MemberId>()
+  readonly #votes = new Map<MemberId, Map<Term, MemberId>>()
+  readonly #diskTerms = new Map<MemberId, { term: Term; commit: Index }>()
 
   constructor(private readonly options: ObserverOptions) {}
 
@@ -68,7 +68,7 @@ export class Observer {
   }
 
   /** The node returns with an empty disk. The observer still remembers its votes. */
-  wiped(node: NodeId): void {
+  wiped(node: MemberId): void {
     this.#diskTerms.delete(node)
   }
 
@@ -97,7 +97,7 @@ export class Observer {
    * Called when a batch is on disk. Each batch with entries contains the commit index, so no disk has two configuration entries above
    * it. A node that restarts with two of them could campaign among voters that were replaced long ago.
    */
-  persisted(node: NodeId, disk: DurableLog, confEntriesAboveCommit: number): void {
+  persisted(node: MemberId, disk: DurableLog, confEntriesAboveCommit: number): void {
     const { term, vote, commit } = disk.hardState
     const before = this.#diskTerms.get(node) ?? { term: 0, commit: 0 }
     demand(
@@ -118,7 +118,7 @@ export class Observer {
   }
 
   /** Checks that entries are on the node's own disk before they are applied. */
-  handedToApply(node: NodeId, entries: readonly Entry[], disk: DurableLog): void {
+  handedToApply(node: MemberId, entries: readonly Entry[], disk: DurableLog): void {
     for (const { index, term } of entries) {
       demand(
         holds(disk, index, term),
@@ -166,7 +166,7 @@ export class Observer {
     )
     this.#leaders.set(term, id)
     demand(isVoter(tracker.config, id), 'configuration', () => `node ${id} leads and is no voter`)
-    const hasVoted = (node: NodeId) => {
+    const hasVoted = (node: MemberId) => {
       const hard = this.options.disk(node)?.hardState
       return hard !== undefined && (hard.term > term || (hard.term === term && hard.vote === id))
     }
@@ -210,7 +210,7 @@ export class Observer {
       () => `leader ${id} commits ${commit}, a quorum has acknowledged ${quorum}`
     )
     const entryTerm = log.term(commit)!
-    const isStored = (node: NodeId) => {
+    const isStored = (node: MemberId) => {
       const disk = this.options.disk(node)
       return disk !== undefined && holds(disk, commit, entryTerm)
     }
@@ -239,8 +239,8 @@ export class Observer {
     checkProgress(raft, this.options.entryBytesMax)
   }
 
-  #voted(node: NodeId, term: Term, vote: NodeId): void {
-    const votes = this.#votes.get(node) ?? new Map<Term, NodeId>()
+  #voted(node: MemberId, term: Term, vote: MemberId): void {
+    const votes = this.#votes.get(node) ?? new Map<Term, MemberId>()
     this.#votes.set(node, votes)
     const before = votes.get(term)
     demand(before === undefined || before === vote, 'one vote per term', () => {
@@ -251,7 +251,7 @@ export class Observer {
 }
 
 /** Includes voters that will leave with the joint configuration. */
-function isVoter({ voters, outgoing }: GroupConfig, id: NodeId): boolean {
+function isVoter({ voters, outgoing }: GroupConfig, id: MemberId): boolean {
   return voters.has(id) || outgoing.has(id)
 }
 

@@ -1,13 +1,13 @@
 import type { GroupConfig } from '../../../src/consensus/core/group-config.js'
 import type { ProgressTracker } from '../../../src/consensus/core/tracker.js'
-import type { Index, NodeId } from '../../../src/consensus/core/types.js'
+import type { Index, MemberId } from '../../../src/consensus/core/types.js'
 
 /** A second implementation of majorities by counting, to detect errors in the core. */
-export function isMajorityOfBoth({ voters, outgoing }: GroupConfig, has: (id: NodeId) => boolean): boolean {
+export function isMajorityOfBoth({ voters, outgoing }: GroupConfig, has: (id: MemberId) => boolean): boolean {
   return isMajority(voters, has) && (outgoing.size === 0 || isMajority(outgoing, has))
 }
 
-function isMajority(ids: ReadonlySet<NodeId>, has: (id: NodeId) => boolean): boolean {
+function isMajority(ids: ReadonlySet<MemberId>, has: (id: MemberId) => boolean): boolean {
   let count = 0
   for (const id of ids) if (has(id)) count++
   return count * 2 > ids.size
@@ -25,10 +25,10 @@ export function quorumIndex({ config, progress }: ProgressTracker): Index {
 }
 
 export interface GateInForce {
-  readonly members: readonly NodeId[]
+  readonly members: readonly MemberId[]
   readonly required: number
 }
 
-export function isGatePassed({ members, required }: GateInForce, has: (id: NodeId) => boolean): boolean {
+export function isGatePassed({ members, required }: GateInForce, has: (id: MemberId) => boolean): boolean {
   return members.filter(has).length >= Math.min(required, members.length)
 }

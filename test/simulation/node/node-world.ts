@@ -1,4 +1,4 @@
-import type { ConfState, NodeId } from '../../../src/consensus/core/types.js'
+import type { ConfState, MemberId } from '../../../src/consensus/core/types.js'
 import { EMPTY_CONF_STATE } from '../../../src/consensus/core/types.js'
 import type { GroupPosition, GroupRole, Member } from '../../../src/consensus/ports.js'
 import type { Logger } from '../../../src/kernel/index.js'
@@ -37,7 +37,7 @@ export interface NodeWorldOptions {
 export class NodeWorld {
   readonly clock = new VirtualClock()
   readonly hash = new TraceHash()
-  readonly processes = new Map<NodeId, SimulatedProcess>()
+  readonly processes = new Map<MemberId, SimulatedProcess>()
   readonly groups: SimulatedGroup[] = []
   readonly network: SimulatedNetwork
   readonly clients: NodeClients
@@ -62,7 +62,7 @@ export class NodeWorld {
   #failure: unknown
   readonly logger: Logger | undefined
   readonly hooks: NodeHooks
-  readonly #stalledDisks = new Map<NodeId, number>()
+  readonly #stalledDisks = new Map<MemberId, number>()
   readonly #members: Member[]
   readonly #conf: ConfState
   #isCalm = false
@@ -143,7 +143,7 @@ export class NodeWorld {
   }
 
   /** The position with which the product starts on an empty disk. */
-  firstPosition(id: NodeId): GroupPosition {
+  firstPosition(id: MemberId): GroupPosition {
     const isFounder = this.#members.some(member => member.id === id)
     const membership = isFounder
       ? { self: id, conf: this.#conf, members: this.#members }
@@ -191,11 +191,11 @@ export class NodeWorld {
     this.counts.snapshots++
   }
 
-  stallDisk(id: NodeId, duration: number): void {
+  stallDisk(id: MemberId, duration: number): void {
     this.#stalledDisks.set(id, this.clock.now + duration)
   }
 
-  diskDelay(id: NodeId): number {
+  diskDelay(id: MemberId): number {
     const longest = this.#isCalm ? STEP_MS / 2 : this.config.diskDelayMax * STEP_MS
     const stalled = Math.max(0, (this.#stalledDisks.get(id) ?? 0) - this.clock.now)
     return 1 + stalled + this.diskRandom.below(longest)
@@ -280,7 +280,7 @@ export class NodeWorld {
       : new JournalDisk(this.config.seed * 64 + number, number, storage === 'journal')
   }
 
-  #startProcess(id: NodeId, version = 1): SimulatedProcess {
+  #startProcess(id: MemberId, version = 1): SimulatedProcess {
     const disk = this.#newDisk(id)
     const process = new SimulatedProcess(id, disk, this)
     process.version = version

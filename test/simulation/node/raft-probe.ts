@@ -1,5 +1,5 @@
 import type { ConfChange } from '../../../src/consensus/core/conf-change.js'
-import { RawNode } from '../../../src/consensus/core/raw-node.js'
+import { RaftCore } from '../../../src/consensus/core/raft-core.js'
 import type { Ready } from '../../../src/consensus/core/ready.js'
 import type { ConfState, Index } from '../../../src/consensus/core/types.js'
 import type { SimulatedGroup } from './simulated-group.js'
@@ -13,7 +13,7 @@ interface ProbeOptions {
 type Method = (...args: unknown[]) => unknown
 
 /** Calls the observer after every call of the driver to its core. The product does not notice it. */
-export function probe(raw: RawNode, { process, group }: ProbeOptions): void {
+export function probe(raw: RaftCore, { process, group }: ProbeOptions): void {
   const { world } = process
   const disk = process.disk.logOf(group.id)
   const watched = raw as unknown as Record<string, Method>
@@ -40,7 +40,7 @@ export function probe(raw: RawNode, { process, group }: ProbeOptions): void {
   }
 }
 
-function sawReady(raw: RawNode, { entries, apply }: Ready, { process, group }: ProbeOptions): void {
+function sawReady(raw: RaftCore, { entries, apply }: Ready, { process, group }: ProbeOptions): void {
   const first = entries[0]
   if (first !== undefined) group.observer.stored(entries, raw.raft.log.term(first.index - 1))
   if (apply !== undefined)
@@ -48,7 +48,7 @@ function sawReady(raw: RawNode, { entries, apply }: Ready, { process, group }: P
 }
 
 function methodNames(): string[] {
-  const names = Object.entries(Object.getOwnPropertyDescriptors(RawNode.prototype))
+  const names = Object.entries(Object.getOwnPropertyDescriptors(RaftCore.prototype))
   return names
     .filter(([name, { value }]) => name !== 'constructor' && typeof value === 'function')
     .map(([name]) => name)

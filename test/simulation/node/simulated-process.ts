@@ -1,5 +1,5 @@
-import type { RawNode } from '../../../src/consensus/core/raw-node.js'
-import type { NodeId } from '../../../src/consensus/core/types.js'
+import type { RaftCore } from '../../../src/consensus/core/raft-core.js'
+import type { MemberId } from '../../../src/consensus/core/types.js'
 import type { Cancellable } from '../world/virtual-clock.js'
 import type { Host } from './host.js'
 import type { NodeWorld } from './node-world.js'
@@ -30,10 +30,10 @@ export class SimulatedProcess {
   #isUp = false
   #pausedUntil = 0
   #backlog: (() => void)[] = []
-  readonly #probed = new Set<RawNode>()
+  readonly #probed = new Set<RaftCore>()
 
   constructor(
-    readonly id: NodeId,
+    readonly id: MemberId,
     public disk: ProcessDisk,
     readonly world: NodeWorld
   ) {
@@ -52,7 +52,7 @@ export class SimulatedProcess {
     return this.#life
   }
 
-  raftOf(group: number): RawNode | undefined {
+  raftOf(group: number): RaftCore | undefined {
     return this.host?.consensus.raftOf(group)
   }
 

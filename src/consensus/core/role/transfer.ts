@@ -1,10 +1,10 @@
 import type { Progress } from '../progress.js'
 import type { Raft } from '../raft.js'
 import { sendAppend, sendTimeoutNow } from '../replication.js'
-import { NONE, type NodeId } from '../types.js'
+import { type MemberId, NONE } from '../types.js'
 
 /** Raft dissertation §3.10. Proposals are refused until the transfer ends, so that the target can catch up. */
-export function handleTransfer(raft: Raft, target: NodeId, progress: Progress): void {
+export function handleTransfer(raft: Raft, target: MemberId, progress: Progress): void {
   if (progress.isLearner) {
     raft.trace.debug(() => `${raft.hex} is learner. Ignored transferring leadership`)
     return
@@ -36,7 +36,7 @@ export function handleTransfer(raft: Raft, target: NodeId, progress: Progress): 
 }
 
 /** False: a transfer to the same node is already running. Its time limit does not start again. */
-function replacePrevious(raft: Raft, target: NodeId): boolean {
+function replacePrevious(raft: Raft, target: MemberId): boolean {
   const previous = raft.leadTransferee
   if (previous === NONE) return true
   if (previous === target) {
@@ -54,7 +54,7 @@ function replacePrevious(raft: Raft, target: NodeId): boolean {
 }
 
 /** Asks the target to campaign once it has the whole log. */
-export function checkTransfer(raft: Raft, from: NodeId, progress: Progress): void {
+export function checkTransfer(raft: Raft, from: MemberId, progress: Progress): void {
   if (from !== raft.leadTransferee || progress.match !== raft.log.lastIndex) return
   raft.trace.info(() => `${raft.hex} sent MsgTimeoutNow to ${from.toString(16)} after received MsgAppResp`)
   sendTimeoutNow(raft, from)

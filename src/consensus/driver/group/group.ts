@@ -1,4 +1,4 @@
-import { type Index, NONE, type NodeId, Role, type SoftState } from '../../core/index.js'
+import { type Index, type MemberId, NONE, Role, type SoftState } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../../ports.js'
 import { GroupFailedError } from '../errors.js'
 import type { Shared } from '../shared.js'
@@ -12,7 +12,7 @@ export class Group {
   readonly id: number
   readonly parts: Parts
   readonly #machine: StateMachine
-  #leader: NodeId = NONE
+  #leader: MemberId = NONE
 
   constructor(
     origin: GroupOrigin,
@@ -56,11 +56,11 @@ export class Group {
 
   /** Called once a second. */
   upkeep(nowMs: number): void {
-    const { replica, gate, states, notices, leadership, preference, agreements } = this.parts
+    const { replica, gate, stateSender, notices, leadership, preference, agreements } = this.parts
     if (replica.failure !== undefined) return
     gate.checkRelaxed(nowMs)
     notices.repeat(nowMs)
-    states.tidy(nowMs)
+    stateSender.tidy(nowMs)
     const better = preference.find(nowMs)
     if (!replica.isLeader || !replica.isRunning) return
     agreements.agreeOnRules()
@@ -78,11 +78,11 @@ export class Group {
 
   /** Releases all resources. Waiting callers get the error. */
   close(error: GroupFailedError): void {
-    const { view, replica, states, inbox, commits, pending, reads, applier, appender } = this.parts
+    const { view, replica, stateSender, inbox, commits, pending, reads, applier, appender } = this.parts
     replica.failure ??= error
     inbox.clear()
     applier.stop()
-    states.stop()
+    stateSender.stop()
     appender.stop()
     commits.cancel()
     view.close()
@@ -124,8 +124,8 @@ export class Group {
   }
 
   #configured(before: Membership, index: Index): void {
-    const { replica, states, notices } = this.parts
-    states.giveToNewcomers(before)
+    const { replica, stateSender, notices } = this.parts
+    stateSender.giveToNewcomers(before)
     this.#membersOrLeaderChanged()
     notices.tellRemoved(before, index)
     const { removed = [], self } = replica.membership
@@ -134,9 +134,9 @@ export class Group {
   }
 
   #installed(position: GroupPosition): void {
-    const { replica, states, pending, reads, state } = this.parts
+    const { replica, stateSender, pending, reads, state } = this.parts
     state.installed(position)
-    states.received(position)
+    stateSender.received(position)
     this.#membersOrLeaderChanged()
     pending.passed(position.index)
     reads.applied(position.index)

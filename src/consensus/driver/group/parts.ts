@@ -62,7 +62,7 @@ export function createParts(
     group: id,
     log,
     cache,
-    snapshot: peer => states.offerFor(peer),
+    snapshot: peer => stateSender.offerFor(peer),
     loaded: () => replica.tell(core => core.entriesLoaded()),
     failed: error => replica.fail(`its log cannot be read: ${reasonOf(error)}`, error)
   })
@@ -85,7 +85,7 @@ export function createParts(
   const gate = new CommitGate({ replica, peers, minActiveBackups, logger, timing, now })
   const disks = new Disks({ replica, peers, log })
   disks.appended(foundation.confEntries)
-  const states = new StateSender(foundation.position, {
+  const stateSender = new StateSender(foundation.position, {
     replica,
     machine,
     peers,
@@ -97,7 +97,7 @@ export function createParts(
     metrics,
     now
   })
-  const sender = new Sender({ replica, machine, peers, disks, states, watchdog, outbox, metrics })
+  const sender = new Sender({ replica, machine, peers, disks, stateSender, watchdog, outbox, metrics })
   const notices = new Notices({ replica, sender, peers, disks })
   const inbox = new Inbox({ replica, notices, sender, peers, limits, now })
   const commits = shared.commitNotices.of(replica)
@@ -131,7 +131,7 @@ export function createParts(
     applier,
     pending,
     disks,
-    states
+    stateSender
   })
   const turn = new Turn({
     replica,
@@ -156,7 +156,7 @@ export function createParts(
     leadership,
     gate,
     disks,
-    states,
+    stateSender,
     view,
     replicationRoundsMax,
     timing,
@@ -179,7 +179,7 @@ export function createParts(
     peers,
     gate,
     disks,
-    states,
+    stateSender,
     notices,
     inbox,
     commits,

@@ -3,8 +3,8 @@ import {
   type Index,
   type LogView,
   NONE,
+  RaftCore,
   type RaftDefaults,
-  RawNode,
   Role,
   TraceLevel,
   type TraceSink
@@ -36,7 +36,7 @@ export interface ReplicaNeeds {
  * build on it, and it knows none of them.
  */
 export class Replica {
-  readonly core: RawNode
+  readonly core: RaftCore
   /** The last applied entry. Only `AppliedState` changes it, and keeps `membership` and `digest` at the same entry. */
   applied: Position
   membership: Membership
@@ -59,7 +59,7 @@ export class Replica {
     this.membership = membership
     this.digest = new DigestChain(position.index === 0 ? 0 : position.digest)
     this.wake = needs.wake
-    this.core = new RawNode({
+    this.core = new RaftCore({
       ...needs.raft,
       id: membership.self,
       log: needs.view,
@@ -98,14 +98,14 @@ export class Replica {
   }
 
   /** Calls the core between two turns, and asks for the next turn. */
-  tell(action: (core: RawNode) => void): void {
+  tell(action: (core: RaftCore) => void): void {
     if (this.failure !== undefined) return
     this.guarded(action)
     this.wake()
   }
 
   /** Calls the core. Undefined: an invariant did not hold, and the group has stopped. */
-  guarded<T>(action: (core: RawNode) => T): T | undefined {
+  guarded<T>(action: (core: RaftCore) => T): T | undefined {
     try {
       return action(this.core)
     } catch (error) {

@@ -1,4 +1,4 @@
-import { type Index, type NodeId, Role, type Term } from '../../core/index.js'
+import { type Index, type MemberId, Role, type Term } from '../../core/index.js'
 import { ProgressState } from '../../core/progress.js'
 import type { Membership } from '../../ports.js'
 import type { StoredLog } from '../log/stored-log.js'
@@ -10,7 +10,7 @@ import type { ReadBarriers } from '../requests/read-barriers.js'
 import type { Replica } from './replica.js'
 
 export interface PeerStatus {
-  readonly id: NodeId
+  readonly id: MemberId
   readonly node: string | undefined
   readonly match: Index
   readonly next: Index
@@ -25,10 +25,10 @@ export interface PeerStatus {
 
 export interface GroupStatus {
   readonly group: number
-  readonly self: NodeId
+  readonly self: MemberId
   readonly role: 'leader' | 'follower' | 'candidate' | 'preCandidate' | 'fatal' | 'removed'
   readonly term: Term
-  readonly leaderId: NodeId
+  readonly leaderId: MemberId
   /** Name of the leader's node. */
   readonly leader: string | undefined
   readonly commit: Index

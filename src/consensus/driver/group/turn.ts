@@ -1,4 +1,4 @@
-import type { RawNode, SoftState } from '../../core/index.js'
+import type { RaftCore, SoftState } from '../../core/index.js'
 import type { Appender } from '../log/appender.js'
 import type { CommitNotice } from '../messages/commit-notices.js'
 import type { Inbox } from '../messages/inbox.js'
@@ -69,7 +69,7 @@ export class Turn implements StepTask {
     return isMore
   }
 
-  #passOutputOn(core: RawNode): void {
+  #passOutputOn(core: RaftCore): void {
     const { inbox, reader, sender, appender, commits, roleChanged } = this.needs
     const { commit } = appender
     while (core.hasReady()) {
@@ -84,7 +84,7 @@ export class Turn implements StepTask {
     commits.note(commit)
   }
 
-  #tickCore(core: RawNode): void {
+  #tickCore(core: RaftCore): void {
     const { raft } = core
     core.tick()
     // A voter campaigns when its leader is silent. Other members forget the leader here; otherwise they would wait for it forever.

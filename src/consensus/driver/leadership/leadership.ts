@@ -1,5 +1,5 @@
 import { type Logger, reasonOf } from '../../../kernel/index.js'
-import { Message, MessageType, NONE, type NodeId } from '../../core/index.js'
+import { type MemberId, Message, MessageType, NONE } from '../../core/index.js'
 import { MembershipError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
 import { memberById } from '../members/membership.js'
@@ -71,7 +71,7 @@ export class Leadership {
   async handOverToAnyone(): Promise<void> {
     const { replica, peers, logger, timing, now } = this.needs
     const untilMs = now() + timing.closeTimeoutMs
-    const tried = new Set<NodeId>()
+    const tried = new Set<MemberId>()
     while (replica.failure === undefined && replica.isLeader && now() < untilMs) {
       const target = this.findTarget(tried)
       if (target === undefined) return
@@ -86,10 +86,10 @@ export class Leadership {
   }
 
   /** The best voter to take over: by priority, then by the length of its log. Undefined: there is none. */
-  findTarget(excluded: ReadonlySet<NodeId> = new Set()): NodeId | undefined {
+  findTarget(excluded: ReadonlySet<MemberId> = new Set()): MemberId | undefined {
     const { replica, peers } = this.needs
     const { tracker } = replica.core.raft
-    const rank = (id: NodeId) => memberById(replica.membership, id)?.priority ?? 0
+    const rank = (id: MemberId) => memberById(replica.membership, id)?.priority ?? 0
     const candidates = [...tracker.config.voters].filter(
       id => id !== replica.membership.self && !excluded.has(id) && peers.canTakeOver(id)
     )
@@ -110,14 +110,14 @@ export class Leadership {
     })
   }
 
-  #bestTarget(): NodeId {
+  #bestTarget(): MemberId {
     const { replica } = this.needs
     const target = this.findTarget()
     if (target !== undefined) return target
     throw new MembershipError('AXONIQ-2100', `replication group ${replica.group} has no other active primary`)
   }
 
-  #namedTarget(node: string): NodeId {
+  #namedTarget(node: string): MemberId {
     const { replica, peers } = this.needs
     const member = replica.membership.members.find(candidate => candidate.node === node)
     if (member === undefined) {
@@ -143,7 +143,7 @@ export class Leadership {
    * Waits until the target can take over. The core refuses a target that has not answered since its last quorum check, and a leader
    * that still has many entries to apply could not serve clients at first.
    */
-  async #awaitReadiness(target: NodeId): Promise<void> {
+  async #awaitReadiness(target: MemberId): Promise<void> {
     const { replica, peers, limits, timing } = this.needs
     const { raft } = replica.core
     const hasAnswered = () => raft.tracker.progress.get(target)?.recentActive === true

@@ -1,4 +1,4 @@
-import { type Index, NONE, type NodeId } from '../../core/index.js'
+import { type Index, type MemberId, NONE } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
 import { memberById } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
@@ -19,7 +19,7 @@ export class Preference {
   #sinceMs = 0
   #pausedUntilMs = 0
   #committedBefore: Index = 0
-  #leader: NodeId = NONE
+  #leader: MemberId = NONE
   #ledSinceMs: number | undefined
 
   constructor(private readonly needs: PreferenceNeeds) {}
@@ -49,7 +49,7 @@ export class Preference {
     return this.#ledSinceMs !== undefined && nowMs - this.#ledSinceMs >= timing.preferPauseMs
   }
 
-  #noteLeader(leader: NodeId, nowMs: number): void {
+  #noteLeader(leader: MemberId, nowMs: number): void {
     const { timing } = this.needs
     if (leader === NONE || leader === this.#leader) return
     if (this.#ledSinceMs !== undefined) this.#pausedUntilMs = this.#ledSinceMs + timing.preferPauseMs

@@ -10,7 +10,7 @@ import {
   EntryKind,
   encodeConfChange,
   LEAVE_JOINT,
-  type NodeId,
+  type MemberId,
   Transition
 } from '../../core/index.js'
 import type { GroupPosition, Member } from '../../ports.js'
@@ -54,21 +54,21 @@ export async function surviveAlone(
 }
 
 /** Changes one member at a time, so that no step needs a joint configuration. Undefined: leave the joint configuration first. */
-function stepsToAlone(conf: ConfState, self: NodeId): (ConfChangeStep | undefined)[] {
+function stepsToAlone(conf: ConfState, self: MemberId): (ConfChangeStep | undefined)[] {
   const isJoint = conf.outgoing.length > 0
   const voters = new Set(conf.voters)
   const others = new Set([...conf.voters, ...conf.learners, ...conf.learnersNext].filter(id => id !== self))
   return [
     ...(isJoint ? [undefined] : []),
-    ...(voters.has(self) ? [] : [{ type: ConfChangeType.addVoter, node: self }]),
-    ...[...others].map(node => ({ type: ConfChangeType.removeNode, node }))
+    ...(voters.has(self) ? [] : [{ type: ConfChangeType.addVoter, memberId: self }]),
+    ...[...others].map(memberId => ({ type: ConfChangeType.removeNode, memberId }))
   ]
 }
 
 function encodeStep(
   step: ConfChangeStep,
-  self: NodeId,
-  { members, removed }: { members: readonly Member[]; removed: readonly NodeId[] }
+  self: MemberId,
+  { members, removed }: { members: readonly Member[]; removed: readonly MemberId[] }
 ): Buffer {
   const own = members.filter(({ id }) => id === self).map(member => ({ ...member, role: 'PRIMARY' as const }))
   const gone = members.map(({ id }) => id).filter(id => id !== self)

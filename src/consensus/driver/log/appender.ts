@@ -17,7 +17,7 @@ export interface AppenderNeeds {
   readonly applier: Pick<Applier, 'add'>
   readonly pending: Pick<PendingProposals, 'noRoom'>
   readonly disks: Pick<Disks, 'appended'>
-  readonly states: Pick<StateSender, 'logReplaced'>
+  readonly stateSender: Pick<StateSender, 'logReplaced'>
 }
 
 /** Hands one group's entries and votes to the log writer, and holds back what must wait for the write. */
@@ -55,10 +55,10 @@ export class Appender implements WritingGroup {
    * without a write wait for the earlier writes that they depend on.
    */
   store(append: Message): void {
-    const { replica, writer, view, disks, states, inbox } = this.needs
+    const { replica, writer, view, disks, stateSender, inbox } = this.needs
     const hard = replica.core.hardState
     if (append.snapshot !== undefined) {
-      states.logReplaced(append.snapshot)
+      stateSender.logReplaced(append.snapshot)
       view.installed(append.snapshot.index)
     }
     view.put(append.entries)

@@ -1,5 +1,5 @@
 import type { Logger } from '../../../kernel/index.js'
-import type { GateRule, NodeId } from '../../core/index.js'
+import type { GateRule, MemberId } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
 import type { Timing } from '../timing.js'
 import { nameOf } from './membership.js'
@@ -19,7 +19,7 @@ export interface Relaxation {
   readonly required: number
   readonly untilMs: number
   /** The dead backups for which the gate is relaxed. It ends once none of them is in the gate. Absent: it ends at `untilMs`. */
-  readonly dead?: readonly NodeId[]
+  readonly dead?: readonly MemberId[]
 }
 
 /** Tells the core of one group which active backups must have an entry before it is committed (`core/gate.ts`). */
@@ -59,7 +59,7 @@ export class CommitGate {
    * The leader waits for active backups before it commits anything, also the removal of a backup that is dead. So it stops waiting for
    * the dead ones first. False: none of them is dead.
    */
-  relaxForDead(leavers: ReadonlySet<NodeId>): boolean {
+  relaxForDead(leavers: ReadonlySet<MemberId>): boolean {
     const { replica, peers, logger, timing, now } = this.needs
     const { gate = [] } = replica.membership
     const dead = gate.filter(id => leavers.has(id) && !peers.isActive(id))
@@ -95,7 +95,7 @@ export class CommitGate {
     const { isLeader, membership } = replica
     const late = 'it was not committed in time'
     if (!isLeader) return late
-    const namesOf = (ids: readonly NodeId[]) => ids.map(id => nameOf(membership, id)).join(', ')
+    const namesOf = (ids: readonly MemberId[]) => ids.map(id => nameOf(membership, id)).join(', ')
     const { gate = [], members, self } = membership
     const silent = gate.filter(id => id !== self && !peers.isActive(id))
     if (gate.length - silent.length < this.required)

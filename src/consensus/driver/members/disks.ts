@@ -3,9 +3,9 @@ import {
   decodeConfChange,
   type Entry,
   type Index,
+  type MemberId,
   type Message,
-  MessageType,
-  type NodeId
+  MessageType
 } from '../../core/index.js'
 import type { Member } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
@@ -20,7 +20,7 @@ export interface DisksNeeds {
 
 interface AppendedDisks {
   readonly index: Index
-  readonly disks: Readonly<Record<NodeId, number>>
+  readonly disks: Readonly<Record<MemberId, number>>
 }
 
 /**
@@ -30,7 +30,7 @@ interface AppendedDisks {
  * refused.
  */
 export class Disks {
-  readonly #told = new Map<NodeId, number>()
+  readonly #told = new Map<MemberId, number>()
   /** Identities from entries that are not applied yet, in the order of the log. */
   #appended: AppendedDisks[] = []
 
@@ -42,9 +42,9 @@ export class Disks {
   }
 
   /** The identities that the members have agreed on, and those that members have reported since. */
-  get known(): Readonly<Record<NodeId, number>> {
+  get known(): Readonly<Record<MemberId, number>> {
     const { members, self } = this.needs.replica.membership
-    const known: Record<NodeId, number> = {}
+    const known: Record<MemberId, number> = {}
     for (const { id } of members) {
       const disk = this.#agreedOf(id) ?? (id === self ? this.own : this.#told.get(id)) ?? 0
       if (disk !== 0) known[id] = disk
@@ -68,7 +68,7 @@ export class Disks {
   }
 
   /** False: the sender has lost the disk with its votes and confirmed entries. */
-  accepts(from: NodeId, disk: number): boolean {
+  accepts(from: MemberId, disk: number): boolean {
     if (disk === 0) return true
     const known = this.#agreedOf(from) ?? this.#told.get(from)
     if (known !== undefined) return known === disk
@@ -113,7 +113,7 @@ export class Disks {
     return members.length > 1 && members.some(isUntold) && !members.some(isAwaited)
   }
 
-  #agreedOf(id: NodeId): number | undefined {
+  #agreedOf(id: MemberId): number | undefined {
     const newest = this.#appended.findLast(({ disks }) => disks[id] !== undefined)
     return (newest ?? this.needs.replica.membership).disks?.[id]
   }

@@ -1,4 +1,4 @@
-import { type Index, NONE, type NodeId } from '../../core/index.js'
+import { type Index, type MemberId, NONE } from '../../core/index.js'
 import type { Membership } from '../../ports.js'
 import { MembershipError, NotLeaderError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
@@ -18,7 +18,7 @@ export interface MembershipChangeNeeds {
   readonly leadership: Pick<Leadership, 'findTarget' | 'transfer'>
   readonly gate: Pick<CommitGate, 'relaxForDead'>
   readonly disks: Pick<Disks, 'known'>
-  readonly states: Pick<StateSender, 'isSendingTo'>
+  readonly stateSender: Pick<StateSender, 'isSendingTo'>
   readonly view: Pick<StoredLog, 'term'>
   readonly replicationRoundsMax: number
   readonly timing: Timing
@@ -148,7 +148,7 @@ export class MembershipChange {
    * Replicates the log to a member in rounds: first all entries, then those that were added meanwhile, and so on. When a round
    * takes less than an election timeout, the member no longer delays the group (Raft dissertation §4.2.1).
    */
-  async #catchUp(id: NodeId): Promise<void> {
+  async #catchUp(id: MemberId): Promise<void> {
     const { replica, replicationRoundsMax, timing, now } = this.needs
     for (let round = 0; round < replicationRoundsMax; round++) {
       const startedMs = now()
@@ -161,8 +161,8 @@ export class MembershipChange {
     )
   }
 
-  async #reach(id: NodeId, index: number): Promise<void> {
-    const { replica, peers, states, timing } = this.needs
+  async #reach(id: MemberId, index: number): Promise<void> {
+    const { replica, peers, stateSender, timing } = this.needs
     const matchOf = () => replica.core.raft.tracker.progress.get(id)?.match ?? 0
     while (matchOf() < index) {
       const last = matchOf()
@@ -171,7 +171,7 @@ export class MembershipChange {
         () => !replica.isLeader || matchOf() > last
       )
       if (!replica.isLeader) throw peers.notLeader()
-      if (isMoving || states.isSendingTo(id)) continue
+      if (isMoving || stateSender.isSendingTo(id)) continue
       throw new MembershipError(
         'AXONIQ-10003',
         `${nameOf(replica.membership, id)} makes no progress with replication group ${replica.group}; it stays a passive backup`

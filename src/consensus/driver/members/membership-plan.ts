@@ -1,4 +1,4 @@
-import { type ConfChange, ConfChangeType, type NodeId, Transition } from '../../core/index.js'
+import { type ConfChange, ConfChangeType, type MemberId, Transition } from '../../core/index.js'
 import type { GroupRole, Member, Membership } from '../../ports.js'
 import { MembershipError } from '../errors.js'
 import { encodeTable, memberById, storesLog } from './membership.js'
@@ -6,20 +6,20 @@ import { encodeTable, memberById, storesLog } from './membership.js'
 export type MemberChange =
   /** `id` must never have been used in this group. */
   | { readonly kind: 'add'; readonly member: Member }
-  | { readonly kind: 'remove'; readonly id: NodeId }
-  | { readonly kind: 'role'; readonly id: NodeId; readonly role: GroupRole }
-  | { readonly kind: 'priority'; readonly id: NodeId; readonly priority: number }
+  | { readonly kind: 'remove'; readonly id: MemberId }
+  | { readonly kind: 'role'; readonly id: MemberId; readonly role: GroupRole }
+  | { readonly kind: 'priority'; readonly id: MemberId; readonly priority: number }
   /** The member's node has a new name. */
-  | { readonly kind: 'rename'; readonly id: NodeId; readonly node: string }
+  | { readonly kind: 'rename'; readonly id: MemberId; readonly node: string }
 
 export interface ChangePlan {
   /** First step: new members join as learners that do not count yet. Undefined: there are no new members. */
   readonly staged: Membership | undefined
   /** Members that must have the log before they count. */
-  readonly mustCatchUp: readonly NodeId[]
+  readonly mustCatchUp: readonly MemberId[]
   readonly final: Membership
   /** Primaries and active backups that are removed or get another role. */
-  readonly leavers: ReadonlySet<NodeId>
+  readonly leavers: ReadonlySet<MemberId>
 }
 
 const PRIORITY_MAX = 255
@@ -56,17 +56,18 @@ export function planOf(before: Membership, changes: readonly MemberChange[]): Ch
 /** The configuration change from the current members to the wanted ones. */
 export function confChangeTo(before: Membership, { members, removed, disks }: Membership): ConfChange {
   const { voters, learners, learnersNext } = before.conf
-  const steps: { type: number; node: NodeId }[] = []
+  const steps: { type: number; memberId: MemberId }[] = []
   for (const { id, role } of members.filter(storesLog)) {
     const isVoter = voters.includes(id)
     const isLearner = learners.includes(id) || learnersNext.includes(id)
-    if (role === 'PRIMARY' && !isVoter) steps.push({ type: ConfChangeType.addVoter, node: id })
-    if (role !== 'PRIMARY' && !isLearner) steps.push({ type: ConfChangeType.addLearner, node: id })
+    if (role === 'PRIMARY' && !isVoter) steps.push({ type: ConfChangeType.addVoter, memberId: id })
+    if (role !== 'PRIMARY' && !isLearner) steps.push({ type: ConfChangeType.addLearner, memberId: id })
   }
   for (const { id } of before.members.filter(storesLog)) {
-    if (!members.some(member => member.id === id)) steps.push({ type: ConfChangeType.removeNode, node: id })
+    if (!members.some(member => member.id === id))
+      steps.push({ type: ConfChangeType.removeNode, memberId: id })
   }
-  if (steps.length === 0) steps.push({ type: ConfChangeType.update, node: before.self })
+  if (steps.length === 0) steps.push({ type: ConfChangeType.update, memberId: before.self })
   const context = encodeTable({
     members,
     ...(removed === undefined || removed.length === 0 ? {} : { removed }),
@@ -130,7 +131,7 @@ function isSameRole(before: Membership, { id, role }: Member): boolean {
   return memberById(before, id)?.role === role
 }
 
-function leaversOf(before: Membership, members: readonly Member[]): ReadonlySet<NodeId> {
+function leaversOf(before: Membership, members: readonly Member[]): ReadonlySet<MemberId> {
   const leaving = before.members.filter(member => {
     const after = members.find(({ id }) => id === member.id)
     return isCounting(member) && after?.role !== member.role

@@ -9,8 +9,8 @@ import {
   encodeConfChange,
   type Index,
   isMember,
-  type NodeId,
-  type RawNode,
+  type MemberId,
+  type RaftCore,
   Transition
 } from '../../core/index.js'
 import type { Member, Membership } from '../../ports.js'
@@ -18,10 +18,10 @@ import type { Member, Membership } from '../../ports.js'
 /** The context of a configuration change, as JSON: the members and facts that are valid once the change is applied. */
 export interface MembershipTable {
   readonly members: readonly Member[]
-  readonly removed?: readonly NodeId[]
+  readonly removed?: readonly MemberId[]
   readonly rules?: number
   readonly purgeFloor?: Index
-  readonly disks?: Readonly<Record<NodeId, number>>
+  readonly disks?: Readonly<Record<MemberId, number>>
 }
 
 export function encodeTable(table: MembershipTable): Buffer {
@@ -33,16 +33,16 @@ export function decodeTable(context: Buffer): MembershipTable | undefined {
 }
 
 /** A configuration change that carries a table, and leaves voters and learners as they are. */
-export function tableUpdate(self: NodeId, table: MembershipTable): ConfChange {
+export function tableUpdate(self: MemberId, table: MembershipTable): ConfChange {
   return {
     transition: Transition.auto,
-    changes: [{ type: ConfChangeType.update, node: self }],
+    changes: [{ type: ConfChangeType.update, memberId: self }],
     context: encodeTable(table)
   }
 }
 
 /** On the leader: a change of the configuration is under way, or may be. */
-export function isChanging({ raft }: RawNode): boolean {
+export function isChanging({ raft }: RaftCore): boolean {
   return raft.pendingConfIndex > raft.log.applied || raft.tracker.config.isJoint
 }
 
@@ -114,8 +114,8 @@ export function withGate(membership: Membership): Membership {
 function gateOf(
   conf: ConfState,
   members: readonly Member[],
-  before: readonly NodeId[] = []
-): readonly NodeId[] {
+  before: readonly MemberId[] = []
+): readonly MemberId[] {
   if (conf.outgoing.length > 0) return before.filter(id => isMember(conf, id))
   return members
     .filter(({ id, role }) => role === 'ACTIVE_BACKUP' && conf.learners.includes(id))
@@ -128,8 +128,8 @@ const FOUNDING_TERM = 1
 export function foundingEntries({ conf, members }: Membership): Entry[] {
   const context = encodeTable({ members })
   const steps = [
-    ...conf.voters.map(node => ({ type: ConfChangeType.addVoter, node })),
-    ...conf.learners.map(node => ({ type: ConfChangeType.addLearner, node }))
+    ...conf.voters.map(memberId => ({ type: ConfChangeType.addVoter, memberId })),
+    ...conf.learners.map(memberId => ({ type: ConfChangeType.addLearner, memberId }))
   ]
   return steps.map((step, i) => ({
     index: i + 1,
@@ -144,8 +144,8 @@ export function isConfChange({ kind }: Pick<Entry, 'kind'>): boolean {
 }
 
 /** The id of a node's latest membership, according to the configuration entries of a log. */
-export function ownIdIn(entries: readonly Entry[], node: string): NodeId | undefined {
-  let found: NodeId | undefined
+export function ownIdIn(entries: readonly Entry[], node: string): MemberId | undefined {
+  let found: MemberId | undefined
   for (const { data } of entries) {
     const members = decodeTable(decodeConfChange(data).context)?.members ?? []
     found = members.find(member => member.node === node)?.id ?? found
@@ -153,12 +153,12 @@ export function ownIdIn(entries: readonly Entry[], node: string): NodeId | undef
   return found
 }
 
-export function memberById({ members }: Membership, id: NodeId): Member | undefined {
+export function memberById({ members }: Membership, id: MemberId): Member | undefined {
   return members.find(member => member.id === id)
 }
 
 /** How a message to an operator names the member. */
-export function nameOf(membership: Membership, id: NodeId): string {
+export function nameOf(membership: Membership, id: MemberId): string {
   return memberById(membership, id)?.node ?? `member ${id}`
 }
 

@@ -1,4 +1,4 @@
-import { type Index, NONE, type NodeId } from '../../core/index.js'
+import { type Index, type MemberId, NONE } from '../../core/index.js'
 import { NotLeaderError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
 import type { Report } from '../messages/extensions.js'
@@ -21,8 +21,8 @@ const LEARNED_MAX = 64
 /** What this node knows of the other members of one group: their nodes, which one leads, and how they are. */
 export class Peers {
   /** Node names of members that are not in the table yet. A new member needs them to answer the leader that contacts it first. */
-  readonly #learned = new Map<NodeId, string>()
-  readonly #reports = new Map<NodeId, PeerReport>()
+  readonly #learned = new Map<MemberId, string>()
+  readonly #reports = new Map<MemberId, PeerReport>()
 
   constructor(private readonly needs: PeersNeeds) {}
 
@@ -36,15 +36,15 @@ export class Peers {
     return new NotLeaderError(this.needs.replica.group, this.leaderNode)
   }
 
-  nodeOf(id: NodeId): string | undefined {
+  nodeOf(id: MemberId): string | undefined {
     return memberById(this.needs.replica.membership, id)?.node ?? this.#learned.get(id)
   }
 
-  idsOn(node: string): NodeId[] {
+  idsOn(node: string): MemberId[] {
     return this.needs.replica.membership.members.filter(member => member.node === node).map(({ id }) => id)
   }
 
-  learn(id: NodeId, node: string): void {
+  learn(id: MemberId, node: string): void {
     if (memberById(this.needs.replica.membership, id) !== undefined) return
     this.#learned.set(id, node)
     if (this.#learned.size <= LEARNED_MAX) return
@@ -52,16 +52,16 @@ export class Peers {
     this.#learned.delete(oldest!)
   }
 
-  noteReport(id: NodeId, { applied, rules, isDiskStalled }: Report): void {
+  noteReport(id: MemberId, { applied, rules, isDiskStalled }: Report): void {
     this.#reports.set(id, { applied, rules, isDiskStalled, heardMs: this.needs.now() })
   }
 
-  reportOf(id: NodeId): PeerReport | undefined {
+  reportOf(id: MemberId): PeerReport | undefined {
     return this.#reports.get(id)
   }
 
   /** True if the member has answered lately. The core's flag alone is not enough, because each quorum check resets it. */
-  isActive(id: NodeId): boolean {
+  isActive(id: MemberId): boolean {
     if (this.needs.replica.core.raft.tracker.progress.get(id)?.recentActive === true) return true
     const { now, timing } = this.needs
     const heardMs = this.#reports.get(id)?.heardMs
@@ -69,7 +69,7 @@ export class Peers {
   }
 
   /** True if the member can take over the leadership. With a stalled disk it can't store its own vote, so it is not elected. */
-  canTakeOver(id: NodeId): boolean {
+  canTakeOver(id: MemberId): boolean {
     return this.isActive(id) && this.#reports.get(id)?.isDiskStalled !== true
   }
 

@@ -1,4 +1,4 @@
-import type { NodeId } from '../../core/index.js'
+import type { MemberId } from '../../core/index.js'
 import type { GroupMessage, PeerStream, TransportReceiver } from '../../ports.js'
 import { decodeTransferHeader } from '../../transfer/index.js'
 import type { Replica } from '../group/replica.js'
@@ -59,7 +59,7 @@ export class Inbound implements TransportReceiver {
     void target.stateReceiver.receive(header, stream)
   }
 
-  isMember(group: number, id: NodeId): boolean {
+  isMember(group: number, id: MemberId): boolean {
     const self = this.groups.get(group)?.parts.replica.membership.self
     return self === undefined || self === id
   }
@@ -67,7 +67,7 @@ export class Inbound implements TransportReceiver {
   #eachPeer(
     node: string,
     only: number | undefined,
-    action: (group: ReceivingGroup, peer: NodeId) => void
+    action: (group: ReceivingGroup, peer: MemberId) => void
   ): void {
     for (const [id, { parts: group }] of this.groups) {
       if (only !== undefined && id !== only) continue

@@ -1,4 +1,4 @@
-import type { Index, Message, NodeId } from '../../core/index.js'
+import type { Index, MemberId, Message } from '../../core/index.js'
 import type { Membership } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import type { Disks } from '../members/disks.js'
@@ -93,11 +93,11 @@ export class Notices {
     this.needs.replica.wake()
   }
 
-  #exclude(to: NodeId, exclusion: Exclusion): void {
+  #exclude(to: MemberId, exclusion: Exclusion): void {
     this.needs.sender.send(encodeExclusion(this.#envelopeTo(to), exclusion))
   }
 
-  #envelopeTo(to: NodeId): Envelope {
+  #envelopeTo(to: MemberId): Envelope {
     const { core, membership } = this.needs.replica
     return { to, from: membership.self, term: core.raft.term }
   }

@@ -1,4 +1,4 @@
-import type { Index, Message, NodeId, Term } from '../../core/index.js'
+import type { Index, MemberId, Message, Term } from '../../core/index.js'
 import type { Member } from '../../ports.js'
 import { exclusionIn, membersIn } from './extensions.js'
 
@@ -6,7 +6,7 @@ import { exclusionIn, membersIn } from './extensions.js'
 export interface ObservedGroup {
   readonly group: number
   /** This node's member id in the group. */
-  readonly self: NodeId
+  readonly self: MemberId
   readonly term: Term
   /** Name of the leader's node. */
   readonly leader: string

@@ -14,7 +14,7 @@ export interface SenderNeeds {
   readonly machine: Pick<StateMachine, 'rulesMax' | 'isShortOfSpace'>
   readonly peers: Pick<Peers, 'nodeOf'>
   readonly disks: Pick<Disks, 'own'>
-  readonly states: Pick<StateSender, 'send'>
+  readonly stateSender: Pick<StateSender, 'send'>
   readonly watchdog: Pick<DiskWatchdog, 'isStalled'>
   readonly outbox: Pick<Outbox, 'add'>
   readonly metrics: ConsensusMetrics
@@ -25,9 +25,9 @@ export class Sender {
   constructor(private readonly needs: SenderNeeds) {}
 
   send(message: Message): void {
-    const { replica, peers, disks, states, outbox, metrics } = this.needs
+    const { replica, peers, disks, stateSender, outbox, metrics } = this.needs
     if (message.type === MessageType.snapshot) {
-      states.send(message)
+      stateSender.send(message)
       return
     }
     if (message.type === MessageType.heartbeat) attachDigest(message, replica.digest.newest)

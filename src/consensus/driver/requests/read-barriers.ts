@@ -1,4 +1,4 @@
-import type { Index, RawNode, ReadState, Term } from '../../core/index.js'
+import type { Index, RaftCore, ReadState, Term } from '../../core/index.js'
 import { RetryReadError } from '../errors.js'
 
 interface Waiter {
@@ -56,7 +56,7 @@ export class ReadBarriers {
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject, sinceMs: nowMs }))
   }
 
-  ask(core: RawNode, nowMs: number): void {
+  ask(core: RaftCore, nowMs: number): void {
     if (!this.hasQuestion) return
     const waiters = this.#waiting
     this.#waiting = []

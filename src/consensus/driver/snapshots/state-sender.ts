@@ -1,5 +1,5 @@
 import type { LogStorage } from '../../../storage/index.js'
-import { type Index, isMember, type Message, type NodeId, type SnapshotMeta } from '../../core/index.js'
+import { type Index, isMember, type MemberId, type Message, type SnapshotMeta } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine, StateSource, Transport } from '../../ports.js'
 import type { StateTransfers, TransferHeader } from '../../transfer/index.js'
 import type { EventHub } from '../event-hub.js'
@@ -34,10 +34,10 @@ interface Offer {
 /** Sends the state of one group to peers that need more than the log has, and keeps the entries that they need after it. */
 export class StateSender {
   #newest: GroupPosition
-  readonly #opening = new Set<NodeId>()
-  readonly #offers = new Map<NodeId, Offer>()
-  readonly #sending = new Set<NodeId>()
-  readonly #notBeforeMs = new Map<NodeId, number>()
+  readonly #opening = new Set<MemberId>()
+  readonly #offers = new Map<MemberId, Offer>()
+  readonly #sending = new Set<MemberId>()
+  readonly #notBeforeMs = new Map<MemberId, number>()
   #received: GroupPosition | undefined
 
   constructor(
@@ -47,7 +47,7 @@ export class StateSender {
     this.#newest = position
   }
 
-  isSendingTo(peer: NodeId): boolean {
+  isSendingTo(peer: MemberId): boolean {
     return this.#sending.has(peer)
   }
 
@@ -79,7 +79,7 @@ export class StateSender {
    * A state for the peer. The peer must be a member in it: it refuses any other, and a new voter without a state can keep the group
    * from committing. Undefined: no such state is ready; the core asks again.
    */
-  offerFor(peer: NodeId): SnapshotMeta | undefined {
+  offerFor(peer: MemberId): SnapshotMeta | undefined {
     const offer = this.#offers.get(peer)
     if (offer !== undefined) {
       const { index, term, membership } = offer.source.position
@@ -133,7 +133,7 @@ export class StateSender {
     this.tidy(Number.POSITIVE_INFINITY)
   }
 
-  async #open(peer: NodeId): Promise<void> {
+  async #open(peer: MemberId): Promise<void> {
     const { replica, machine, transfers, now } = this.needs
     const { transfer } = machine
     const nowMs = now()
@@ -161,7 +161,7 @@ export class StateSender {
    * The index that a state for the peer must contain. The newest checkpoint is enough if the peer is a member in it. Otherwise
    * the state must contain the entry that added the peer.
    */
-  #atLeastFor(peer: NodeId): Index {
+  #atLeastFor(peer: MemberId): Index {
     const { replica, events } = this.needs
     const { membership, index } = this.#newest
     const isThere = membership !== undefined && isMember(membership.conf, peer)
@@ -170,7 +170,7 @@ export class StateSender {
     return replica.core.raft.confIndex
   }
 
-  #sent(peer: NodeId, isInstalled: boolean): void {
+  #sent(peer: MemberId, isInstalled: boolean): void {
     const { replica, metrics, now } = this.needs
     this.#sending.delete(peer)
     if (!isInstalled) {

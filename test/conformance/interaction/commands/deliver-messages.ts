@@ -1,6 +1,6 @@
 import { type Message, MessageType } from '../../../../src/consensus/core/message.js'
 import { messageName } from '../../../../src/consensus/core/names.js'
-import type { NodeId } from '../../../../src/consensus/core/types.js'
+import type { MemberId } from '../../../../src/consensus/core/types.js'
 import { type Arguments, toInteger } from '../../script/arguments.js'
 import { ScriptError } from '../../script/script-error.js'
 import { describeMessage } from '../describe.js'
@@ -8,7 +8,7 @@ import { type Environment, staysLocal } from '../environment.js'
 import { type Command, stepErrorText } from './command.js'
 
 interface Recipient {
-  readonly id: NodeId
+  readonly id: MemberId
   readonly isDropping: boolean
 }
 

@@ -1,4 +1,4 @@
-import type { NodeId } from '../../../../src/consensus/core/types.js'
+import type { MemberId } from '../../../../src/consensus/core/types.js'
 import type { Directive } from '../../script/script.js'
 import type { Environment } from '../environment.js'
 
@@ -6,7 +6,7 @@ import type { Environment } from '../environment.js'
 export function forEachNode(
   { output }: Environment,
   { args }: Directive,
-  { header, work }: { header: string; work: (id: NodeId) => string | undefined }
+  { header, work }: { header: string; work: (id: MemberId) => string | undefined }
 ): string | undefined {
   const ids = args.bareIds
   for (const id of ids) {

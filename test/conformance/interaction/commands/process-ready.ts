@@ -1,4 +1,4 @@
-import { EMPTY_HARD_STATE, type NodeId } from '../../../../src/consensus/core/types.js'
+import { EMPTY_HARD_STATE, type MemberId } from '../../../../src/consensus/core/types.js'
 import { describeReady } from '../describe.js'
 import type { Environment } from '../environment.js'
 import type { Command } from './command.js'
@@ -8,7 +8,7 @@ export const processReady: Command = (environment, directive) =>
   forEachNode(environment, directive, { header: 'handling Ready', work: id => handleReady(environment, id) })
 
 /** Processes one Ready: does its work at once, or passes it to the storage threads. */
-export function handleReady(environment: Environment, id: NodeId): string | undefined {
+export function handleReady(environment: Environment, id: MemberId): string | undefined {
   const node = environment.node(id)
   const ready = node.raw.ready()
   environment.output.print(describeReady(ready))

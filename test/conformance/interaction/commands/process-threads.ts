@@ -1,5 +1,5 @@
 import { type Message, NO_MESSAGES } from '../../../../src/consensus/core/message.js'
-import type { NodeId } from '../../../../src/consensus/core/types.js'
+import type { MemberId } from '../../../../src/consensus/core/types.js'
 import { describeMessage } from '../describe.js'
 import type { Environment } from '../environment.js'
 import type { InteractionNode } from '../interaction-node.js'
@@ -19,7 +19,7 @@ export const processApplyThread: Command = (environment, directive) =>
   })
 
 /** Does the oldest write. */
-export function doAppendWork(environment: Environment, id: NodeId): string | undefined {
+export function doAppendWork(environment: Environment, id: MemberId): string | undefined {
   const node = environment.node(id)
   return doWork(environment, node.appendWork.shift(), {
     name: 'append',
@@ -28,7 +28,7 @@ export function doAppendWork(environment: Environment, id: NodeId): string | und
 }
 
 /** Applies the oldest waiting entries. */
-export function doApplyWork(environment: Environment, id: NodeId): string | undefined {
+export function doApplyWork(environment: Environment, id: MemberId): string | undefined {
   const node = environment.node(id)
   const perform = ({ entries }: Message) => {
     node.apply(entries)

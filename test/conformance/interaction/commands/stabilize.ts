@@ -1,4 +1,4 @@
-import type { NodeId } from '../../../../src/consensus/core/types.js'
+import type { MemberId } from '../../../../src/consensus/core/types.js'
 import type { Environment } from '../environment.js'
 import type { Command } from './command.js'
 import { deliver } from './deliver-messages.js'
@@ -15,13 +15,13 @@ export const stabilize: Command = (environment, { args }) => {
 
 interface Phase {
   readonly header: string
-  readonly hasWork: (id: NodeId) => boolean
-  readonly work: (id: NodeId) => string | undefined
+  readonly hasWork: (id: MemberId) => boolean
+  readonly work: (id: MemberId) => string | undefined
   /** Work that is repeated until none is left, with one header. */
   readonly isDrained: boolean
 }
 
-function settle(environment: Environment, ids: readonly NodeId[]): string | undefined {
+function settle(environment: Environment, ids: readonly MemberId[]): string | undefined {
   const phases = phasesOf(environment)
   for (let hasWorked = true; hasWorked; ) {
     hasWorked = false
@@ -37,7 +37,7 @@ function settle(environment: Environment, ids: readonly NodeId[]): string | unde
   return undefined
 }
 
-function runPhase({ output }: Environment, phase: Phase, id: NodeId): string | undefined {
+function runPhase({ output }: Environment, phase: Phase, id: MemberId): string | undefined {
   output.printLine(`> ${id} ${phase.header}`)
   do {
     const error = output.indented(() => phase.work(id))

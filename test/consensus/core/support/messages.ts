@@ -4,7 +4,7 @@ import {
   type Entry,
   EntryKind,
   type Index,
-  type NodeId,
+  type MemberId,
   type SnapshotMeta,
   type Term
 } from '../../../../src/consensus/core/types.js'
@@ -31,11 +31,11 @@ export function entries(from: Index, ...terms: Term[]): Entry[] {
 }
 
 /** A proposal as it arrives from another node: the leader assigns index and term. */
-export function proposal(from: NodeId, ...data: string[]): Message {
+export function proposal(from: MemberId, ...data: string[]): Message {
   return message('propose', { from, entries: data.map(text => entry(0, 0, text)) })
 }
 
-export function confState(voters: NodeId[], rest: Partial<ConfState> = {}): ConfState {
+export function confState(voters: MemberId[], rest: Partial<ConfState> = {}): ConfState {
   return { voters, outgoing: [], learners: [], learnersNext: [], autoLeave: false, ...rest }
 }
 

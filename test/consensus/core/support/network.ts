@@ -1,5 +1,5 @@
 import { type Message, MessageType } from '../../../../src/consensus/core/message.js'
-import type { NodeId } from '../../../../src/consensus/core/types.js'
+import type { MemberId } from '../../../../src/consensus/core/types.js'
 import { message } from './messages.js'
 import type { NodeOptions } from './node-options.js'
 import { node, TestNode } from './test-node.js'
@@ -11,7 +11,7 @@ export type Member = TestNode | NodeOptions | 'silent'
 
 /** Connects nodes. Messages arrive at once, in the order in which they are sent, unless a connection is cut. */
 export class Network {
-  readonly nodes = new Map<NodeId, TestNode>()
+  readonly nodes = new Map<MemberId, TestNode>()
   /** All messages that were delivered since the last `recover` or `forget`. */
   delivered: Message[] = []
   /** Called for messages that no other rule drops. False: the message is lost. */
@@ -19,7 +19,7 @@ export class Network {
   readonly #dropped = new Set<string>()
   readonly #ignored = new Set<number>()
 
-  at(id: NodeId): TestNode {
+  at(id: MemberId): TestNode {
     const found = this.nodes.get(id)
     if (found === undefined) throw new Error(`no node ${id}`)
     return found
@@ -39,44 +39,44 @@ export class Network {
     this.send(...[...this.nodes.values()].flatMap(member => member.take()))
   }
 
-  campaign(id: NodeId): void {
+  campaign(id: MemberId): void {
     this.at(id).raw.campaign()
     this.pump()
   }
 
   /** Makes a leader send a heartbeat now, independent of its timer. */
-  beat(id: NodeId): void {
+  beat(id: MemberId): void {
     this.at(id).stepLocal(message('beat', { from: id }))
     this.pump()
   }
 
-  propose(id: NodeId, ...data: string[]): void {
+  propose(id: MemberId, ...data: string[]): void {
     this.at(id).propose(...data)
     this.pump()
   }
 
-  transfer(to: NodeId, { at }: { at: NodeId }): void {
+  transfer(to: MemberId, { at }: { at: MemberId }): void {
     this.at(at).raw.transferLeadership(to)
     this.pump()
   }
 
-  tick(ids: NodeId | readonly NodeId[], times = 1): void {
+  tick(ids: MemberId | readonly MemberId[], times = 1): void {
     for (let i = 0; i < times; i++) {
       for (const id of [ids].flat()) this.at(id).tick()
       this.pump()
     }
   }
 
-  drop(from: NodeId, to: NodeId): void {
+  drop(from: MemberId, to: MemberId): void {
     this.#dropped.add(`${from}>${to}`)
   }
 
-  cut(a: NodeId, b: NodeId): void {
+  cut(a: MemberId, b: MemberId): void {
     this.drop(a, b)
     this.drop(b, a)
   }
 
-  isolate(id: NodeId): void {
+  isolate(id: MemberId): void {
     for (const other of this.nodes.keys()) if (other !== id) this.cut(id, other)
   }
 

@@ -2,7 +2,7 @@ import { RAFT_DEFAULTS, type RaftDefaults, type RaftOptions } from '../../../../
 import {
   type Entry,
   type Index,
-  type NodeId,
+  type MemberId,
   type SnapshotMeta,
   type Term,
   UNLIMITED
@@ -11,11 +11,11 @@ import { MemoryLog } from './memory-log.js'
 import { entries } from './messages.js'
 
 export interface NodeOptions extends Partial<RaftDefaults> {
-  readonly id?: NodeId
-  readonly voters?: NodeId[]
-  readonly learners?: NodeId[]
-  readonly outgoing?: NodeId[]
-  readonly learnersNext?: NodeId[]
+  readonly id?: MemberId
+  readonly voters?: MemberId[]
+  readonly learners?: MemberId[]
+  readonly outgoing?: MemberId[]
+  readonly learnersNext?: MemberId[]
   /** Terms of the stored entries 1, 2, ... */
   readonly terms?: Term[]
   /** Stored entries as they are, instead of `terms`. */
@@ -23,7 +23,7 @@ export interface NodeOptions extends Partial<RaftDefaults> {
   /** The log begins above this snapshot. */
   readonly snapshot?: SnapshotMeta
   readonly term?: Term
-  readonly vote?: NodeId
+  readonly vote?: MemberId
   readonly commit?: Index
   readonly applied?: Index
   readonly seed?: number

@@ -2,14 +2,14 @@ import { decodeConfChange } from '../../../../src/consensus/core/conf-change.js'
 import type { Message } from '../../../../src/consensus/core/message.js'
 import type { RaftOptions } from '../../../../src/consensus/core/options.js'
 import type { Raft, StepError } from '../../../../src/consensus/core/raft.js'
-import { RawNode } from '../../../../src/consensus/core/raw-node.js'
+import { RaftCore } from '../../../../src/consensus/core/raft-core.js'
 import type { Ready } from '../../../../src/consensus/core/ready.js'
 import {
   type ConfState,
   type Entry,
   EntryKind,
   type HardState,
-  type NodeId,
+  type MemberId,
   type ReadState,
   type SnapshotMeta,
   type Term,
@@ -34,7 +34,7 @@ interface Apply {
 
 /** A core with a disk and a state machine in memory. Both work at once, or only when told to (`holdWrites`, `holdApplies`). */
 export class TestNode {
-  readonly raw: RawNode
+  readonly raw: RaftCore
   readonly applied: Entry[] = []
   readonly reads: ReadState[] = []
   readonly readies: Ready[] = []
@@ -49,7 +49,7 @@ export class TestNode {
     readonly options: RaftOptions,
     readonly disk: MemoryLog
   ) {
-    this.raw = new RawNode(options)
+    this.raw = new RaftCore(options)
     this.#hard = options.hardState
   }
 
@@ -57,7 +57,7 @@ export class TestNode {
     return this.raw.raft
   }
 
-  get id(): NodeId {
+  get id(): MemberId {
     return this.raft.id
   }
 
@@ -105,7 +105,7 @@ export class TestNode {
   }
 
   /** Changes the role with the core's own transitions, and drops the messages that this causes. */
-  becomeFollower(term: Term, leader: NodeId = 0): this {
+  becomeFollower(term: Term, leader: MemberId = 0): this {
     this.raft.becomeFollower(term, leader)
     return this.settle()
   }

@@ -18,16 +18,16 @@ import {
   type HardState,
   type Index,
   isEmptyHardState,
+  type MemberId,
   NONE,
-  type NodeId,
   Role,
   type SnapshotMeta,
   type SoftState,
   sameHardState
 } from './types.js'
 
-/** The driver's interface to the core of one group: methods for all input, and `ready` for all output. */
-export class RawNode {
+/** The driver's interface to the core of one group: methods for all input, and `ready` for all output (`RawNode` in etcd). */
+export class RaftCore {
   readonly raft: Raft
   #soft: SoftState
   #hard: HardState
@@ -83,7 +83,7 @@ export class RawNode {
     return this.raft.step(request)
   }
 
-  transferLeadership(to: NodeId): void {
+  transferLeadership(to: MemberId): void {
     this.raft.step(new Message(MessageType.transferLeader, NONE, to))
   }
 
@@ -91,11 +91,11 @@ export class RawNode {
     this.raft.step(new Message(MessageType.forgetLeader))
   }
 
-  reportUnreachable(peer: NodeId): void {
+  reportUnreachable(peer: MemberId): void {
     this.raft.step(new Message(MessageType.unreachable, NONE, peer))
   }
 
-  reportSnapshot(peer: NodeId, isInstalled: boolean): void {
+  reportSnapshot(peer: MemberId, isInstalled: boolean): void {
     const status = new Message(MessageType.snapshotStatus, NONE, peer)
     status.reject = !isInstalled
     this.raft.step(status)
@@ -107,7 +107,7 @@ export class RawNode {
   }
 
   /** Sets whether the peer must get a snapshot before it gets log entries. Forgotten when the leader changes. */
-  giveState(peer: NodeId, isNeeded: boolean): void {
+  giveState(peer: MemberId, isNeeded: boolean): void {
     const progress = this.raft.tracker.progress.get(peer)
     if (progress !== undefined) progress.needsState = isNeeded
   }
