@@ -68,7 +68,8 @@ export class TestKernel {
     return this.#kernel!.services
   }
 
-  get settings(): Settings {
+  /** Takes any name, because the plugins under test may declare their own. */
+  get settings(): Settings<string> {
     return this.#kernel!.settings
   }
 

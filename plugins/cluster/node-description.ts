@@ -3,11 +3,9 @@ import type { Services, Settings } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
 import { LogStorage } from '../../src/storage/index.js'
 
-const TAG_PREFIX = 'axoniq.axonserver.tags.'
-
 /** Describes this node for other nodes and clients. Ports that the system chooses, and the disk, are known only after the start. */
 export function nodeDescription(services: Services, settings: Settings): () => NodeDescription {
-  const tags = Object.fromEntries(settings.map(TAG_PREFIX.slice(0, -1)))
+  const tags = Object.fromEntries(settings.map('axoniq.axonserver.tags'))
   return () => {
     const { name, hostName, grpcPort, httpPort, internalHostName, grpcInternalPort } =
       services.get(MessagingToken).node

@@ -79,7 +79,10 @@ function optionsOf(settings: Settings): Omit<PeerNetworkOptions, 'clock' | 'log'
  */
 function commonTokens(settings: Settings): string[] {
   if (!settings.boolean(`${PREFIX}.accesscontrol.enabled`)) return []
-  const names = [`${PREFIX}.accesscontrol.internal-token`, 'myelin.accesscontrol.previous-internal-token']
+  const names = [
+    `${PREFIX}.accesscontrol.internal-token`,
+    'myelin.accesscontrol.previous-internal-token'
+  ] as const
   const tokens = names.flatMap(name => settings.string(name) ?? [])
   return tokens.length === 0 ? [randomUUID()] : tokens
 }

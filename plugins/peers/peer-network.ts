@@ -1,4 +1,4 @@
-import { type Clock, type Logger, reasonOf, type Timer } from '../../src/kernel/index.js'
+import { type Clock, defaultNumber, type Logger, reasonOf, type Timer } from '../../src/kernel/index.js'
 import {
   type CallLimits,
   type Greeting,
@@ -52,15 +52,14 @@ export interface PeerNetworkOptions {
   readonly addressOf?: (node: string) => TargetAddress | undefined
 }
 
-const MiB = 1024 * 1024
 const DEFAULTS = {
-  keepAliveMs: 2500,
-  keepAliveTimeoutMs: 5000,
+  keepAliveMs: defaultNumber('axoniq.axonserver.keep-alive-time'),
+  keepAliveTimeoutMs: defaultNumber('axoniq.axonserver.keep-alive-timeout'),
   connectTimeoutMs: 3000,
-  silentMsMax: 2500,
+  silentMsMax: defaultNumber('axoniq.axonserver.replication.max-election-timeout'),
   retryMsMax: 1000,
-  queueBytesMax: 8 * MiB,
-  messageBytesMax: 256 * MiB
+  queueBytesMax: defaultNumber('myelin.raft.peer-queue-bytes-max'),
+  messageBytesMax: defaultNumber('myelin.raft.message-bytes-max')
 }
 
 const SWEEP_MS = 60_000

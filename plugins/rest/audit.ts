@@ -1,15 +1,16 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { networkOf, RefusalLines } from '../../src/access/index.js'
-import { type Logger, type Settings, systemClock } from '../../src/kernel/index.js'
+import { type Logger, type PropertyName, type Settings, systemClock } from '../../src/kernel/index.js'
 
 const readingMethods = new Set(['GET', 'HEAD', 'OPTIONS'])
 const secretParameter = /token|password|secret|credential/i
 
 /** Logs at the start whether TLS, access control and development mode are on. */
 export function auditProtection(settings: Settings, audit: Logger): void {
-  const state = (property: string) =>
-    settings.boolean(`axoniq.axonserver.${property}`) ? 'enabled' : 'disabled'
-  audit.info(`SSL is ${state('ssl.enabled')}, access control is ${state('accesscontrol.enabled')}`)
+  const state = (property: PropertyName) => (settings.boolean(property) ? 'enabled' : 'disabled')
+  audit.info(
+    `SSL is ${state('axoniq.axonserver.ssl.enabled')}, access control is ${state('axoniq.axonserver.accesscontrol.enabled')}`
+  )
   if (settings.boolean('axoniq.axonserver.devmode.enabled')) {
     audit.info('development mode is enabled: the events of the context default can be deleted over HTTP')
   }

@@ -1,4 +1,4 @@
-import type { HealthStatus, Settings } from '../../src/kernel/index.js'
+import type { HealthStatus, PropertyName, Settings } from '../../src/kernel/index.js'
 
 export interface RestOptions {
   /** Tried in this order: IPv4 alone is used only if the machine has no IPv6. */
@@ -31,11 +31,11 @@ export function restOptions(settings: Settings): RestOptions {
   return {
     hosts: host === undefined ? ['::', '0.0.0.0'] : [host],
     port,
-    contextPath: pathPrefix(settings, 'server.servlet.context-path', ''),
+    contextPath: pathPrefix(settings, 'server.servlet.context-path'),
     trustProxy: (settings.string('server.forward-headers-strategy') ?? 'none') !== 'none',
     connectionsMax: settings.number('server.tomcat.max-connections'),
     actuatorPort: actuatorPort === port ? undefined : actuatorPort,
-    actuatorPath: pathPrefix(settings, 'management.endpoints.web.base-path', '/actuator'),
+    actuatorPath: pathPrefix(settings, 'management.endpoints.web.base-path'),
     exposes: exposure(settings),
     showsDetails: showsDetails(settings),
     healthCode: healthCode(settings),
@@ -53,8 +53,8 @@ function showsDetails(settings: Settings): RestOptions['showsDetails'] {
 }
 
 /** Reads the prefix of paths: empty, or with a slash at its beginning. Slashes at its end are removed. */
-function pathPrefix(settings: Settings, property: string, byDefault: string): string {
-  const path = (settings.string(property) ?? byDefault).replace(/\/+$/, '')
+function pathPrefix(settings: Settings, property: PropertyName): string {
+  const path = (settings.string(property) ?? '').replace(/\/+$/, '')
   if (path === '' || /^(\/[\w.~-]+)+$/.test(path)) return path
   throw new Error(
     `${property} is "${path}": a path begins with "/" and has letters, digits, "-", "_", "." or "~"`

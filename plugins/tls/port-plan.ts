@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import { nodeIdentity, type Settings } from '../../src/kernel/index.js'
+import { nodeIdentity, type PropertyName, type Settings } from '../../src/kernel/index.js'
 import { type TlsPort, tlsDemand } from '../../src/wire/index.js'
 import type { Purpose } from './material/key-pair.js'
 import type { KeyStoreFile } from './material/key-store.js'
@@ -130,10 +130,10 @@ function principalOf(settings: Settings): PortPlan['principal'] {
 function pemOf(
   settings: Settings,
   demand: string,
-  chainProperties: readonly string[],
-  keyProperties: readonly string[]
+  chainProperties: readonly PropertyName[],
+  keyProperties: readonly PropertyName[]
 ): PairFiles {
-  const first = (properties: readonly string[]) => {
+  const first = (properties: readonly PropertyName[]) => {
     const property = properties.find(name => settings.isSet(name)) ?? properties.at(-1)!
     const file = fileOf(settings, property)
     if (file === undefined)
@@ -158,7 +158,7 @@ function refuseBlindTrust(
   )
 }
 
-function fileOf(settings: Settings, property: string): NamedFile | undefined {
+function fileOf(settings: Settings, property: PropertyName): NamedFile | undefined {
   const path = settings.string(property)
   return path === undefined || path === '' ? undefined : { property, path }
 }

@@ -1,4 +1,4 @@
-import { type Clock, DurationTimer, RateMeter } from '../kernel/index.js'
+import { type Clock, DurationTimer, defaultNumber, RateMeter } from '../kernel/index.js'
 
 /** Statistics of one kind of operation: how many, how long, how many failed, and how many are running. */
 export class OperationStats {
@@ -55,7 +55,7 @@ export class OperationStats {
   }
 }
 
-const windowDefaultMs = 15 * 60_000
+const windowDefaultMs = defaultNumber('axoniq.axonserver.metrics-interval')
 
 /** Statistics of client requests for one context on this node. */
 export class ContextStats {

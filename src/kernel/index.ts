@@ -1,8 +1,10 @@
 // Only contracts and small helpers, because every area and test imports this file. To run a kernel, import kernel.ts.
 export { Clock, systemClock, type Timer } from './clock.js'
 export { ConfigurationError } from './config/configuration-error.js'
+export { defaultBoolean, defaultNumber } from './config/defaults.js'
 export { ConfigurationReport, type EffectiveProperty, mask } from './config/effective.js'
 export { type NodeIdentity, nodeIdentity } from './config/node-identity.js'
+export type { PropertyName } from './config/property-table.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
 export { Fatal } from './fatal.js'

@@ -1,5 +1,5 @@
 import type { Logger } from './logger.js'
-import type { Settings } from './settings.js'
+import type { MapPrefix, Settings } from './settings.js'
 import type { Token } from './token.js'
 
 /** The bound services. Each token has one instance per kernel, created at the first `get`. */
@@ -18,15 +18,15 @@ export interface ServiceRegistry {
   add<T>(token: Token<T>, factory: (services: Services) => T): void
 }
 
-export interface RegisterContext {
+export interface RegisterContext<Own extends string = never> {
   readonly services: ServiceRegistry
-  readonly settings: Settings
+  readonly settings: Settings<Own>
   readonly log: Logger
 }
 
-export interface PluginContext {
+export interface PluginContext<Own extends string = never> {
   readonly services: Services
-  readonly settings: Settings
+  readonly settings: Settings<Own>
   readonly log: Logger
   /** Aborted when the deadline of this step has passed. */
   readonly signal: AbortSignal
@@ -36,9 +36,9 @@ export interface PluginContext {
 export type OwnedProperties = readonly string[]
 
 /** A property that a third-party plugin declares. Built-in properties are in `config/property-table.ts`. */
-export interface PropertyDeclaration {
+export interface PropertyDeclaration<Name extends string = string> {
   /** Canonical kebab-case name, for example `acme.audit.file`. */
-  readonly name: string
+  readonly name: Name
   readonly type: PropertyType
   readonly default: string | number | boolean | null
   readonly doc: string
@@ -55,8 +55,8 @@ export interface Findings {
   readonly notes: readonly string[]
 }
 
-/** `State` is what `start` returns and `stop` gets. */
-export interface Plugin<State = unknown> {
+/** `State` is what `start` returns and `stop` gets. `Own` are the names in `config`. */
+export interface Plugin<State = unknown, Own extends string = never> {
   /** `rocksdb`, or a package name such as `@acme/audit`. */
   readonly name: string
   readonly version: string
@@ -76,15 +76,20 @@ export interface Plugin<State = unknown> {
   /** Deadline of `stop`, 10 s unless stated. */
   readonly stopDeadlineMs?: number
   /** Binds services; synchronous, no input or output. */
-  register?(context: RegisterContext): void
+  register?(context: RegisterContext<Own>): void
   /** Starts the work of the plugin: opens files, listens on ports. Returns what `stop` needs. */
-  start?(context: PluginContext): Promise<State> | State
+  start?(context: PluginContext<Own>): Promise<State> | State
   /** Called by `myelin config check`, for example to check the files that properties name. Must not change anything. */
-  check?(settings: Settings): Promise<Findings>
+  check?(settings: Settings<Own>): Promise<Findings>
   /** Called in reverse order of start, with a deadline; not for a plugin whose own start failed. */
-  stop?(context: PluginContext, state: State): Promise<void> | void
+  stop?(context: PluginContext<Own>, state: State): Promise<void> | void
 }
 
-export function definePlugin<State>(plugin: Plugin<State>): Plugin<State> {
+/** Lets TypeScript find `State`, and the names that the plugin may read besides the built-in ones. */
+export function definePlugin<State, Own extends string = never>(
+  plugin: Plugin<State, NoInfer<Own | MapPrefix<Own>>> & {
+    readonly config?: readonly PropertyDeclaration<Own>[]
+  }
+): Plugin<State> {
   return plugin
 }

@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '../../kernel/index.js'
+import { type Clock, defaultBoolean, defaultNumber, type Logger } from '../../kernel/index.js'
 import type { LogStorage } from '../../storage/index.js'
 import { RAFT_DEFAULTS, type RaftCore, type RaftDefaults } from '../core/index.js'
 import type { Transport } from '../ports.js'
@@ -34,8 +34,8 @@ export interface Limits {
 }
 
 export const LIMITS_DEFAULTS: Limits = {
-  queueBytesMax: 64 * 1024 * 1024,
-  batchBytesMax: 4 * 1024 * 1024,
+  queueBytesMax: defaultNumber('myelin.journal.queue-bytes-max'),
+  batchBytesMax: defaultNumber('myelin.journal.batch-bytes-max'),
   loadBytesMax: 1024 * 1024,
   loadsMax: 4,
   cacheBytesMax: 256 * 1024 * 1024,
@@ -106,9 +106,11 @@ export function settingsOf(options: ConsensusOptions): DriverSettings {
     timing,
     ticks,
     raft: { ...RAFT_DEFAULTS, ...raftTicks, holdsCommits: timing.commitNoticeMs > 0, ...options.raft },
-    minActiveBackups: options.minActiveBackups ?? 1,
-    replicationRoundsMax: options.replicationRoundsMax ?? 10,
-    stateOnJoin: options.stateOnJoin ?? true
+    minActiveBackups:
+      options.minActiveBackups ?? defaultNumber('axoniq.axonserver.replication.min-active-backups'),
+    replicationRoundsMax:
+      options.replicationRoundsMax ?? defaultNumber('axoniq.axonserver.replication.max-replication-round'),
+    stateOnJoin: options.stateOnJoin ?? defaultBoolean('axoniq.axonserver.replication.force-snapshot-on-join')
   }
 }
 

@@ -1,3 +1,5 @@
+import { defaultNumber } from '../../kernel/index.js'
+
 /** Times in milliseconds. Comments name the configuration property, where there is one. */
 export interface Timing {
   /** min-election-timeout */
@@ -36,12 +38,12 @@ export interface Timing {
 }
 
 export const TIMING_DEFAULTS: Timing = {
-  minElectionMs: 1000,
-  maxElectionMs: 2500,
-  heartbeatMs: 300,
-  commitNoticeMs: 2,
-  initialElectionMs: 0,
-  waitForLeaderMs: 2500,
+  minElectionMs: defaultNumber('axoniq.axonserver.replication.min-election-timeout'),
+  maxElectionMs: defaultNumber('axoniq.axonserver.replication.max-election-timeout'),
+  heartbeatMs: defaultNumber('axoniq.axonserver.replication.heartbeat-timeout'),
+  commitNoticeMs: defaultNumber('myelin.raft.commit-notice-delay'),
+  initialElectionMs: defaultNumber('axoniq.axonserver.replication.initial-election-timeout'),
+  waitForLeaderMs: defaultNumber('axoniq.axonserver.replication.max-election-timeout'),
   proposalTimeoutMs: 10_000,
   readTimeoutMs: 5000,
   transferTimeoutMs: 2000,
@@ -51,7 +53,7 @@ export const TIMING_DEFAULTS: Timing = {
   fullRetryMs: 250,
   preferAfterMs: 5000,
   preferPauseMs: 60_000,
-  balanceMs: 10_000,
+  balanceMs: defaultNumber('myelin.raft.leader-balance-interval'),
   purgeFloorMs: 60_000
 }
 

@@ -1,4 +1,4 @@
-import { type Clock, type Logger, reasonOf } from '../../kernel/index.js'
+import { type Clock, defaultNumber, type Logger, reasonOf } from '../../kernel/index.js'
 import { RefusalLog } from '../../peers/index.js'
 import type { Index } from '../core/index.js'
 import type { GroupPosition, PeerStream, StateSink, StateSource } from '../ports.js'
@@ -26,7 +26,7 @@ export interface TransferLimits {
 export const TRANSFER_DEFAULTS: TransferLimits = {
   outMax: 2,
   inMax: 1,
-  windowPieces: 50,
+  windowPieces: defaultNumber('axoniq.axonserver.replication.snapshot-flow-buffer'),
   bytesPerSecondMax: 0,
   stallMs: 60_000,
   installMs: 300_000

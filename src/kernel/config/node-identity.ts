@@ -112,6 +112,9 @@ function warnAboutTemplate(domain: string, warnings: string[]): void {
   )
 }
 
-function configured(settings: Settings, name: string): string | undefined {
+function configured(
+  settings: Settings,
+  name: 'name' | 'hostname' | 'domain' | 'internal-hostname' | 'internal-domain'
+): string | undefined {
   return settings.string(`${prefix}.${name}`) || undefined
 }

@@ -24,8 +24,7 @@ import {
 import { markToCome } from './properties/to-come.js'
 import type { Property } from './property.js'
 
-/** Every built-in property. Third-party plugins declare theirs in `config`. */
-export const propertyTable: readonly Property[] = [
+const DECLARED = [
   ...nodeProperties,
   ...locationProperties,
   ...clusterProperties,
@@ -47,4 +46,10 @@ export const propertyTable: readonly Property[] = [
   ...grpcMetricsProperties,
   ...ldapProperties,
   ...oauthProperties
-].map(markToCome)
+]
+
+/** The canonical names of the built-in properties. */
+export type PropertyName = (typeof DECLARED)[number]['name']
+
+/** Every built-in property. Third-party plugins declare theirs in `config`. */
+export const propertyTable: readonly Property[] = DECLARED.map(markToCome)

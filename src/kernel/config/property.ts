@@ -5,9 +5,9 @@ export type ValueType = PropertyType | 'switch' | 'choice' | 'durationList'
 export type DurationUnit = 'ms' | 's' | 'h'
 
 /** One row of the property table, which drives the schemas, docs/configuration.md and the tests. */
-export interface Property {
+export interface Property<Name extends string = string> {
   /** Canonical kebab-case name. `<...>` stands for one free element (or, at the end, several): a map. */
-  readonly name: string
+  readonly name: Name
   readonly group: string
   readonly type: ValueType
   /** In the form in which a file would set it; null: no default. */
@@ -31,12 +31,17 @@ export interface Property {
 }
 
 export type Options = Omit<Partial<Property>, 'name' | 'type' | 'default' | 'doc'>
-type Row = Omit<Property, 'group'>
+export type Row<Name extends string> = Omit<Property<Name>, 'group'>
 type Default = string | number | boolean | null
 
 const row =
   (type: ValueType) =>
-  (name: string, defaultValue: Default, doc: string, options: Options = {}): Row => ({
+  <Name extends string>(
+    name: Name,
+    defaultValue: Default,
+    doc: string,
+    options: Options = {}
+  ): Row<NoInfer<Name>> => ({
     name,
     type,
     default: defaultValue === null ? null : String(defaultValue),
@@ -56,20 +61,28 @@ export const dataSize = row('dataSize')
 export const list = row('list')
 export const path = row('path')
 
-export const choice = (
-  name: string,
+export const choice = <Name extends string>(
+  name: Name,
   choices: readonly string[],
   defaultValue: string | null,
   doc: string,
   options: Options = {}
-): Row => ({ ...row('choice')(name, defaultValue, doc, options), choices })
+): Row<NoInfer<Name>> => ({ ...row('choice')(name, defaultValue, doc, options), choices })
+
+type Completed<Prefix extends string, Name extends string> = Name extends `.${string}`
+  ? `${Prefix}${Name}`
+  : Name
 
 /** Names that start with a dot are completed with the prefix. */
-export function group(name: string, prefix: string, rows: readonly Row[]): readonly Property[] {
+export function group<Prefix extends string, R extends Row<string>>(
+  name: string,
+  prefix: Prefix,
+  rows: readonly R[]
+): readonly Property<Completed<Prefix, R['name']>>[] {
   const complete = (written: string) => (written.startsWith('.') ? prefix + written : written)
-  return rows.map(({ name: short, aliases, inherits, ...rest }) => ({
+  return rows.map(({ name: short, aliases, inherits, ...rest }: Row<string>) => ({
     ...rest,
-    name: complete(short),
+    name: complete(short) as Completed<Prefix, R['name']>,
     group: name,
     ...(aliases && { aliases: aliases.map(complete) }),
     ...(inherits && { inherits: complete(inherits) })

@@ -1,3 +1,4 @@
+import { defaultBoolean, defaultNumber } from '../../kernel/index.js'
 import type { PermitGrantOptions } from '../flow/permit-grant.js'
 import type { BalancingOptions } from '../placement/client-balancer.js'
 
@@ -17,14 +18,25 @@ export interface PeerOptions {
   readonly balancing: BalancingOptions
 }
 
-const permits: PermitGrantOptions = { initial: 10_000, renewal: 5_000, threshold: 5_000 }
-
 export const defaultPeerOptions: PeerOptions = {
-  commandPermits: permits,
-  queryPermits: permits,
+  commandPermits: {
+    initial: defaultNumber('axoniq.axonserver.command-flow-control.initial-nr-of-permits'),
+    renewal: defaultNumber('axoniq.axonserver.command-flow-control.nr-of-new-permits'),
+    threshold: defaultNumber('axoniq.axonserver.command-flow-control.new-permits-threshold')
+  },
+  queryPermits: {
+    initial: defaultNumber('axoniq.axonserver.query-flow-control.initial-nr-of-permits'),
+    renewal: defaultNumber('axoniq.axonserver.query-flow-control.nr-of-new-permits'),
+    threshold: defaultNumber('axoniq.axonserver.query-flow-control.new-permits-threshold')
+  },
   waitingMax: 10_000,
   unsentBytesMax: 32 * 1024 * 1024,
-  loadDelayMs: 1_000,
-  loadIntervalMs: 1_000,
-  balancing: { enabled: true, delayMs: 7_000, intervalMs: 15_000, rateMs: 15_000 }
+  loadDelayMs: defaultNumber('axoniq.axonserver.cluster.metrics-distribute-delay'),
+  loadIntervalMs: defaultNumber('axoniq.axonserver.cluster.metrics-distribute-interval'),
+  balancing: {
+    enabled: defaultBoolean('axoniq.axonserver.cluster.auto-balancing'),
+    delayMs: defaultNumber('axoniq.axonserver.cluster.rebalance-delay'),
+    intervalMs: defaultNumber('axoniq.axonserver.cluster.rebalance-interval'),
+    rateMs: defaultNumber('axoniq.axonserver.cluster.balancing-rate')
+  }
 }

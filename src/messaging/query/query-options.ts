@@ -1,3 +1,5 @@
+import { defaultNumber } from '../../kernel/index.js'
+
 export interface QueryOptions {
   /** Limit of queries in progress on this node. Further queries get AXONIQ-1900. */
   readonly activeMax: number
@@ -24,13 +26,13 @@ export interface QueryOptions {
 export const defaultQueryOptions: QueryOptions = {
   activeMax: 25_000,
   activePerContextMax: Number.POSITIVE_INFINITY,
-  waitingMax: 10_000,
-  timeoutMs: 300_000,
-  scanIntervalMs: 5_000,
+  waitingMax: defaultNumber('axoniq.axonserver.query-queue-capacity-per-client'),
+  timeoutMs: defaultNumber('axoniq.axonserver.default-query-timeout'),
+  scanIntervalMs: defaultNumber('axoniq.axonserver.cache-close-rate'),
   waitMs: 5_000,
   unsentBytesMax: 32 * 1024 * 1024,
   registrationsMax: 10_000,
   subscriptionsMax: 25_000,
   selector: 'round-robin',
-  selectorRequestsMin: 20
+  selectorRequestsMin: defaultNumber('axoniq.axonserver.metrics-query-handler-selector.min-requests')
 }

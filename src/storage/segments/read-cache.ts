@@ -1,3 +1,4 @@
+import { defaultNumber } from '../../kernel/index.js'
 import { ReadFiles } from './read-files.js'
 import { ReadSlots } from './read-slots.js'
 
@@ -48,7 +49,7 @@ export class ReadCache {
   #readsAhead = 0
 
   constructor(options: ReadCacheOptions = {}) {
-    this.bytesMax = options.bytesMax ?? 32 * 1024 * 1024
+    this.bytesMax = options.bytesMax ?? defaultNumber('myelin.event.read-cache-size')
     this.files = new ReadFiles(options.openFilesMax ?? 128)
     this.slots = new ReadSlots(options.readsMax ?? 8)
   }

@@ -1,7 +1,7 @@
-import type { Settings } from '../../kernel/index.js'
+import { defaultNumber, type Settings } from '../../kernel/index.js'
 
 const property = 'axoniq.axonserver.max-message-size'
-const bytesDefault = 4 * 1024 * 1024
+const bytesDefault = defaultNumber('axoniq.axonserver.max-message-size')
 
 /** The largest message that this node takes. */
 export function messageBytesMax(settings: Settings): number {

@@ -1,3 +1,5 @@
+import { defaultNumber } from '../../kernel/index.js'
+
 /** Limits for one client. README.md says which attack each of them stops. */
 export interface Http2Limits {
   /** SETTINGS_MAX_CONCURRENT_STREAMS; requests whose work goes on after a reset count too. */
@@ -23,7 +25,7 @@ export const defaultLimits: Http2Limits = {
   connectionWindowBytes: 4 * 1024 * 1024,
   headerBytesMax: 16 * 1024,
   headerFieldsMax: 128,
-  streamBufferBytes: 256 * 1024,
+  streamBufferBytes: defaultNumber('myelin.grpc.stream-buffer-bytes'),
   unsentBytesMax: 128 * 1024,
   unreadAnswerBytesMax: 64 * 1024
 }

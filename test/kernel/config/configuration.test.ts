@@ -11,6 +11,7 @@ import {
   settingsFrom
 } from '../../../src/kernel/config/index.js'
 import { nearestName } from '../../../src/kernel/config/suggestion.js'
+import type { Settings } from '../../../src/kernel/index.js'
 
 function load(argv: readonly string[], more: Partial<LoadOptions> = {}) {
   return loadConfiguration({ argv, env: {}, cwd: '/nowhere', ...more })
@@ -120,13 +121,16 @@ t.test('a file size that is too large to read at the next start is refused', asy
 
 t.test('reading a property with the wrong name or type is an error of the caller', async t => {
   const settings = settingsFrom({})
+  // @ts-expect-error
   t.throws(() => settings.number('axoniq.axonserver.prot'), /no property is declared/)
   t.throws(() => settings.number('axoniq.axonserver.name'), /of type string/)
   t.throws(
+    // @ts-expect-error
     () => settings.string('logging.file'),
     /no property is declared/,
     'an alias is accepted only in files'
   )
+  // @ts-expect-error
   t.throws(() => settings.map('axoniq.axonserver'), /no map/)
   t.throws(() => settings.number('axoniq.axonserver.event.global-index-segments-check'), /optionalNumber/)
   t.equal(settings.optionalNumber('axoniq.axonserver.event.global-index-segments-check'), undefined)
@@ -149,8 +153,8 @@ t.test('a plugin can declare its own properties, but not those of others', async
     declarations,
     env: { ACME_AUDIT_LOGFILE: 'a', ACME_AUDIT_TOKEN: 'geheim' }
   })
-  t.equal(settings.string('acme.audit.log-file'), '/nowhere/a')
-  t.equal(settings.number('acme.audit.interval'), 5000)
+  t.equal((settings as Settings<string>).string('acme.audit.log-file'), '/nowhere/a')
+  t.equal((settings as Settings<string>).number('acme.audit.interval'), 5000)
   t.notMatch(JSON.stringify(effective()), /geheim/)
   t.throws(() => load([], { declarations: [file, file] }), /acme\.audit\.log-file is declared twice/)
   const taken = { ...file, name: 'axoniq.axonserver.po-rt' }

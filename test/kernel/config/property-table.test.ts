@@ -31,7 +31,7 @@ t.test('names are unique in every spelling, and every property has a description
 })
 
 t.test('every property has its default', async t => {
-  const settings = settingsFrom({})
+  const settings = settingsFrom({}) as Settings<string>
   for (const property of plain) {
     const { name, default: written } = property
     const expected = written === null ? undefined : formatOf(property).parse(written)
@@ -143,7 +143,7 @@ function respell(character: string, choice: number): string {
   return character
 }
 
-function read(settings: Settings, { name, type }: Property): unknown {
+function read(settings: Settings<string>, { name, type }: Property): unknown {
   switch (type) {
     case 'boolean':
     case 'switch':

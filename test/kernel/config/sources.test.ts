@@ -2,6 +2,7 @@ import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { loadConfiguration } from '../../../src/kernel/config/index.js'
+import type { PropertyName } from '../../../src/kernel/index.js'
 
 const key = 'axoniq.axonserver.name'
 
@@ -86,7 +87,7 @@ t.test('sources are merged key by key', async t => {
     },
     env: { AXONIQ_AXONSERVER_INTERNAL_PORT: '3' }
   })
-  const port = (name: string) => settings.number(name)
+  const port = (name: PropertyName) => settings.number(name)
   t.same(
     [port('server.port'), port('axoniq.axonserver.port'), port('axoniq.axonserver.internal-port')],
     [1, 2, 3]

@@ -1,7 +1,11 @@
 import { definePlugin, type Plugin } from '../../../src/kernel/index.js'
 
 /** A plugin that records its calls. */
-export function recorded(name: string, events: string[], fields: Partial<Plugin> = {}): Plugin {
+export function recorded(
+  name: string,
+  events: string[],
+  fields: Partial<Plugin<unknown, string>> = {}
+): Plugin {
   const note = (step: string) => () => void events.push(`${step} ${name}`)
   return definePlugin({
     name,

@@ -155,14 +155,14 @@ function remainderOf(cluster: TestCluster): string | undefined {
     const counts = {
       inProgress: node.commands.inProgress + node.queries.active,
       streams: commands.streams.size + queries.streams.size,
-      foreign: commands.foreign.size,
+      remote: commands.remote.size,
       waiting: commands.awaited.waiting + queries.awaited.waiting,
       registrations: [...commands.registrations(), ...queries.registrations()].length,
       subscriptions: queries.subscriptions.size + queries.subscriptions.entries
     }
     if (Object.values(counts).some(count => count !== 0)) return `left on ${name}: ${JSON.stringify(counts)}`
-    if (commands.followers.size !== 2 || queries.followers.size !== 2)
-      return `${name} sends changes of its handlers to ${commands.followers.size} and ${queries.followers.size} nodes, not to 2`
+    if (commands.offers.size !== 2 || queries.offers.size !== 2)
+      return `${name} sends changes of its handlers to ${commands.offers.size} and ${queries.offers.size} nodes, not to 2`
   }
   return undefined
 }

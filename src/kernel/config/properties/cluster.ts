@@ -69,7 +69,7 @@ export const clusterProperties = group('Cluster', 'axoniq.axonserver', [
 ])
 
 function flowControl(kind: 'command' | 'query') {
-  const prefix = `.${kind}-flow-control`
+  const prefix = `.${kind}-flow-control` as const
   return [
     int(`${prefix}.initial-nr-of-permits`, 10_000, `Permits for ${kind} messages that a node starts with.`, {
       min: 1,

@@ -1,14 +1,4 @@
-import {
-  choice,
-  dataSize,
-  duration,
-  durationList,
-  flag,
-  float,
-  group,
-  int,
-  type Property
-} from '../property.js'
+import { choice, dataSize, duration, durationList, flag, float, group, int, type Row } from '../property.js'
 
 const indexFormats = ['JUMP_SKIP_INDEX', 'BLOOM_FILTER_INDEX']
 const retried = {
@@ -89,11 +79,11 @@ export const snapshotFileProperties = storeProperties('snapshot', [
   })
 ])
 
-function storeProperties(
-  kind: 'event' | 'snapshot',
-  more: Parameters<typeof group>[2],
+function storeProperties<Kind extends 'event' | 'snapshot', More extends Row<string>>(
+  kind: Kind,
+  more: readonly More[],
   indexAliases: readonly string[] = []
-): readonly Property[] {
+) {
   const index = { accepted: 'Indexes are kept in the state store.' }
   const mapped = { accepted: 'Files are not mapped into memory.' }
   const synced = { accepted: 'Data is synced to disk before it is confirmed.' }
