@@ -6,6 +6,7 @@ import type { CatalogueChange } from './catalogue/change.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from './catalogue/names.js'
 import type { ClusterCalls } from './nodes/node-protocol.js'
 import type { NodeReports } from './nodes/node-reports.js'
+import { listed } from './verdict/listed.js'
 
 export interface AdminChangesOptions {
   /** Name of this node. */
@@ -23,6 +24,8 @@ export interface AdminChangesOptions {
 const APPLIED_MS_MAX = 5000
 const APPLIED_LOOK_MS = 5
 const RETRY_MS = 50
+/** Longest wait until nodes that all know the newest rules have agreed on them. */
+const AGREED_MS_MAX = 10_000
 
 /** Takes a change of the configuration to the leader of `_admin`, wherever that is. */
 export class AdminChanges {
@@ -36,6 +39,8 @@ export class AdminChanges {
   /** Like `send`. False: the change is accepted, and not applied on this node yet. */
   async sendUntilApplied(change: CatalogueChange): Promise<boolean> {
     const { clock, waitForLeaderMs, reports, node, calls } = this.options
+    // The sender checks this, because a leader of an earlier version would not notice a new field.
+    await this.#understoodByAll(change)
     const untilMs = clock.monotonicMs() + waitForLeaderMs
     for (;;) {
       // A node without peers always asks itself: if it does not lead, its own error says more than "no leader".
@@ -61,6 +66,21 @@ export class AdminChanges {
     const refused = this.options.admin.catalogue.check(change)
     if (refused !== undefined) throw refused
     return this.options.admin.propose(change)
+  }
+
+  /** Rejects if some node may not know a kind or field of the change. Waits if the nodes only have to agree, as in a new cluster. */
+  async #understoodByAll(change: CatalogueChange): Promise<void> {
+    const { admin, clock, reports, node, connected } = this.options
+    const untilMs = clock.monotonicMs() + AGREED_MS_MAX
+    while (admin.newWordsIn(change).length > 0) {
+      const others = admin.catalogue.nodes.map(({ name }) => name).filter(name => name !== node)
+      const older = others.filter(name => reports.isOlder(name))
+      if (older.length > 0 || clock.monotonicMs() >= untilMs) {
+        const missing = others.filter(name => !connected().includes(name))
+        throw tooNew(admin.newWordsIn(change), older, missing)
+      }
+      await reports.changed(RETRY_MS)
+    }
   }
 
   /** Waits until this node has applied the change, so that a list right after it shows the change. */
@@ -102,6 +122,17 @@ export class AdminChanges {
       ? `${needed}, and all are connected: try again in a moment`
       : `${needed}, and ${missing.join(', ')} ${missing.length === 1 ? 'is' : 'are'} not connected: start them, or repair the network between the nodes`
   }
+}
+
+function tooNew(words: readonly string[], older: readonly string[], missing: readonly string[]): ServerError {
+  const steps = [
+    ...(older.length > 0 ? [`update ${listed(older)}`] : []),
+    ...(missing.length > 0 ? [`start ${listed(missing)} with this version`] : [])
+  ]
+  return new ServerError(
+    'AXONIQ-2502',
+    `Nothing was changed, because not all nodes have confirmed that they know ${listed(words)}: ${steps.join(', ') || 'wait a moment'}, then repeat this`
+  )
 }
 
 /** The majority did not confirm in time, or the leader was lost before it answered. */

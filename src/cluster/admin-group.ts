@@ -13,6 +13,7 @@ import { Catalogue, contextsBetween } from './catalogue/catalogue.js'
 import type { CatalogueChange } from './catalogue/change.js'
 import { ADMIN_GROUP } from './catalogue/names.js'
 import type { CatalogueState, ContextRecord } from './catalogue/records.js'
+import { newestRules, type Vocabulary, wordsNewerThan } from './catalogue/vocabulary.js'
 import { waitingMember } from './membership.js'
 
 /** What a node stores in place of the configuration while it joins a cluster, and after it was removed from one. */
@@ -44,6 +45,8 @@ export interface AdminGroupOptions {
   readonly eventStore: EventStore
   readonly sequencer: Sequencer
   readonly log: Logger
+  /** The changes that this node knows. */
+  readonly vocabulary: Vocabulary
   /** Carries a change out on this node. If this node has proposed the change, the proposer waits for the end. */
   readonly changed: (changes: ContextChanges) => Promise<void>
   /** This node could not carry out a removal yet. */
@@ -60,6 +63,7 @@ export class AdminGroup {
   /** Position of the last checkpoint, if the log is damaged. */
   #damagedAt: GroupPosition | undefined
   #checkpointedIndex = 0
+  #rules = 1
   #isRunning = false
   /** Number of changes that are being carried out here. There is no checkpoint meanwhile, so that a restart finds them in the log. */
   #unfinished = 0
@@ -100,6 +104,21 @@ export class AdminGroup {
   /** Log index up to which the configuration is known here. */
   get appliedIndex(): number {
     return this.#isRunning ? this.options.sequencer.applied(ADMIN_GROUP).index : 0
+  }
+
+  /** The version of the rules that all nodes know, and have agreed on. */
+  get rules(): number {
+    return this.#rules
+  }
+
+  /** The newest version of the rules that this node knows. */
+  get rulesMax(): number {
+    return newestRules(this.options.vocabulary)
+  }
+
+  /** The kinds and fields of a change that some node may not know. That node would skip them, and its configuration would differ. */
+  newWordsIn(change: CatalogueChange): readonly string[] {
+    return wordsNewerThan(this.#rules, change, this.options.vocabulary)
   }
 
   /** Applications or users have changed. */
@@ -202,6 +221,10 @@ export class AdminGroup {
         stored: payload => this.#withRemoved(payload as Payload),
         installed: (payload, position) => this.#replace(payload as Payload, position)
       }),
+      rulesMax: this.rulesMax,
+      useRules: version => {
+        this.#rules = version
+      },
       prepare: () => undefined,
       apply: entry => this.#apply(entry),
       endRound: () => undefined

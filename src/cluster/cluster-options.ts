@@ -3,6 +3,7 @@ import type { EventStore, Sequencer } from '../eventstore/index.js'
 import type { Clock, Logger } from '../kernel/index.js'
 import type { NodeCalls, PeerLink } from '../peers/index.js'
 import type { NodeDescription } from './catalogue/records.js'
+import type { Vocabulary } from './catalogue/vocabulary.js'
 
 export interface ClusterOptions {
   /** Describes this node as it was started. Ports that the system chooses are known only after the start. */
@@ -27,6 +28,8 @@ export interface ClusterOptions {
   readonly messaging: { closeContext(name: string, isElsewhere: boolean): void }
   readonly clock: Clock
   readonly log: Logger
+  /** The changes of the configuration that this node knows; absent: those of this version. */
+  readonly vocabulary?: Vocabulary | undefined
   /** Gives a new cluster its name. */
   readonly randomId: () => string
   /** Rejects where the name of the host cannot be resolved. */

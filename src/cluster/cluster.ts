@@ -6,6 +6,7 @@ import { AdminChanges } from './admin-changes.js'
 import { AdminGroup, type ContextChanges } from './admin-group.js'
 import { ADMIN_GROUP } from './catalogue/names.js'
 import type { NodeRecord } from './catalogue/records.js'
+import { VOCABULARY } from './catalogue/vocabulary.js'
 import type { ClusterOptions } from './cluster-options.js'
 import { Newcomer } from './joining/newcomer.js'
 import { clusterAt, ownIdAt } from './last-checkpoint.js'
@@ -54,6 +55,7 @@ export class Cluster {
       eventStore,
       sequencer,
       log,
+      vocabulary: options.vocabulary ?? VOCABULARY,
       changed: changes => this.#changed(changes),
       isBehind: () => this.#local.isBehind
     })
@@ -71,6 +73,7 @@ export class Cluster {
       node,
       consensus,
       clock,
+      rulesMax: this.admin.rulesMax,
       waitsFor: group => this.#steward.waitsFor(group),
       followers: status => this.replicas.followers(status),
       isFull: () => eventStore.writesRefused !== undefined,

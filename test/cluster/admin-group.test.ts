@@ -1,5 +1,6 @@
 import t from 'tap'
 import { AdminGroup } from '../../src/cluster/admin-group.js'
+import { VOCABULARY } from '../../src/cluster/catalogue/vocabulary.js'
 import type { GroupPosition } from '../../src/consensus/index.js'
 import type { CheckpointParticipant } from '../../src/eventstore/checkpoint/checkpointer.js'
 import type { EventStore, GroupCheckpoint, Sequencer } from '../../src/eventstore/index.js'
@@ -30,6 +31,7 @@ t.test('a checkpoint that is written before the configuration arrives records th
     sequencer: sequencer as unknown as Sequencer,
     log: silentLogger,
     changed: async () => {},
+    vocabulary: VOCABULARY,
     isBehind: () => false
   }
   const admin = new AdminGroup(options)

@@ -34,7 +34,7 @@ export class Admission {
 }
 
 async function admit(
-  { protocol, node, contexts, cluster: itsCluster }: JoinCall,
+  { protocol, rulesMax = 1, node, contexts, cluster: itsCluster }: JoinCall,
   { admin, changes, now }: AdmissionOptions
 ): Promise<JoinAnswer> {
   const { cluster, initialised } = admin.catalogue
@@ -47,6 +47,11 @@ async function admit(
     throw new ServerError(
       'AXONIQ-2502',
       `The node speaks version ${protocol} of the protocol between nodes, and this cluster ${CLUSTER_PROTOCOL}: install the same version on all`
+    )
+  if (rulesMax < admin.rules)
+    throw new ServerError(
+      'AXONIQ-2502',
+      `${node.name} runs an earlier version of Myelin, which cannot read the configuration of this cluster: install the version of the other nodes`
     )
   if (itsCluster !== undefined && itsCluster !== cluster)
     throw new ServerError(

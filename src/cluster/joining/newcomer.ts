@@ -56,7 +56,7 @@ export class Newcomer {
     const own = admin.standing?.kind === 'joining' ? admin.standing.cluster : cluster
     await this.#checkHost(first.host)
     const answer = await calls
-      .join(first, { protocol: CLUSTER_PROTOCOL, node, contexts, cluster: own })
+      .join(first, { protocol: CLUSTER_PROTOCOL, rulesMax: admin.rulesMax, node, contexts, cluster: own })
       .catch((error: unknown) => {
         throw own === undefined && !initialised ? notAdmitted(place, error) : hasCluster(error)
       })

@@ -17,6 +17,8 @@ export const CLUSTER_PROTOCOL = 1
 
 export interface JoinCall {
   readonly protocol: number
+  /** The newest rules of `_admin` that the node knows; absent: 1. */
+  readonly rulesMax?: number
   readonly node: NodeDescription
   readonly contexts: 'all' | readonly string[]
   /** The cluster that the calling node belongs to already. It only asks whether it is this one. */
@@ -66,6 +68,8 @@ export interface GroupReport {
 /** Sent to all other nodes whenever its content changes. */
 export interface NodeReport {
   readonly groups: readonly GroupReport[]
+  /** The newest rules of `_admin` that the node knows; absent: 1. */
+  readonly rulesMax?: number
   /** The node stores nothing more, because its disk is full or nearly full. */
   readonly isFull?: true | undefined
 }

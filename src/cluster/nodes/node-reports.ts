@@ -8,6 +8,8 @@ export interface NodeReportsOptions {
   readonly node: string
   readonly consensus: Pick<Consensus, 'status' | 'groups' | 'leaderOf' | 'isStuck' | 'subscribe'>
   readonly clock: Clock
+  /** The newest rules of `_admin` that this node knows. */
+  readonly rulesMax: number
   /** What a change of the members of this group waits for, where this node leads it. */
   readonly waitsFor: (group: number) => string | undefined
   /** How far the other members are behind, where this node leads. */
@@ -31,6 +33,7 @@ export const LATE_MS = 10_000
  */
 export class NodeReports {
   readonly #reports = new Map<string, ReadonlyMap<number, GroupReport>>()
+  readonly #older = new Set<string>()
   readonly #full = new Set<string>()
   /** Connected nodes that are in no cluster. */
   readonly #empty = new Set<string>()
@@ -88,7 +91,14 @@ export class NodeReports {
     return this.#empty.has(node)
   }
 
-  received(node: string, { groups, isFull }: NodeReport): void {
+  /** The node is connected, and knows only earlier rules of `_admin` than this one. */
+  isOlder(node: string): boolean {
+    return this.#older.has(node)
+  }
+
+  received(node: string, { groups, isFull, rulesMax = 1 }: NodeReport): void {
+    if (rulesMax < this.options.rulesMax) this.#older.add(node)
+    else this.#older.delete(node)
     this.#reports.set(node, new Map(groups.map(report => [report.group, report])))
     if (isFull) this.#full.add(node)
     else this.#full.delete(node)
@@ -98,6 +108,7 @@ export class NodeReports {
   /** The node is disconnected, so its last report is not valid any more. */
   lost(node: string): void {
     this.#told.delete(node)
+    this.#older.delete(node)
     this.#full.delete(node)
     this.#empty.delete(node)
     if (this.#reports.delete(node)) this.#wake()
@@ -147,8 +158,8 @@ export class NodeReports {
 
   #tellAll(): void {
     if (this.#isStopped) return
-    const { connected, isFull } = this.options
-    const report: NodeReport = { groups: this.#own(), ...(isFull() && { isFull: true }) }
+    const { connected, isFull, rulesMax } = this.options
+    const report: NodeReport = { groups: this.#own(), rulesMax, ...(isFull() && { isFull: true }) }
     const text = JSON.stringify(report)
     if (text !== this.#ownText) this.#wake()
     this.#ownText = text

@@ -106,6 +106,7 @@ export class MemoryNode implements PeerLink {
       }
     )
     this.cluster = new Cluster({
+      vocabulary: nodes.vocabularies.get(name),
       describe: () => this.describe(),
       eventStore: this.eventStore,
       sequencer: this.consensus,

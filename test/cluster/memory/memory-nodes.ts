@@ -1,4 +1,5 @@
 import type { Test } from 'tap'
+import type { Vocabulary } from '../../../src/cluster/catalogue/vocabulary.js'
 import type { Administration } from '../../../src/cluster/index.js'
 import type { Logger } from '../../../src/kernel/index.js'
 import { MemoryNetwork } from '../../consensus/driver/memory-network.js'
@@ -13,6 +14,8 @@ export class MemoryNodes {
   readonly network = new MemoryNetwork()
   readonly links = new LinkedNodes([])
   readonly fatals: string[] = []
+  /** Nodes that play another version of the server from their next start on. */
+  readonly vocabularies = new Map<string, Vocabulary>()
   readonly #nodes = new Map<string, MemoryNode>()
   readonly #hosts = new Set<string>()
   readonly #down = new Set<string>()

@@ -1,0 +1,94 @@
+import type { CatalogueChange } from './change.js'
+
+/**
+ * For each part of a value, the version of the rules that brought it. Objects list all their fields, and unions all their kinds, so a new
+ * field or kind does not compile until it has its version. Lists are described by their items.
+ */
+type Since<T> = [T] extends [readonly (infer Item)[]]
+  ? Since<Item>
+  : [T] extends [{ readonly kind: infer Kind extends string }]
+    ? { readonly [K in Kind]: FieldsSince<Extract<T, { kind: K }>> }
+    : [T] extends [object]
+      ? FieldsSince<T>
+      : number
+
+type FieldsSince<T> = string extends keyof T
+  ? number
+  : { readonly [F in keyof T]-?: Since<NonNullable<T[F]>> }
+
+export type Vocabulary = number | { readonly [word: string]: Vocabulary }
+
+const NODE = {
+  name: 1,
+  host: 1,
+  grpcPort: 1,
+  httpPort: 1,
+  internalHost: 1,
+  internalPort: 1,
+  tags: 1,
+  disk: 1
+}
+const ROLE = { node: 1, role: 1 }
+const GRANT = { context: 1, roles: 1 }
+const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
+
+/**
+ * What the log of `_admin` may contain, by version of the rules. Release 0.2.0 knows version 1. Give new words the version after that of
+ * the last release, and leave a new field out of a change where it has its default: then only its use has to wait for the other nodes.
+ */
+export const VOCABULARY: Since<CatalogueChange> = {
+  initialise: { kind: 1, cluster: 1, node: NODE, contexts: 1 },
+  adoptNode: { kind: 1, cluster: 1, node: NODE },
+  registerNode: { kind: 1, node: NODE, contexts: 1, atMs: 1 },
+  describeNode: { kind: 1, name: 1, node: NODE },
+  unregisterNode: { kind: 1, name: 1, atMs: 1 },
+  createGroup: { kind: 1, name: 1, roles: ROLE, atMs: 1 },
+  deleteGroup: { kind: 1, name: 1 },
+  setMember: { kind: 1, group: 1, node: 1, role: 1, atMs: 1 },
+  removeMember: { kind: 1, group: 1, node: 1, atMs: 1 },
+  createContext: { kind: 1, name: 1, replicationGroup: 1, metaData: 1, roles: ROLE, atMs: 1 },
+  updateContext: { kind: 1, name: 1, metaData: 1 },
+  deleteContext: { kind: 1, name: 1 },
+  purgeContext: { kind: 1, name: 1 },
+  access: {
+    kind: 1,
+    change: {
+      saveApplication: {
+        kind: 1,
+        application: { name: 1, description: 1, grants: GRANT, metaData: 1, ...TOKEN }
+      },
+      renewToken: { kind: 1, name: 1, ...TOKEN },
+      deleteApplication: { kind: 1, name: 1 },
+      saveUser: { kind: 1, user: { name: 1, password: 1, grants: GRANT } },
+      deleteUser: { kind: 1, name: 1 }
+    }
+  },
+  continueAlone: { kind: 1, cluster: 1, member: 1 },
+  settled: { kind: 1, revisions: 1 }
+}
+
+/** The newest version of the rules in a vocabulary. */
+export function newestRules(vocabulary: Vocabulary): number {
+  return typeof vocabulary === 'number' ? vocabulary : Math.max(...Object.values(vocabulary).map(newestRules))
+}
+
+/** The kinds and fields in a change that came after version `rules`. Words that the vocabulary lacks do not count: no rule reads them. */
+export function wordsNewerThan(rules: number, value: unknown, vocabulary: Vocabulary | undefined): string[] {
+  if (typeof vocabulary !== 'object' || typeof value !== 'object' || value === null) return []
+  if (Array.isArray(value))
+    return [...new Set(value.flatMap(item => wordsNewerThan(rules, item, vocabulary)))]
+  const kind = 'kind' in value ? String(value.kind) : undefined
+  const fields = kind === undefined ? vocabulary : vocabulary[kind]
+  if (typeof fields !== 'object') return []
+  if (kind !== undefined && oldestRules(fields) > rules) return [kind]
+  return Object.entries(fields).flatMap(([field, since]) => {
+    const part = (value as Record<string, unknown>)[field]
+    if (part === undefined) return []
+    if (oldestRules(since) <= rules) return wordsNewerThan(rules, part, since)
+    return [field === 'kind' ? String(part) : field]
+  })
+}
+
+function oldestRules(vocabulary: Vocabulary): number {
+  return typeof vocabulary === 'number' ? vocabulary : Math.min(...Object.values(vocabulary).map(oldestRules))
+}
