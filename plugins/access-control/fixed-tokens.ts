@@ -6,7 +6,7 @@ import {
   type Principal
 } from '../../src/access/index.js'
 import type { Logger, Settings } from '../../src/kernel/index.js'
-import { roles } from '../../src/wire/index.js'
+import { ROLES } from '../../src/wire/index.js'
 import { readSystemToken } from './system-token.js'
 
 const PREFIX = 'axoniq.axonserver.accesscontrol'
@@ -28,7 +28,7 @@ export class FixedTokens implements Authenticator {
     const given = settings.string(`${PREFIX}.systemtokenfile`)
     const file = given ?? join(settings.string(`${PREFIX}.token-dir`)!, '.token')
     const text = await readSystemToken(file, given !== undefined, log)
-    this.#byHash.set(hashToken(text), { name: 'system', roles })
+    this.#byHash.set(hashToken(text), { name: 'system', roles: ROLES })
   }
 
   #readProperties(settings: Settings, log: Logger): void {
@@ -40,7 +40,7 @@ export class FixedTokens implements Authenticator {
       )
     const used = [
       { name: 'User', text: token, roles: ['USE_CONTEXT'] },
-      { name: 'Admin', text: adminToken, roles }
+      { name: 'Admin', text: adminToken, roles: ROLES }
     ]
     for (const { text, ...principal } of used) {
       if (text === undefined) continue

@@ -1,7 +1,7 @@
 import {
   type Clock,
   type HealthCheck,
-  isLate,
+  IS_LATE,
   type Measurement,
   type MetricsSource,
   token,
@@ -30,7 +30,7 @@ export interface GatewayParts {
 }
 
 /** The least time for callers to receive their last answers, even if the services have used up the drain timeout. */
-const closingMs = 500
+const CLOSING_MS = 500
 
 /** The gRPC port of a node: the services of all plugins, health and reflection. */
 export class Gateway implements GrpcEndpoint, MetricsSource {
@@ -76,18 +76,18 @@ export class Gateway implements GrpcEndpoint, MetricsSource {
     this.#server.connections.stopAccepting()
     await this.#tellServices(service => service.drain?.())
     this.#forwarding?.drain()
-    await this.#server.stop(Math.max(closingMs, endMs - clock.monotonicMs()))
+    await this.#server.stop(Math.max(CLOSING_MS, endMs - clock.monotonicMs()))
     log.info('Axon Server Gateway stopped')
   }
 
   /** If a service fails or takes too long, the other services and the node stop all the same. */
   async #tellServices(step: (service: GrpcService) => void | Promise<void>): Promise<void> {
     const { clock, drainMs, log } = this.options
-    const limits = { clock, deadlineMs: drainMs + closingMs }
+    const limits = { clock, deadlineMs: drainMs + CLOSING_MS }
     const tell = async (service: GrpcService) => {
       const method = service.methods[0]?.path
       try {
-        if ((await withDeadline(limits, () => step(service))) !== isLate) return
+        if ((await withDeadline(limits, () => step(service))) !== IS_LATE) return
         log.warn({ method }, 'a service did not finish its work in time, the stop goes on without it')
       } catch (error) {
         log.error(

@@ -6,7 +6,7 @@ type Figure = Pick<Measurement, 'name' | 'kind' | 'description' | 'unit'> & {
   readonly read: (counters: MethodCounters) => number
 }
 
-const figures: readonly Figure[] = [
+const FIGURES: readonly Figure[] = [
   { name: 'grpc.server.calls', kind: 'counter', description: 'Calls begun', read: of => of.calls },
   { name: 'grpc.server.calls.active', kind: 'gauge', description: 'Calls under way', read: of => of.active },
   {
@@ -56,7 +56,7 @@ export function grpcMetrics(server: GrpcServer): MetricsSource {
       for (const { method, counters } of server.methods.methods) {
         if (counters.calls === 0) continue
         const tags = { method: method.path.slice(1) }
-        for (const { read, ...figure } of figures) yield { ...figure, tags, value: read(counters) }
+        for (const { read, ...figure } of FIGURES) yield { ...figure, tags, value: read(counters) }
       }
       const { open, dropped } = server.connections
       yield {

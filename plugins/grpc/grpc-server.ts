@@ -34,9 +34,9 @@ export interface GrpcServerOptions {
 }
 
 /** The most bytes of unfinished messages of all calls together. */
-const awaitedBytesMax = 256 * 1024 * 1024
+const AWAITED_BYTES_MAX = 256 * 1024 * 1024
 /** See TransportOptions. */
-const sessionCheckMs = 20_000
+const SESSION_CHECK_MS = 20_000
 
 /** Serves methods over gRPC, with one of two transports. */
 export class GrpcServer {
@@ -49,12 +49,12 @@ export class GrpcServer {
 
   constructor(private readonly options: GrpcServerOptions) {
     this.methods = new MethodTable(options.services)
-    this.awaited = new AwaitedBytes(options.awaitedBytesMax ?? awaitedBytesMax)
+    this.awaited = new AwaitedBytes(options.awaitedBytesMax ?? AWAITED_BYTES_MAX)
     const transportOptions = {
       ...options,
       clock: options.clock ?? systemClock,
       awaited: this.awaited,
-      sessionCheckMs: options.sessionCheckMs ?? sessionCheckMs,
+      sessionCheckMs: options.sessionCheckMs ?? SESSION_CHECK_MS,
       serve: callService(this.methods, {
         ...options,
         clientAt: peer => this.#clients.get(peer)

@@ -21,8 +21,8 @@ export interface HealthServiceOptions {
   readonly log: Logger
 }
 
-const path = '/grpc.health.v1.Health'
-const recheckMs = 5000
+const PATH = '/grpc.health.v1.Health'
+const RECHECK_MS = 5000
 
 /**
  * `grpc.health.v1.Health`. All services are SERVING between start and stop. The server as a whole (empty name) is also
@@ -30,13 +30,13 @@ const recheckMs = 5000
  */
 export class HealthService implements GrpcService {
   readonly methods = [
-    unaryMethod(`${path}/Check`, async request => this.#check(serviceOf(request)), {
+    unaryMethod(`${PATH}/Check`, async request => this.#check(serviceOf(request)), {
       anyContext: true,
       operation: 'OPEN'
     }),
     {
       kind: 'serverStream' as const,
-      path: `${path}/Watch`,
+      path: `${PATH}/Watch`,
       anyContext: true,
       operation: 'OPEN' as const,
       open: (call: StreamCall) => this.#watch(call)
@@ -80,7 +80,7 @@ export class HealthService implements GrpcService {
           return
         }
         this.#watches.add(watch)
-        this.#timer ??= this.options.clock.every(recheckMs, () => this.#recheck())
+        this.#timer ??= this.options.clock.every(RECHECK_MS, () => this.#recheck())
         watch.refresh()
       },
       onHalfClose: () => {},

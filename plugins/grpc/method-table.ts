@@ -7,7 +7,7 @@ export interface ServedMethod {
 }
 
 /** The names that very old clients use for these services. */
-const aliases: Readonly<Record<string, string>> = {
+const ALIASES: Readonly<Record<string, string>> = {
   'io.axoniq.axonserver.grpc.command.CommandService': 'io.axoniq.axonhub.grpc.CommandService',
   'io.axoniq.axonserver.grpc.query.QueryService': 'io.axoniq.axonhub.grpc.QueryService',
   'io.axoniq.axonserver.grpc.control.PlatformService': 'io.axoniq.platform.grpc.PlatformService',
@@ -50,7 +50,7 @@ export class MethodTable {
     const served = { method, counters: new MethodCounters() }
     this.#services.add(service)
     this.#byPath.set(method.path, served)
-    const alias = aliases[service]
+    const alias = ALIASES[service]
     if (alias !== undefined) this.#byPath.set(`/${alias}/${name}`, served)
   }
 }

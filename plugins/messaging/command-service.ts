@@ -7,9 +7,9 @@ import { decodeMessage, type Interception } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
 import { interceptedCommand } from './intercepted-methods.js'
 
-const service = '/io.axoniq.axonserver.grpc.command.CommandService'
+const SERVICE = '/io.axoniq.axonserver.grpc.command.CommandService'
 /** command.proto, `CommandProviderOutbound`: what a handler sends; `outboundAck` is `CommandProviderInbound.ack`. */
-const fields = {
+const FIELDS = {
   subscribe: 1,
   unsubscribe: 2,
   flowControl: 3,
@@ -28,13 +28,13 @@ export function commandService(
   return {
     methods: [
       {
-        path: `${service}/OpenStream`,
+        path: `${SERVICE}/OpenStream`,
         kind: 'bidiStream',
         operation: 'HANDLE_COMMANDS',
         open: call => openStream(call, messaging, log)
       },
       {
-        path: `${service}/Dispatch`,
+        path: `${SERVICE}/Dispatch`,
         kind: 'unary',
         operation: 'DISPATCH_COMMAND',
         handle: (received, call) => {
@@ -55,7 +55,7 @@ function openStream(call: StreamCall, { commands, node }: Messaging, log: Logger
   return new InstructionStream({
     call,
     stream,
-    fields,
+    fields: FIELDS,
     nodeName: node.name,
     log,
     sender: 'command handler',
@@ -66,21 +66,21 @@ function openStream(call: StreamCall, { commands, node }: Messaging, log: Logger
 /** False: this server does not know the instruction. */
 function receive(stream: CommandHandlerStream, field: number, request: Buffer): boolean {
   switch (field) {
-    case fields.commandResponse:
+    case FIELDS.commandResponse:
       stream.respond(request)
       return true
-    case fields.flowControl: {
+    case FIELDS.flowControl: {
       const { clientId, permits } = decodeMessage(FlowControl, request)
       stream.addPermits(clientId, permits)
       return true
     }
-    case fields.subscribe:
+    case FIELDS.subscribe:
       stream.subscribe(decodeMessage(CommandSubscription, request))
       return true
-    case fields.unsubscribe:
+    case FIELDS.unsubscribe:
       stream.unsubscribe(decodeMessage(CommandSubscription, request).command)
       return true
     default:
-      return field === fields.ack
+      return field === FIELDS.ack
   }
 }

@@ -19,7 +19,7 @@ import { queryMetrics } from './query-metrics.js'
 import { queryOptions } from './query-options.js'
 import { queryService } from './query-service.js'
 
-const grpcLogger = 'io.axoniq.axonserver.grpc'
+const GRPC_LOGGER = 'io.axoniq.axonserver.grpc'
 
 /** Commands, queries, platform streams and event processors: their gRPC services, health checks and metrics. */
 export default definePlugin({
@@ -48,19 +48,19 @@ export default definePlugin({
     services.add(GrpcService, bound =>
       commandService(
         bound.get(MessagingToken),
-        bound.get(Logger).child({ logger: grpcLogger }),
+        bound.get(Logger).child({ logger: GRPC_LOGGER }),
         interceptionOf(bound, settings)
       )
     )
     services.add(GrpcService, bound =>
-      platformService(bound.get(MessagingToken), bound.get(Logger).child({ logger: grpcLogger }))
+      platformService(bound.get(MessagingToken), bound.get(Logger).child({ logger: GRPC_LOGGER }))
     )
     services.add(GrpcService, bound =>
       queryService(
         {
           queries: bound.get(MessagingToken).queries,
           nodeName: bound.get(MessagingToken).node.name,
-          log: bound.get(Logger).child({ logger: grpcLogger })
+          log: bound.get(Logger).child({ logger: GRPC_LOGGER })
         },
         interceptionOf(bound, settings)
       )

@@ -3,7 +3,7 @@ import type { StreamCall } from '../../src/wire/grpc/index.js'
 import { encodeMessage, ServerError, wrapMessage } from '../../src/wire/index.js'
 
 /** Acks that a client may leave unread. At this number the server stops reading from the client. */
-const unreadAcksMax = 1000
+const UNREAD_ACKS_MAX = 1000
 
 /** Answers the instructions of one stream that carry an id: received, failed, or not known here. */
 export class InstructionAcks {
@@ -48,7 +48,7 @@ export class InstructionAcks {
   /** The transport has caught up. */
   resume(): void {
     if (!this.#isBehind) return
-    if (this.#unread >= unreadAcksMax) this.call.resume()
+    if (this.#unread >= UNREAD_ACKS_MAX) this.call.resume()
     this.#isBehind = false
     this.#unread = 0
   }
@@ -58,6 +58,6 @@ export class InstructionAcks {
       this.#isBehind = true
     if (!this.#isBehind) return
     this.#unread++
-    if (this.#unread === unreadAcksMax) this.call.pause()
+    if (this.#unread === UNREAD_ACKS_MAX) this.call.pause()
   }
 }

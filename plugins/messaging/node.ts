@@ -3,13 +3,13 @@ import { type Logger, nodeIdentity, type Services, type Settings } from '../../s
 import type { MessagingNode } from '../../src/messaging/index.js'
 import { GrpcEndpoint } from '../../src/wire/grpc/index.js'
 
-const prefix = 'axoniq.axonserver'
+const PREFIX = 'axoniq.axonserver'
 
 /** The name and addresses that clients get for this node. If the configured gRPC port is 0, the real one is known only after the start. */
 export function messagingNode(settings: Settings, services: Services, log: Logger): MessagingNode {
   const { name, advertisedHost, internalAdvertisedHost, warnings } = nodeIdentity(settings, hostname())
   for (const warning of warnings) log.warn(warning)
-  const configuredPort = settings.number(`${prefix}.port`)
+  const configuredPort = settings.number(`${PREFIX}.port`)
   return {
     name,
     hostName: advertisedHost,
@@ -18,6 +18,6 @@ export function messagingNode(settings: Settings, services: Services, log: Logge
     },
     httpPort: settings.number('server.port'),
     internalHostName: internalAdvertisedHost,
-    grpcInternalPort: settings.number(`${prefix}.internal-port`)
+    grpcInternalPort: settings.number(`${PREFIX}.internal-port`)
   }
 }

@@ -6,9 +6,9 @@ import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grp
 import { decodeMessage } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
 
-const service = '/io.axoniq.axonserver.grpc.control.PlatformService'
+const SERVICE = '/io.axoniq.axonserver.grpc.control.PlatformService'
 /** control.proto, `PlatformInboundInstruction`: what a client sends; `outboundAck` is `PlatformOutboundInstruction.ack`. */
-const fields = {
+const FIELDS = {
   register: 1,
   eventProcessorInfo: 2,
   heartbeat: 3,
@@ -27,7 +27,7 @@ export function platformService(messaging: Messaging, log: Logger): GrpcService 
     drain: () => messaging.stop(),
     methods: [
       {
-        path: `${service}/GetPlatformServer`,
+        path: `${SERVICE}/GetPlatformServer`,
         kind: 'unary',
         operation: 'AUTHENTICATED',
         /** In a cluster, every node can tell clients of any context which node to connect to. */
@@ -40,7 +40,7 @@ export function platformService(messaging: Messaging, log: Logger): GrpcService 
         }
       },
       {
-        path: `${service}/OpenStream`,
+        path: `${SERVICE}/OpenStream`,
         kind: 'bidiStream',
         operation: 'AUTHENTICATED',
         open: call => openStream(call, messaging, log)
@@ -66,7 +66,7 @@ function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger
   return new InstructionStream({
     call,
     stream: session,
-    fields,
+    fields: FIELDS,
     nodeName: node.name,
     log,
     sender: 'client',
@@ -77,25 +77,25 @@ function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger
 /** False: this server does not know the instruction. */
 function receive(session: ClientSession, field: number, request: Buffer): boolean {
   switch (field) {
-    case fields.heartbeat:
+    case FIELDS.heartbeat:
       session.heartbeat()
       return true
-    case fields.eventProcessorInfo:
+    case FIELDS.eventProcessorInfo:
       session.processorInfo(decodeMessage(EventProcessorInfo, request))
       return true
-    case fields.register:
+    case FIELDS.register:
       register(session, decodeMessage(ClientIdentification, request))
       return true
-    case fields.ack:
+    case FIELDS.ack:
       session.ack(decodeMessage(InstructionAck, request))
       return true
-    case fields.result:
+    case FIELDS.result:
       session.result(decodeMessage(InstructionResult, request))
       return true
-    case fields.subscribeTopologyChanges:
+    case FIELDS.subscribeTopologyChanges:
       session.subscribeTopology()
       return true
-    case fields.unsubscribeTopologyChanges:
+    case FIELDS.unsubscribeTopologyChanges:
       session.unsubscribeTopology()
       return true
     default:

@@ -1,5 +1,5 @@
 import {
-  balancingStrategies,
+  BALANCING_STRATEGIES,
   type EventProcessors,
   type InstructionOutcome,
   type ProcessorIdentity,
@@ -28,7 +28,7 @@ import {
 } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation, ServerError } from '../../src/wire/index.js'
 
-const service = '/io.axoniq.axonserver.grpc.admin.EventProcessorAdminService'
+const SERVICE = '/io.axoniq.axonserver.grpc.admin.EventProcessorAdminService'
 
 /** io.axoniq.axonserver.grpc.admin.EventProcessorAdminService */
 export function processorAdminService(processors: EventProcessors): GrpcService {
@@ -64,7 +64,7 @@ export function processorAdminService(processors: EventProcessors): GrpcService 
         throw new ServerError('AXONIQ-0001', message)
       }),
       many('GetBalancingStrategies', 'GET_EVENT_PROCESSORS_STRATEGIES', async () =>
-        balancingStrategies.map(({ name, label }) =>
+        BALANCING_STRATEGIES.map(({ name, label }) =>
           encodeMessage(LoadBalancingStrategy, { strategy: name, label })
         )
       )
@@ -88,7 +88,7 @@ function single(
   operation: Operation,
   handler: (request: Buffer, call: ServerCall) => Promise<Buffer>
 ): GrpcMethod {
-  return unaryMethod(`${service}/${method}`, handler, { anyContext: true, operation })
+  return unaryMethod(`${SERVICE}/${method}`, handler, { anyContext: true, operation })
 }
 
 function many(
@@ -96,7 +96,7 @@ function many(
   operation: Operation,
   handler: (request: Buffer, call: ServerCall) => Promise<Buffer[]>
 ): GrpcMethod {
-  return listMethod(`${service}/${method}`, handler, { anyContext: true, operation })
+  return listMethod(`${SERVICE}/${method}`, handler, { anyContext: true, operation })
 }
 
 function visible(processors: readonly ProcessorStatus[], { rights }: ServerCall): ProcessorStatus[] {

@@ -4,7 +4,7 @@ import type { Intercept, Interception } from '../../src/wire/index.js'
 import { interceptedQuery, interceptedSubscription } from './intercepted-methods.js'
 import { openQueryStream, type QueryServiceOptions } from './query-stream.js'
 
-const service = '/io.axoniq.axonserver.grpc.query.QueryService'
+const SERVICE = '/io.axoniq.axonserver.grpc.query.QueryService'
 
 /** io.axoniq.axonserver.grpc.query.QueryService */
 export function queryService(options: QueryServiceOptions, interception: Interception = {}): GrpcService {
@@ -12,19 +12,19 @@ export function queryService(options: QueryServiceOptions, interception: Interce
   return {
     methods: [
       {
-        path: `${service}/OpenStream`,
+        path: `${SERVICE}/OpenStream`,
         kind: 'bidiStream',
         operation: 'HANDLE_QUERIES',
         open: call => openQueryStream(call, options)
       },
       {
-        path: `${service}/Query`,
+        path: `${SERVICE}/Query`,
         kind: 'serverStream',
         operation: 'DISPATCH_QUERY',
         open: call => new QueryCall(call, queries, interception.query)
       },
       {
-        path: `${service}/Subscription`,
+        path: `${SERVICE}/Subscription`,
         kind: 'bidiStream',
         operation: 'DISPATCH_SUBSCRIPTION_QUERY',
         open: call =>

@@ -7,7 +7,7 @@ import { decodeMessage } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
 
 /** query.proto, `QueryProviderOutbound`: what a handler sends; `outboundAck` is `QueryProviderInbound.ack`. */
-const fields = {
+const FIELDS = {
   subscribe: 1,
   unsubscribe: 2,
   flowControl: 3,
@@ -32,35 +32,43 @@ export function openQueryStream(
 ): StreamListener {
   const stream = queries.openHandlerStream(call.context, call)
   const process = (field: number, request: Buffer) => receive(stream, field, request)
-  return new InstructionStream({ call, stream, fields, nodeName, log, sender: 'query handler', process })
+  return new InstructionStream({
+    call,
+    stream,
+    fields: FIELDS,
+    nodeName,
+    log,
+    sender: 'query handler',
+    process
+  })
 }
 
 /** False: this server does not know the instruction. */
 function receive(stream: QueryHandlerStream, field: number, request: Buffer): boolean {
   switch (field) {
-    case fields.queryResponse:
+    case FIELDS.queryResponse:
       stream.respond(request)
       return true
-    case fields.queryComplete:
+    case FIELDS.queryComplete:
       stream.complete(decodeMessage(QueryComplete, request).requestId)
       return true
-    case fields.subscriptionQueryResponse:
+    case FIELDS.subscriptionQueryResponse:
       stream.respondSubscription(request)
       return true
-    case fields.flowControl: {
+    case FIELDS.flowControl: {
       const { clientId, permits } = decodeMessage(FlowControl, request)
       stream.addPermits(clientId, permits)
       return true
     }
-    case fields.subscribe: {
+    case FIELDS.subscribe: {
       const { query, resultName, clientId, componentName } = decodeMessage(QuerySubscription, request)
       stream.subscribe(query, resultName, clientId, componentName)
       return true
     }
-    case fields.unsubscribe:
+    case FIELDS.unsubscribe:
       stream.unsubscribe(decodeMessage(QuerySubscription, request).query)
       return true
     default:
-      return field === fields.ack
+      return field === FIELDS.ack
   }
 }

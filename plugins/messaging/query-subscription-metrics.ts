@@ -1,7 +1,7 @@
 import { counter, gauge, type Measurement, type Tags } from '../../src/kernel/index.js'
 import type { Queries, SubscriptionCounts } from '../../src/messaging/index.js'
 
-const texts = {
+const TEXTS = {
   total: 'Subscription queries since start',
   updates: 'Updates passed on to subscribers',
   active: 'Subscription queries in progress'
@@ -10,9 +10,9 @@ const texts = {
 /** Metrics of subscription queries, under their names since 2023.2. */
 export function* subscriptionMetrics({ subscriptions }: Queries): Iterable<Measurement> {
   const prefix = 'axon.queries.subscriptionquery'
-  yield counter(`${prefix}.throughput.total`, texts.total, subscriptions.total)
-  yield counter(`${prefix}.throughput.updates`, texts.updates, subscriptions.updates)
-  yield gauge(`${prefix}.saturation.active`, texts.active, subscriptions.active)
+  yield counter(`${prefix}.throughput.total`, TEXTS.total, subscriptions.total)
+  yield counter(`${prefix}.throughput.updates`, TEXTS.updates, subscriptions.updates)
+  yield gauge(`${prefix}.saturation.active`, TEXTS.active, subscriptions.active)
 }
 
 /** The same metrics under their names before 2023.2: in total, by query and by component. */
@@ -33,7 +33,7 @@ function* counts(
   { total, active, updates }: Readonly<SubscriptionCounts>,
   tags: Tags
 ): Iterable<Measurement> {
-  yield counter(`${prefix}.total`, texts.total, total, tags)
-  yield counter(`${prefix}.updates`, texts.updates, updates, tags)
-  yield gauge(`${prefix}.active`, texts.active, active, tags)
+  yield counter(`${prefix}.total`, TEXTS.total, total, tags)
+  yield counter(`${prefix}.updates`, TEXTS.updates, updates, tags)
+  yield gauge(`${prefix}.active`, TEXTS.active, active, tags)
 }

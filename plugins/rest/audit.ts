@@ -2,8 +2,8 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { networkOf, RefusalLines } from '../../src/access/index.js'
 import { type Logger, type PropertyName, type Settings, systemClock } from '../../src/kernel/index.js'
 
-const readingMethods = new Set(['GET', 'HEAD', 'OPTIONS'])
-const secretParameter = /token|password|secret|credential/i
+const READING_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
+const SECRET_PARAMETER = /token|password|secret|credential/i
 
 /** Logs at the start whether TLS, access control and development mode are on. */
 export function auditProtection(settings: Settings, audit: Logger): void {
@@ -26,7 +26,7 @@ export function auditRequests(app: FastifyInstance, audit: Logger, isGuarded: bo
     const { statusCode: status } = reply
     const [path = ''] = request.url.split('?')
     // This GET makes a leader step down, so it is a change.
-    const isReading = readingMethods.has(method) && routeOptions.config?.operation !== 'RAFT_STEPDOWN'
+    const isReading = READING_METHODS.has(method) && routeOptions.config?.operation !== 'RAFT_STEPDOWN'
     done()
     if (isReading) return
     const isStranger = rights === undefined && isGuarded
@@ -39,6 +39,6 @@ export function auditRequests(app: FastifyInstance, audit: Logger, isGuarded: bo
 
 function parametersOf({ query }: FastifyRequest): Record<string, unknown> {
   const given = Object.entries(query as Record<string, unknown>)
-  const shown = given.map(([name, value]) => [name, secretParameter.test(name) ? '******' : value])
+  const shown = given.map(([name, value]) => [name, SECRET_PARAMETER.test(name) ? '******' : value])
   return given.length === 0 ? {} : { parameters: Object.fromEntries(shown) }
 }

@@ -7,7 +7,7 @@ import {
   type HttpRequest,
   type HttpRoute,
   type HttpRoutes,
-  operations
+  OPERATIONS
 } from '../../src/wire/index.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
@@ -30,9 +30,9 @@ export function contributedRoutes(
     for (const route of contributions.flatMap(({ routes }) => routes)) {
       const { method, path, operation, description } = route
       try {
-        if (!Object.hasOwn(operations, operation))
+        if (!Object.hasOwn(OPERATIONS, operation))
           throw new Error(
-            `its operation is ${operation}, and must be one of ${Object.keys(operations).join(', ')}`
+            `its operation is ${operation}, and must be one of ${Object.keys(OPERATIONS).join(', ')}`
           )
         app.route({
           method,

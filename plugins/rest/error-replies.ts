@@ -1,7 +1,7 @@
 import { STATUS_CODES } from 'node:http'
 import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify'
 import type { Logger } from '../../src/kernel/index.js'
-import { errorCodes, ServerError } from '../../src/wire/index.js'
+import { ERROR_CODES, ServerError } from '../../src/wire/index.js'
 import { html } from './overview-page/html.js'
 
 export interface ErrorRepliesOptions {
@@ -17,7 +17,7 @@ export class ErrorReplies {
   send(error: FastifyError, request: FastifyRequest, reply: FastifyReply): FastifyReply {
     if (error instanceof ServerError) {
       return reply
-        .code(errorCodes[error.code].httpStatus)
+        .code(ERROR_CODES[error.code].httpStatus)
         .header('AxonIQ-ErrorCode', error.code)
         .type('text/plain; charset=utf-8')
         .send(`[${error.code}] ${error.message}`)

@@ -1,4 +1,4 @@
-import { type Administration, type GroupInfo, nodeRoles } from '../../src/cluster/index.js'
+import { type Administration, type GroupInfo, NODE_ROLES } from '../../src/cluster/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { memberOf, readRoles, refusePreserving, success } from './administration-requests.js'
 import type { Routes } from './http-server.js'
@@ -15,7 +15,7 @@ export function groupRoutes(administration: Administration): Routes {
         .groups()
         .map(group => ({ ...group, contexts: group.contexts.map(context => ({ context })) }))
     )
-    app.get('/v1/replicationgroups/roles', needs('AUTHENTICATED'), async () => nodeRoles)
+    app.get('/v1/replicationgroups/roles', needs('AUTHENTICATED'), async () => NODE_ROLES)
 
     app.post('/v1/replicationgroups', needs('CREATE_REPLICATION_GROUP'), async (request, reply) => {
       const { name, roles } = objectBody(request)

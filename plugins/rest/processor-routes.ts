@@ -1,13 +1,13 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import {
-  balancingStrategies,
+  BALANCING_STRATEGIES,
   type InstructionOutcome,
   type Messaging,
   type ProcessorIdentity,
   type ProcessorStatus,
   processorOverview
 } from '../../src/messaging/index.js'
-import { errorCodes, type Operation, ServerError } from '../../src/wire/index.js'
+import { ERROR_CODES, type Operation, ServerError } from '../../src/wire/index.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
 import { BadRequest, contextFilter, pathParameter, requiredQuery } from './parameters.js'
@@ -31,7 +31,7 @@ export function processorRoutes({ processors }: Messaging): Routes {
     app.get(
       '/v1/processors/loadbalance/strategies',
       needs('GET_EVENT_PROCESSORS_STRATEGIES'),
-      async () => balancingStrategies
+      async () => BALANCING_STRATEGIES
     )
     app.patch(
       '/v1/processors/:processor/loadbalance',
@@ -105,7 +105,7 @@ async function answer(
   } catch (error) {
     if (!(error instanceof ServerError)) throw error
     const body = { success: false, message: `[${error.code}] ${error.message}` }
-    return reply.code(errorCodes[error.code].httpStatus).header('AxonIQ-ErrorCode', error.code).send(body)
+    return reply.code(ERROR_CODES[error.code].httpStatus).header('AxonIQ-ErrorCode', error.code).send(body)
   }
 }
 

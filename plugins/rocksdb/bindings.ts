@@ -28,7 +28,7 @@ const ROCKSDB_NUMBERS = /#define ROCKSDB_(?:MAJOR|MINOR|PATCH) (\d+)/g
 /**
  * In the order in which they are tried. The last one blocks the event loop during a sync: it is meant for directories that `rocksdb` wrote.
  */
-export const bindings: readonly Binding[] = [
+export const BINDINGS: readonly Binding[] = [
   {
     name: 'rocksdb',
     packageName: 'rocksdb',
@@ -65,5 +65,5 @@ export const bindings: readonly Binding[] = [
 ]
 
 export function bindingNamed(name: string): Binding | undefined {
-  return bindings.find(binding => binding.name === name)
+  return BINDINGS.find(binding => binding.name === name)
 }

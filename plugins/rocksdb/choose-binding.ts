@@ -1,5 +1,5 @@
 import semver from 'semver'
-import { type Binding, bindingNamed, bindings } from './bindings.js'
+import { BINDINGS, type Binding, bindingNamed } from './bindings.js'
 import { describeBinding, type InstalledBinding } from './installed-binding.js'
 import type { Verdict } from './probe.js'
 import type { StoreMarker } from './store-marker.js'
@@ -38,10 +38,10 @@ function candidates({ setting, marker }: ChooseBindingOptions): readonly Binding
     const forced = bindingNamed(setting)
     if (forced !== undefined) return [forced]
     throw new Error(
-      `myelin.storage.engine=${setting} is not known: set auto, ${bindings.map(({ name }) => name).join(', ')}`
+      `myelin.storage.engine=${setting} is not known: set auto, ${BINDINGS.map(({ name }) => name).join(', ')}`
     )
   }
-  return [...bindings].sort((a, b) => Number(b.name === marker?.binding) - Number(a.name === marker?.binding))
+  return [...BINDINGS].sort((a, b) => Number(b.name === marker?.binding) - Number(a.name === marker?.binding))
 }
 
 async function objectionTo(
@@ -86,5 +86,5 @@ function refusal(
   if (setting !== 'auto') {
     return `myelin.storage.engine=${setting} does not work with ${here} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that it supports`
   }
-  return `No storage engine works with ${here} (${reasons}). Install one of the packages ${bindings.map(({ packageName }) => packageName).join(', ')}`
+  return `No storage engine works with ${here} (${reasons}). Install one of the packages ${BINDINGS.map(({ packageName }) => packageName).join(', ')}`
 }

@@ -7,7 +7,7 @@ const QUIET_MS = 60_000
 const REASONS_MAX = 100
 
 /** Explains error codes to operators. */
-const meanings: Readonly<Record<string, string>> = {
+const MEANINGS: Readonly<Record<string, string>> = {
   ERR_SSL_WRONG_VERSION_NUMBER: 'the caller speaks no TLS',
   ERR_SSL_HTTP_REQUEST: 'the caller speaks no TLS: its address begins with http:// instead of https://',
   ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: 'the caller shows no certificate, and this port asks for one',
@@ -59,7 +59,7 @@ export class HandshakeLog {
     const isRefused = socket.authorizationError !== null && socket.authorizationError !== undefined
     const reason = isRefused
       ? `the certificate of the caller is not accepted (${code})`
-      : (meanings[code] ?? error?.message ?? code)
+      : (MEANINGS[code] ?? error?.message ?? code)
     this.options.log.warn(
       { port: this.port, peer: socket.remoteAddress ?? this.#closed?.peer, code, reason },
       'a connection with TLS was not made'

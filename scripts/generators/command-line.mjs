@@ -7,8 +7,8 @@ const dist = process.env.MYELIN_DIST
   : new URL('../../dist/', import.meta.url)
 
 export async function outputs() {
-  const { adminCommands, commonOptions } = await import(new URL('src/cli/index.js', dist).href)
-  return [{ path: 'docs/command-line.md', content: document(adminCommands, commonOptions) }]
+  const { ADMIN_COMMANDS, COMMON_OPTIONS } = await import(new URL('src/cli/index.js', dist).href)
+  return [{ path: 'docs/command-line.md', content: document(ADMIN_COMMANDS, COMMON_OPTIONS) }]
 }
 
 function document(commands, commonOptions) {

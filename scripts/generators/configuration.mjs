@@ -11,10 +11,10 @@ export async function outputs() {
   return [{ path: 'docs/configuration.md', content: document(module) }]
 }
 
-function document({ propertyTable, environmentName }) {
-  const groups = groupBy(propertyTable)
-  const used = propertyTable.filter(({ accepted }) => accepted === undefined).length
-  const parts = [introduction(propertyTable.length, used)]
+function document({ PROPERTY_TABLE, environmentName }) {
+  const groups = groupBy(PROPERTY_TABLE)
+  const used = PROPERTY_TABLE.filter(({ accepted }) => accepted === undefined).length
+  const parts = [introduction(PROPERTY_TABLE.length, used)]
   for (const [name, properties] of groups) parts.push(section(name, properties, environmentName))
   return `${parts.join('\n\n')}\n`
 }

@@ -8,12 +8,12 @@ const dist = process.env.MYELIN_DIST
 
 export async function outputs() {
   const wire = await import(new URL('src/wire/index.js', dist).href)
-  const { kernelErrors } = await import(new URL('src/kernel/index.js', dist).href)
-  return [{ path: 'docs/errors.md', content: document(wire, kernelErrors) }]
+  const { KERNEL_ERRORS } = await import(new URL('src/kernel/index.js', dist).href)
+  return [{ path: 'docs/errors.md', content: document(wire, KERNEL_ERRORS) }]
 }
 
-function document({ errorCodes, GrpcStatus }, kernelErrors) {
-  const codes = Object.entries(errorCodes).sort(([left], [right]) => numberOf(left) - numberOf(right))
+function document({ ERROR_CODES, GrpcStatus }, kernelErrors) {
+  const codes = Object.entries(ERROR_CODES).sort(([left], [right]) => numberOf(left) - numberOf(right))
   const parts = [introduction, ...codes.map(entry => wireEntry(entry, GrpcStatus))]
   if (kernelErrors !== undefined) {
     parts.push(kernelIntroduction, ...Object.entries(kernelErrors).map(kernelEntry))

@@ -4,8 +4,8 @@ import {
   type Credentials,
   type HeldCall,
   type Identity,
+  OPERATIONS,
   type Operation,
-  operations,
   ServerError
 } from '../wire/index.js'
 import { NAME_CHARACTERS_MAX } from './access-change.js'
@@ -177,7 +177,7 @@ export class AccessControl implements AccessGate {
         { user: name },
         `${name} is gone, or has another token or password`
       )
-    const wanted: readonly string[] = operations[operation]
+    const wanted: readonly string[] = OPERATIONS[operation]
     return this.#refuse(
       'missing role',
       { user: name, operation, context },

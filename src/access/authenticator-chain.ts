@@ -1,4 +1,4 @@
-import { type Clock, isLate, type Logger, withDeadline } from '../kernel/index.js'
+import { type Clock, IS_LATE, type Logger, withDeadline } from '../kernel/index.js'
 import { type Identity, ServerError } from '../wire/index.js'
 import { NAME_CHARACTERS_MAX } from './access-change.js'
 import type { AuthenticationRequest, Authenticator, Principal } from './authenticator.js'
@@ -78,7 +78,7 @@ export class AuthenticatorChain {
 
   async #inTime<T>(answer: Promise<T>, late: AbortController): Promise<T> {
     const result = await withDeadline({ clock: this.clock, deadlineMs: DEADLINE_MS }, () => answer)
-    if (result !== isLate) return result
+    if (result !== IS_LATE) return result
     late.abort()
     throw new Error(`no answer within ${DEADLINE_MS} ms`)
   }

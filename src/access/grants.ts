@@ -1,4 +1,4 @@
-import { isRole, type Operation, operations, type Role, roles, ServerError } from '../wire/index.js'
+import { isRole, OPERATIONS, type Operation, ROLES, type Role, ServerError } from '../wire/index.js'
 
 /** Context of a grant that counts in all contexts, also in future ones. */
 export const EVERY_CONTEXT = '*'
@@ -40,7 +40,7 @@ export function formatGrants(grants: Grants): string[] {
 export function allows(grants: Grants, operation: Operation, context: string | undefined): boolean {
   if (operation === 'OPEN' || (operation === 'AUTHENTICATED' && context === undefined)) return true
   if (operation === 'AUTHENTICATED') return seesContext(grants, context!)
-  const wanted: readonly Role[] = operations[operation]
+  const wanted: readonly Role[] = OPERATIONS[operation]
   return wanted.some(role => has(grants, role, CLUSTER_ROLES.has(role) ? ADMIN_CONTEXT : context))
 }
 
@@ -57,7 +57,7 @@ function has(grants: Grants, role: Role, context: string | undefined): boolean {
 
 function roleOf(name: string): Role {
   if (isRole(name)) return name
-  throw new ServerError('AXONIQ-2510', `There is no role "${name}". Roles are ${roles.join(', ')}`)
+  throw new ServerError('AXONIQ-2510', `There is no role "${name}". Roles are ${ROLES.join(', ')}`)
 }
 
 function splitAtFirst(text: string, separator: string): string[] {

@@ -1,6 +1,6 @@
 import { Command, CommanderError } from 'commander'
 import { addOfferedCommands } from './offered-commands.js'
-import { type Surroundings, usageExitCode, type Verb } from './verb.js'
+import { type Surroundings, USAGE_EXIT_CODE, type Verb } from './verb.js'
 import { admin, adminArguments } from './verbs/admin/index.js'
 import { config } from './verbs/config.js'
 import { start } from './verbs/start.js'
@@ -16,7 +16,7 @@ export type {
   StartRequest,
   Surroundings
 } from './verb.js'
-export { type AdminCommand, type AdminOption, adminCommands, commonOptions } from './verbs/admin/index.js'
+export { ADMIN_COMMANDS, type AdminCommand, type AdminOption, COMMON_OPTIONS } from './verbs/admin/index.js'
 
 const VERBS: readonly Verb[] = [start, config, admin]
 
@@ -39,7 +39,7 @@ export async function runCommandLine(argv: readonly string[], surroundings: Surr
     return exitCode
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
-    return error.exitCode === 0 ? 0 : exitCode || usageExitCode
+    return error.exitCode === 0 ? 0 : exitCode || USAGE_EXIT_CODE
   }
 }
 

@@ -3,7 +3,7 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { Logger } from '../kernel/index.js'
 
-const fileName = 'AxonIQ.pid'
+const FILE_NAME = 'AxonIQ.pid'
 
 /** Tells scripts the process id of the server. The server does not need the file, and also runs if it cannot be written. */
 export class PidFile {
@@ -17,7 +17,7 @@ export class PidFile {
   ) {}
 
   static write(directory: string, log: Logger): PidFile {
-    const pidFile = new PidFile(join(directory, fileName), `${process.pid}@${hostname()}`, log)
+    const pidFile = new PidFile(join(directory, FILE_NAME), `${process.pid}@${hostname()}`, log)
     pidFile.#write(directory)
     return pidFile
   }

@@ -1,7 +1,7 @@
 import type { Kernel } from '../kernel/index.js'
 
 /** `EX_SOFTWARE` of sysexits.h */
-const unexpectedExitCode = 70
+const UNEXPECTED_EXIT_CODE = 70
 
 /**
  * After an uncaught error or an unhandled rejection, the state of the process is unknown. It therefore ends as in a crash, which loses
@@ -14,6 +14,6 @@ export function endOnUnexpectedErrors(kernel: Kernel): void {
     isEnding = true
     process.stderr.write(`${origin}: ${error instanceof Error ? error.stack : String(error)}\n`)
     kernel.log.error({ error, origin }, 'an unexpected error ends the process')
-    void kernel.logging.close().finally(() => process.exit(unexpectedExitCode))
+    void kernel.logging.close().finally(() => process.exit(UNEXPECTED_EXIT_CODE))
   })
 }

@@ -33,4 +33,4 @@ export interface Surroundings {
 export type Verb = (program: Command, surroundings: Surroundings, finish: (exitCode: number) => void) => void
 
 /** Wrong use of the command line. */
-export const usageExitCode = 2
+export const USAGE_EXIT_CODE = 2

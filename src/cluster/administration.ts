@@ -8,7 +8,7 @@ export interface NodeAndRole {
 }
 
 /** Roles of a node in a replication group. */
-export const nodeRoles = [
+export const NODE_ROLES = [
   'PRIMARY',
   'MESSAGING_ONLY',
   'ACTIVE_BACKUP',

@@ -6,9 +6,9 @@ export {
   type FollowerStatus,
   type GroupInfo,
   type JoinRequest,
+  NODE_ROLES,
   type NodeAndRole,
   type NodeInfo,
-  nodeRoles,
   type PendingChange,
   type ReplicaStatus
 } from './administration.js'

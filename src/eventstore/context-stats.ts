@@ -55,7 +55,7 @@ export class OperationStats {
   }
 }
 
-const windowDefaultMs = defaultNumber('axoniq.axonserver.metrics-interval')
+const WINDOW_DEFAULT_MS = defaultNumber('axoniq.axonserver.metrics-interval')
 
 /** Statistics of client requests for one context on this node. */
 export class ContextStats {
@@ -67,7 +67,7 @@ export class ContextStats {
   /** Looking up the highest sequence number of an aggregate. */
   readonly sequenceReads: DurationTimer
 
-  constructor(clock: Clock, windowMs = windowDefaultMs) {
+  constructor(clock: Clock, windowMs = WINDOW_DEFAULT_MS) {
     this.appends = new OperationStats(clock, windowMs)
     this.aggregateReads = new OperationStats(clock, windowMs)
     this.snapshotAppends = new OperationStats(clock, windowMs)

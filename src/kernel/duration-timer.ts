@@ -1,7 +1,7 @@
 import type { Clock } from './clock.js'
 import { DurationWindow } from './duration-window.js'
 
-const thirds = 3
+const THIRDS = 3
 
 /** Counts operations and their total duration, and keeps the durations of the last `windowMs`. */
 export class DurationTimer {
@@ -38,9 +38,9 @@ export class DurationTimer {
   }
 
   #advance(): void {
-    const thirdMs = this.windowMs / thirds
+    const thirdMs = this.windowMs / THIRDS
     const passed = Math.floor((this.clock.monotonicMs() - this.#advancedAtMs) / thirdMs)
     this.#advancedAtMs += passed * thirdMs
-    for (let third = 0; third < Math.min(passed, thirds); third++) this.#durations.advance()
+    for (let third = 0; third < Math.min(passed, THIRDS); third++) this.#durations.advance()
   }
 }

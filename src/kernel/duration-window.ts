@@ -1,21 +1,21 @@
 /** Parts of the window: each `advance` replaces the oldest one. */
-const slices = 3
+const SLICES = 3
 /** Resolution: 1/64 ms. */
-const unitsPerMs = 64
+const UNITS_PER_MS = 64
 /** Each doubling of the duration has eight buckets, so that a percentile is wrong by at most 6 %. The last bucket ends at 65 s. */
-const stepBits = 3
-const steps = 2 ** stepBits
-const doublings = 20
-const buckets = steps * doublings
-const unitsMax = 2 ** (stepBits + doublings - 1) - 1
+const STEP_BITS = 3
+const STEPS = 2 ** STEP_BITS
+const DOUBLINGS = 20
+const BUCKETS = STEPS * DOUBLINGS
+const UNITS_MAX = 2 ** (STEP_BITS + DOUBLINGS - 1) - 1
 
 /**
  * Percentiles and maximum of durations over a sliding window, in 2 KiB. Its owner calls `advance` each time a third of the window
  * has passed, so that `record` needs no clock.
  */
 export class DurationWindow {
-  readonly #counts = new Uint32Array(slices * buckets)
-  readonly #longestMs = new Float64Array(slices)
+  readonly #counts = new Uint32Array(SLICES * BUCKETS)
+  readonly #longestMs = new Float64Array(SLICES)
   #slice = 0
 
   get maxMs(): number {
@@ -24,39 +24,39 @@ export class DurationWindow {
 
   record(durationMs: number): void {
     const slice = this.#slice
-    this.#counts[slice * buckets + bucketOf(durationMs)]!++
+    this.#counts[slice * BUCKETS + bucketOf(durationMs)]!++
     if (durationMs > this.#longestMs[slice]!) this.#longestMs[slice] = durationMs
   }
 
   advance(): void {
-    this.#slice = (this.#slice + 1) % slices
-    this.#counts.fill(0, this.#slice * buckets, (this.#slice + 1) * buckets)
+    this.#slice = (this.#slice + 1) % SLICES
+    this.#counts.fill(0, this.#slice * BUCKETS, (this.#slice + 1) * BUCKETS)
     this.#longestMs[this.#slice] = 0
   }
 
   /** For each of `parts`, such as 0.95: the duration that this part of all operations did not exceed. 0 without any operation. */
   static percentilesMs(windows: readonly DurationWindow[], parts: readonly number[]): number[] {
-    const counts = new Float64Array(buckets)
+    const counts = new Float64Array(BUCKETS)
     let maxMs = 0
     for (const window of windows) {
       const recorded = window.#counts
-      for (let slice = 0; slice < slices; slice++) {
+      for (let slice = 0; slice < SLICES; slice++) {
         const longestMs = window.#longestMs[slice]!
         if (longestMs === 0) continue
         if (longestMs > maxMs) maxMs = longestMs
-        for (let bucket = 0, at = slice * buckets; bucket < buckets; bucket++, at++)
+        for (let bucket = 0, at = slice * BUCKETS; bucket < BUCKETS; bucket++, at++)
           counts[bucket]! += recorded[at]!
       }
     }
     let total = 0
-    for (let bucket = 0; bucket < buckets; bucket++) total += counts[bucket]!
+    for (let bucket = 0; bucket < BUCKETS; bucket++) total += counts[bucket]!
     return parts.map(part => percentileMs(counts, part * total, maxMs))
   }
 }
 
 function percentileMs(counts: Float64Array, rank: number, maxMs: number): number {
   let passed = 0
-  for (let bucket = 0; bucket < buckets - 1; bucket++) {
+  for (let bucket = 0; bucket < BUCKETS - 1; bucket++) {
     passed += counts[bucket]!
     if (passed > 0 && passed >= rank) return Math.min(middleMs(bucket), maxMs)
   }
@@ -65,13 +65,13 @@ function percentileMs(counts: Float64Array, rank: number, maxMs: number): number
 
 /** Short durations have a bucket for each unit. For longer ones, the highest bits select the bucket. */
 function bucketOf(durationMs: number): number {
-  const units = Math.min(durationMs * unitsPerMs, unitsMax) | 0
-  const shift = 31 - stepBits - Math.clz32(units | steps)
-  return shift * steps + (units >>> shift)
+  const units = Math.min(durationMs * UNITS_PER_MS, UNITS_MAX) | 0
+  const shift = 31 - STEP_BITS - Math.clz32(units | STEPS)
+  return shift * STEPS + (units >>> shift)
 }
 
 function middleMs(bucket: number): number {
-  const shift = Math.max(0, (bucket >>> stepBits) - 1)
-  const lowest = (bucket - shift * steps) * 2 ** shift
-  return (lowest + 2 ** shift / 2) / unitsPerMs
+  const shift = Math.max(0, (bucket >>> STEP_BITS) - 1)
+  const lowest = (bucket - shift * STEPS) * 2 ** shift
+  return (lowest + 2 ** shift / 2) / UNITS_PER_MS
 }

@@ -6,7 +6,7 @@ export interface KernelErrorDescription {
 }
 
 /** Everything that keeps the server from starting, or from stopping well. A code never changes its meaning. */
-export const kernelErrors = {
+export const KERNEL_ERRORS = {
   KERNEL_CONFIGURATION: {
     title: 'The configuration cannot be used',
     sentence: '{problems}',
@@ -159,4 +159,4 @@ export const kernelErrors = {
   }
 } as const satisfies Record<string, KernelErrorDescription>
 
-export type KernelErrorCode = keyof typeof kernelErrors
+export type KernelErrorCode = keyof typeof KERNEL_ERRORS

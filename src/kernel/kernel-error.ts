@@ -1,4 +1,4 @@
-import { type KernelErrorCode, kernelErrors } from './kernel-error-table.js'
+import { KERNEL_ERRORS, type KernelErrorCode } from './kernel-error-table.js'
 
 type Placeholder<Text> = Text extends `${string}{${infer Name}}${infer Rest}`
   ? Word<Name> | Placeholder<Rest>
@@ -8,7 +8,7 @@ type Word<Name> = Name extends `${string} ${string}` ? never : Name
 
 /** The values for the placeholders in the sentence and the remedy of a code. */
 export type KernelErrorValues<Code extends KernelErrorCode> = Readonly<
-  Record<Placeholder<(typeof kernelErrors)[Code]['sentence' | 'remedy']>, string>
+  Record<Placeholder<(typeof KERNEL_ERRORS)[Code]['sentence' | 'remedy']>, string>
 >
 
 /** The server cannot start, or a plugin did not stop well. The message is complete: what, where, what to do. */
@@ -20,8 +20,8 @@ export class KernelError<Code extends KernelErrorCode = KernelErrorCode> extends
     values: KernelErrorValues<Code>,
     options?: { cause?: unknown; advice?: string | undefined }
   ) {
-    const sentence = fill(kernelErrors[code].sentence, values)
-    const remedy = fill(kernelErrors[code].remedy, values)
+    const sentence = fill(KERNEL_ERRORS[code].sentence, values)
+    const remedy = fill(KERNEL_ERRORS[code].remedy, values)
     super(`[${code}] ${sentence} ${remedy} ${options?.advice ?? ''}`.trimEnd(), options)
   }
 }

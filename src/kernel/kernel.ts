@@ -13,7 +13,7 @@ import { type Selection, selectPlugins } from './loader/select-plugins.js'
 import { Logger } from './logger.js'
 import { createLogger, LoggerControl, type LogStream } from './logging/index.js'
 import type { Plugin, Services } from './plugin.js'
-import { protocolVersion, readProduct } from './product.js'
+import { PROTOCOL_VERSION, readProduct } from './product.js'
 import { Settings } from './settings.js'
 import type { Token } from './token.js'
 
@@ -181,7 +181,7 @@ export class Kernel {
     return {
       product: name,
       version,
-      protocolVersion,
+      protocolVersion: PROTOCOL_VERSION,
       startedAtMs: Math.round(performance.timeOrigin),
       plugins: this.selection.infos,
       get phase() {

@@ -11,9 +11,9 @@ export interface Product {
 }
 
 /** The Axon Server release whose protocol this server speaks. Clients ask for it and use it to choose features. */
-export const protocolVersion = '2026.0.0'
+export const PROTOCOL_VERSION = '2026.0.0'
 
-const packageName = 'myelin'
+const PACKAGE_NAME = 'myelin'
 
 let product: Product | undefined
 
@@ -29,7 +29,7 @@ function findProduct(start: string): Product {
     const found = existsSync(file)
       ? (JSON.parse(readFileSync(file, 'utf8')) as { name?: string; version?: string })
       : {}
-    if (found.name === packageName) return { name: 'Myelin', version: found.version ?? '0.0.0', directory }
-    assert(directory !== dirname(directory), `no package.json of ${packageName} above ${start}`)
+    if (found.name === PACKAGE_NAME) return { name: 'Myelin', version: found.version ?? '0.0.0', directory }
+    assert(directory !== dirname(directory), `no package.json of ${PACKAGE_NAME} above ${start}`)
   }
 }

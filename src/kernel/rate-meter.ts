@@ -1,10 +1,10 @@
 import type { Clock } from './clock.js'
 
-const windowSeconds = 15 * 60
+const WINDOW_SECONDS = 15 * 60
 
 /** Counts events, and computes their rate over up to fifteen minutes, from one bucket per second. */
 export class RateMeter {
-  readonly #buckets = new Uint32Array(windowSeconds)
+  readonly #buckets = new Uint32Array(WINDOW_SECONDS)
   readonly #startSecond: number
   #second: number
   #count = 0
@@ -19,17 +19,17 @@ export class RateMeter {
 
   mark(count = 1): void {
     this.#advance()
-    this.#buckets[this.#second % windowSeconds]! += count
+    this.#buckets[this.#second % WINDOW_SECONDS]! += count
     this.#count += count
   }
 
   /** Whole number per second over the last `minutes` (at most 15), or over the time since the start if that is shorter. */
   rate(minutes: number): number {
     this.#advance()
-    const seconds = Math.max(1, Math.min(minutes * 60, this.#second - this.#startSecond + 1, windowSeconds))
+    const seconds = Math.max(1, Math.min(minutes * 60, this.#second - this.#startSecond + 1, WINDOW_SECONDS))
     let sum = 0
     for (let back = 0; back < seconds; back++) {
-      sum += this.#buckets[(this.#second - back + windowSeconds) % windowSeconds]!
+      sum += this.#buckets[(this.#second - back + WINDOW_SECONDS) % WINDOW_SECONDS]!
     }
     return Math.floor(sum / seconds)
   }
@@ -37,9 +37,9 @@ export class RateMeter {
   #advance(): void {
     const now = this.#now()
     if (now === this.#second) return
-    if (now - this.#second >= windowSeconds) this.#buckets.fill(0)
+    if (now - this.#second >= WINDOW_SECONDS) this.#buckets.fill(0)
     else
-      for (let second = this.#second + 1; second <= now; second++) this.#buckets[second % windowSeconds] = 0
+      for (let second = this.#second + 1; second <= now; second++) this.#buckets[second % WINDOW_SECONDS] = 0
     this.#second = now
   }
 

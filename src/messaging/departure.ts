@@ -21,13 +21,13 @@ export interface DeparturePorts {
   readonly log: Logger
 }
 
-const cutShort =
+const CUT_SHORT =
   'the node stops before all messages are answered, and their callers get errors: myelin.grpc.drain-timeout sets how long it waits'
-const lookEveryMs = 20
+const LOOK_EVERY_MS = 20
 /** How long streaming queries may still send responses. They may never end, and callers can repeat them. */
-const streamsMs = 1000
+const STREAMS_MS = 1000
 /** Share of the timeout in which clients move to other nodes while this node still accepts all their messages. */
-const handOverShare = 0.8
+const HAND_OVER_SHARE = 0.8
 
 /**
  * Prepares the stop of a node, so that no answer is lost. If there are other nodes, the clients first move there; meanwhile their
@@ -62,7 +62,7 @@ class Departure {
       queries.retireHandlers()
       peers?.links.withdraw()
     } else admission.close(this.#work)
-    const timer = this.ports.clock.every(lookEveryMs, () => {
+    const timer = this.ports.clock.every(LOOK_EVERY_MS, () => {
       if (this.#look()) timer.cancel()
     })
     if (this.#look()) timer.cancel()
@@ -75,13 +75,13 @@ class Departure {
     this.#work.look()
     if (served.hasPeers) this.#askClients()
     if (!admission.isClosed) {
-      if (!this.#isHandedOver() && passedMs < this.timeoutMs * handOverShare) return false
+      if (!this.#isHandedOver() && passedMs < this.timeoutMs * HAND_OVER_SHARE) return false
       admission.close(this.#work)
     }
     const { isDone, streams } = this.#work
-    const waitMs = isDone ? (streams === 0 ? 0 : Math.min(streamsMs, this.timeoutMs)) : this.timeoutMs
+    const waitMs = isDone ? (streams === 0 ? 0 : Math.min(STREAMS_MS, this.timeoutMs)) : this.timeoutMs
     if (passedMs < waitMs) return false
-    if (!isDone) this.ports.log.warn({ commands: commands.inProgress, queries: queries.active }, cutShort)
+    if (!isDone) this.ports.log.warn({ commands: commands.inProgress, queries: queries.active }, CUT_SHORT)
     this.done()
     return true
   }

@@ -25,15 +25,15 @@ export {
   MessagingToken
 } from './messaging.js'
 export type { ClientNode, MessagingPeers } from './peers/messaging-peers.js'
-export { defaultPeerOptions, type PeerOptions } from './peers/peer-options.js'
+export { DEFAULT_PEER_OPTIONS, type PeerOptions } from './peers/peer-options.js'
 export type { ClientSession } from './platform/client-session.js'
 export type { HeartbeatOptions } from './platform/heartbeat-monitor.js'
 export type { InstructionOutcome, InstructionsOptions } from './platform/instructions.js'
 export type { Platform, PlatformListener } from './platform/platform.js'
 export { platformInfo } from './platform/platform-info.js'
 export {
+  BALANCING_STRATEGIES,
   type BalancingStrategy,
-  balancingStrategies,
   type EventProcessors
 } from './processor/event-processors.js'
 export {
@@ -52,7 +52,7 @@ export { Queries, type QueryPorts } from './query/queries.js'
 export type { QueryContext } from './query/query-context.js'
 export { queryError } from './query/query-error.js'
 export type { QueryHandlerStream } from './query/query-handler-stream.js'
-export { defaultQueryOptions, type QueryOptions } from './query/query-options.js'
+export { DEFAULT_QUERY_OPTIONS, type QueryOptions } from './query/query-options.js'
 export type { QueryRegistration } from './query/query-registration.js'
 export type { QueryStats } from './query/query-stats.js'
 export type { SubscriptionCall } from './subscription/subscription-call.js'

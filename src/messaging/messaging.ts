@@ -7,7 +7,7 @@ import { contextLeft, contextRemoved } from './context-end.js'
 import { depart } from './departure.js'
 import type { MessagingPeers } from './peers/messaging-peers.js'
 import { PeerMessaging } from './peers/peer-messaging.js'
-import { defaultPeerOptions, type PeerOptions } from './peers/peer-options.js'
+import { DEFAULT_PEER_OPTIONS, type PeerOptions } from './peers/peer-options.js'
 import { ServedContexts } from './peers/served-contexts.js'
 import { ClientBalancer } from './placement/client-balancer.js'
 import { ClientMoves } from './placement/client-moves.js'
@@ -114,7 +114,7 @@ export class Messaging {
         this.queries.closeClient(context, clientId, reason, error)
       }
     })
-    const peerOptions = options.peers ?? defaultPeerOptions
+    const peerOptions = options.peers ?? DEFAULT_PEER_OPTIONS
     const instructMs = options.instructions.timeoutMs + options.instructions.scanIntervalMs + 1000
     const { served, admission, clients, commands, queries, platform } = this
     const parts = { served, admission, clients, commands, queries, platform, clock }

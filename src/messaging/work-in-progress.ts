@@ -4,7 +4,7 @@ import type { CommandRouter } from './command/command-router.js'
 import type { Queries } from './query/queries.js'
 
 /** Metadata keys in which Axon Framework names the message that caused this one, or the first message of the chain. */
-const originKeys = ['correlationId', 'causationId', 'traceId']
+const ORIGIN_KEYS = ['correlationId', 'causationId', 'traceId']
 
 /**
  * The work in progress on a stopping node, and the new messages that it needs: a handler may have to send commands and queries
@@ -35,7 +35,7 @@ export class WorkInProgress implements BegunWork {
   needs(clientId: string, metaData: () => MetaDataText): boolean {
     if (this.#handling.has(clientId)) return true
     const origins = metaData()
-    return originKeys.some(key => this.#isInProgress(origins.get(key)))
+    return ORIGIN_KEYS.some(key => this.#isInProgress(origins.get(key)))
   }
 
   /** Updates `busy` and `streams` from the messages in progress. */

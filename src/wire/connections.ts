@@ -19,7 +19,7 @@ export interface ConnectionsOptions {
 }
 
 /** TCP keepalive: after this silence the operating system probes the other machine, ten times, once a second. */
-const probeAfterMs = 60_000
+const PROBE_AFTER_MS = 60_000
 
 /** A listening socket and all connections that it has accepted. */
 export class Connections {
@@ -30,7 +30,7 @@ export class Connections {
   #dropped = 0
 
   constructor(private readonly options: ConnectionsOptions) {
-    const socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay: probeAfterMs }
+    const socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay: PROBE_AFTER_MS }
     const { tls, onConnection } = options
     this.#server =
       tls === undefined

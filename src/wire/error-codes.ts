@@ -1,23 +1,23 @@
-import { administrationErrors } from './errors/administration-errors.js'
+import { ADMINISTRATION_ERRORS } from './errors/administration-errors.js'
 import type { ErrorDescription } from './errors/error-description.js'
-import { eventsErrors } from './errors/events-errors.js'
-import { generalErrors } from './errors/general-errors.js'
-import { messagingErrors } from './errors/messaging-errors.js'
-import { storageErrors } from './errors/storage-errors.js'
+import { EVENTS_ERRORS } from './errors/events-errors.js'
+import { GENERAL_ERRORS } from './errors/general-errors.js'
+import { MESSAGING_ERRORS } from './errors/messaging-errors.js'
+import { STORAGE_ERRORS } from './errors/storage-errors.js'
 
-const table = {
-  ...generalErrors,
-  ...administrationErrors,
-  ...eventsErrors,
-  ...messagingErrors,
-  ...storageErrors
+const TABLE = {
+  ...GENERAL_ERRORS,
+  ...ADMINISTRATION_ERRORS,
+  ...EVENTS_ERRORS,
+  ...MESSAGING_ERRORS,
+  ...STORAGE_ERRORS
 }
 
-export type ErrorCode = keyof typeof table
+export type ErrorCode = keyof typeof TABLE
 
 /** Every code that may leave the server. Clients map the numbers to exceptions, so a number never changes its meaning. */
-export const errorCodes: Readonly<Record<ErrorCode, ErrorDescription>> = table
+export const ERROR_CODES: Readonly<Record<ErrorCode, ErrorDescription>> = TABLE
 
 export function isErrorCode(text: string): text is ErrorCode {
-  return Object.hasOwn(table, text)
+  return Object.hasOwn(TABLE, text)
 }

@@ -12,11 +12,11 @@ export {
   NO_RIGHTS
 } from './access/call-rights.js'
 export { CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwarded-caller.js'
-export { type Operation, operations } from './access/operation.js'
-export { isRole, type Role, roles } from './access/role.js'
+export { OPERATIONS, type Operation } from './access/operation.js'
+export { isRole, ROLES, type Role } from './access/role.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
 export { Connections, type ConnectionsOptions } from './connections.js'
-export { type ErrorCode, errorCodes, isErrorCode } from './error-codes.js'
+export { ERROR_CODES, type ErrorCode, isErrorCode } from './error-codes.js'
 export type { ErrorDescription } from './errors/error-description.js'
 export { GrpcStatus } from './grpc-status.js'
 export {

@@ -9,7 +9,7 @@ export interface ServerErrorOptions {
   readonly description?: string
 }
 
-const brand = Symbol.for('myelin:ServerError')
+const BRAND = Symbol.for('myelin:ServerError')
 
 /** An expected failure with a code of the error table; mapped to gRPC and HTTP in one place each. */
 export class ServerError extends Error {
@@ -17,7 +17,7 @@ export class ServerError extends Error {
   readonly status: GrpcStatus | undefined
   readonly description: string | undefined
 
-  get [brand](): true {
+  get [BRAND](): true {
     return true
   }
 
@@ -36,6 +36,6 @@ export class ServerError extends Error {
 Object.defineProperty(ServerError, Symbol.hasInstance, {
   value(this: unknown, error: unknown): boolean {
     if (this !== ServerError) return Function.prototype[Symbol.hasInstance].call(this as () => void, error)
-    return typeof error === 'object' && error !== null && brand in error
+    return typeof error === 'object' && error !== null && BRAND in error
   }
 })

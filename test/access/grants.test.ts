@@ -2,7 +2,7 @@ import t from 'tap'
 import { allows, seesContext } from '../../src/access/grants.js'
 import { formatGrants, joinGrants, parseGrants } from '../../src/access/index.js'
 import type { Operation } from '../../src/wire/index.js'
-import { roles as ALL_ROLES } from '../../src/wire/index.js'
+import { ROLES as ALL_ROLES } from '../../src/wire/index.js'
 
 const FULL_RIGHTS = parseGrants(ALL_ROLES)
 

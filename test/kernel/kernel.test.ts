@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import t from 'tap'
 import {
   HealthCheck,
+  KERNEL_ERRORS,
   KernelInfo,
-  kernelErrors,
   Logger,
   type Plugin,
   Settings,
@@ -186,6 +186,6 @@ t.test('the start can be shown as a tree of plugins with their times', async t =
 
 t.test('every error code is documented', async t => {
   const page = readFileSync(join(repository, 'docs', 'plugins.md'), 'utf8')
-  for (const [code, { title }] of Object.entries(kernelErrors))
+  for (const [code, { title }] of Object.entries(KERNEL_ERRORS))
     t.ok(page.includes(`| \`${code}\` | ${title} |`), code)
 })

@@ -1,6 +1,6 @@
 import { type Logger, ManualClock, silentLogger } from '../../src/kernel/index.js'
 import {
-  defaultQueryOptions,
+  DEFAULT_QUERY_OPTIONS,
   Messaging,
   type MessagingNode,
   type MessagingOptions,
@@ -61,7 +61,7 @@ export const defaultOptions: MessagingOptions = {
     inProgressPerContextMax: Number.POSITIVE_INFINITY,
     waitingMax: 10_000
   },
-  queries: defaultQueryOptions,
+  queries: DEFAULT_QUERY_OPTIONS,
   instructions: { timeoutMs: 10_000, scanIntervalMs: 5000, awaitedMax: 1000 },
   heartbeat: {
     enabled: true,

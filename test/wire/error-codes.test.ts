@@ -1,7 +1,7 @@
 import t from 'tap'
 import { statusOf } from '../../src/wire/grpc/index.js'
 import {
-  errorCodes,
+  ERROR_CODES,
   GrpcStatus,
   isErrorCode,
   MalformedMessageError,
@@ -9,7 +9,7 @@ import {
 } from '../../src/wire/index.js'
 
 t.test('every error code says what happened and what to do', async t => {
-  const entries = Object.entries(errorCodes)
+  const entries = Object.entries(ERROR_CODES)
   t.equal(entries.length, 85)
   for (const [code, { name, httpStatus, sentence, remedy }] of entries) {
     t.match(code, /^AXONIQ-\d{4,5}$/)
@@ -22,11 +22,11 @@ t.test('every error code says what happened and what to do', async t => {
 })
 
 t.test('the codes that clients react to have the expected gRPC statuses', async t => {
-  t.equal(errorCodes['AXONIQ-2000'].grpcStatus, GrpcStatus.OUT_OF_RANGE)
-  t.equal(errorCodes['AXONIQ-1000'].grpcStatus, GrpcStatus.PERMISSION_DENIED)
-  t.equal(errorCodes['AXONIQ-1302'].grpcStatus, GrpcStatus.NOT_FOUND)
-  t.equal(errorCodes['AXONIQ-1400'].grpcStatus, GrpcStatus.UNAVAILABLE)
-  t.equal(errorCodes['AXONIQ-1900'].grpcStatus, GrpcStatus.RESOURCE_EXHAUSTED)
+  t.equal(ERROR_CODES['AXONIQ-2000'].grpcStatus, GrpcStatus.OUT_OF_RANGE)
+  t.equal(ERROR_CODES['AXONIQ-1000'].grpcStatus, GrpcStatus.PERMISSION_DENIED)
+  t.equal(ERROR_CODES['AXONIQ-1302'].grpcStatus, GrpcStatus.NOT_FOUND)
+  t.equal(ERROR_CODES['AXONIQ-1400'].grpcStatus, GrpcStatus.UNAVAILABLE)
+  t.equal(ERROR_CODES['AXONIQ-1900'].grpcStatus, GrpcStatus.RESOURCE_EXHAUSTED)
 })
 
 t.test('only known codes are recognized', async t => {

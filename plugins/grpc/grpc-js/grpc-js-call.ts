@@ -1,6 +1,6 @@
 import { constants } from 'node:http2'
 import { Metadata } from '@grpc/grpc-js'
-import { type CallMetadata, errorCodeTrailer, type GrpcMethod } from '../../../src/wire/grpc/index.js'
+import { type CallMetadata, ERROR_CODE_TRAILER, type GrpcMethod } from '../../../src/wire/grpc/index.js'
 import {
   type AwaitedBytes,
   type CallFault,
@@ -87,7 +87,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
     this.#writer.flush()
     this.#close()
     const metadata = new Metadata()
-    if (errorCode !== undefined) metadata.set(errorCodeTrailer, errorCode)
+    if (errorCode !== undefined) metadata.set(ERROR_CODE_TRAILER, errorCode)
     this.call.sendStatus({ code, details, metadata })
   }
 

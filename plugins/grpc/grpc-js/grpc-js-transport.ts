@@ -8,7 +8,7 @@ import { callInterceptor } from './call-interceptor.js'
 import { SessionWatch } from './session-watch.js'
 
 /** Limit for one connection. It is high because every dispatch, query and append is a stream of its own. */
-const concurrentStreamsMax = 100_000
+const CONCURRENT_STREAMS_MAX = 100_000
 
 /** grpc-js handles HTTP/2, trailers and deadlines. We read and write the messages ourselves (borrowed-call.ts). */
 export class GrpcJsTransport implements Transport {
@@ -21,7 +21,7 @@ export class GrpcJsTransport implements Transport {
       'grpc.keepalive_time_ms': options.keepAliveMs,
       'grpc.keepalive_timeout_ms': options.keepAliveTimeoutMs,
       'grpc.keepalive_permit_without_calls': 1,
-      'grpc.max_concurrent_streams': concurrentStreamsMax,
+      'grpc.max_concurrent_streams': CONCURRENT_STREAMS_MAX,
       'grpc.max_receive_message_length': options.messageBytesMax,
       'grpc.max_send_message_length': -1,
       'grpc.enable_channelz': 0,

@@ -1,6 +1,6 @@
 import type { ServerHttp2Stream } from 'node:http2'
 
-const prefixBytes = 5
+const PREFIX_BYTES = 5
 
 export interface WriterOptions {
   /** When this many bytes are unsent, `write` returns false. */
@@ -27,7 +27,7 @@ export class MessageWriter {
   write(message: Buffer): boolean {
     if (this.#batch.length === 0) process.nextTick(flush, this)
     this.#batch.push(message)
-    this.#batchBytes += message.length + prefixBytes
+    this.#batchBytes += message.length + PREFIX_BYTES
     if (this.#batchBytes + this.#flightBytes < this.options.bufferedBytesMax) return true
     this.#behind = true
     return false

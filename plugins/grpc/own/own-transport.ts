@@ -2,7 +2,7 @@ import type { Duplex } from 'node:stream'
 import { counter, gauge, type Measurement, type Timer } from '../../../src/kernel/index.js'
 import {
   BufferPool,
-  defaultLimits,
+  DEFAULT_LIMITS,
   type GrpcCall,
   Http2Counters,
   Occupancy
@@ -13,7 +13,7 @@ import { SocketConnection, type SocketOptions } from './socket-connection.js'
 import { Turn } from './turn.js'
 
 /** How often deadlines and keepalive are checked. */
-const tickMs = 100
+const TICK_MS = 100
 
 /** Serves accepted sockets with our own HTTP/2 and gRPC (src/wire/http2). */
 export class OwnTransport implements Transport {
@@ -27,7 +27,7 @@ export class OwnTransport implements Transport {
     const { clock, keepAliveMs, keepAliveTimeoutMs, sessionCheckMs, streamBufferBytes } = options
     this.#options = {
       ...options,
-      limits: { ...defaultLimits, streamBufferBytes },
+      limits: { ...DEFAULT_LIMITS, streamBufferBytes },
       counters: this.#counters,
       occupancy: this.#occupancy,
       buffers: new BufferPool(),
@@ -46,7 +46,7 @@ export class OwnTransport implements Transport {
   accept(socket: Duplex): void {
     const connection = new SocketConnection(socket, this.#options)
     this.#connections.add(connection)
-    this.#ticks ??= this.options.clock.every(tickMs, () => this.#tick())
+    this.#ticks ??= this.options.clock.every(TICK_MS, () => this.#tick())
     socket.once('close', () => {
       this.#connections.delete(connection)
       if (this.#connections.size === 0) this.#stopTicks()

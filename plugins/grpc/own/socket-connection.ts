@@ -10,7 +10,7 @@ export interface SocketOptions extends GrpcOptions {
 }
 
 /** How long a client may take to close a connection that we have ended. */
-const closingMs = 1000
+const CLOSING_MS = 1000
 
 /** Connects a GrpcConnection to its socket, with or without TLS. */
 export class SocketConnection implements ByteSink {
@@ -54,7 +54,7 @@ export class SocketConnection implements ByteSink {
     this.#grpc.tick(nowMs)
     if (!this.#grpc.http2.isOver) return
     this.#endedMs ??= nowMs
-    if (nowMs - this.#endedMs > closingMs) this.socket.destroy()
+    if (nowMs - this.#endedMs > CLOSING_MS) this.socket.destroy()
   }
 
   #receive(chunk: Buffer): void {

@@ -5,7 +5,7 @@ import {
   joinGrants,
   parseGrants
 } from '../../../src/access/index.js'
-import { roles, ServerError } from '../../../src/wire/index.js'
+import { ROLES, ServerError } from '../../../src/wire/index.js'
 import { readMetaData } from '../administration-requests.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
@@ -65,7 +65,7 @@ export function accountRoutes(access: AccessAdministration): Routes {
     })
 
     for (const kind of ['user', 'application'])
-      app.get(`/v1/roles/${kind}`, needs('AUTHENTICATED'), async () => roles)
+      app.get(`/v1/roles/${kind}`, needs('AUTHENTICATED'), async () => ROLES)
   }
 }
 

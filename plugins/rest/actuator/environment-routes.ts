@@ -1,4 +1,4 @@
-import { type ConfigurationReport, type EffectiveProperty, mask } from '../../../src/kernel/index.js'
+import { type ConfigurationReport, type EffectiveProperty, MASK } from '../../../src/kernel/index.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import { pathParameter } from '../parameters.js'
@@ -11,7 +11,7 @@ export interface EnvironmentRoutesOptions {
 }
 
 /** Names of properties that are also masked, as tools expect it. Secret properties are masked already. */
-const secretNames = /password|secret|key|token|credentials/i
+const SECRET_NAMES = /password|secret|key|token|credentials/i
 
 /** `/actuator/env`: the configuration, first the properties that are set, then the defaults. Secrets are masked. */
 export function environmentRoutes(options: EnvironmentRoutesOptions): Routes {
@@ -51,5 +51,5 @@ function sourcesOf(configuration: ConfigurationReport) {
 }
 
 function describe({ name, value, source }: EffectiveProperty) {
-  return { value: secretNames.test(name) && value !== '' ? mask : value, origin: source }
+  return { value: SECRET_NAMES.test(name) && value !== '' ? MASK : value, origin: source }
 }

@@ -1,4 +1,4 @@
-import { type LoggerControl, type LoggerLevel, levels, parseLevel } from '../../../src/kernel/index.js'
+import { LEVELS, type LoggerControl, type LoggerLevel, parseLevel } from '../../../src/kernel/index.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import { BadRequest, objectBody, pathParameter } from '../parameters.js'
@@ -10,8 +10,8 @@ export interface LoggersRoutesOptions {
 }
 
 /** The levels that tools offer. FATAL is accepted too, but no record has this level. */
-const offered = [...levels].reverse().filter(level => level !== 'FATAL')
-const loggerName = /^[\w$-]+(\.[\w$-]+)*$/
+const OFFERED = [...LEVELS].reverse().filter(level => level !== 'FATAL')
+const LOGGER_NAME = /^[\w$-]+(\.[\w$-]+)*$/
 
 /** `/actuator/loggers`: the levels of the log, which can be changed until the next start. */
 export function loggersRoutes({ basePath, logging }: LoggersRoutesOptions): Routes {
@@ -21,7 +21,7 @@ export function loggersRoutes({ basePath, logging }: LoggersRoutesOptions): Rout
       const loggers = Object.fromEntries(
         [...logging.levels()].map(([name, level]) => [name, describe(level)])
       )
-      const all = { levels: offered, loggers, groups: {} }
+      const all = { levels: OFFERED, loggers, groups: {} }
       return sendActuatorJson(request, reply, JSON.stringify(all))
     })
     app.get(`${basePath}/loggers/:name`, needs('ADMINISTER_NODE'), async (request, reply) => {
@@ -32,7 +32,7 @@ export function loggersRoutes({ basePath, logging }: LoggersRoutesOptions): Rout
     })
     app.post(`${basePath}/loggers/:name`, needs('ADMINISTER_NODE'), async (request, reply) => {
       const name = pathParameter(request, 'name')
-      if (!loggerName.test(name)) throw new BadRequest(`"${name}" is no name of a logger`)
+      if (!LOGGER_NAME.test(name)) throw new BadRequest(`"${name}" is no name of a logger`)
       const level = levelOf(objectBody(request).configuredLevel)
       if (!logging.setLevel(name, level)) {
         throw new BadRequest(
@@ -53,7 +53,7 @@ function levelOf(value: unknown) {
   const level = typeof value === 'string' ? parseLevel(value) : undefined
   if (level === undefined) {
     throw new BadRequest(
-      `configuredLevel is ${JSON.stringify(value)}: it may be ${offered.join(', ')}, or null to inherit`
+      `configuredLevel is ${JSON.stringify(value)}: it may be ${OFFERED.join(', ')}, or null to inherit`
     )
   }
   return level

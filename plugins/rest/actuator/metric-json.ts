@@ -1,5 +1,5 @@
 import type { Measurement } from '../../../src/kernel/index.js'
-import { percentileSuffix, percentilesSeconds, phis } from './percentiles.js'
+import { PERCENTILE_SUFFIX, PHIS, percentilesSeconds } from './percentiles.js'
 
 /** One metric of `/actuator/metrics`: the sum of these measurements, which differ only in their tags. */
 export function metricJson(measurements: readonly Measurement[]): string {
@@ -7,11 +7,11 @@ export function metricJson(measurements: readonly Measurement[]): string {
 }
 
 /** A percentile of the durations of all these timers. `phi` selects it; the default is the highest one. */
-export function percentileJson(timers: readonly Measurement[], phi = phis.at(-1)!): string {
+export function percentileJson(timers: readonly Measurement[], phi = PHIS.at(-1)!): string {
   const { name, description } = timers[0]!
-  const value = percentilesSeconds(timers)[phis.indexOf(phi)]!
-  const head = { name: name + percentileSuffix, description: `${description}: percentiles`, unit: 'seconds' }
-  return describe(head, statistic('VALUE', value), [...availableTags(timers), { tag: 'phi', values: phis }])
+  const value = percentilesSeconds(timers)[PHIS.indexOf(phi)]!
+  const head = { name: name + PERCENTILE_SUFFIX, description: `${description}: percentiles`, unit: 'seconds' }
+  return describe(head, statistic('VALUE', value), [...availableTags(timers), { tag: 'phi', values: PHIS }])
 }
 
 interface Tag {

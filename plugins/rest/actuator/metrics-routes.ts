@@ -5,7 +5,7 @@ import { needs } from '../needs.js'
 import { BadRequest, pathParameter } from '../parameters.js'
 import { sendActuatorJson } from './actuator-json.js'
 import { metricJson, percentileJson } from './metric-json.js'
-import { hasPercentiles, percentileSuffix, phis } from './percentiles.js'
+import { hasPercentiles, PERCENTILE_SUFFIX, PHIS } from './percentiles.js'
 import { prometheusText } from './prometheus-text.js'
 
 export interface MetricsRoutesOptions {
@@ -42,7 +42,7 @@ export function prometheusRoutes(options: MetricsRoutesOptions): Routes {
 
 function namesOf(measurement: Measurement): string[] {
   const { name } = measurement
-  return hasPercentiles(measurement) ? [name, name + percentileSuffix] : [name]
+  return hasPercentiles(measurement) ? [name, name + PERCENTILE_SUFFIX] : [name]
 }
 
 type TagFilter = readonly (readonly [key: string, value: string])[]
@@ -51,17 +51,17 @@ type TagFilter = readonly (readonly [key: string, value: string])[]
 function meter(options: MetricsRoutesOptions, name: string, tags: TagFilter): string | undefined {
   const all = collect(options)
   const named = all.filter(measurement => measurement.name === name)
-  if (named.length > 0 || !name.endsWith(percentileSuffix)) {
+  if (named.length > 0 || !name.endsWith(PERCENTILE_SUFFIX)) {
     const wanted = having(named, tags)
     return wanted.length === 0 ? undefined : metricJson(wanted)
   }
-  const timers = all.filter(timer => hasPercentiles(timer) && timer.name + percentileSuffix === name)
+  const timers = all.filter(timer => hasPercentiles(timer) && timer.name + PERCENTILE_SUFFIX === name)
   const phi = tags.find(([key]) => key === 'phi')?.[1]
   const wanted = having(
     timers,
     tags.filter(([key]) => key !== 'phi')
   )
-  const isKnown = phi === undefined || phis.includes(phi)
+  const isKnown = phi === undefined || PHIS.includes(phi)
   return wanted.length === 0 || !isKnown ? undefined : percentileJson(wanted, phi)
 }
 

@@ -1,5 +1,5 @@
 import type { Measurement } from '../../../src/kernel/index.js'
-import { hasPercentiles, percentilesSeconds, phis } from './percentiles.js'
+import { hasPercentiles, PHIS, percentilesSeconds } from './percentiles.js'
 
 /** The text exposition format 0.0.4. */
 export function prometheusText(measurements: readonly Measurement[]): string {
@@ -36,7 +36,7 @@ function lines(name: string, family: readonly Measurement[]): string[] {
 function quantiles(name: string, timer: Measurement): string[] {
   if (!hasPercentiles(timer)) return []
   return percentilesSeconds([timer]).map((seconds, index) =>
-    sample(name, { ...timer, tags: { ...timer.tags, quantile: phis[index]! } }, seconds)
+    sample(name, { ...timer, tags: { ...timer.tags, quantile: PHIS[index]! } }, seconds)
   )
 }
 

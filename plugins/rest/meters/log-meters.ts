@@ -1,10 +1,10 @@
-import { type LoggerControl, levels, type MetricsSource } from '../../../src/kernel/index.js'
+import { LEVELS, type LoggerControl, type MetricsSource } from '../../../src/kernel/index.js'
 
 /** Number of log records by level, for alerts. */
 export function logMeters(logging: Pick<LoggerControl, 'records' | 'droppedRecords'>): MetricsSource {
   return {
     *measurements() {
-      for (const level of levels) {
+      for (const level of LEVELS) {
         if (level === 'OFF' || level === 'FATAL') continue
         const value = logging.records().get(level) ?? 0
         const tags = { level: level.toLowerCase() }

@@ -81,7 +81,7 @@ function loopTimes(): Times {
   return { used: active, available: active + idle }
 }
 
-const shortestMs = 1000
+const SHORTEST_MS = 1000
 
 /** The usage since the previous call. Calls within a second get the same value, because several clients may read metrics. */
 function recentUsage(read: () => Times): () => number {
@@ -90,7 +90,7 @@ function recentUsage(read: () => Times): () => number {
   return () => {
     const now = read()
     const availableMs = now.available - before.available
-    if (availableMs < shortestMs) return usage
+    if (availableMs < SHORTEST_MS) return usage
     usage = Math.min(1, (now.used - before.used) / availableMs)
     before = now
     return usage

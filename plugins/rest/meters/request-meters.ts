@@ -7,10 +7,10 @@ interface Route {
 }
 
 /** Dashboards for Axon Server expect the longest request of the last three minutes. */
-const windowMs = 3 * 60_000
+const WINDOW_MS = 3 * 60_000
 
 /** Bound for combinations of route, method and status. Normal use stays far below it. */
-const routesMax = 2000
+const ROUTES_MAX = 2000
 
 /** Measures HTTP requests by route and not by path, which clients choose. Requests without a route count together. */
 export class RequestMeters implements MetricsSource {
@@ -34,9 +34,9 @@ export class RequestMeters implements MetricsSource {
     const key = `${method} ${status} ${uri}`
     let route = this.#routes.get(key)
     if (route === undefined) {
-      if (this.#routes.size >= routesMax) return
+      if (this.#routes.size >= ROUTES_MAX) return
       const tags = { method, uri, status: String(status), outcome: outcomeOf(status), exception: 'None' }
-      route = { tags, durations: new DurationTimer(this.clock, windowMs) }
+      route = { tags, durations: new DurationTimer(this.clock, WINDOW_MS) }
       this.#routes.set(key, route)
     }
     route.durations.record(durationMs)
@@ -51,8 +51,8 @@ export class RequestMeters implements MetricsSource {
   }
 }
 
-const outcomes = ['INFORMATIONAL', 'SUCCESS', 'REDIRECTION', 'CLIENT_ERROR', 'SERVER_ERROR']
+const OUTCOMES = ['INFORMATIONAL', 'SUCCESS', 'REDIRECTION', 'CLIENT_ERROR', 'SERVER_ERROR']
 
 function outcomeOf(status: number): string {
-  return outcomes[Math.floor(status / 100) - 1] ?? 'UNKNOWN'
+  return OUTCOMES[Math.floor(status / 100) - 1] ?? 'UNKNOWN'
 }

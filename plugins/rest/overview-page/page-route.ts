@@ -8,8 +8,8 @@ import type { NodeList } from '../node-routes.js'
 import { BadRequest, visible } from '../parameters.js'
 import { viewOf } from './cluster-view.js'
 import { overviewPage } from './overview-page.js'
-import { pageScript } from './page-script.js'
-import { pageStyle } from './page-style.js'
+import { PAGE_SCRIPT } from './page-script.js'
+import { PAGE_STYLE } from './page-style.js'
 
 export interface PageRouteOptions {
   readonly product: string
@@ -22,8 +22,8 @@ export interface PageRouteOptions {
 /** Permits only the page's own script and style, so that injected markup could not run or load anything. */
 const POLICY = [
   "default-src 'none'",
-  `script-src '${hashOf(pageScript)}'`,
-  `style-src '${hashOf(pageStyle)}'`,
+  `script-src '${hashOf(PAGE_SCRIPT)}'`,
+  `style-src '${hashOf(PAGE_STYLE)}'`,
   'img-src data:',
   "connect-src 'self'",
   "base-uri 'none'",

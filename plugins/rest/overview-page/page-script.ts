@@ -1,5 +1,5 @@
 /** Keeps the page up to date: fetches it again and replaces the parts that have changed. Tables keep their scroll position. */
-export const pageScript = `
+export const PAGE_SCRIPT = `
 const everyMs = 2000
 const stale = document.getElementById('stale')
 let answeredAt = new Date()

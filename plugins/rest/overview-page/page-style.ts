@@ -1,5 +1,5 @@
 /** No state is shown by colour alone: each one also has a word. */
-export const pageStyle = `
+export const PAGE_STYLE = `
 :root { color-scheme: light dark; --paper: #f7f6f2; --sheet: #fff; --ink: #1d2327; --soft: #5c666d; --line: #dfddd5;
   --accent: #0a6b62; --on-accent: #fff; --bad: #b3261e; --change: #8a5300 }
 @media (prefers-color-scheme: dark) {

@@ -1,5 +1,5 @@
 import { describeStray, splitArguments } from '../properties.js'
-import { usageExitCode, type Verb } from '../verb.js'
+import { USAGE_EXIT_CODE, type Verb } from '../verb.js'
 
 export const config: Verb = (program, surroundings, finish) => {
   program
@@ -19,7 +19,7 @@ export const config: Verb = (program, surroundings, finish) => {
       const { properties, others } = splitArguments([...(file === undefined ? [] : [file]), ...args])
       if (others.length > 1) {
         surroundings.printError(describeStray('config check', others[1]!))
-        finish(usageExitCode)
+        finish(USAGE_EXIT_CODE)
         return
       }
       const { text, exitCode } = await surroundings.checkServer(properties, others[0])

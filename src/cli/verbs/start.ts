@@ -1,5 +1,5 @@
 import { describeStray, splitArguments } from '../properties.js'
-import { usageExitCode, type Verb } from '../verb.js'
+import { USAGE_EXIT_CODE, type Verb } from '../verb.js'
 
 export const start: Verb = (program, surroundings, finish) => {
   program
@@ -16,7 +16,7 @@ export const start: Verb = (program, surroundings, finish) => {
       const { properties, others } = splitArguments(args)
       if (others.length > 0) {
         surroundings.printError(describeStray('start', others[0]!))
-        finish(usageExitCode)
+        finish(USAGE_EXIT_CODE)
       } else finish(await surroundings.startServer({ argv: properties, explain }))
     })
 }

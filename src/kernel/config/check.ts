@@ -9,7 +9,7 @@ export interface CheckResult {
 }
 
 /** `myelin config check [FILE]`: reads the configuration as a start would, and reports its values and problems. */
-export function checkConfiguration(options: LoadOptions, findings: Findings = nothingFound): CheckResult {
+export function checkConfiguration(options: LoadOptions, findings: Findings = NOTHING_FOUND): CheckResult {
   try {
     return describe(readConfiguration(options), findings)
   } catch (error) {
@@ -18,7 +18,7 @@ export function checkConfiguration(options: LoadOptions, findings: Findings = no
   }
 }
 
-const nothingFound: Findings = { problems: [], warnings: [], notes: [] }
+const NOTHING_FOUND: Findings = { problems: [], warnings: [], notes: [] }
 
 function describe(reading: Reading, found: Findings): CheckResult {
   const problems = [...reading.problems, ...found.problems]

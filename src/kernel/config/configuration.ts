@@ -5,7 +5,7 @@ import { type ConfigurationReport, effectiveProperties } from './effective.js'
 import { oddPaths } from './odd-paths.js'
 import type { Property } from './property.js'
 import { PropertyIndex } from './property-index.js'
-import { propertyTable } from './property-table.js'
+import { PROPERTY_TABLE } from './property-table.js'
 import { type ResolvedValues, resolveValues } from './resolved-values.js'
 import { validate } from './schema.js'
 import { SettingsView } from './settings-view.js'
@@ -106,7 +106,7 @@ function notesOf({ set }: ResolvedValues, env: NodeJS.ProcessEnv): string[] {
 let builtIn: PropertyIndex | undefined
 
 function builtInIndex(): PropertyIndex {
-  builtIn ??= new PropertyIndex(propertyTable)
+  builtIn ??= new PropertyIndex(PROPERTY_TABLE)
   return builtIn
 }
 
@@ -120,7 +120,7 @@ function indexWith(declarations: readonly PropertyDeclaration[]): PropertyIndex 
     )
     .map(({ name }) => `The property ${name} is declared twice; a plugin must use names of its own.`)
   if (problems.length > 0) throw new ConfigurationError(problems)
-  return new PropertyIndex([...propertyTable, ...names.properties])
+  return new PropertyIndex([...PROPERTY_TABLE, ...names.properties])
 }
 
 function fromDeclaration({ name, type, default: value, doc, sensitive }: PropertyDeclaration): Property {

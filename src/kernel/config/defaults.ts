@@ -1,5 +1,5 @@
 import { formatOf, type Value } from './formats.js'
-import { type PropertyName, propertyTable } from './property-table.js'
+import { PROPERTY_TABLE, type PropertyName } from './property-table.js'
 
 /**
  * The default of a built-in property, for parts that can be made without `Settings`. Durations are in milliseconds, data sizes in
@@ -19,6 +19,6 @@ export function defaultBoolean(name: PropertyName): boolean {
 }
 
 function defaultOf(name: PropertyName): Value | undefined {
-  const property = propertyTable.find(row => row.name === name)!
+  const property = PROPERTY_TABLE.find(row => row.name === name)!
   return property.default === null ? undefined : formatOf(property).parse(property.default)
 }

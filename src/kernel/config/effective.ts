@@ -18,7 +18,7 @@ export interface ConfigurationReport {
 
 export const ConfigurationReport = token<ConfigurationReport>('kernel/ConfigurationReport@1')
 
-export const mask = '******'
+export const MASK = '******'
 
 export function effectiveProperties(
   properties: readonly Property[],
@@ -27,7 +27,7 @@ export function effectiveProperties(
   const result: EffectiveProperty[] = []
   for (const { match, value, where, secret } of set.values()) {
     const text = [value].flat().join(',')
-    result.push({ name: match.name, value: secret ? mask : withoutPassword(text), source: where })
+    result.push({ name: match.name, value: secret ? MASK : withoutPassword(text), source: where })
   }
   const names = new Set(result.map(({ name }) => name))
   for (const property of properties) {
@@ -41,12 +41,12 @@ export function effectiveProperties(
 function defaultOf(property: Property, set: readonly EffectiveProperty[]): string | undefined {
   if (property.defaultText !== undefined) return undefined
   if (property.default !== null)
-    return property.sensitive && property.default !== '' ? mask : property.default
+    return property.sensitive && property.default !== '' ? MASK : property.default
   if (property.inherits === undefined) return undefined
   return set.find(({ name }) => name === property.inherits)?.value
 }
 
 /** `scheme://user:password@host` */
 function withoutPassword(text: string): string {
-  return text.replace(/(:\/\/[^/@\s:]*:)[^/\s]*@/g, `$1${mask}@`)
+  return text.replace(/(:\/\/[^/@\s:]*:)[^/\s]*@/g, `$1${MASK}@`)
 }

@@ -126,7 +126,7 @@ function parseFloatStrictly(text: string): number | undefined {
   return /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text) ? Number(text) : undefined
 }
 
-const sizeUnits: Readonly<Record<string, number>> = {
+const SIZE_UNITS: Readonly<Record<string, number>> = {
   b: 1,
   kb: 2 ** 10,
   mb: 2 ** 20,
@@ -136,10 +136,10 @@ const sizeUnits: Readonly<Record<string, number>> = {
 
 function parseDataSize(text: string): number | undefined {
   const match = /^([+-]?\d+)\s*([kmgt]?b)?$/i.exec(text)
-  return match === null ? undefined : Number(match[1]) * sizeUnits[match[2]?.toLowerCase() ?? 'b']!
+  return match === null ? undefined : Number(match[1]) * SIZE_UNITS[match[2]?.toLowerCase() ?? 'b']!
 }
 
-const durationUnits: Readonly<Record<string, number>> = {
+const DURATION_UNITS: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,
   ms: 1,
@@ -149,13 +149,14 @@ const durationUnits: Readonly<Record<string, number>> = {
   d: 86_400_000
 }
 
-const isoDuration = /^([+-])?P(?:(\d+)D)?(?:T(?=\d)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/i
+const ISO_DURATION = /^([+-])?P(?:(\d+)D)?(?:T(?=\d)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/i
 
 /** In milliseconds, rounded to whole ones. */
 export function parseDuration(text: string, unit: DurationUnit): number | undefined {
   const simple = /^([+-]?\d+)(ns|us|ms|s|m|h|d)?$/i.exec(text)
-  if (simple !== null) return Math.round(Number(simple[1]) * durationUnits[simple[2]?.toLowerCase() ?? unit]!)
-  const iso = isoDuration.exec(text)
+  if (simple !== null)
+    return Math.round(Number(simple[1]) * DURATION_UNITS[simple[2]?.toLowerCase() ?? unit]!)
+  const iso = ISO_DURATION.exec(text)
   if (iso === null || text.length < 3) return undefined
   const [, sign, days = 0, hours = 0, minutes = 0, seconds = 0] = iso
   const total = Number(days) * 86_400 + Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds)

@@ -16,7 +16,7 @@ interface Host {
   readonly domain: string
 }
 
-const prefix = 'axoniq.axonserver'
+const PREFIX = 'axoniq.axonserver'
 
 /** Works out the names of this node from what is configured and from the host name of the operating system. */
 export function nodeIdentity(settings: Settings, osHostname: string): NodeIdentity {
@@ -37,7 +37,7 @@ export function nodeIdentity(settings: Settings, osHostname: string): NodeIdenti
 function externalHost(settings: Settings, osHostname: string, warnings: string[]): Host {
   const domain = configured(settings, 'domain')
   const hostname = configured(settings, 'hostname')
-  if (hostname !== undefined) return split(hostname, domain, '', `${prefix}.hostname`, warnings)
+  if (hostname !== undefined) return split(hostname, domain, '', `${PREFIX}.hostname`, warnings)
   if (domain !== undefined && osHostname.endsWith(`.${domain}`)) {
     return { hostname: osHostname.slice(0, -domain.length - 1), domain }
   }
@@ -54,13 +54,13 @@ function internalHost(settings: Settings, external: Host, warnings: string[]): H
   const isOfSystem =
     configured(settings, 'hostname') === undefined && configured(settings, 'domain') === undefined
   const otherDomain = isOfSystem ? '' : external.domain
-  return split(hostname, domain, otherDomain, `${prefix}.internal-hostname`, warnings)
+  return split(hostname, domain, otherDomain, `${PREFIX}.internal-hostname`, warnings)
 }
 
 /** An empty internal domain counts as unset, unless `experimental.allow-empty-domain` lets it mean "no domain". */
 function internalDomain(settings: Settings): string | undefined {
-  const allowEmpty = settings.boolean(`${prefix}.experimental.allow-empty-domain`)
-  const isEmpty = settings.string(`${prefix}.internal-domain`) === ''
+  const allowEmpty = settings.boolean(`${PREFIX}.experimental.allow-empty-domain`)
+  const isEmpty = settings.string(`${PREFIX}.internal-domain`) === ''
   return allowEmpty && isEmpty ? '' : configured(settings, 'internal-domain')
 }
 
@@ -116,5 +116,5 @@ function configured(
   settings: Settings,
   name: 'name' | 'hostname' | 'domain' | 'internal-hostname' | 'internal-domain'
 ): string | undefined {
-  return settings.string(`${prefix}.${name}`) || undefined
+  return settings.string(`${PREFIX}.${name}`) || undefined
 }

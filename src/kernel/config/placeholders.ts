@@ -21,8 +21,8 @@ export class PlaceholderError extends Error {
   override readonly name = 'PlaceholderError'
 }
 
-const depthMax = 32
-const lengthMax = 64 * 1024
+const DEPTH_MAX = 32
+const LENGTH_MAX = 64 * 1024
 
 /** Replaces `${name}` and `${name:default}`; both parts may hold placeholders themselves. */
 export function expandPlaceholders(
@@ -49,7 +49,7 @@ class Expander {
 
   #replaceAll(value: string, depth: number): string {
     if (!value.includes('${')) return value
-    if (depth > depthMax) throw new PlaceholderError(`placeholders are nested more than ${depthMax} deep`)
+    if (depth > DEPTH_MAX) throw new PlaceholderError(`placeholders are nested more than ${DEPTH_MAX} deep`)
     let text = ''
     let position = 0
     for (;;) {
@@ -57,8 +57,8 @@ class Expander {
       const end = start < 0 ? -1 : closingBrace(value, start + 2)
       if (end < 0) break
       text += value.slice(position, start) + this.#replaceOne(value.slice(start + 2, end), depth + 1)
-      if (text.length > lengthMax)
-        throw new PlaceholderError(`placeholders give more than ${lengthMax} characters`)
+      if (text.length > LENGTH_MAX)
+        throw new PlaceholderError(`placeholders give more than ${LENGTH_MAX} characters`)
       position = end + 1
     }
     return text + value.slice(position)

@@ -1,55 +1,55 @@
-import { clusterProperties, replicationProperties } from './properties/cluster.js'
+import { CLUSTER_PROPERTIES, REPLICATION_PROPERTIES } from './properties/cluster.js'
 import {
-  eventFileProperties,
-  eventStoreProperties,
-  snapshotFileProperties
+  EVENT_FILE_PROPERTIES,
+  EVENT_STORE_PROPERTIES,
+  SNAPSHOT_FILE_PROPERTIES
 } from './properties/event-store.js'
-import { fileNameProperties, locationProperties } from './properties/files.js'
-import { frameworkProperties } from './properties/framework.js'
+import { FILE_NAME_PROPERTIES, LOCATION_PROPERTIES } from './properties/files.js'
+import { FRAMEWORK_PROPERTIES } from './properties/framework.js'
 import {
-  grpcMetricsProperties,
-  keepAliveProperties,
-  managementProperties,
-  messagingProperties,
-  performanceProperties
+  GRPC_METRICS_PROPERTIES,
+  KEEP_ALIVE_PROPERTIES,
+  MANAGEMENT_PROPERTIES,
+  MESSAGING_PROPERTIES,
+  PERFORMANCE_PROPERTIES
 } from './properties/messaging.js'
-import { nodeProperties } from './properties/node.js'
-import { loggingProperties, ownProperties, pluginProperties } from './properties/own.js'
+import { NODE_PROPERTIES } from './properties/node.js'
+import { LOGGING_PROPERTIES, OWN_PROPERTIES, PLUGIN_PROPERTIES } from './properties/own.js'
 import {
-  accessControlProperties,
-  ldapProperties,
-  oauthProperties,
-  tlsProperties
+  ACCESS_CONTROL_PROPERTIES,
+  LDAP_PROPERTIES,
+  OAUTH_PROPERTIES,
+  TLS_PROPERTIES
 } from './properties/security.js'
 import { markToCome } from './properties/to-come.js'
 import type { Property } from './property.js'
 
 const DECLARED = [
-  ...nodeProperties,
-  ...locationProperties,
-  ...clusterProperties,
-  ...replicationProperties,
-  ...tlsProperties,
-  ...accessControlProperties,
-  ...messagingProperties,
-  ...keepAliveProperties,
-  ...eventStoreProperties,
-  ...loggingProperties,
-  ...managementProperties,
-  ...frameworkProperties,
-  ...pluginProperties,
-  ...ownProperties,
-  ...performanceProperties,
-  ...eventFileProperties,
-  ...snapshotFileProperties,
-  ...fileNameProperties,
-  ...grpcMetricsProperties,
-  ...ldapProperties,
-  ...oauthProperties
+  ...NODE_PROPERTIES,
+  ...LOCATION_PROPERTIES,
+  ...CLUSTER_PROPERTIES,
+  ...REPLICATION_PROPERTIES,
+  ...TLS_PROPERTIES,
+  ...ACCESS_CONTROL_PROPERTIES,
+  ...MESSAGING_PROPERTIES,
+  ...KEEP_ALIVE_PROPERTIES,
+  ...EVENT_STORE_PROPERTIES,
+  ...LOGGING_PROPERTIES,
+  ...MANAGEMENT_PROPERTIES,
+  ...FRAMEWORK_PROPERTIES,
+  ...PLUGIN_PROPERTIES,
+  ...OWN_PROPERTIES,
+  ...PERFORMANCE_PROPERTIES,
+  ...EVENT_FILE_PROPERTIES,
+  ...SNAPSHOT_FILE_PROPERTIES,
+  ...FILE_NAME_PROPERTIES,
+  ...GRPC_METRICS_PROPERTIES,
+  ...LDAP_PROPERTIES,
+  ...OAUTH_PROPERTIES
 ]
 
 /** The canonical names of the built-in properties. */
 export type PropertyName = (typeof DECLARED)[number]['name']
 
 /** Every built-in property. Third-party plugins declare theirs in `config`. */
-export const propertyTable: readonly Property[] = DECLARED.map(markToCome)
+export const PROPERTY_TABLE: readonly Property[] = DECLARED.map(markToCome)

@@ -13,7 +13,7 @@ export interface SettingsContents {
   readonly cwd: string
 }
 
-const noEntries: ReadonlyMap<string, string> = new Map()
+const NO_ENTRIES: ReadonlyMap<string, string> = new Map()
 
 /** The validated configuration, for the rest of the server. */
 export class SettingsView implements Settings {
@@ -56,7 +56,7 @@ export class SettingsView implements Settings {
   map(prefix: string): ReadonlyMap<string, string> {
     const map = this.#maps.get(prefix)
     if (map === undefined) throw new Error(`no map of properties is declared as ${prefix}`)
-    return map.size === 0 ? noEntries : map
+    return map.size === 0 ? NO_ENTRIES : map
   }
 
   paths(): readonly string[] {

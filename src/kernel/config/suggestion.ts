@@ -1,10 +1,10 @@
 import { normaliseKey } from './key.js'
 
-const lengthMax = 120
+const LENGTH_MAX = 120
 
 /** The known name that was probably meant, or undefined when none is near. */
 export function nearestName(key: string, names: Iterable<string>): string | undefined {
-  if (key.length > lengthMax) return undefined
+  if (key.length > LENGTH_MAX) return undefined
   const wanted = comparable(key)
   let best: string | undefined
   let bestDistance = Math.max(2, Math.floor(wanted.length / 5)) + 1

@@ -9,7 +9,7 @@ export interface UnknownKeys {
 }
 
 /** Most suggestions in one start: finding one takes a millisecond or two. */
-const suggestionsMax = 20
+const SUGGESTIONS_MAX = 20
 
 /** Keys that are no property. Only those below `axoniq` and `myelin` get a warning: files also hold keys of other programs. */
 export function unknownKeys(sources: readonly Source[], index: PropertyIndex): UnknownKeys {
@@ -17,7 +17,7 @@ export function unknownKeys(sources: readonly Source[], index: PropertyIndex): U
   const others: string[] = []
   for (const entry of sources.flatMap(source => source.unknown)) {
     if (!/^(axoniq|myelin)([._-]|$)/i.test(entry.key)) others.push(`${entry.key} (${entry.where})`)
-    else warnings.push(describe(entry, warnings.length < suggestionsMax ? index : undefined))
+    else warnings.push(describe(entry, warnings.length < SUGGESTIONS_MAX ? index : undefined))
   }
   return { warnings, others }
 }

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../clock.js'
 
-export const isLate = Symbol('late')
+export const IS_LATE = Symbol('late')
 
 export interface Limits {
   readonly clock: Clock
@@ -10,18 +10,18 @@ export interface Limits {
   readonly graceMs?: number
 }
 
-/** The result of `work`, or `isLate` when it takes longer than the deadline. The caller must then abort `work`; its result is dropped. */
+/** The result of `work`, or `IS_LATE` when it takes longer than the deadline. The caller must then abort `work`; its result is dropped. */
 export async function withDeadline<T>(
   limits: Limits,
   work: () => T | Promise<T>
-): Promise<T | typeof isLate> {
+): Promise<T | typeof IS_LATE> {
   const { clock, deadlineMs, cancel, graceMs = deadlineMs } = limits
   let timer: Timer | undefined
   let shorten = () => {}
-  const late = new Promise<typeof isLate>(resolve => {
+  const late = new Promise<typeof IS_LATE>(resolve => {
     const limitTo = (ms: number) => {
       timer?.cancel()
-      timer = clock.after(ms, () => resolve(isLate))
+      timer = clock.after(ms, () => resolve(IS_LATE))
     }
     limitTo(deadlineMs)
     shorten = () => limitTo(graceMs)

@@ -4,7 +4,7 @@ import type { Logger } from '../logger.js'
 import type { Plugin, PluginContext, Services } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import type { BootTiming } from './boot-timing.js'
-import { isLate, withDeadline } from './deadline.js'
+import { IS_LATE, withDeadline } from './deadline.js'
 
 const START_DEADLINE_MS = 30_000
 const STOP_DEADLINE_MS = 10_000
@@ -55,7 +55,7 @@ export class PluginRunner {
     cancel.addEventListener('abort', abort, { once: true })
     try {
       const result = await withDeadline(limits, () => plugin.start?.(this.#context(plugin, step.signal)))
-      if (result !== isLate) return result
+      if (result !== IS_LATE) return result
       const late = new KernelError('KERNEL_START_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
       step.abort(late)
       throw late
@@ -80,7 +80,7 @@ export class PluginRunner {
       const result = await withDeadline(limits, () =>
         plugin.stop?.(this.#context(plugin, step.signal), state)
       )
-      if (result !== isLate) return undefined
+      if (result !== IS_LATE) return undefined
       const late = new KernelError('KERNEL_STOP_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
       step.abort(late)
       return late

@@ -34,13 +34,13 @@ export async function loadPlugins(
 }
 
 async function loadPlugin(item: LocatedPlugin | Plugin, product: Product): Promise<LoadedPlugin> {
-  const place = isLocated(item) ? item : { written: item.name, file: givenOrigin, origin: givenOrigin }
+  const place = isLocated(item) ? item : { written: item.name, file: GIVEN_ORIGIN, origin: GIVEN_ORIGIN }
   const plugin = checkManifest(isLocated(item) ? await importPlugin(item) : item, place)
   checkVersion(plugin.name, plugin.kernel, product.version)
   return { plugin, origin: place.origin }
 }
 
-const givenOrigin = 'given'
+const GIVEN_ORIGIN = 'given'
 
 function isLocated(item: LocatedPlugin | Plugin): item is LocatedPlugin {
   return 'written' in item

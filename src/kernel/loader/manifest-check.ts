@@ -14,7 +14,7 @@ const tokens = arrayOf(
 const deadline: Check = value =>
   typeof value === 'number' && value > 0 ? undefined : 'must be a number of milliseconds above 0'
 
-const required: Readonly<Record<string, Check>> = {
+const REQUIRED: Readonly<Record<string, Check>> = {
   name: value =>
     text(value) ?? (isName(value as string) ? undefined : 'must be a name such as audit or @acme/audit'),
   version: text,
@@ -23,7 +23,7 @@ const required: Readonly<Record<string, Check>> = {
     (validRange(value as string) === null ? 'must be a range of versions such as ^1.0.0' : undefined)
 }
 
-const optional: Readonly<Record<string, Check>> = {
+const OPTIONAL: Readonly<Record<string, Check>> = {
   owns: arrayOf('property names', item => typeof item === 'string'),
   config: arrayOf('property declarations with name, type, default and doc', isDeclaration),
   provides: tokens,
@@ -54,12 +54,12 @@ function faultsOf(exported: unknown): string[] {
   if (typeof exported !== 'object' || exported === null) return ['it must be an object']
   const fields = exported as Readonly<Record<string, unknown>>
   const faults: string[] = []
-  for (const [name, check] of Object.entries(required)) note(name, check(fields[name]))
-  for (const [name, check] of Object.entries(optional)) {
+  for (const [name, check] of Object.entries(REQUIRED)) note(name, check(fields[name]))
+  for (const [name, check] of Object.entries(OPTIONAL)) {
     if (fields[name] !== undefined) note(name, check(fields[name]))
   }
   for (const name of Object.keys(fields)) {
-    if (!(name in required) && !(name in optional)) note(name, 'is not a field that a plugin has')
+    if (!(name in REQUIRED) && !(name in OPTIONAL)) note(name, 'is not a field that a plugin has')
   }
   return faults
 
@@ -76,7 +76,7 @@ function isName(name: string): boolean {
   return /^(@[\w.~-]+\/)?[\w.~-]+$/.test(name)
 }
 
-const types = new Set(['string', 'boolean', 'int', 'float', 'duration', 'dataSize', 'list', 'path'])
+const TYPES = new Set(['string', 'boolean', 'int', 'float', 'duration', 'dataSize', 'list', 'path'])
 
 function isDeclaration(item: unknown): boolean {
   if (typeof item !== 'object' || item === null) return false
@@ -85,7 +85,7 @@ function isDeclaration(item: unknown): boolean {
   return (
     typeof name === 'string' &&
     /^[a-z][\w.-]*$/.test(name) &&
-    types.has(type as string) &&
+    TYPES.has(type as string) &&
     typeof doc === 'string' &&
     isDefault
   )

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Product } from '../product.js'
 
-export const ownPackageName = 'myelin'
+export const OWN_PACKAGE_NAME = 'myelin'
 
 type Resolve = (
   specifier: string,
@@ -41,7 +41,7 @@ export function offerOwnPackage({ directory }: Product): void {
 }
 
 export function isOwn(specifier: string): boolean {
-  return specifier === ownPackageName || specifier.startsWith(`${ownPackageName}/`)
+  return specifier === OWN_PACKAGE_NAME || specifier.startsWith(`${OWN_PACKAGE_NAME}/`)
 }
 
 /** Resolves from within this package, because a package may import itself by name. */

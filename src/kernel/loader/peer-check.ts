@@ -5,7 +5,7 @@ import satisfies from 'semver/functions/satisfies.js'
 import { KernelError } from '../kernel-error.js'
 import type { Product } from '../product.js'
 import type { LocatedPlugin } from './located-plugin.js'
-import { offerOwnPackage, ownPackageName } from './own-package.js'
+import { OWN_PACKAGE_NAME, offerOwnPackage } from './own-package.js'
 import { readPackageFile } from './package-file.js'
 
 /** Checks the `peerDependencies` of a plugin before its code runs. */
@@ -13,7 +13,7 @@ export function checkPeers(located: LocatedPlugin, product: Product): void {
   if (located.isBuiltIn) return
   const { peers } = readPackageFile(located.directory, located.written)
   for (const [peer, range] of peers) {
-    if (peer === ownPackageName) checkVersion(located.written, range, product.version)
+    if (peer === OWN_PACKAGE_NAME) checkVersion(located.written, range, product.version)
     else if (!canFind(peer, located.file)) {
       throw new KernelError('KERNEL_PLUGIN_PEER_MISSING', {
         plugin: located.written,
@@ -32,7 +32,7 @@ export function checkVersion(plugin: string, range: string, version: string): vo
 
 function canFindOwnPackage(file: string): boolean {
   try {
-    createRequire(file).resolve(`${ownPackageName}/package.json`)
+    createRequire(file).resolve(`${OWN_PACKAGE_NAME}/package.json`)
     return true
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') throw error

@@ -1,5 +1,5 @@
 import { normaliseKey } from '../config/key.js'
-import { propertyTable } from '../config/property-table.js'
+import { PROPERTY_TABLE } from '../config/property-table.js'
 import { KernelError } from '../kernel-error.js'
 import type { Plugin, PropertyDeclaration } from '../plugin.js'
 
@@ -24,7 +24,7 @@ export function collectDeclarations(plugins: readonly Plugin[]): PropertyDeclara
 }
 
 function ownNames(): string[] {
-  return propertyTable.flatMap(({ name, aliases = [] }) => [name, ...aliases])
+  return PROPERTY_TABLE.flatMap(({ name, aliases = [] }) => [name, ...aliases])
 }
 
 /** `owns` lists properties of the table, or prefixes that end in a dot. Two plugins cannot own the same property. */

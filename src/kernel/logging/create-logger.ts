@@ -10,8 +10,8 @@ import { type LogFiles, openLogFiles, type Report } from './log-files.js'
 import type { LoggerControl } from './logger-control.js'
 import { type LogRecord, textLine } from './text-layout.js'
 
-const defaultName = 'io.axoniq.axonserver'
-const ownName = 'io.axoniq.axonserver.logging'
+const DEFAULT_NAME = 'io.axoniq.axonserver'
+const OWN_NAME = 'io.axoniq.axonserver.logging'
 
 export function createLogger(
   settings: Settings,
@@ -25,8 +25,8 @@ export function createLogger(
   const files = openLogFiles(settings, cwd, (fields, message) => report(fields, message))
   const records = new Map<Level, number>()
   const write = writer(settings, console, files, records)
-  const logger = boundLogger({ levels, pino: createPino(write) }, { logger: defaultName })
-  report = logger.child({ logger: ownName }).warn
+  const logger = boundLogger({ levels, pino: createPino(write) }, { logger: DEFAULT_NAME })
+  report = logger.child({ logger: OWN_NAME }).warn
   for (const warning of early) report(...warning)
   return {
     logger,

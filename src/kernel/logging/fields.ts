@@ -1,8 +1,8 @@
-const valueLengthMax = 8192
-const secretNames = /^(password|secret|credentials|authorization|(access|admin|internal|system)-?token)$/i
+const VALUE_LENGTH_MAX = 8192
+const SECRET_NAMES = /^(password|secret|credentials|authorization|(access|admin|internal|system)-?token)$/i
 
 /** Names that the record itself uses. */
-const reserved = new Set(['timestamp', 'level', 'thread', 'logger', 'message', 'exception'])
+const RESERVED = new Set(['timestamp', 'level', 'thread', 'logger', 'message', 'exception'])
 
 /** Makes fields safe to write: one line each, bounded, no secrets, no payloads; an error becomes `exception`. */
 export function safeFields(fields: object): Record<string, unknown> {
@@ -10,8 +10,8 @@ export function safeFields(fields: object): Record<string, unknown> {
   for (const [name, value] of Object.entries(fields)) {
     if (value === undefined || typeof value === 'function') continue
     if (value instanceof Error && safe.exception === undefined) safe.exception = describeError(value)
-    else if (secretNames.test(name)) safe[name] = '******'
-    else safe[reserved.has(name) ? `${name}_` : name] = safeValue(value)
+    else if (SECRET_NAMES.test(name)) safe[name] = '******'
+    else safe[RESERVED.has(name) ? `${name}_` : name] = safeValue(value)
   }
   return safe
 }
@@ -28,16 +28,16 @@ function safeValue(value: unknown): unknown {
 export function safeText(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for
   const line = text.replace(/[\u0000-\u001f\u007f-\u009f\u2028\u2029]/g, '_')
-  return line.length > valueLengthMax ? `${line.slice(0, valueLengthMax)}...` : line
+  return line.length > VALUE_LENGTH_MAX ? `${line.slice(0, VALUE_LENGTH_MAX)}...` : line
 }
 
-const causesMax = 5
+const CAUSES_MAX = 5
 
 /** Name, code and message, then the stack, as Java prints it. */
 function describeError(error: Error): string {
   const lines: string[] = []
   let current: unknown = error
-  for (let depth = 0; current instanceof Error && depth < causesMax; depth++, current = current.cause) {
+  for (let depth = 0; current instanceof Error && depth < CAUSES_MAX; depth++, current = current.cause) {
     const { code } = current as { code?: unknown }
     const title = `${current.name}${code === undefined ? '' : ` ${String(code)}`}: ${current.message}`
     lines.push(safeText(depth === 0 ? title : `Caused by: ${title}`), ...frames(current))

@@ -11,17 +11,17 @@ interface Entry {
   readonly level: Level
 }
 
-export const rootName = 'ROOT'
-const rootKey = keyOf(rootName)
+export const ROOT_NAME = 'ROOT'
+const ROOT_KEY = keyOf(ROOT_NAME)
 
 /** As in Axon Server: WARN for all loggers except some, of which this server uses these. */
-const defaults: readonly Entry[] = [
-  { name: rootName, level: 'WARN' },
+const DEFAULTS: readonly Entry[] = [
+  { name: ROOT_NAME, level: 'WARN' },
   { name: 'io.axoniq.axonserver', level: 'INFO' },
   { name: 'AUDIT', level: 'INFO' }
 ]
 
-const namesMax = 1000
+const NAMES_MAX = 1000
 
 /** Levels by logger name. A logger without a level has that of its nearest parent (`a.b` for `a.b.c`). Ignores case. */
 export class LevelTable {
@@ -38,15 +38,15 @@ export class LevelTable {
   set(name: string, level: Level | undefined): boolean {
     const key = keyOf(name)
     if (level === undefined) this.#configured.delete(key)
-    else if (this.#configured.size >= namesMax && !this.#configured.has(key)) return false
-    else this.#configured.set(key, { name: key === rootKey ? rootName : name, level })
+    else if (this.#configured.size >= NAMES_MAX && !this.#configured.has(key)) return false
+    else this.#configured.set(key, { name: key === ROOT_KEY ? ROOT_NAME : name, level })
     this.version++
     return true
   }
 
   /** Adds a logger to `entries`. */
   note(name: string): void {
-    if (this.#names.size < namesMax) this.#names.set(keyOf(name), name)
+    if (this.#names.size < NAMES_MAX) this.#names.set(keyOf(name), name)
   }
 
   rank(name: string): number {
@@ -54,10 +54,10 @@ export class LevelTable {
   }
 
   entries(): Map<string, LoggerLevel> {
-    const names = new Map([...defaults, ...this.#configured.values()].map(({ name }) => [keyOf(name), name]))
+    const names = new Map([...DEFAULTS, ...this.#configured.values()].map(({ name }) => [keyOf(name), name]))
     for (const [key, name] of this.#names) if (!names.has(key)) names.set(key, name)
     const sorted = [...names.values()].sort((a, b) =>
-      a === rootName ? -1 : b === rootName ? 1 : a < b ? -1 : 1
+      a === ROOT_NAME ? -1 : b === ROOT_NAME ? 1 : a < b ? -1 : 1
     )
     return new Map(
       sorted.map(name => [name, { configured: this.#at(keyOf(name)), effective: this.#effective(name) }])
@@ -69,7 +69,7 @@ export class LevelTable {
       const level = this.#at(key)
       if (level !== undefined) return level
     }
-    return this.#at(rootKey)!
+    return this.#at(ROOT_KEY)!
   }
 
   #at(key: string): Level | undefined {
@@ -78,10 +78,10 @@ export class LevelTable {
 
   /** A default does not count if a parent logger has a configured level, or if the root logs more than the default would. */
   #defaultAt(key: string): Level | undefined {
-    const entry = defaults.find(({ name }) => keyOf(name) === key)
-    if (entry === undefined || key === rootKey) return entry?.level
+    const entry = DEFAULTS.find(({ name }) => keyOf(name) === key)
+    if (entry === undefined || key === ROOT_KEY) return entry?.level
     const isOverruled = upwards(key).some(above => above !== key && this.#configured.has(above))
-    const root = this.#configured.get(rootKey)
+    const root = this.#configured.get(ROOT_KEY)
     const rootSaysMore = root !== undefined && rankOf(root.level) < rankOf(entry.level)
     return isOverruled || rootSaysMore ? undefined : entry.level
   }

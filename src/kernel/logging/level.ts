@@ -1,12 +1,12 @@
-export const levels = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF'] as const
+export const LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF'] as const
 
-export type Level = (typeof levels)[number]
+export type Level = (typeof LEVELS)[number]
 
 /** Position in `levels`. A record is written if its rank is at least that of its logger. */
 export function rankOf(level: Level): number {
-  return levels.indexOf(level)
+  return LEVELS.indexOf(level)
 }
 
 export function parseLevel(text: string): Level | undefined {
-  return levels.find(level => level === text.toUpperCase())
+  return LEVELS.find(level => level === text.toUpperCase())
 }

@@ -8,7 +8,7 @@ export interface LogbackFiles {
   readonly audit: string | undefined
 }
 
-const fileBytesMax = 1024 * 1024
+const FILE_BYTES_MAX = 1024 * 1024
 
 /**
  * The log files that a Logback configuration probably writes: one for all records, and one for the audit log. Names that contain
@@ -27,7 +27,7 @@ export function logbackFiles(path: string, cwd: string): LogbackFiles | undefine
 
 function readXml(path: string): string | undefined {
   const stat = statSync(path, { throwIfNoEntry: false })
-  if (stat === undefined || !stat.isFile() || stat.size > fileBytesMax) return undefined
+  if (stat === undefined || !stat.isFile() || stat.size > FILE_BYTES_MAX) return undefined
   try {
     return readFileSync(path, 'utf8')
   } catch (error) {

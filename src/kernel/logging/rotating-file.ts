@@ -11,7 +11,7 @@ export interface RotatingFileOptions {
   readonly onFailure: (error: Error) => void
 }
 
-const retryMs = 10_000
+const RETRY_MS = 10_000
 
 /** Appends lines to a file and starts a new one when it is full. Drops records when the disk is full or read-only. */
 export class RotatingFile {
@@ -49,7 +49,7 @@ export class RotatingFile {
   }
 
   #isPausing(): boolean {
-    return this.#failedAt !== undefined && this.now() - this.#failedAt < retryMs
+    return this.#failedAt !== undefined && this.now() - this.#failedAt < RETRY_MS
   }
 
   #attempt(action: () => void): boolean {

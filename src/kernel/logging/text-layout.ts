@@ -12,13 +12,13 @@ export interface LogRecord {
   readonly [field: string]: unknown
 }
 
-const loggerWidth = 40
-const loggerLengthMax = 39
+const LOGGER_WIDTH = 40
+const LOGGER_LENGTH_MAX = 39
 
 /** `2022-08-01 10:11:12.123  INFO 1 --- [main] i.a.a.AxonServer : message key=value` */
 export function textLine(record: LogRecord, pid: number): string {
   const { timestamp, level, thread, logger, message, exception, ...fields } = record
-  const name = shortName(logger).padEnd(loggerWidth)
+  const name = shortName(logger).padEnd(LOGGER_WIDTH)
   const head = `${localTime(timestamp)} ${level.padStart(5)} ${pid} --- [${thread}] ${name} :`
   // Only the first line of a record begins without a tab, so that no text in an exception can look like a record.
   const stack = exception === undefined ? '' : `\n${exception}`.replaceAll('\n', '\n\t')
@@ -40,12 +40,12 @@ function valueText(value: unknown): string {
 export function shortName(logger: string): string {
   const elements = logger.split('.')
   let length = logger.length
-  for (let i = 0; i < elements.length - 1 && length > loggerLengthMax; i++) {
+  for (let i = 0; i < elements.length - 1 && length > LOGGER_LENGTH_MAX; i++) {
     const element = elements[i]!
     length -= element.length - 1
     elements[i] = element.slice(0, 1)
   }
-  return elements.join('.').slice(-loggerLengthMax)
+  return elements.join('.').slice(-LOGGER_LENGTH_MAX)
 }
 
 function localTime(timestamp: string): string {

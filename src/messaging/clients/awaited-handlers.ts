@@ -1,12 +1,12 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 
 /** How long a client may take to reconnect: the Java connector needs up to five seconds to close its old connection. */
-const expectedMs = 10_000
+const EXPECTED_MS = 10_000
 /** How long one message waits for its handler. */
-const waitMs = 5_000
+const WAIT_MS = 5_000
 /** Limit of waiting messages of one kind (commands or queries) in one context. */
-const waitingMax = 10_000
-const namesMax = 100_000
+const WAITING_MAX = 10_000
+const NAMES_MAX = 100_000
 
 interface Waiting<T> {
   readonly item: T
@@ -38,8 +38,8 @@ export class AwaitedHandlers<T> {
   /** The only handler of this name has left, and will be back soon. */
   expect(name: string): void {
     this.#expected.delete(name)
-    if (this.#expected.size >= namesMax) this.#dropOld()
-    if (this.#expected.size < namesMax) this.#expected.set(name, this.clock.monotonicMs() + expectedMs)
+    if (this.#expected.size >= NAMES_MAX) this.#dropOld()
+    if (this.#expected.size < NAMES_MAX) this.#expected.set(name, this.clock.monotonicMs() + EXPECTED_MS)
   }
 
   /** Another node is about to report its handlers. Until `settled`, any name may get a handler. */
@@ -56,13 +56,13 @@ export class AwaitedHandlers<T> {
   canHold(name: string): boolean {
     if (this.#isClosed) return false
     if (this.#unsettled === 0 && (this.#expected.size === 0 || !this.#isExpected(name))) return false
-    return this.#waiting.size < waitingMax
+    return this.#waiting.size < WAITING_MAX
   }
 
   /** False if `canHold` is false: the item does not wait. */
   hold(name: string, item: T): boolean {
     if (!this.canHold(name)) return false
-    const timer = this.clock.after(waitMs, () => {
+    const timer = this.clock.after(WAIT_MS, () => {
       if (this.#waiting.delete(item)) this.retry(item, true)
     })
     this.#waiting.set(item, { item, name, timer })

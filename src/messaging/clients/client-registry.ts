@@ -24,9 +24,9 @@ export interface ClientListener {
 }
 
 /** How long a client may take to leave after it was asked to reconnect: the Java connector needs up to five seconds. */
-const movesMs = 10_000
-const noTags: ReadonlyMap<string, string> = new Map()
-const noClients: ReadonlySet<ConnectedClient> = new Set()
+const MOVES_MS = 10_000
+const NO_TAGS: ReadonlyMap<string, string> = new Map()
+const NO_CLIENTS: ReadonlySet<ConnectedClient> = new Set()
 
 /** The connected clients. One client id may have several open streams; the tags of the newest one count. */
 export class ClientRegistry {
@@ -92,12 +92,12 @@ export class ClientRegistry {
 
   /** The open platform streams of a client, in order of arrival. */
   streams(context: string, clientId: string): ReadonlySet<ConnectedClient> {
-    return this.#byContext.get(context)?.get(clientId) ?? noClients
+    return this.#byContext.get(context)?.get(clientId) ?? NO_CLIENTS
   }
 
   /** Tags of the newest stream of this client; none if it has not registered. */
   tagsOf(context: string, clientId: string): ReadonlyMap<string, string> {
-    let tags = noTags
+    let tags = NO_TAGS
     for (const client of this.streams(context, clientId)) tags = client.tags
     return tags
   }
@@ -119,7 +119,7 @@ export class ClientRegistry {
   moves(clientId: string): void {
     const nowMs = this.clock.monotonicMs()
     for (const [id, askedAtMs] of this.#moving) {
-      if (nowMs - askedAtMs < movesMs) break
+      if (nowMs - askedAtMs < MOVES_MS) break
       this.#moving.delete(id)
     }
     this.#moving.delete(clientId)
@@ -128,7 +128,7 @@ export class ClientRegistry {
 
   isMoving(clientId: string): boolean {
     const askedAtMs = this.#moving.get(clientId)
-    return askedAtMs !== undefined && this.clock.monotonicMs() - askedAtMs < movesMs
+    return askedAtMs !== undefined && this.clock.monotonicMs() - askedAtMs < MOVES_MS
   }
 
   #countDisconnect(connectedMs: number): void {

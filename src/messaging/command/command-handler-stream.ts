@@ -8,11 +8,11 @@ import type { CommandHandler, CommandHandlerListener } from './command-handler.j
 import type { PendingCommand } from './pending-command.js'
 
 /** command.proto, `CommandProviderInbound.command`. */
-const commandField = 2
-const nothing = Buffer.alloc(0)
-const defaultLoadFactor = 100
+const COMMAND_FIELD = 2
+const NOTHING = Buffer.alloc(0)
+const DEFAULT_LOAD_FACTOR = 100
 /** Commands that one stream may register. */
-const commandRegistrationsMax = 10_000
+const COMMAND_REGISTRATIONS_MAX = 10_000
 
 export interface CommandSubscriptionRequest {
   readonly command: string
@@ -92,7 +92,7 @@ export class CommandHandlerStream implements CommandHandler {
       clientId: this.clientId,
       clientStreamId: this.#streamId,
       componentName: this.componentName,
-      loadFactor: loadFactor === 0 ? defaultLoadFactor : loadFactor
+      loadFactor: loadFactor === 0 ? DEFAULT_LOAD_FACTOR : loadFactor
     }
     this.#registrations.set(command, registration)
     this.options.listener.subscribed(this, registration)
@@ -154,15 +154,15 @@ export class CommandHandlerStream implements CommandHandler {
   }
 
   #checkRegistrations(command: string): void {
-    if (this.#registrations.size < commandRegistrationsMax) return
-    const message = `${this.clientId} already handles ${commandRegistrationsMax} commands on this stream, which is the limit. ${command} is not registered.`
+    if (this.#registrations.size < COMMAND_REGISTRATIONS_MAX) return
+    const message = `${this.clientId} already handles ${COMMAND_REGISTRATIONS_MAX} commands on this stream, which is the limit. ${command} is not registered.`
     throw new ServerError('AXONIQ-1900', message)
   }
 
   #deliver(pending: PendingCommand): boolean {
     pending.isDelivered = true
-    const message = wrapMessage(commandField, pending.command)
-    pending.command = nothing
+    const message = wrapMessage(COMMAND_FIELD, pending.command)
+    pending.command = NOTHING
     return this.options.out.write(message)
   }
 }

@@ -13,7 +13,7 @@ export interface MessageTimer {
   readonly durations: DurationWindow
 }
 
-const timersMax = 10_000
+const TIMERS_MAX = 10_000
 
 /**
  * One timer per context, message name, sender and handler. Every new client process has a new client id, so the table is
@@ -23,7 +23,7 @@ export class TimerTable {
   readonly #timers = new Map<string, MessageTimer>()
   #evicted = 0
 
-  constructor(private readonly max = timersMax) {}
+  constructor(private readonly max = TIMERS_MAX) {}
 
   get size(): number {
     return this.#timers.size

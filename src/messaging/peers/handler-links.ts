@@ -7,9 +7,9 @@ import { RemoteHandlers, type RemoteHandlersParts } from './remote-handlers.js'
 import type { ServedContexts } from './served-contexts.js'
 
 /** How long a node may take to report its handlers. After that, messages without a handler fail. */
-const settleMs = 5_000
+const SETTLE_MS = 5_000
 /** Pause before a broken connection is opened again. */
-const retryMs = 250
+const RETRY_MS = 250
 
 type RemotePorts = Omit<RemoteHandlersParts, 'ready' | 'closed'>
 type OfferedPorts = Omit<OfferedHandlersParts, 'closed'>
@@ -116,7 +116,7 @@ export class HandlerLinks {
     this.#met.add(key)
     this.#unheard.set(
       key,
-      this.ports.clock.after(settleMs, () => this.#heard(context, node))
+      this.ports.clock.after(SETTLE_MS, () => this.#heard(context, node))
     )
     for (const awaited of this.#awaited(context)) awaited.unsettled()
   }
@@ -136,7 +136,7 @@ export class HandlerLinks {
   #closed(remote: RemoteHandlers): void {
     this.#remote.delete(keyOf(remote.context, remote.node))
     if (this.#isStopped || this.#retry !== undefined) return
-    this.#retry = this.ports.clock.after(retryMs, () => {
+    this.#retry = this.ports.clock.after(RETRY_MS, () => {
       this.#retry = undefined
       this.#adapt()
     })

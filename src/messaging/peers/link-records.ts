@@ -1,5 +1,5 @@
 /** The records that two nodes exchange about handlers. The numbers are sent to other nodes, so a number must never change its meaning. */
-export const recordKinds = {
+export const RECORD_KINDS = {
   // Kinds below 32 are sent by the node that has the handlers.
   /** Describes a stream: sent before all other records about it, and when its tags change. JSON, `HandlerText`. */
   handler: 1,
@@ -44,7 +44,7 @@ export const recordKinds = {
   leftAlone: 35
 } as const
 
-export type RecordKind = (typeof recordKinds)[keyof typeof recordKinds]
+export type RecordKind = (typeof RECORD_KINDS)[keyof typeof RECORD_KINDS]
 
 export interface HandlerText {
   readonly kind: 'command' | 'query'
@@ -89,19 +89,19 @@ export interface LinkRecord {
   readonly body: Buffer
 }
 
-const headBytes = 5
+const HEAD_BYTES = 5
 
 export function encodeRecord(kind: RecordKind, handler: number, body: Buffer): Buffer {
-  const bytes = Buffer.allocUnsafe(headBytes + body.length)
+  const bytes = Buffer.allocUnsafe(HEAD_BYTES + body.length)
   bytes[0] = kind
   bytes.writeUInt32LE(handler, 1)
-  body.copy(bytes, headBytes)
+  body.copy(bytes, HEAD_BYTES)
   return bytes
 }
 
 /** Throws RangeError if the record is too short. */
 export function decodeRecord(bytes: Buffer): LinkRecord {
-  return { kind: bytes.readUInt8(0), handler: bytes.readUInt32LE(1), body: bytes.subarray(headBytes) }
+  return { kind: bytes.readUInt8(0), handler: bytes.readUInt32LE(1), body: bytes.subarray(HEAD_BYTES) }
 }
 
 /** Parses the JSON of a record. Its type is not checked, because another node of the cluster has written it. */

@@ -4,7 +4,7 @@ import type { CommandContext, CommandOffer } from '../command/command-context.js
 import type { CommandHandlerStream } from '../command/command-handler-stream.js'
 import type { CommandRouter } from '../command/command-router.js'
 import type { PendingCommand, RemoteCommandCaller } from '../command/pending-command.js'
-import { type FailureText, recordKinds } from './link-records.js'
+import { type FailureText, RECORD_KINDS } from './link-records.js'
 import type { OfferedStreams } from './offered-streams.js'
 
 /** Lets another node use the command handlers of this node. */
@@ -37,7 +37,7 @@ export class OfferedCommandHandlers implements CommandOffer, RemoteCommandCaller
 
   /** `stream` is undefined if it has closed before the other node knew that. */
   take(stream: CommandHandlerStream | undefined, command: Buffer): void {
-    if (stream === undefined) this.handlers.output.send(recordKinds.commandReturned, 0, command)
+    if (stream === undefined) this.handlers.output.send(RECORD_KINDS.commandReturned, 0, command)
     else this.router.take(stream, command, this)
   }
 
@@ -48,16 +48,16 @@ export class OfferedCommandHandlers implements CommandOffer, RemoteCommandCaller
   }
 
   answered(_pending: PendingCommand, response: Buffer): void {
-    this.handlers.output.send(recordKinds.commandAnswered, 0, response)
+    this.handlers.output.send(RECORD_KINDS.commandAnswered, 0, response)
   }
 
   returned({ command }: PendingCommand): void {
-    this.handlers.output.send(recordKinds.commandReturned, 0, command)
+    this.handlers.output.send(RECORD_KINDS.commandReturned, 0, command)
   }
 
   failed({ head }: PendingCommand, code: ErrorCode, message: string): void {
     const failure = { id: head.messageIdentifier, code, message }
-    this.handlers.output.sendJson<FailureText>(recordKinds.commandFailed, 0, failure)
+    this.handlers.output.sendJson<FailureText>(RECORD_KINDS.commandFailed, 0, failure)
   }
 
   /** This node is about to stop: its clients will register elsewhere. */

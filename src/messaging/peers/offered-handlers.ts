@@ -6,7 +6,7 @@ import type { CommandRouter } from '../command/command-router.js'
 import { PermitGrant } from '../flow/permit-grant.js'
 import type { Queries } from '../query/queries.js'
 import { QueryHandlerStream } from '../query/query-handler-stream.js'
-import { decodeRecord, type LinkRecord, type PermitsText, recordKinds } from './link-records.js'
+import { decodeRecord, type LinkRecord, type PermitsText, RECORD_KINDS } from './link-records.js'
 import { OfferedCommandHandlers } from './offered-command-handlers.js'
 import { OfferedQueryHandlers } from './offered-query-handlers.js'
 import { OfferedStreams } from './offered-streams.js'
@@ -42,15 +42,15 @@ export class OfferedHandlers implements StreamListener, ClientListener {
     this.#commands = new OfferedCommandHandlers(call.context, commands, this.#handlers)
     this.#queries = new OfferedQueryHandlers(call.context, queries, this.#handlers)
     this.#commandPermits = new PermitGrant(options.commandPermits, permits =>
-      this.#output.sendJson<PermitsText>(recordKinds.permits, 0, { commands: permits })
+      this.#output.sendJson<PermitsText>(RECORD_KINDS.permits, 0, { commands: permits })
     )
     this.#queryPermits = new PermitGrant(options.queryPermits, permits =>
-      this.#output.sendJson<PermitsText>(recordKinds.permits, 0, { queries: permits })
+      this.#output.sendJson<PermitsText>(RECORD_KINDS.permits, 0, { queries: permits })
     )
     clients.addListener(this)
     this.#commandPermits.begin()
     this.#queryPermits.begin()
-    this.#output.send(recordKinds.ready)
+    this.#output.send(RECORD_KINDS.ready)
   }
 
   get context(): string {
@@ -92,7 +92,7 @@ export class OfferedHandlers implements StreamListener, ClientListener {
     this.#commands.withdraw()
     this.#queries.withdraw()
     this.#handlers.withdraw()
-    this.#output.send(recordKinds.withdrawn)
+    this.#output.send(RECORD_KINDS.withdrawn)
   }
 
   terminate(error: unknown): void {
@@ -102,13 +102,13 @@ export class OfferedHandlers implements StreamListener, ClientListener {
 
   #receive({ kind, handler, body }: LinkRecord): void {
     switch (kind) {
-      case recordKinds.command: {
+      case RECORD_KINDS.command: {
         const stream = this.#handlers.find(handler)
         this.#commands.take(stream instanceof CommandHandlerStream ? stream : undefined, body)
         this.#commandPermits.used()
         break
       }
-      case recordKinds.query: {
+      case RECORD_KINDS.query: {
         const stream = this.#handlers.find(handler)
         const hasCostPermit =
           stream instanceof QueryHandlerStream
@@ -117,10 +117,10 @@ export class OfferedHandlers implements StreamListener, ClientListener {
         if (hasCostPermit) this.#queryPermits.used()
         break
       }
-      case recordKinds.commandDropped:
+      case RECORD_KINDS.commandDropped:
         this.#commands.drop(body.toString('utf8'))
         break
-      case recordKinds.leftAlone:
+      case RECORD_KINDS.leftAlone:
         this.#isLeftAlone = true
         break
     }

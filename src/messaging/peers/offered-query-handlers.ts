@@ -4,13 +4,13 @@ import type { Queries } from '../query/queries.js'
 import type { QueryContext, QueryOffer } from '../query/query-context.js'
 import type { QueryFailure } from '../query/query-failure.js'
 import { QueryHandlerStream } from '../query/query-handler-stream.js'
-import { type FailureText, recordKinds } from './link-records.js'
+import { type FailureText, RECORD_KINDS } from './link-records.js'
 import type { OfferedStreams } from './offered-streams.js'
 import { RemoteCallerQuery, type RemoteQueryCaller } from './remote-caller-query.js'
 import { RemoteCallerSubscriptions } from './remote-caller-subscriptions.js'
 
 /** query.proto, `QueryProviderInbound`. */
-const fields = { query: 2, subscription: 3, cancel: 5, flowControl: 6, instructionId: 4 }
+const FIELDS = { query: 2, subscription: 3, cancel: 5, flowControl: 6, instructionId: 4 }
 
 /** Lets another node use the query handlers of this node. */
 export class OfferedQueryHandlers implements QueryOffer, RemoteQueryCaller {
@@ -50,30 +50,30 @@ export class OfferedQueryHandlers implements QueryOffer, RemoteQueryCaller {
 
   /** Returns a query whose handler left before the query arrived. True: the message cost the other node a permit. */
   return(handler: number, message: Buffer): boolean {
-    const { field, start, end } = scanEnvelope(message, fields.instructionId)
-    if (field !== fields.query) return field !== fields.subscription
+    const { field, start, end } = scanEnvelope(message, FIELDS.instructionId)
+    if (field !== FIELDS.query) return field !== FIELDS.subscription
     const { messageIdentifier } = scanQueryRequest(message.subarray(start, end))
-    this.handlers.output.sendText(recordKinds.queryReturned, handler, messageIdentifier)
+    this.handlers.output.sendText(RECORD_KINDS.queryReturned, handler, messageIdentifier)
     return true
   }
 
   /** Takes a `QueryProviderInbound`. True: the message cost the other node a permit. */
   receive(stream: QueryHandlerStream, message: Buffer): boolean {
-    const { field, start, end } = scanEnvelope(message, fields.instructionId)
+    const { field, start, end } = scanEnvelope(message, FIELDS.instructionId)
     const body = message.subarray(start, end)
     switch (field) {
-      case fields.query:
+      case FIELDS.query:
         this.#take(stream, body)
         return true
-      case fields.flowControl: {
+      case FIELDS.flowControl: {
         const { queryReference, permits } = decodeMessage(QueryFlowControl, body)
         this.#find(queryReference?.requestId)?.grant(stream, permits)
         return true
       }
-      case fields.cancel:
+      case FIELDS.cancel:
         this.#find(decodeMessage(QueryReference, body).requestId)?.cancel(stream)
         return true
-      case fields.subscription:
+      case FIELDS.subscription:
         this.#subscriptions.tell(stream, message, decodeMessage(SubscriptionQueryRequest, body))
         return false
       default:
@@ -84,21 +84,21 @@ export class OfferedQueryHandlers implements QueryOffer, RemoteQueryCaller {
   answered(handler: QueryHandlerStream, response: Buffer): boolean {
     const { output } = this.handlers
     if (output.isFullOfResponses) return false
-    output.send(recordKinds.queryAnswered, this.handlers.numberOf(handler), response)
+    output.send(RECORD_KINDS.queryAnswered, this.handlers.numberOf(handler), response)
     return true
   }
 
   completed(handler: QueryHandlerStream, queryId: string): void {
-    this.handlers.output.sendText(recordKinds.queryCompleted, this.handlers.numberOf(handler), queryId)
+    this.handlers.output.sendText(RECORD_KINDS.queryCompleted, this.handlers.numberOf(handler), queryId)
   }
 
   returned(handler: QueryHandlerStream, queryId: string): void {
-    this.handlers.output.sendText(recordKinds.queryReturned, this.handlers.numberOf(handler), queryId)
+    this.handlers.output.sendText(RECORD_KINDS.queryReturned, this.handlers.numberOf(handler), queryId)
   }
 
   failed(handler: QueryHandlerStream, id: string, { code, message }: QueryFailure, isRefused: boolean): void {
     const failure: FailureText = { id, code, message, isRefused }
-    this.handlers.output.sendJson(recordKinds.queryFailed, this.handlers.numberOf(handler), failure)
+    this.handlers.output.sendJson(RECORD_KINDS.queryFailed, this.handlers.numberOf(handler), failure)
   }
 
   ended(query: RemoteCallerQuery): void {

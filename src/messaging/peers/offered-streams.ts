@@ -1,6 +1,6 @@
 import { CommandHandlerStream } from '../command/command-handler-stream.js'
 import type { QueryHandlerStream } from '../query/query-handler-stream.js'
-import { type HandlerText, type RegistrationText, type RemovalText, recordKinds } from './link-records.js'
+import { type HandlerText, RECORD_KINDS, type RegistrationText, type RemovalText } from './link-records.js'
 import type { RecordOutput } from './record-output.js'
 
 type Stream = CommandHandlerStream | QueryHandlerStream
@@ -29,14 +29,14 @@ export class OfferedStreams {
   added(stream: Stream, registration: RegistrationText): void {
     if (this.#isWithdrawn) return
     if (!this.#numbers.has(stream)) this.#introduce(stream)
-    this.output.sendJson<RegistrationText>(recordKinds.added, this.numberOf(stream), registration)
+    this.output.sendJson<RegistrationText>(RECORD_KINDS.added, this.numberOf(stream), registration)
   }
 
   removed(stream: Stream, name: string): void {
     const number = this.numberOf(stream)
     if (number === 0 || this.#isWithdrawn) return
     const isMoving = stream.isMoving || this.isLeaving()
-    this.output.sendJson<RemovalText>(recordKinds.removed, number, { name, isMoving })
+    this.output.sendJson<RemovalText>(RECORD_KINDS.removed, number, { name, isMoving })
   }
 
   closed(stream: Stream, reason: string): void {
@@ -44,7 +44,7 @@ export class OfferedStreams {
     if (number === 0) return
     this.#numbers.delete(stream)
     this.#streams.delete(number)
-    this.output.sendText(recordKinds.gone, number, reason)
+    this.output.sendText(RECORD_KINDS.gone, number, reason)
   }
 
   /** The tags of a client may have changed. */
@@ -67,7 +67,7 @@ export class OfferedStreams {
 
   #describe(stream: Stream, number: number): void {
     const { clientId, streamId, componentName, tags } = stream
-    this.output.sendJson<HandlerText>(recordKinds.handler, number, {
+    this.output.sendJson<HandlerText>(RECORD_KINDS.handler, number, {
       kind: stream instanceof CommandHandlerStream ? 'command' : 'query',
       clientId,
       streamId,

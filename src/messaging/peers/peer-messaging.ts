@@ -3,7 +3,7 @@ import type { NodeCalls, NodeService } from '../../peers/index.js'
 import type { Admission } from '../admission.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import type { CommandRouter } from '../command/command-router.js'
-import { countClients, loadPath, type NodeLoad, NodeLoads } from '../placement/node-loads.js'
+import { countClients, LOAD_PATH, type NodeLoad, NodeLoads } from '../placement/node-loads.js'
 import type { Platform } from '../platform/platform.js'
 import type { ProcessorInfos } from '../processor/processor-infos.js'
 import type { Queries } from '../query/queries.js'
@@ -11,7 +11,7 @@ import { HandlerLinks } from './handler-links.js'
 import type { PeerOptions } from './peer-options.js'
 import { PeerQuestions, questionMethod } from './peer-questions.js'
 import { RemoteClients } from './remote-clients.js'
-import { useHandlers } from './remote-handlers.js'
+import { USE_HANDLERS } from './remote-handlers.js'
 import type { ServedContexts } from './served-contexts.js'
 
 export interface PeerMessagingPorts {
@@ -48,8 +48,8 @@ export class PeerMessaging implements NodeService {
     const { admission, clients } = this.ports
     const load = (): NodeLoad => ({ counts: countClients(clients), isLeaving: admission.isLeaving })
     return [
-      { path: useHandlers, kind: 'bidiStream', anyContext: true, open: call => this.links.offer(call) },
-      questionMethod(loadPath, load),
+      { path: USE_HANDLERS, kind: 'bidiStream', anyContext: true, open: call => this.links.offer(call) },
+      questionMethod(LOAD_PATH, load),
       ...this.clients.methods()
     ]
   }

@@ -18,7 +18,7 @@ export interface PeerOptions {
   readonly balancing: BalancingOptions
 }
 
-export const defaultPeerOptions: PeerOptions = {
+export const DEFAULT_PEER_OPTIONS: PeerOptions = {
   commandPermits: {
     initial: defaultNumber('axoniq.axonserver.command-flow-control.initial-nr-of-permits'),
     renewal: defaultNumber('axoniq.axonserver.command-flow-control.nr-of-new-permits'),

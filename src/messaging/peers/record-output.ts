@@ -2,9 +2,9 @@ import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { encodeRecord, type RecordKind } from './link-records.js'
 
-const nothing = Buffer.alloc(0)
+const NOTHING = Buffer.alloc(0)
 /** Limit for responses, as a multiple of that for updates. At a factor of 2 the connection ends; the rest is for answers to commands. */
-const responsesFactor = 1.5
+const RESPONSES_FACTOR = 1.5
 
 /** Sends records to the other node of a connection. */
 export class RecordOutput {
@@ -21,11 +21,11 @@ export class RecordOutput {
 
   /** Too many bytes are unsent for further responses to queries. This limit is higher than that for updates. */
   get isFullOfResponses(): boolean {
-    return this.#output.exceeds(responsesFactor)
+    return this.#output.exceeds(RESPONSES_FACTOR)
   }
 
   /** False: the transport is behind, but it has accepted the record. */
-  send(kind: RecordKind, handler = 0, body: Buffer = nothing): boolean {
+  send(kind: RecordKind, handler = 0, body: Buffer = NOTHING): boolean {
     return this.#output.write(encodeRecord(kind, handler, body))
   }
 

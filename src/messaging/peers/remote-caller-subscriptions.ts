@@ -4,7 +4,7 @@ import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryHandlerStream } from '../query/query-handler-stream.js'
 import { unknownUnsubscribe } from '../subscription/provider-messages.js'
 import type { RemoteSubscriptionCaller, Subscriptions } from '../subscription/subscriptions.js'
-import { type FailureText, recordKinds } from './link-records.js'
+import { type FailureText, RECORD_KINDS } from './link-records.js'
 import type { OfferedStreams } from './offered-streams.js'
 
 /** Subscription queries of another node that were forwarded to handlers here. */
@@ -30,7 +30,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller {
     const { output } = this.handlers
     if (!output.isFull) {
       output.send(
-        recordKinds.subscriptionAnswered,
+        RECORD_KINDS.subscriptionAnswered,
         this.handlers.numberOf(handler as QueryHandlerStream),
         response
       )
@@ -61,7 +61,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller {
   }
 
   #refuse(id: string, code: ErrorCode, message: string): void {
-    this.handlers.output.sendJson<FailureText>(recordKinds.subscriptionEnded, 0, { id, code, message })
+    this.handlers.output.sendJson<FailureText>(RECORD_KINDS.subscriptionEnded, 0, { id, code, message })
   }
 
   #forget(id: string, handler: QueryHandlerStream): void {

@@ -10,13 +10,13 @@ import type { ProcessorInfos, ReportedProcessor } from '../processor/processor-i
 import { type PeerQuestions, questionMethod } from './peer-questions.js'
 import type { ServedContexts } from './served-contexts.js'
 
-const paths = {
+const PATHS = {
   processors: '/myelin.Clients/Processors',
   instruct: '/myelin.Clients/Instruct',
   reconnect: '/myelin.Clients/Reconnect'
 }
 /** How long to wait for the answer of each node. */
-const listMs = 500
+const LIST_MS = 500
 
 interface ReportText {
   readonly client: Omit<ConnectedClient, 'tags' | 'node'> & {
@@ -55,9 +55,9 @@ export class RemoteClients implements OtherProcessors {
     const nodes = served.otherNodes
     const { answers, silent } = await questions.askAll<readonly ReportText[]>(
       nodes,
-      paths.processors,
+      PATHS.processors,
       {},
-      listMs
+      LIST_MS
     )
     const reports = [...answers].flatMap(([node, texts]) =>
       texts.map(({ client, info }) => ({
@@ -74,14 +74,14 @@ export class RemoteClients implements OtherProcessors {
     request: InstructionRequest
   ): Promise<InstructionOutcome> {
     const question: InstructText = { streams: clients.map(({ streamId }) => streamId), request }
-    return this.ports.questions.ask(node, paths.instruct, question, this.ports.instructMs)
+    return this.ports.questions.ask(node, PATHS.instruct, question, this.ports.instructMs)
   }
 
   /** False: no node that answered has this client. */
   async requestReconnect(clientId: string, reason: string, context?: string): Promise<boolean> {
     const { questions, served } = this.ports
     const question: ReconnectText = { clientId, reason, context }
-    const { answers } = await questions.askAll<boolean>(served.otherNodes, paths.reconnect, question, listMs)
+    const { answers } = await questions.askAll<boolean>(served.otherNodes, PATHS.reconnect, question, LIST_MS)
     return [...answers.values()].includes(true)
   }
 
@@ -89,11 +89,11 @@ export class RemoteClients implements OtherProcessors {
   methods(): readonly UnaryMethod[] {
     const { platform, processors } = this.ports
     return [
-      questionMethod(paths.processors, () => [...processors.all()].map(textOf)),
-      questionMethod<ReconnectText>(paths.reconnect, ({ clientId, reason, context }) =>
+      questionMethod(PATHS.processors, () => [...processors.all()].map(textOf)),
+      questionMethod<ReconnectText>(PATHS.reconnect, ({ clientId, reason, context }) =>
         platform.requestReconnect(clientId, reason, context)
       ),
-      questionMethod<InstructText>(paths.instruct, ({ streams, request }) => {
+      questionMethod<InstructText>(PATHS.instruct, ({ streams, request }) => {
         const clients = platform.clientsOf(streams)
         if (clients.length === streams.length) return platform.instruct(clients, request)
         const message = `A client left before it got the instruction ${request.$case}. Repeat it when the client is connected again.`

@@ -4,7 +4,7 @@ import type { PendingCommand } from '../command/pending-command.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
 import type { HandlerText } from './link-records.js'
 
-const defaultLoadFactor = 100
+const DEFAULT_LOAD_FACTOR = 100
 
 /** The connection to another node, which all its command handlers share. */
 export interface CommandLink {
@@ -46,7 +46,7 @@ export class RemoteCommandHandler implements CommandHandler {
     return this.#registrations.values()
   }
 
-  add(name: string, loadFactor = defaultLoadFactor): HandlerRegistration {
+  add(name: string, loadFactor = DEFAULT_LOAD_FACTOR): HandlerRegistration {
     const registration: HandlerRegistration = {
       kind: 'command',
       context: this.context,

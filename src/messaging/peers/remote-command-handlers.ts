@@ -8,15 +8,15 @@ import {
   type FailureText,
   type HandlerText,
   type LinkRecord,
+  RECORD_KINDS,
   type RegistrationText,
   type RemovalText,
-  recordKinds,
   textOf
 } from './link-records.js'
 import type { RecordOutput } from './record-output.js'
 import { type CommandLink, RemoteCommandHandler } from './remote-command-handler.js'
 
-const nothing = Buffer.alloc(0)
+const NOTHING = Buffer.alloc(0)
 
 export interface RemoteCommandHandlersOptions {
   readonly context: string
@@ -45,13 +45,13 @@ export class RemoteCommandHandlers implements CommandLink, HandlerAddress {
   receive(record: LinkRecord): boolean {
     const { router } = this.options
     switch (record.kind) {
-      case recordKinds.commandAnswered:
+      case RECORD_KINDS.commandAnswered:
         router.responded(this, record.body)
         return true
-      case recordKinds.commandReturned:
+      case RECORD_KINDS.commandReturned:
         router.returned(this, record.body)
         return true
-      case recordKinds.commandFailed: {
+      case RECORD_KINDS.commandFailed: {
         const { id, code, message } = textOf<FailureText>(record)
         router.failed(this, id, isErrorCode(code) ? code : 'AXONIQ-0001', message)
         return true
@@ -80,7 +80,7 @@ export class RemoteCommandHandlers implements CommandLink, HandlerAddress {
   }
 
   drop({ head }: PendingCommand): void {
-    this.options.output.sendText(recordKinds.commandDropped, 0, head.messageIdentifier)
+    this.options.output.sendText(RECORD_KINDS.commandDropped, 0, head.messageIdentifier)
   }
 
   /** The connection is broken. The clients of the other node will register again, there or on a different node. */
@@ -95,12 +95,12 @@ export class RemoteCommandHandlers implements CommandLink, HandlerAddress {
   #changed(handler: RemoteCommandHandler, record: LinkRecord): void {
     const { router } = this.options
     switch (record.kind) {
-      case recordKinds.added: {
+      case RECORD_KINDS.added: {
         const { name, loadFactor } = textOf<RegistrationText>(record)
         router.subscribed(handler, handler.add(name, loadFactor))
         break
       }
-      case recordKinds.removed: {
+      case RECORD_KINDS.removed: {
         const { name, isMoving } = textOf<RemovalText>(record)
         handler.isMoving = isMoving
         const registration = handler.remove(name)
@@ -108,7 +108,7 @@ export class RemoteCommandHandlers implements CommandLink, HandlerAddress {
         break
       }
       // The other node answers each command that the handler was given, or returns it.
-      case recordKinds.gone:
+      case RECORD_KINDS.gone:
         this.#forget(handler)
         break
     }
@@ -129,7 +129,7 @@ export class RemoteCommandHandlers implements CommandLink, HandlerAddress {
     const { number } = pending.handler as RemoteCommandHandler
     const { command } = pending
     pending.isDelivered = true
-    pending.command = nothing
-    return this.options.output.send(recordKinds.command, number, command)
+    pending.command = NOTHING
+    return this.options.output.send(RECORD_KINDS.command, number, command)
   }
 }

@@ -8,7 +8,7 @@ import {
   type HandlerText,
   type LinkRecord,
   type PermitsText,
-  recordKinds,
+  RECORD_KINDS,
   textOf
 } from './link-records.js'
 import type { PeerOptions } from './peer-options.js'
@@ -17,7 +17,7 @@ import { RemoteCommandHandlers } from './remote-command-handlers.js'
 import { RemoteQueryHandlers } from './remote-query-handlers.js'
 
 /** The only method by which nodes send each other commands and queries. */
-export const useHandlers = '/myelin.Handlers/Use'
+export const USE_HANDLERS = '/myelin.Handlers/Use'
 
 export interface RemoteHandlersParts {
   readonly options: PeerOptions
@@ -47,7 +47,7 @@ export class RemoteHandlers implements NodeCallListener {
     private readonly parts: RemoteHandlersParts
   ) {
     const { options, calls, commands, queries, clients } = parts
-    const call = calls.open(node, { path: useHandlers, context }, this)
+    const call = calls.open(node, { path: USE_HANDLERS, context }, this)
     this.#call = call
     const out = {
       write: (message: Buffer) => call.write(message),
@@ -113,17 +113,17 @@ export class RemoteHandlers implements NodeCallListener {
 
   #receive(record: LinkRecord): void {
     switch (record.kind) {
-      case recordKinds.handler:
+      case RECORD_KINDS.handler:
         this.#describe(record.handler, textOf<HandlerText>(record))
         break
-      case recordKinds.permits:
+      case RECORD_KINDS.permits:
         this.#grant(textOf<PermitsText>(record))
         break
-      case recordKinds.withdrawn:
-        this.#output.send(recordKinds.leftAlone)
+      case RECORD_KINDS.withdrawn:
+        this.#output.send(RECORD_KINDS.leftAlone)
         this.parts.leaves(this.node)
         break
-      case recordKinds.ready:
+      case RECORD_KINDS.ready:
         this.parts.ready()
         break
       default:

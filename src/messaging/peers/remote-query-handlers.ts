@@ -8,9 +8,9 @@ import {
   type FailureText,
   type HandlerText,
   type LinkRecord,
+  RECORD_KINDS,
   type RegistrationText,
   type RemovalText,
-  recordKinds,
   textOf
 } from './link-records.js'
 import type { RecordOutput } from './record-output.js'
@@ -48,7 +48,7 @@ export class RemoteQueryHandlers implements QueryLink {
 
   receive(record: LinkRecord): void {
     const { queries } = this.options
-    if (record.kind === recordKinds.subscriptionEnded) {
+    if (record.kind === RECORD_KINDS.subscriptionEnded) {
       const { id, code, message } = failureOf(record)
       queries.subscriptions.end(id, code, message)
       return
@@ -73,7 +73,7 @@ export class RemoteQueryHandlers implements QueryLink {
   write({ number }: RemoteQueryHandler, message: Buffer): void {
     const { output, overrun } = this.options
     if (output.isFull) overrun()
-    else output.send(recordKinds.query, number, message)
+    else output.send(RECORD_KINDS.query, number, message)
   }
 
   /** The connection is broken. The clients of the other node will register again, there or on a different node. */
@@ -96,37 +96,37 @@ export class RemoteQueryHandlers implements QueryLink {
   #received(handler: RemoteQueryHandler, record: LinkRecord): void {
     const { queries } = this.options
     switch (record.kind) {
-      case recordKinds.queryAnswered:
+      case RECORD_KINDS.queryAnswered:
         queries.responded(handler, record.body)
         break
-      case recordKinds.queryCompleted:
+      case RECORD_KINDS.queryCompleted:
         queries.completed(handler, record.body.toString('utf8'))
         break
-      case recordKinds.queryReturned:
+      case RECORD_KINDS.queryReturned:
         queries.active.returned(handler, record.body.toString('utf8'))
         break
-      case recordKinds.queryFailed: {
+      case RECORD_KINDS.queryFailed: {
         const { id, isRefused, ...failure } = failureOf(record)
         queries.active.fail(handler, id, failure, isRefused === true)
         break
       }
-      case recordKinds.subscriptionAnswered:
+      case RECORD_KINDS.subscriptionAnswered:
         queries.subscriptionResponded(handler, record.body)
         break
-      case recordKinds.added: {
+      case RECORD_KINDS.added: {
         const { name, resultName = '' } = textOf<RegistrationText>(record)
         handler.queries.add(name)
         queries.subscribed(handler, name, resultName)
         break
       }
-      case recordKinds.removed: {
+      case RECORD_KINDS.removed: {
         const { name, isMoving } = textOf<RemovalText>(record)
         handler.isMoving = isMoving
         if (handler.queries.delete(name)) queries.unsubscribed(handler, name)
         break
       }
       // The other node answers each query that the handler was given, or returns it.
-      case recordKinds.gone:
+      case RECORD_KINDS.gone:
         this.#unsubscribeAll(handler)
         this.#closed(handler, record.body.toString('utf8'))
         this.#forgetClosed()
@@ -155,7 +155,7 @@ export class RemoteQueryHandlers implements QueryLink {
 
   #give(instruction: QueuedInstruction): boolean {
     const { number } = instruction.handler as RemoteQueryHandler
-    const isUpToDate = this.options.output.send(recordKinds.query, number, instruction.toMessage())
+    const isUpToDate = this.options.output.send(RECORD_KINDS.query, number, instruction.toMessage())
     instruction.sent()
     return isUpToDate
   }

@@ -1,11 +1,11 @@
 import { ServerError } from '../../wire/index.js'
 import type { ClientNode, MessagingPeers } from './messaging-peers.js'
 
-const none: ReadonlyMap<string, readonly ClientNode[]> = new Map()
+const NONE: ReadonlyMap<string, readonly ClientNode[]> = new Map()
 
 /** Which nodes serve the clients of which contexts, as last reported by the cluster. A node without a cluster serves all its contexts. */
 export class ServedContexts {
-  #contexts = none
+  #contexts = NONE
   #isInCluster = false
   /** Contexts whose clients this node serves, with the connected other nodes that do. */
   #peers: ReadonlyMap<string, readonly string[]> = new Map()

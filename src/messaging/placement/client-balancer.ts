@@ -25,7 +25,7 @@ export interface ClientBalancerPorts {
 }
 
 /** If a node has more clients than the average, this part of the difference moves in one round. */
-const shareOfSurplus = 1 / 4
+const SHARE_OF_SURPLUS = 1 / 4
 
 /** Moves some clients of this node to nodes that have fewer clients or match their tags better. */
 export class ClientBalancer {
@@ -94,5 +94,5 @@ function isWorthIt(client: ConnectedClient, current: NodeWithClients, best: Node
 
 function movesMax(candidates: readonly NodeWithClients[], current: NodeWithClients): number {
   const average = candidates.reduce((sum, { clients }) => sum + clients, 0) / candidates.length
-  return Math.max(1, Math.ceil((current.clients - average) * shareOfSurplus))
+  return Math.max(1, Math.ceil((current.clients - average) * SHARE_OF_SURPLUS))
 }

@@ -5,10 +5,10 @@ import type { Platform } from '../platform/platform.js'
 import type { Queries } from '../query/queries.js'
 
 /** How long a client may finish its current work. After that it is asked to reconnect in any case. */
-const finishMs = 1_000
-const lookEveryMs = 20
+const FINISH_MS = 1_000
+const LOOK_EVERY_MS = 20
 /** A client that is still connected after this time stays, and gets messages again. */
-const goneMs = 10_000
+const GONE_MS = 10_000
 
 export interface ClientMovesPorts {
   readonly clock: Clock
@@ -39,15 +39,15 @@ export class ClientMoves {
     clients.moves(clientId)
     const handlers = this.#handlers(clientId, context)
     for (const { queue } of handlers) queue.pause()
-    const untilMs = clock.monotonicMs() + finishMs
+    const untilMs = clock.monotonicMs() + FINISH_MS
     const look = () => {
       if (clock.monotonicMs() < untilMs && handlers.some(({ isAtWork }) => isAtWork())) {
-        this.#after(lookEveryMs, look)
+        this.#after(LOOK_EVERY_MS, look)
         return
       }
       platform.requestReconnect(clientId, reason, context)
       if (handlers.length === 0) return
-      this.#after(goneMs, () => {
+      this.#after(GONE_MS, () => {
         for (const { queue } of handlers) queue.unpause()
       })
     }

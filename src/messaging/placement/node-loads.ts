@@ -16,10 +16,10 @@ export interface NodeLoad {
   readonly isLeaving: boolean
 }
 
-export const loadPath = '/myelin.Clients/Load'
+export const LOAD_PATH = '/myelin.Clients/Load'
 /** How long a client that was sent to a node is added to its count. After that, the node itself reports the client. */
-const expectedMs = 3_000
-const expectedMax = 10_000
+const EXPECTED_MS = 3_000
+const EXPECTED_MAX = 10_000
 
 interface Expected {
   readonly node: string
@@ -75,8 +75,8 @@ export class NodeLoads {
 
   expect(node: string, context: string): void {
     const nowMs = this.ports.clock.monotonicMs()
-    this.#expected = this.#expected.filter(({ untilMs }) => untilMs > nowMs).slice(1 - expectedMax)
-    this.#expected.push({ node, context, untilMs: nowMs + expectedMs })
+    this.#expected = this.#expected.filter(({ untilMs }) => untilMs > nowMs).slice(1 - EXPECTED_MAX)
+    this.#expected.push({ node, context, untilMs: nowMs + EXPECTED_MS })
   }
 
   /** One of the clients that were sent to the node has connected there, and the node itself counts it now. */
@@ -98,7 +98,7 @@ export class NodeLoads {
   async #ask(): Promise<void> {
     const { questions, served } = this.ports
     const known = new Map(this.#loads)
-    const { answers } = await questions.askAll<NodeLoad>(served.otherNodes, loadPath, {}, this.intervalMs)
+    const { answers } = await questions.askAll<NodeLoad>(served.otherNodes, LOAD_PATH, {}, this.intervalMs)
     for (const [node, load] of answers) {
       // Ignores an answer that is outdated: while slower nodes answered, the node may have reported its stop or disconnected.
       if (this.#loads.get(node) === known.get(node)) this.#loads.set(node, load)

@@ -1,14 +1,14 @@
 /** Clients answer heartbeats from these versions on. */
-const heartbeatVersions = ['4.2.1', '4.3', '5']
+const HEARTBEAT_VERSIONS = ['4.2.1', '4.3', '5']
 /** Clients report how an instruction ended, rather than only that it arrived, from these versions on. */
-const resultVersions = ['4.6', '5']
+const RESULT_VERSIONS = ['4.6', '5']
 
 export function answersHeartbeats(version: string): boolean {
-  return matchesAny(version, heartbeatVersions)
+  return matchesAny(version, HEARTBEAT_VERSIONS)
 }
 
 export function reportsResults(version: string): boolean {
-  return matchesAny(version, resultVersions)
+  return matchesAny(version, RESULT_VERSIONS)
 }
 
 /** The last part of a requirement is a minimum, those before it must be equal. */

@@ -13,7 +13,7 @@ export interface HeartbeatOptions {
   readonly timeoutMs: number
 }
 
-const beat = outboundInstruction({ $case: 'heartbeat', value: {} })
+const BEAT = outboundInstruction({ $case: 'heartbeat', value: {} })
 
 /** Sends heartbeats to the clients that answer them, and finds clients that stopped answering. Does nothing unless enabled. */
 export class HeartbeatMonitor {
@@ -46,7 +46,7 @@ export class HeartbeatMonitor {
 
   #send(): void {
     for (const session of this.sessions()) {
-      if (!session.isBehind && answersHeartbeats(session.version)) session.send(beat)
+      if (!session.isBehind && answersHeartbeats(session.version)) session.send(BEAT)
     }
   }
 

@@ -27,7 +27,7 @@ export interface PlatformPorts {
   closeHandlers(context: string, clientId: string, reason: string, error: unknown): void
 }
 
-const reconnect = outboundInstruction({ $case: 'requestReconnect', value: {} })
+const RECONNECT = outboundInstruction({ $case: 'requestReconnect', value: {} })
 
 /** The platform streams of all clients of this node, and the instructions for them. */
 export class Platform {
@@ -95,7 +95,7 @@ export class Platform {
       if (session.client?.clientId !== clientId || (context ?? session.context) !== session.context) continue
       isConnected = true
       this.ports.clients.moves(clientId)
-      session.send(reconnect)
+      session.send(RECONNECT)
       for (const listener of this.#listeners) listener.reconnectRequested?.(session.client, reason)
     }
     return isConnected

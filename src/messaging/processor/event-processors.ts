@@ -28,11 +28,11 @@ export interface BalancingStrategy {
   readonly label: string
 }
 
-const threadNumber = 'threadNumber'
+const THREAD_NUMBER = 'threadNumber'
 
-export const balancingStrategies: readonly BalancingStrategy[] = [
+export const BALANCING_STRATEGIES: readonly BalancingStrategy[] = [
   { name: 'disabled', label: 'Disabled' },
-  { name: threadNumber, label: 'Thread Number' }
+  { name: THREAD_NUMBER, label: 'Thread Number' }
 ]
 
 /**
@@ -115,7 +115,7 @@ export class EventProcessors {
 
   /** Moves segments now, one after the other. A strategy other than `threadNumber` does nothing. */
   async balance(processor: ProcessorIdentity, strategy: string): Promise<void> {
-    if (strategy !== threadNumber) return
+    if (strategy !== THREAD_NUMBER) return
     const { instances } = await this.#get(processor)
     const shares = instances.map(({ client, capacity, segments }) => ({
       clientId: client.clientId,

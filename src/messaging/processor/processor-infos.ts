@@ -13,7 +13,7 @@ export interface ReportedProcessor {
   readonly info: EventProcessorInfo
 }
 
-const processorsPerClientMax = 1000
+const PROCESSORS_PER_CLIENT_MAX = 1000
 
 /** The newest status of every event processor of every client stream; forgotten when it is old or the stream ends. */
 export class ProcessorInfos {
@@ -29,9 +29,9 @@ export class ProcessorInfos {
   put(client: ConnectedClient, info: EventProcessorInfo): void {
     const entries = this.#byClient.get(client) ?? new Map<string, Entry>()
     this.#byClient.set(client, entries)
-    if (entries.size >= processorsPerClientMax && !entries.has(info.processorName)) {
+    if (entries.size >= PROCESSORS_PER_CLIENT_MAX && !entries.has(info.processorName)) {
       this.#dropOld(entries)
-      if (entries.size >= processorsPerClientMax) {
+      if (entries.size >= PROCESSORS_PER_CLIENT_MAX) {
         this.refused++
         return
       }

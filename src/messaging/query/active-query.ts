@@ -1,6 +1,6 @@
 import { type ErrorCode, type QueryRequestHead, ServerError } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
-import { firstGrant, laterGrant, queryMessage } from './handler-instructions.js'
+import { FIRST_GRANT, LATER_GRANT, queryMessage } from './handler-instructions.js'
 import { HandlerTarget, type TargetQuery } from './handler-target.js'
 import { queryError } from './query-error.js'
 import { expired, lost, overrun, type QueryFailure } from './query-failure.js'
@@ -210,7 +210,7 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
 
   /** If the queue of the handler is full, the whole query ends with an error at once. */
   #offer(target: HandlerTarget): void {
-    target.grant(firstGrant)
+    target.grant(FIRST_GRANT)
     if (!target.offer()) this.refuse(overrun(this.head, target.handler))
   }
 
@@ -254,9 +254,9 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
 
   /** Grants handlers more responses only as fast as the caller reads them. */
   #grantMore(): void {
-    while (this.#passedOn >= laterGrant && !this.#output.isBehind && !this.#isEnded) {
-      this.#passedOn -= laterGrant
-      for (const target of this.#targets) target.grant(laterGrant)
+    while (this.#passedOn >= LATER_GRANT && !this.#output.isBehind && !this.#isEnded) {
+      this.#passedOn -= LATER_GRANT
+      for (const target of this.#targets) target.grant(LATER_GRANT)
     }
   }
 

@@ -3,26 +3,26 @@ import { encodeMessage, withProcessingInstructions, wrapMessage } from '../../wi
 import type { QueryHandler, QueuedInstruction } from './query-handler.js'
 
 /** query.proto, `QueryProviderInbound`. */
-const fields = { query: 2, queryCancel: 5, queryFlowControl: 6 }
+const FIELDS = { query: 2, queryCancel: 5, queryFlowControl: 6 }
 /** query.proto, `QueryReference.request_id` and `QueryFlowControl.query_reference`. */
-const requestIdField = 1
-const queryReferenceField = 1
+const REQUEST_ID_FIELD = 1
+const QUERY_REFERENCE_FIELD = 1
 
 /**
  * Cancellations and flow control of a query go before everything else that waits. They are offered only after their query was
  * sent, so they cannot overtake it.
  */
-export const instructionPriority = Number.POSITIVE_INFINITY
+export const INSTRUCTION_PRIORITY = Number.POSITIVE_INFINITY
 
-/** Responses that every handler may send at first. Later it may send `laterGrant` more whenever that many were passed on. */
-export const firstGrant = 32
-export const laterGrant = 24
+/** Responses that every handler may send at first. Later it may send `LATER_GRANT` more whenever that many were passed on. */
+export const FIRST_GRANT = 32
+export const LATER_GRANT = 24
 
 /** A `QueryRequest` as a handler gets it, with the remaining time as its timeout. */
 export function queryMessage(request: Buffer, remainingMs: number, serverSupportsStreaming: boolean): Buffer {
   const timeoutMs = Math.max(1, Math.round(remainingMs))
   return wrapMessage(
-    fields.query,
+    FIELDS.query,
     withProcessingInstructions(request, { timeoutMs, serverSupportsStreaming })
   )
 }
@@ -38,7 +38,7 @@ export class CancelInstruction implements QueuedInstruction {
   }
 
   toMessage(): Buffer {
-    return wrapMessage(fields.queryCancel, reference(this.requestId))
+    return wrapMessage(FIELDS.queryCancel, reference(this.requestId))
   }
 
   sent(): void {}
@@ -62,22 +62,25 @@ export class FlowControlInstruction implements QueuedInstruction {
     const permits = permitsOnly(this.permits)
     this.permits = 0
     this.isWaiting = false
-    const flowControl = Buffer.concat([wrapMessage(queryReferenceField, reference(this.requestId)), permits])
-    return wrapMessage(fields.queryFlowControl, flowControl)
+    const flowControl = Buffer.concat([
+      wrapMessage(QUERY_REFERENCE_FIELD, reference(this.requestId)),
+      permits
+    ])
+    return wrapMessage(FIELDS.queryFlowControl, flowControl)
   }
 
   sent(): void {}
 }
 
 function reference(requestId: string): Buffer {
-  return wrapMessage(requestIdField, Buffer.from(requestId))
+  return wrapMessage(REQUEST_ID_FIELD, Buffer.from(requestId))
 }
 
 /** Encoded once, because nearly every query needs only these two numbers. */
-const encodedPermits = new Map([firstGrant, laterGrant].map(permits => [permits, encodePermits(permits)]))
+const ENCODED_PERMITS = new Map([FIRST_GRANT, LATER_GRANT].map(permits => [permits, encodePermits(permits)]))
 
 function permitsOnly(permits: number): Buffer {
-  return encodedPermits.get(permits) ?? encodePermits(permits)
+  return ENCODED_PERMITS.get(permits) ?? encodePermits(permits)
 }
 
 function encodePermits(permits: number): Buffer {

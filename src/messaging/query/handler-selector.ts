@@ -8,10 +8,10 @@ export interface HandlerSelector {
 }
 
 /** One of this many queries goes to the next instance in turn. Otherwise a slow instance would never be measured again. */
-const measureEvery = 20
+const MEASURE_EVERY = 20
 /** Instances that are slower than the best one by at most this much count as equal and take turns. */
-const slackFactor = 1.25
-const slackMs = 1
+const SLACK_FACTOR = 1.25
+const SLACK_MS = 1
 
 /** Prefers the instances that will probably answer first: those with short durations and few open queries. */
 export class MetricsSelector implements HandlerSelector {
@@ -21,7 +21,7 @@ export class MetricsSelector implements HandlerSelector {
   constructor(private readonly requestsMin: number) {}
 
   next(candidates: readonly QueryRegistration[]): QueryRegistration | undefined {
-    this.#count = (this.#count + 1) % measureEvery
+    this.#count = (this.#count + 1) % MEASURE_EVERY
     if (this.#count === 0 || candidates.some(({ answered }) => answered < this.requestsMin)) {
       return this.#turns.next(candidates)
     }
@@ -30,7 +30,7 @@ export class MetricsSelector implements HandlerSelector {
 }
 
 function fast(candidates: readonly QueryRegistration[]): readonly QueryRegistration[] {
-  const limitMs = Math.min(...candidates.map(expectedMs)) * slackFactor + slackMs
+  const limitMs = Math.min(...candidates.map(expectedMs)) * SLACK_FACTOR + SLACK_MS
   return candidates.filter(candidate => expectedMs(candidate) <= limitMs)
 }
 

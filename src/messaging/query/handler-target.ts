@@ -1,4 +1,4 @@
-import { CancelInstruction, FlowControlInstruction, instructionPriority } from './handler-instructions.js'
+import { CancelInstruction, FlowControlInstruction, INSTRUCTION_PRIORITY } from './handler-instructions.js'
 import type { HandlerTask, QueryHandler, QueuedInstruction } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
 
@@ -84,7 +84,7 @@ export class HandlerTarget implements QueuedInstruction, HandlerTask {
     const { stream } = this.registration
     if (!wasDelivered) stream.queue.remove(this)
     else if (
-      stream.queue.offer(new CancelInstruction(stream, this.query.id), instructionPriority) === 'refused'
+      stream.queue.offer(new CancelInstruction(stream, this.query.id), INSTRUCTION_PRIORITY) === 'refused'
     ) {
       stream.droppedCancellations++
     }
@@ -123,7 +123,7 @@ export class HandlerTarget implements QueuedInstruction, HandlerTask {
     const instruction = this.#flowControl
     if (this.#state !== 'delivered' || instruction.permits === 0 || instruction.isWaiting) return
     instruction.isWaiting = true
-    const outcome = this.registration.stream.queue.offer(instruction, instructionPriority)
+    const outcome = this.registration.stream.queue.offer(instruction, INSTRUCTION_PRIORITY)
     if (outcome !== 'refused') return
     instruction.isWaiting = false
     this.cancel()

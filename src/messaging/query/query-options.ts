@@ -23,7 +23,7 @@ export interface QueryOptions {
   readonly selectorRequestsMin: number
 }
 
-export const defaultQueryOptions: QueryOptions = {
+export const DEFAULT_QUERY_OPTIONS: QueryOptions = {
   activeMax: 25_000,
   activePerContextMax: Number.POSITIVE_INFINITY,
   waitingMax: defaultNumber('axoniq.axonserver.query-queue-capacity-per-client'),

@@ -1,8 +1,8 @@
 import type { QueryHandler } from './query-handler.js'
 
-const resultNamesMax = 100
+const RESULT_NAMES_MAX = 100
 /** Weight of the latest duration in the moving average. */
-const weight = 0.1
+const WEIGHT = 0.1
 
 /** States that a stream handles a query, and measures how fast. */
 export class QueryRegistration {
@@ -19,12 +19,12 @@ export class QueryRegistration {
 
   /** Result names are only shown to people, so those beyond the first hundred are left out. */
   addResultName(resultName: string): void {
-    if (this.resultNames.size < resultNamesMax) this.resultNames.add(resultName)
+    if (this.resultNames.size < RESULT_NAMES_MAX) this.resultNames.add(resultName)
   }
 
   recordDuration(durationMs: number): void {
     this.averageMs =
-      this.answered === 0 ? durationMs : this.averageMs + weight * (durationMs - this.averageMs)
+      this.answered === 0 ? durationMs : this.averageMs + WEIGHT * (durationMs - this.averageMs)
     this.answered++
   }
 }

@@ -11,7 +11,7 @@ interface Share {
 }
 
 /** Limits the memory for one member, because a client may choose any load factor. More would not make weights noticeably finer. */
-export const virtualNodesMax = 10_000
+export const VIRTUAL_NODES_MAX = 10_000
 
 /**
  * Consistent hashing: a key belongs to the first virtual node at or after its hash. Every member has as many virtual nodes as
@@ -39,7 +39,7 @@ export class HashRing<M> {
 
   /** Adds a member, or changes its weight. A weight of 0 or less makes it a member that no key belongs to. */
   set(member: M, id: string, weight: number): void {
-    const virtualNodes = Math.max(0, Math.min(weight, virtualNodesMax))
+    const virtualNodes = Math.max(0, Math.min(weight, VIRTUAL_NODES_MAX))
     if (this.#shares.get(member)?.virtualNodes === virtualNodes) return
     this.delete(member)
     this.#shares.set(member, { id, virtualNodes })

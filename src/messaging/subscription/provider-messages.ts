@@ -2,18 +2,18 @@ import { QueryRequest, SubscriptionQuery, SubscriptionQueryRequest } from '../..
 import { decodeMessage, encodeMessage, wrapMessage } from '../../wire/index.js'
 
 /** query.proto, `QueryProviderInbound.subscription_query_request`. */
-const requestField = 3
+const REQUEST_FIELD = 3
 /** query.proto, `SubscriptionQueryRequest.unsubscribe`. */
-const unsubscribeField = 2
+const UNSUBSCRIBE_FIELD = 2
 
 /** A `SubscriptionQueryRequest` of the subscriber, as a handler gets it. */
 export function providerRequest(request: Buffer): Buffer {
-  return wrapMessage(requestField, request)
+  return wrapMessage(REQUEST_FIELD, request)
 }
 
 /** Ends a subscription query, given the `SubscriptionQuery` that began it. */
 export function providerUnsubscribe(subscriptionQuery: Buffer): Buffer {
-  return providerRequest(wrapMessage(unsubscribeField, subscriptionQuery))
+  return providerRequest(wrapMessage(UNSUBSCRIBE_FIELD, subscriptionQuery))
 }
 
 /** Ends a subscription query of which the server knows nothing but the identifier. */

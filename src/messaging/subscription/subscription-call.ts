@@ -16,7 +16,7 @@ import { queryErrorMessage } from '../query/query-error.js'
 import type { Subscriber, SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 
 /** query.proto, `SubscriptionQueryRequest`, which has no instruction id. */
-const fields = { subscribe: 1, unsubscribe: 2, getInitialResult: 3, flowControl: 4, instructionId: 0 }
+const FIELDS = { subscribe: 1, unsubscribe: 2, getInitialResult: 3, flowControl: 4, instructionId: 0 }
 
 /** What a subscriber's call needs from its context. */
 export interface SubscriptionHost {
@@ -102,19 +102,19 @@ export class SubscriptionCall implements Subscriber {
   }
 
   #receive(request: Buffer): void {
-    const { field, start, end } = scanEnvelope(request, fields.instructionId)
+    const { field, start, end } = scanEnvelope(request, FIELDS.instructionId)
     const subscriptionQuery = request.subarray(start, end)
     switch (field) {
-      case fields.flowControl:
+      case FIELDS.flowControl:
         this.#addPermits(decodeMessage(SubscriptionQueryMessage, subscriptionQuery).numberOfPermits)
         break
-      case fields.subscribe:
+      case FIELDS.subscribe:
         this.#subscribe(request, start, end)
         break
-      case fields.getInitialResult:
+      case FIELDS.getInitialResult:
         this.#askInitialResult(request)
         break
-      case fields.unsubscribe:
+      case FIELDS.unsubscribe:
         this.#unsubscribe()
         break
     }

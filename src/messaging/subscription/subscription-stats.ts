@@ -6,7 +6,7 @@ export interface SubscriptionCounts {
   updates: number
 }
 
-const keysMax = 10_000
+const KEYS_MAX = 10_000
 
 /**
  * Counts by key. Callers choose the keys, so the table is bounded: a new key replaces the oldest one that has no active
@@ -15,7 +15,7 @@ const keysMax = 10_000
 export class SubscriptionCountTable {
   readonly #counts = new Map<string, SubscriptionCounts>()
 
-  constructor(private readonly max = keysMax) {}
+  constructor(private readonly max = KEYS_MAX) {}
 
   get(key: string): SubscriptionCounts {
     const found = this.#counts.get(key)

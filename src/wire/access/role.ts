@@ -1,5 +1,5 @@
 /** The roles that an application or user can have, in one context or in all. The names are those of Axon Server. */
-export const roles = [
+export const ROLES = [
   'ADMIN',
   'CONTEXT_ADMIN',
   'DISPATCH_COMMANDS',
@@ -17,8 +17,8 @@ export const roles = [
   'WRITE'
 ] as const
 
-export type Role = (typeof roles)[number]
+export type Role = (typeof ROLES)[number]
 
 export function isRole(name: string): name is Role {
-  return (roles as readonly string[]).includes(name)
+  return (ROLES as readonly string[]).includes(name)
 }

@@ -2,7 +2,7 @@ import { GrpcStatus } from '../grpc-status.js'
 import type { ErrorDescription } from './error-description.js'
 
 /** Nodes, contexts, replication groups, applications and users. */
-export const administrationErrors = {
+export const ADMINISTRATION_ERRORS = {
   'AXONIQ-1100': {
     name: 'NODE_IS_REPLICA',
     grpcStatus: GrpcStatus.UNAVAILABLE,

@@ -2,7 +2,7 @@ import { GrpcStatus } from '../grpc-status.js'
 import type { ErrorDescription } from './error-description.js'
 
 /** Appending, reading, searching and scheduling events. */
-export const eventsErrors = {
+export const EVENTS_ERRORS = {
   'AXONIQ-2000': {
     name: 'INVALID_SEQUENCE',
     grpcStatus: GrpcStatus.OUT_OF_RANGE,

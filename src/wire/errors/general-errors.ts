@@ -2,7 +2,7 @@ import { GrpcStatus } from '../grpc-status.js'
 import type { ErrorDescription } from './error-description.js'
 
 /** Access, limits, instructions and plugins. */
-export const generalErrors = {
+export const GENERAL_ERRORS = {
   'AXONIQ-0001': {
     name: 'OTHER',
     grpcStatus: GrpcStatus.CANCELLED,

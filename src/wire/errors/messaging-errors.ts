@@ -2,7 +2,7 @@ import { GrpcStatus } from '../grpc-status.js'
 import type { ErrorDescription } from './error-description.js'
 
 /** Commands, queries and event processors. */
-export const messagingErrors = {
+export const MESSAGING_ERRORS = {
   'AXONIQ-2800': {
     name: 'EVENT_PROCESSOR_NOT_FOUND',
     grpcStatus: GrpcStatus.NOT_FOUND,

@@ -2,7 +2,7 @@ import { GrpcStatus } from '../grpc-status.js'
 import type { ErrorDescription } from './error-description.js'
 
 /** Disk, backup and replication. */
-export const storageErrors = {
+export const STORAGE_ERRORS = {
   'AXONIQ-2100': {
     name: 'NO_LEADER_AVAILABLE',
     grpcStatus: GrpcStatus.NOT_FOUND,

@@ -1,12 +1,12 @@
-import { type ErrorCode, errorCodes } from '../error-codes.js'
+import { ERROR_CODES, type ErrorCode } from '../error-codes.js'
 import type { GrpcStatus } from '../grpc-status.js'
 import { ServerError } from '../server-error.js'
 
 /** The trailer from which clients read the code; they ignore the one in the description. */
-export const errorCodeTrailer = 'AxonIQ-ErrorCode'
+export const ERROR_CODE_TRAILER = 'AxonIQ-ErrorCode'
 
 /** Trailers share the client's header limit, 8 KiB by default, and one character may take nine bytes on the wire. */
-const descriptionCharactersMax = 700
+const DESCRIPTION_CHARACTERS_MAX = 700
 
 export interface CallStatus {
   readonly status: GrpcStatus
@@ -21,7 +21,7 @@ export function statusOf(error: unknown): CallStatus {
   const { status, description } = error instanceof ServerError ? error : {}
   const text = error instanceof ServerError ? `[${errorCode}] ${message}` : message
   return {
-    status: status ?? errorCodes[errorCode].grpcStatus,
+    status: status ?? ERROR_CODES[errorCode].grpcStatus,
     description: sendable(description ?? text),
     errorCode
   }
@@ -30,6 +30,6 @@ export function statusOf(error: unknown): CallStatus {
 /** Shortens the text for the trailers. Replaces halves of surrogate pairs, which the cut or a handler may leave. */
 function sendable(text: string): string {
   const short =
-    text.length <= descriptionCharactersMax ? text : `${text.slice(0, descriptionCharactersMax - 1)}…`
+    text.length <= DESCRIPTION_CHARACTERS_MAX ? text : `${text.slice(0, DESCRIPTION_CHARACTERS_MAX - 1)}…`
   return Buffer.from(short).toString()
 }

@@ -9,7 +9,7 @@ export {
   type UnaryCall,
   type UnaryMethod
 } from './boundary.js'
-export { type CallStatus, errorCodeTrailer, statusOf } from './call-status.js'
+export { type CallStatus, ERROR_CODE_TRAILER, statusOf } from './call-status.js'
 export { ContextGate, type ContextUse, refusalOf, unknownContext } from './context-gate.js'
 export { type CallPlace, ContextPlaces } from './context-places.js'
 export { GrpcEndpoint } from './grpc-endpoint.js'

@@ -1,4 +1,4 @@
-const sureBytesMax = 64 * 1024
+const SURE_BYTES_MAX = 64 * 1024
 
 /**
  * Limits the bytes that all callers hold together. Each caller may hold a few bytes even at the limit, so that one client that never
@@ -10,7 +10,7 @@ export class SharedBytes {
   readonly #sureBytes: number
 
   constructor(readonly bytesMax: number) {
-    this.#sureBytes = Math.min(sureBytesMax, bytesMax / 16)
+    this.#sureBytes = Math.min(SURE_BYTES_MAX, bytesMax / 16)
   }
 
   get usedBytes(): number {

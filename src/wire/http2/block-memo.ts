@@ -1,9 +1,9 @@
 import type { RequestHead } from './request-head.js'
 
 /** Longer blocks are decoded each time. */
-const blockBytesMax = 256
+const BLOCK_BYTES_MAX = 256
 /** A client alternates between a few methods. */
-const entriesMax = 4
+const ENTRIES_MAX = 4
 
 interface Entry {
   readonly block: Uint8Array
@@ -26,14 +26,14 @@ export class BlockMemo {
   }
 
   add(bytes: Uint8Array, from: number, to: number, tableVersion: number, head: RequestHead): void {
-    if (to - from > blockBytesMax) return
+    if (to - from > BLOCK_BYTES_MAX) return
     if (tableVersion !== this.#tableVersion) {
       this.#entries.length = 0
       this.#next = 0
       this.#tableVersion = tableVersion
     }
     this.#entries[this.#next] = { block: Uint8Array.prototype.slice.call(bytes, from, to), head }
-    this.#next = (this.#next + 1) % entriesMax
+    this.#next = (this.#next + 1) % ENTRIES_MAX
   }
 }
 

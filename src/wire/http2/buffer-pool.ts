@@ -1,5 +1,5 @@
 /** Large enough for four full frames. */
-export const bufferBytes = 64 * 1024 + 1024
+export const BUFFER_BYTES = 64 * 1024 + 1024
 
 /** Buffers for outgoing frames. A connection borrows one only while it has something to send. */
 export class BufferPool {
@@ -8,7 +8,7 @@ export class BufferPool {
   constructor(private readonly freeMax = 64) {}
 
   borrow(): Buffer {
-    return this.#free.pop() ?? Buffer.allocUnsafeSlow(bufferBytes)
+    return this.#free.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)
   }
 
   giveBack(buffer: Buffer): void {

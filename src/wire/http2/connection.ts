@@ -7,7 +7,14 @@ import type { Occupancy } from './occupancy.js'
 import { type ByteSink, Output } from './output.js'
 import { Patience } from './patience.js'
 import { checkPriority } from './priority.js'
-import { ConnectionError, ErrorCode, Flag, FrameType, firstWindowBytes, windowBytesMax } from './protocol.js'
+import {
+  ConnectionError,
+  ErrorCode,
+  FIRST_WINDOW_BYTES,
+  Flag,
+  FrameType,
+  WINDOW_BYTES_MAX
+} from './protocol.js'
 import type { RequestHead } from './request-head.js'
 import { Requests } from './requests.js'
 import { Sending } from './sending.js'
@@ -30,7 +37,7 @@ export interface ConnectionOptions extends LivenessOptions {
 }
 
 /** Below this, a window is tiny. A client that keeps its window tiny cuts one answer into many small frames. */
-const crumbBytes = 64
+const CRUMB_BYTES = 64
 
 /**
  * The server's side of one HTTP/2 connection (RFC 9113): reads requests from bytes, and writes the bytes of answers. It has no socket
@@ -62,7 +69,7 @@ export class Http2Connection {
     this.#requests = new Requests(handler, options, this.sending, this.#patience)
     this.#liveness = new Liveness(options, nowMs())
     announceSettings(this.#output, limits)
-    this.#windowUpdate(limits.connectionWindowBytes - firstWindowBytes)
+    this.#windowUpdate(limits.connectionWindowBytes - FIRST_WINDOW_BYTES)
   }
 
   get isOver(): boolean {
@@ -131,7 +138,7 @@ export class Http2Connection {
   drain(): void {
     if (this.#isOver || this.#isDraining) return
     this.#isDraining = true
-    this.#goAway(windowBytesMax, ErrorCode.NO_ERROR, '')
+    this.#goAway(WINDOW_BYTES_MAX, ErrorCode.NO_ERROR, '')
     // Requests that the client sent before it received GOAWAY are still served.
     const end = () => {
       if (this.#isOver) return
@@ -200,8 +207,8 @@ export class Http2Connection {
   #widen(frame: Frame): void {
     const { bytes, from, to, streamId } = frame
     if (to - from !== 4) throw wrongFrame(frame)
-    const increment = bytes.readUInt32BE(from) & windowBytesMax
-    const isCrumb = increment < crumbBytes && this.#windowOf(streamId) < crumbBytes
+    const increment = bytes.readUInt32BE(from) & WINDOW_BYTES_MAX
+    const isCrumb = increment < CRUMB_BYTES && this.#windowOf(streamId) < CRUMB_BYTES
     this.#patience.strain(isCrumb ? 'crumbs' : 'idleFrames')
     if (streamId !== 0) {
       this.#requests.widen(streamId, increment)
@@ -209,7 +216,7 @@ export class Http2Connection {
     }
     this.sending.windowBytes += increment
     if (increment === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'a window grows by 0')
-    if (this.sending.windowBytes > windowBytesMax)
+    if (this.sending.windowBytes > WINDOW_BYTES_MAX)
       throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'a window is too large')
     this.sending.run()
   }
@@ -217,7 +224,7 @@ export class Http2Connection {
   /** Tiny updates of a large window are harmless: gRPC clients in C, C++ and Python send one for each answer. */
   #windowOf(streamId: number): number {
     if (streamId === 0) return this.sending.windowBytes
-    return this.#requests.streams.get(streamId)?.sendWindowBytes ?? windowBytesMax
+    return this.#requests.streams.get(streamId)?.sendWindowBytes ?? WINDOW_BYTES_MAX
   }
 
   #ping(tasks: (() => void)[]): void {

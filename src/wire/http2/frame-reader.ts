@@ -1,4 +1,4 @@
-import { ConnectionError, ErrorCode, frameBytesMax, frameHeadBytes, preface } from './protocol.js'
+import { ConnectionError, ErrorCode, FRAME_BYTES_MAX, FRAME_HEAD_BYTES, PREFACE } from './protocol.js'
 
 /** One frame: its payload is what `bytes` has between `from` and `to` (RFC 9113 4.1). */
 export interface Frame {
@@ -10,7 +10,7 @@ export interface Frame {
   readonly to: number
 }
 
-const nothing = Buffer.alloc(0)
+const NOTHING = Buffer.alloc(0)
 
 /**
  * Cuts the bytes of a client into frames. The reader itself is the `Frame` that was read last, so that frames need no objects.
@@ -20,10 +20,10 @@ export class FrameReader implements Frame {
   type = 0
   flags = 0
   streamId = 0
-  bytes: Buffer = nothing
+  bytes: Buffer = NOTHING
   from = 0
   to = 0
-  #chunk: Buffer = nothing
+  #chunk: Buffer = NOTHING
   #at = 0
   /** A buffer for the whole of a frame, or of its head, that has arrived in part. `#begunBytes` also counts the preface. */
   #begun: Buffer | undefined
@@ -42,21 +42,21 @@ export class FrameReader implements Frame {
     if (this.#begun !== undefined) return this.#finishBegun(this.#begun)
     const start = this.#at
     const rest = this.#chunk.length - start
-    if (rest >= frameHeadBytes) {
-      const end = start + frameHeadBytes + this.#readHead(this.#chunk, start)
+    if (rest >= FRAME_HEAD_BYTES) {
+      const end = start + FRAME_HEAD_BYTES + this.#readHead(this.#chunk, start)
       if (end <= this.#chunk.length) {
         this.#at = end
-        return this.#show(this.#chunk, start + frameHeadBytes, end)
+        return this.#show(this.#chunk, start + FRAME_HEAD_BYTES, end)
       }
       this.#begin(end - start)
-    } else if (rest > 0) this.#begin(frameHeadBytes)
+    } else if (rest > 0) this.#begin(FRAME_HEAD_BYTES)
     else this.#forget()
     return false
   }
 
   #finishBegun(begun: Buffer): boolean {
     if (!this.#fill(begun)) return false
-    const length = frameHeadBytes + this.#readHead(begun, 0)
+    const length = FRAME_HEAD_BYTES + this.#readHead(begun, 0)
     if (length > begun.length) {
       const whole = Buffer.allocUnsafe(length)
       begun.copy(whole)
@@ -65,7 +65,7 @@ export class FrameReader implements Frame {
     }
     this.#begun = undefined
     this.#begunBytes = 0
-    return this.#show(begun, frameHeadBytes, length)
+    return this.#show(begun, FRAME_HEAD_BYTES, length)
   }
 
   /** Stores the rest of the chunk until the missing bytes arrive. */
@@ -86,9 +86,9 @@ export class FrameReader implements Frame {
 
   /** Releases the last chunk, which is large: the connection may now be idle for long. */
   #forget(): void {
-    this.#chunk = nothing
+    this.#chunk = NOTHING
     this.#at = 0
-    this.bytes = nothing
+    this.bytes = NOTHING
   }
 
   #show(bytes: Buffer, from: number, to: number): true {
@@ -101,10 +101,10 @@ export class FrameReader implements Frame {
   /** Returns the length of the payload. */
   #readHead(bytes: Buffer, at: number): number {
     const length = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!
-    if (length > frameBytesMax)
+    if (length > FRAME_BYTES_MAX)
       throw new ConnectionError(
         ErrorCode.FRAME_SIZE_ERROR,
-        `a frame has ${length} bytes, ${frameBytesMax} are allowed`
+        `a frame has ${length} bytes, ${FRAME_BYTES_MAX} are allowed`
       )
     this.type = bytes[at + 3]!
     this.flags = bytes[at + 4]!
@@ -116,14 +116,14 @@ export class FrameReader implements Frame {
   /** Throws at the first wrong byte, because clients of other protocols may wait for an answer before they send more. */
   #takePreface(): boolean {
     while (this.#at < this.#chunk.length) {
-      if (this.#chunk[this.#at] !== preface[this.#begunBytes])
+      if (this.#chunk[this.#at] !== PREFACE[this.#begunBytes])
         throw new ConnectionError(
           ErrorCode.PROTOCOL_ERROR,
           'this port speaks HTTP/2 only, and the client does not'
         )
       this.#at++
       this.#begunBytes++
-      if (this.#begunBytes < preface.length) continue
+      if (this.#begunBytes < PREFACE.length) continue
       this.#begunBytes = 0
       this.#hasPreface = true
       return true

@@ -1,8 +1,8 @@
 import { ConnectionError, ErrorCode, Flag } from './protocol.js'
 
-const nothing: Buffer = Buffer.alloc(0)
+const NOTHING: Buffer = Buffer.alloc(0)
 /** The most frames of one header block. Only an attacker sends more. */
-const framesMax = 32
+const FRAMES_MAX = 32
 
 /** Joins header blocks that arrive in several frames (RFC 9113 6.10). */
 export class HeaderBlocks {
@@ -10,7 +10,7 @@ export class HeaderBlocks {
   /** Flags of the HEADERS frame: only they tell whether the client has ended the stream. */
   #flags = 0
   #frames = 0
-  #bytes: Buffer = nothing
+  #bytes: Buffer = NOTHING
 
   constructor(private readonly bytesMax: number) {}
 
@@ -38,13 +38,13 @@ export class HeaderBlocks {
     if ((flags & Flag.END_HEADERS) === 0) return undefined
     const block = this.#bytes
     this.#streamId = 0
-    this.#bytes = nothing
+    this.#bytes = NOTHING
     return block
   }
 
   #add(part: Buffer): void {
     this.#frames++
-    if (this.#bytes.length + part.length > this.bytesMax || this.#frames > framesMax)
+    if (this.#bytes.length + part.length > this.bytesMax || this.#frames > FRAMES_MAX)
       throw new ConnectionError(
         ErrorCode.ENHANCE_YOUR_CALM,
         'the headers of a request have no end',

@@ -19,7 +19,7 @@ export interface Http2Limits {
   readonly unreadAnswerBytesMax: number
 }
 
-export const defaultLimits: Http2Limits = {
+export const DEFAULT_LIMITS: Http2Limits = {
   streamsMax: 100_000,
   streamWindowBytes: 512 * 1024,
   connectionWindowBytes: 4 * 1024 * 1024,
@@ -31,7 +31,7 @@ export const defaultLimits: Http2Limits = {
 }
 
 /** How many requests and frames that achieve nothing a client may send: `atOnce` in a burst, `perSecond` in the long run. */
-export const allowances = {
+export const ALLOWANCES = {
   /** Requests that the client cancelled before their answer began, or that we refused. */
   resets: { atOnce: 20_000, perSecond: 2_000 },
   settings: { atOnce: 200, perSecond: 20 },
@@ -40,4 +40,4 @@ export const allowances = {
   /** Tiny window updates while the window is tiny: they cut an answer into many small frames. */
   crumbs: { atOnce: 20_000, perSecond: 2_000 }
 } as const
-export type Nuisance = keyof typeof allowances
+export type Nuisance = keyof typeof ALLOWANCES

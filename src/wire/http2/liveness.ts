@@ -10,11 +10,11 @@ export interface LivenessOptions {
 }
 
 /**
- * If this process was suspended, it has not read either. So at most `stepMsMax` between two checks counts as silence of the client, and
- * the connection ends only after `checksMin` silent checks in a row: between them the process reads what has arrived.
+ * If this process was suspended, it has not read either. So at most `STEP_MS_MAX` between two checks counts as silence of the client, and
+ * the connection ends only after `CHECKS_MIN` silent checks in a row: between them the process reads what has arrived.
  */
-const stepMsMax = 200
-const checksMin = 4
+const STEP_MS_MAX = 200
+const CHECKS_MIN = 4
 
 /** Decides whether the client is still there, by what has arrived between two checks. */
 export class Liveness {
@@ -40,7 +40,7 @@ export class Liveness {
       this.#restart()
       this.#isAsked = false
     } else {
-      this.#silentMs += Math.min(nowMs - this.checkedMs, stepMsMax)
+      this.#silentMs += Math.min(nowMs - this.checkedMs, STEP_MS_MAX)
       this.#silentChecks++
     }
     this.isHeard = false
@@ -69,6 +69,6 @@ export class Liveness {
   }
 
   #isSilentFor(limitMs: number): boolean {
-    return this.#silentMs > limitMs && this.#silentChecks >= checksMin
+    return this.#silentMs > limitMs && this.#silentChecks >= CHECKS_MIN
   }
 }

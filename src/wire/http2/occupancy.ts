@@ -1,5 +1,5 @@
 /** Estimated memory of an open request, without its headers. */
-const requestBytes = 1024
+const REQUEST_BYTES = 1024
 
 /**
  * Counts the memory of all open requests of a server: their headers, and answers that wait because a client does not read them. Beyond
@@ -19,7 +19,7 @@ export class Occupancy {
 
   /** Counts a new request and returns its bytes; 0: no memory is left for it. `connectionBytes`: what its connection has already. */
   enter(headerBytes: number, connectionBytes: number): number {
-    const bytes = requestBytes + headerBytes
+    const bytes = REQUEST_BYTES + headerBytes
     if (this.isUsedUp(connectionBytes + bytes)) return 0
     this.#bytes += bytes
     return bytes

@@ -1,5 +1,5 @@
-import { type BufferPool, bufferBytes } from './buffer-pool.js'
-import { FrameType, frameBytesMax, frameHeadBytes } from './protocol.js'
+import { BUFFER_BYTES, type BufferPool } from './buffer-pool.js'
+import { FRAME_BYTES_MAX, FRAME_HEAD_BYTES, FrameType } from './protocol.js'
 
 /** Where the bytes of a connection go. */
 export interface ByteSink {
@@ -12,12 +12,12 @@ export interface ByteSink {
 }
 
 /** While earlier writes are unsent, a smaller write than this is copied, so that its large buffer goes back to the pool. */
-const smallBytes = 4096
+const SMALL_BYTES = 4096
 
 /** Collects the frames of one turn, so that they leave with one write. */
 export class Output {
   /** The buffer in which `begin` has reserved space. */
-  bytes: Buffer = nothing
+  bytes: Buffer = NOTHING
   /** How often the sink was given bytes. */
   writes = 0
   #length = 0
@@ -41,7 +41,7 @@ export class Output {
 
   /** Writes the head of a frame, and returns where in `bytes` its payload has to go (RFC 9113 4.1). */
   begin(length: number, type: number, flags: number, streamId: number): number {
-    if (this.#length + frameHeadBytes + length > this.bytes.length) this.#turn()
+    if (this.#length + FRAME_HEAD_BYTES + length > this.bytes.length) this.#turn()
     if (!this.#isScheduled) {
       this.#isScheduled = true
       this.sink.schedule()
@@ -57,9 +57,9 @@ export class Output {
     bytes[at + 6] = streamId >> 16
     bytes[at + 7] = streamId >> 8
     bytes[at + 8] = streamId
-    this.#length = at + frameHeadBytes + length
+    this.#length = at + FRAME_HEAD_BYTES + length
     this.#dataAt = -1
-    return at + frameHeadBytes
+    return at + FRAME_HEAD_BYTES
   }
 
   /** Like `begin`, for data. Consecutive data of one stream goes into one frame, which costs the client less than many. */
@@ -67,8 +67,8 @@ export class Output {
     const begun = this.#dataAt
     const at = this.#length
     if (begun >= 0 && this.#dataStreamId === streamId && at + length <= this.bytes.length) {
-      const whole = at - begun - frameHeadBytes + length
-      if (whole <= frameBytesMax) {
+      const whole = at - begun - FRAME_HEAD_BYTES + length
+      if (whole <= FRAME_BYTES_MAX) {
         this.bytes[begun + 1] = whole >> 8
         this.bytes[begun + 2] = whole
         this.#length = at + length
@@ -76,7 +76,7 @@ export class Output {
       }
     }
     const payloadAt = this.begin(length, FrameType.DATA, 0, streamId)
-    this.#dataAt = payloadAt - frameHeadBytes
+    this.#dataAt = payloadAt - FRAME_HEAD_BYTES
     this.#dataStreamId = streamId
     return payloadAt
   }
@@ -90,7 +90,7 @@ export class Output {
   sent(): void {
     const buffer = this.#written.shift()
     this.#writtenBytes -= this.#writtenLengths.shift() ?? 0
-    if (buffer?.length === bufferBytes) this.pool.giveBack(buffer)
+    if (buffer?.length === BUFFER_BYTES) this.pool.giveBack(buffer)
   }
 
   #turn(): void {
@@ -102,11 +102,11 @@ export class Output {
     const length = this.#length
     if (length === 0) return
     let buffer = this.bytes
-    if (length < smallBytes && this.#writtenBytes > 0) {
+    if (length < SMALL_BYTES && this.#writtenBytes > 0) {
       buffer = Buffer.from(buffer.subarray(0, length))
       this.pool.giveBack(this.bytes)
     }
-    this.bytes = nothing
+    this.bytes = NOTHING
     this.#length = 0
     this.#dataAt = -1
     this.writes++
@@ -117,4 +117,4 @@ export class Output {
   }
 }
 
-const nothing: Buffer = Buffer.alloc(0)
+const NOTHING: Buffer = Buffer.alloc(0)

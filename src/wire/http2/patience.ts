@@ -1,4 +1,4 @@
-import { allowances, type Nuisance } from './limits.js'
+import { ALLOWANCES, type Nuisance } from './limits.js'
 import { ConnectionError, ErrorCode } from './protocol.js'
 
 interface Account {
@@ -14,7 +14,7 @@ export class Patience {
 
   strain(nuisance: Nuisance): void {
     const account = this.#accounts[nuisance]
-    const { atOnce, perSecond } = allowances[nuisance]
+    const { atOnce, perSecond } = ALLOWANCES[nuisance]
     if (account === undefined) this.#accounts[nuisance] = { spent: 1, sinceMs: this.nowMs() }
     else if (++account.spent > atOnce) {
       // Reads the clock only when the burst is used up, because that costs time.
@@ -22,12 +22,12 @@ export class Patience {
       account.spent = Math.max(0, account.spent - ((nowMs - account.sinceMs) / 1000) * perSecond)
       account.sinceMs = nowMs
       if (account.spent > atOnce)
-        throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, wordsFor[nuisance], nuisance)
+        throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, WORDS_FOR[nuisance], nuisance)
     }
   }
 }
 
-const wordsFor: Readonly<Record<Nuisance, string>> = {
+const WORDS_FOR: Readonly<Record<Nuisance, string>> = {
   resets: 'too many requests were cancelled or refused',
   settings: 'too many changes of settings',
   idleFrames: 'too many frames without effect',

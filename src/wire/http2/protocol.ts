@@ -1,7 +1,7 @@
 import type { EndReason } from './counters.js'
 
 /** What a client sends first (RFC 9113 3.4). */
-export const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
+export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
 /** RFC 9113 6. */
 export const FrameType = {
@@ -45,12 +45,12 @@ export const Setting = {
   MAX_HEADER_LIST_SIZE: 6
 } as const
 
-export const frameHeadBytes = 9
+export const FRAME_HEAD_BYTES = 9
 /** The frame size that every peer accepts (RFC 9113 4.2). We neither accept nor send larger frames. */
-export const frameBytesMax = 16_384
+export const FRAME_BYTES_MAX = 16_384
 /** The initial size of flow-control windows (RFC 9113 6.9.2), and the largest (6.9.1). */
-export const firstWindowBytes = 65_535
-export const windowBytesMax = 2 ** 31 - 1
+export const FIRST_WINDOW_BYTES = 65_535
+export const WINDOW_BYTES_MAX = 2 ** 31 - 1
 
 /** A breach of the protocol after which the connection cannot go on (RFC 9113 5.4.1). */
 export class ConnectionError extends Error {

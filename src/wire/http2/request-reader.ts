@@ -5,7 +5,7 @@ import type { Http2Limits } from './limits.js'
 import { areRegular, RequestHead } from './request-head.js'
 
 /** The default of SETTINGS_HEADER_TABLE_SIZE, which we do not change. */
-export const tableBytesMax = 4096
+export const TABLE_BYTES_MAX = 4096
 
 /** A header block is a request, its trailers, against the protocol, or larger than we accept. */
 export type Headers = RequestHead | 'trailers' | 'malformed' | 'tooLarge'
@@ -16,7 +16,7 @@ export class RequestReader {
   readonly #memo = new BlockMemo()
 
   constructor(private readonly limits: Http2Limits) {
-    this.#decoder = new FieldDecoder(tableBytesMax, limits.headerFieldsMax)
+    this.#decoder = new FieldDecoder(TABLE_BYTES_MAX, limits.headerFieldsMax)
   }
 
   read(bytes: Buffer, from: number, to: number): Headers {

@@ -12,9 +12,9 @@ import type { Sending } from './sending.js'
 import { Http2Stream, type StreamOwner } from './stream.js'
 
 /** `:status: 431`. The name is index 8 of the static table, the value a literal (RFC 7541 6.2.2). */
-const headersTooLarge = Buffer.from('\x08\x03431', 'latin1')
+const HEADERS_TOO_LARGE = Buffer.from('\x08\x03431', 'latin1')
 /** How many streams we remember that the client has ended. A frame for one of them is wrong, for others it may just be late. */
-const endedMax = 32
+const ENDED_MAX = 32
 
 /** The requests of one connection: turns HEADERS, CONTINUATION, DATA and RST_STREAM frames into streams and calls of their listeners. */
 export class Requests implements StreamOwner {
@@ -203,7 +203,7 @@ export class Requests implements StreamOwner {
     const { limits, occupancy } = this.options
     if (headers === 'tooLarge') {
       this.#reject(streamId, 'headers')
-      this.sending.headers(streamId, Flag.END_HEADERS | Flag.END_STREAM, headersTooLarge)
+      this.sending.headers(streamId, Flag.END_HEADERS | Flag.END_STREAM, HEADERS_TOO_LARGE)
       if (!hasEnded) this.reset(streamId, ErrorCode.NO_ERROR)
       return undefined
     }
@@ -274,7 +274,7 @@ export class Requests implements StreamOwner {
   }
 
   #remember(streamId: number): void {
-    this.#ended[this.#endedCount++ % endedMax] = streamId
+    this.#ended[this.#endedCount++ % ENDED_MAX] = streamId
   }
 
   #allow(streamId: number, window: ReceiveWindow, heldBytes: number): void {

@@ -1,6 +1,6 @@
 /** Pieces up to this size are copied. As views they could keep large buffers in memory while the client reads slowly. */
-const copiedBytesMax = 8 * 1024
-const blockBytes = 4 * 1024
+const COPIED_BYTES_MAX = 8 * 1024
+const BLOCK_BYTES = 4 * 1024
 
 /** Data that one stream cannot send yet. Large pieces are kept as they are, small ones are joined in blocks. */
 export class SendQueue {
@@ -14,15 +14,15 @@ export class SendQueue {
 
   add(bytes: Buffer): void {
     this.bytes += bytes.length
-    if (bytes.length > copiedBytesMax) {
+    if (bytes.length > COPIED_BYTES_MAX) {
       this.#seal()
       this.#pieces.push(bytes)
       return
     }
     for (let copied = 0; copied < bytes.length; ) {
-      if (this.#block === undefined || this.#blockLength === blockBytes) {
+      if (this.#block === undefined || this.#blockLength === BLOCK_BYTES) {
         this.#seal()
-        this.#block = Buffer.allocUnsafeSlow(blockBytes)
+        this.#block = Buffer.allocUnsafeSlow(BLOCK_BYTES)
       }
       const length = bytes.copy(this.#block, this.#blockLength, copied)
       this.#blockLength += length

@@ -1,7 +1,7 @@
 import type { FieldBlock } from './hpack/peer-table.js'
 import { PeerTable } from './hpack/peer-table.js'
 import type { Output } from './output.js'
-import { FrameType, firstWindowBytes, frameBytesMax } from './protocol.js'
+import { FIRST_WINDOW_BYTES, FRAME_BYTES_MAX, FrameType } from './protocol.js'
 
 /** A stream that has something to send. */
 export interface Sender {
@@ -14,9 +14,9 @@ export interface Sender {
 /** What the streams of a connection share for sending: its window, its output, and the order of their turns. */
 export class Sending {
   /** Window of the connection (RFC 9113 6.9). */
-  windowBytes = firstWindowBytes
+  windowBytes = FIRST_WINDOW_BYTES
   /** Initial window of a new stream. */
-  streamWindowBytes = firstWindowBytes
+  streamWindowBytes = FIRST_WINDOW_BYTES
   readonly table = new PeerTable()
   /** Streams that have data to send. */
   readonly #waiting = new Set<Sender>()
@@ -74,7 +74,7 @@ export class Sending {
     const fields = typeof block === 'function' ? block(table) : block
     const prefix = table.takePrefix()
     const length = prefix.length + fields.length
-    if (length > frameBytesMax) throw new RangeError(`the headers of an answer have ${length} bytes`)
+    if (length > FRAME_BYTES_MAX) throw new RangeError(`the headers of an answer have ${length} bytes`)
     const at = output.begin(length, FrameType.HEADERS, flags, streamId)
     copy(prefix, output.bytes, at)
     copy(fields, output.bytes, at + prefix.length)

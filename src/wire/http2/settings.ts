@@ -1,12 +1,19 @@
 import type { Frame } from './frame-reader.js'
 import type { Http2Limits } from './limits.js'
 import type { Output } from './output.js'
-import { ConnectionError, ErrorCode, FrameType, frameBytesMax, Setting, windowBytesMax } from './protocol.js'
+import {
+  ConnectionError,
+  ErrorCode,
+  FRAME_BYTES_MAX,
+  FrameType,
+  Setting,
+  WINDOW_BYTES_MAX
+} from './protocol.js'
 import type { Sending } from './sending.js'
 
-const settingBytes = 6
+const SETTING_BYTES = 6
 /** RFC 9113 6.5.2. */
-const largestFrameBytes = 2 ** 24 - 1
+const LARGEST_FRAME_BYTES = 2 ** 24 - 1
 
 /** Sends our settings, which have to be the first frame (RFC 9113 3.4). */
 export function announceSettings(output: Output, limits: Http2Limits): void {
@@ -15,7 +22,7 @@ export function announceSettings(output: Output, limits: Http2Limits): void {
     [Setting.INITIAL_WINDOW_SIZE, limits.streamWindowBytes],
     [Setting.MAX_HEADER_LIST_SIZE, limits.headerBytesMax]
   ] as const
-  let at = output.begin(settings.length * settingBytes, FrameType.SETTINGS, 0, 0)
+  let at = output.begin(settings.length * SETTING_BYTES, FrameType.SETTINGS, 0, 0)
   for (const [setting, value] of settings) {
     at = output.bytes.writeUInt16BE(setting, at)
     at = output.bytes.writeUInt32BE(value, at)
@@ -24,9 +31,9 @@ export function announceSettings(output: Output, limits: Http2Limits): void {
 
 /** Applies those settings of the client that concern how we send (RFC 9113 6.5.2). */
 export function readSettings({ bytes, from, to }: Frame, sending: Sending): void {
-  if ((to - from) % settingBytes !== 0)
+  if ((to - from) % SETTING_BYTES !== 0)
     throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, `settings have ${to - from} bytes`)
-  for (let at = from; at < to; at += settingBytes) {
+  for (let at = from; at < to; at += SETTING_BYTES) {
     const value = bytes.readUInt32BE(at + 2)
     switch (bytes.readUInt16BE(at)) {
       case Setting.HEADER_TABLE_SIZE:
@@ -36,13 +43,14 @@ export function readSettings({ bytes, from, to }: Frame, sending: Sending): void
         if (value > 1) throw wrongSetting('ENABLE_PUSH', value)
         break
       case Setting.INITIAL_WINDOW_SIZE:
-        if (value > windowBytesMax)
+        if (value > WINDOW_BYTES_MAX)
           throw wrongSetting('INITIAL_WINDOW_SIZE', value, ErrorCode.FLOW_CONTROL_ERROR)
         sending.streamWindowBytes = value
         break
       case Setting.MAX_FRAME_SIZE:
         // Only checked: we never send frames above the minimum that every client accepts, because larger ones gain nothing.
-        if (value < frameBytesMax || value > largestFrameBytes) throw wrongSetting('MAX_FRAME_SIZE', value)
+        if (value < FRAME_BYTES_MAX || value > LARGEST_FRAME_BYTES)
+          throw wrongSetting('MAX_FRAME_SIZE', value)
     }
   }
 }

@@ -1,5 +1,5 @@
 import type { FieldBlock } from './hpack/peer-table.js'
-import { ErrorCode, Flag, FrameType, frameBytesMax, windowBytesMax } from './protocol.js'
+import { ErrorCode, Flag, FRAME_BYTES_MAX, FrameType, WINDOW_BYTES_MAX } from './protocol.js'
 import { ReceiveWindow } from './receive-window.js'
 import { SendQueue } from './send-queue.js'
 import { copy, type Sender, type Sending } from './sending.js'
@@ -33,7 +33,7 @@ export interface StreamOwner {
   abandoned(change: 1 | -1): void
 }
 
-const endOfData = Buffer.alloc(0)
+const END_OF_DATA = Buffer.alloc(0)
 
 /** One request and its answer (RFC 9113 5.1). */
 export class Http2Stream implements Sender {
@@ -88,7 +88,7 @@ export class Http2Stream implements Sender {
       this.#queue === undefined &&
       length <= this.sendWindowBytes &&
       length <= sending.windowBytes &&
-      length <= frameBytesMax &&
+      length <= FRAME_BYTES_MAX &&
       !sending.isBehind
     ) {
       this.#sendHeaders()
@@ -109,7 +109,7 @@ export class Http2Stream implements Sender {
   }
 
   /** Ends the answer, with trailers if there are any. */
-  end(trailers: FieldBlock = endOfData): void {
+  end(trailers: FieldBlock = END_OF_DATA): void {
     if (this.isClosed || this.#end !== undefined) return
     this.#end = trailers
     if (this.#queue === undefined && !this.#sending.isBehind) this.#sendEnd()
@@ -158,7 +158,7 @@ export class Http2Stream implements Sender {
   widen(bytes: number): boolean {
     this.sendWindowBytes += bytes
     if (this.#queue !== undefined) this.#sending.wait(this)
-    return this.sendWindowBytes <= windowBytesMax
+    return this.sendWindowBytes <= WINDOW_BYTES_MAX
   }
 
   sendNext(): boolean {
@@ -168,7 +168,7 @@ export class Http2Stream implements Sender {
     // Headers are not subject to flow control, and a client may wait for them before it enlarges its window.
     this.#sendHeaders()
     if (queue.bytes > 0) {
-      const length = Math.min(queue.bytes, this.sendWindowBytes, sending.windowBytes, frameBytesMax)
+      const length = Math.min(queue.bytes, this.sendWindowBytes, sending.windowBytes, FRAME_BYTES_MAX)
       if (length <= 0) return false
       const at = this.#beginData(length)
       queue.take(sending.output.bytes, at, length)
@@ -205,7 +205,7 @@ export class Http2Stream implements Sender {
   #sendEnd(): void {
     const sending = this.#sending
     this.#sendHeaders()
-    if (this.#end === endOfData) sending.output.begin(0, FrameType.DATA, Flag.END_STREAM, this.id)
+    if (this.#end === END_OF_DATA) sending.output.begin(0, FrameType.DATA, Flag.END_STREAM, this.id)
     else sending.headers(this.id, Flag.END_HEADERS | Flag.END_STREAM, this.#end!)
     // A client that still sends, or never ends its side, would keep the stream open (RFC 9113 8.1).
     if (!this.hasEnded) this.owner.reset(this.id, ErrorCode.NO_ERROR)

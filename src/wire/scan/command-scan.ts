@@ -1,10 +1,10 @@
 import { FieldReader } from './field-reader.js'
-import { processingKeys, scanProcessingInstruction } from './instruction-scan.js'
+import { PROCESSING_KEYS, scanProcessingInstruction } from './instruction-scan.js'
 import { type MetaDataText, scanMetaData } from './meta-data-scan.js'
-import { checkEmbedded, metaDataEntry, serializedObject } from './shape.js'
+import { checkEmbedded, META_DATA_ENTRY, SERIALIZED_OBJECT } from './shape.js'
 
 /** command.proto, `Command`. */
-const tags = {
+const TAGS = {
   messageIdentifier: 10,
   name: 18,
   payload: 34,
@@ -14,7 +14,7 @@ const tags = {
   componentName: 66
 }
 /** command.proto, `CommandResponse`. */
-const responseTags = { errorCode: 18, errorMessage: 26, requestIdentifier: 58 }
+const RESPONSE_TAGS = { errorCode: 18, errorMessage: 26, requestIdentifier: 58 }
 
 export interface CommandHead {
   readonly messageIdentifier: string
@@ -37,29 +37,29 @@ export function scanCommand(command: Buffer): CommandHead {
   let componentName = ''
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
-      case tags.messageIdentifier:
+      case TAGS.messageIdentifier:
         messageIdentifier = reader.string()
         break
-      case tags.name:
+      case TAGS.name:
         name = reader.string()
         break
-      case tags.processingInstruction: {
+      case TAGS.processingInstruction: {
         const instruction = scanProcessingInstruction(reader.message())
-        if (instruction.key === processingKeys.routingKey) routingKey ??= instruction.text ?? ''
-        else if (instruction.key === processingKeys.priority) priority ??= instruction.number ?? 0
+        if (instruction.key === PROCESSING_KEYS.routingKey) routingKey ??= instruction.text ?? ''
+        else if (instruction.key === PROCESSING_KEYS.priority) priority ??= instruction.number ?? 0
         break
       }
-      case tags.clientId:
+      case TAGS.clientId:
         clientId = reader.string()
         break
-      case tags.componentName:
+      case TAGS.componentName:
         componentName = reader.string()
         break
-      case tags.payload:
-        checkEmbedded(reader, serializedObject)
+      case TAGS.payload:
+        checkEmbedded(reader, SERIALIZED_OBJECT)
         break
-      case tags.metaData:
-        checkEmbedded(reader, metaDataEntry)
+      case TAGS.metaData:
+        checkEmbedded(reader, META_DATA_ENTRY)
         break
       default:
         reader.skip(tag)
@@ -76,7 +76,7 @@ export function scanCommand(command: Buffer): CommandHead {
 }
 
 export function scanCommandMetaData(command: Buffer): MetaDataText {
-  return scanMetaData(command, tags.metaData)
+  return scanMetaData(command, TAGS.metaData)
 }
 
 export interface CommandResponseHead {
@@ -92,13 +92,13 @@ export function scanCommandResponse(response: Buffer): CommandResponseHead {
   let hasMessage = false
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
-      case responseTags.requestIdentifier:
+      case RESPONSE_TAGS.requestIdentifier:
         requestIdentifier = reader.string()
         break
-      case responseTags.errorCode:
+      case RESPONSE_TAGS.errorCode:
         hasCode = reader.bytes() < reader.position
         break
-      case responseTags.errorMessage:
+      case RESPONSE_TAGS.errorMessage:
         reader.bytes()
         hasMessage = true
         break

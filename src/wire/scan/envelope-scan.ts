@@ -5,7 +5,7 @@ import { FieldReader, WireType } from './field-reader.js'
  * The members of `oneof request` in the outer messages of the handler streams, as a set of bits. The key is the field number of
  * `instruction_id`, which is different in each of these messages.
  */
-const requestFields: Readonly<Record<number, number>> = {
+const REQUEST_FIELDS: Readonly<Record<number, number>> = {
   0: bits(1, 2, 3, 4), // query.SubscriptionQueryRequest, which has no instruction id
   3: bits(1, 2), // command.CommandProviderInbound
   4: bits(1, 2, 3, 5, 6), // query.QueryProviderInbound
@@ -26,7 +26,7 @@ export interface Envelope {
 
 /** Opens the outer message of a handler stream. `instructionIdField` is the number of its field `instruction_id`. */
 export function scanEnvelope(bytes: Buffer, instructionIdField: number): Envelope {
-  const known = requestFields[instructionIdField]
+  const known = REQUEST_FIELDS[instructionIdField]
   assert(known !== undefined, 'no handler stream has messages with instruction_id in this field')
   const instructionIdTag = (instructionIdField << 3) | WireType.lengthDelimited
   const reader = new FieldReader(bytes)

@@ -1,8 +1,8 @@
 import { FieldReader } from './field-reader.js'
-import { checkMessage, wholeEvent } from './shape.js'
+import { checkMessage, WHOLE_EVENT } from './shape.js'
 
 /** event.proto, `Event`: tags of the fields that the event store looks at. */
-const tags = {
+const TAGS = {
   aggregateIdentifier: 18,
   sequenceNumber: 24,
   aggregateType: 34,
@@ -11,7 +11,7 @@ const tags = {
   snapshot: 64
 }
 /** common.proto, `SerializedObject`. */
-const payloadTags = { type: 10, revision: 18 }
+const PAYLOAD_TAGS = { type: 10, revision: 18 }
 
 export interface EventHead {
   readonly aggregateIdentifier: string
@@ -55,20 +55,20 @@ export class EventScanner implements EventHead {
     this.snapshot = false
     for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
       switch (tag) {
-        case tags.aggregateIdentifier:
+        case TAGS.aggregateIdentifier:
           identifierStart = reader.bytes()
           identifierEnd = reader.position
           break
-        case tags.sequenceNumber:
+        case TAGS.sequenceNumber:
           this.sequenceNumber = reader.int64()
           break
-        case tags.aggregateType:
+        case TAGS.aggregateType:
           this.isDomainEvent = reader.bytes() < reader.position
           break
-        case tags.timestamp:
+        case TAGS.timestamp:
           this.timestampMs = reader.int64()
           break
-        case tags.snapshot:
+        case TAGS.snapshot:
           this.snapshot = reader.bool()
           break
         default:
@@ -99,7 +99,7 @@ export class EventScanner implements EventHead {
 
 /** Throws if clients could not decode one of the events: every client that reads the events of the context would stop there. */
 export function checkEvents(events: readonly Buffer[]): void {
-  for (const event of events) checkMessage(new FieldReader(event), wholeEvent)
+  for (const event of events) checkMessage(new FieldReader(event), WHOLE_EVENT)
 }
 
 export interface EventPayloadType {
@@ -107,13 +107,13 @@ export interface EventPayloadType {
   readonly revision: string
 }
 
-const noType: EventPayloadType = { type: '', revision: '' }
+const NO_TYPE: EventPayloadType = { type: '', revision: '' }
 
 export function scanEventPayloadType(event: Buffer): EventPayloadType {
   const reader = new FieldReader(event)
-  let found = noType
+  let found = NO_TYPE
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === tags.payload) found = scanPayloadType(reader.message())
+    if (tag === TAGS.payload) found = scanPayloadType(reader.message())
     else reader.skip(tag)
   }
   return found
@@ -123,22 +123,22 @@ function scanPayloadType(reader: FieldReader): EventPayloadType {
   let type = ''
   let revision = ''
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === payloadTags.type) type = reader.string()
-    else if (tag === payloadTags.revision) revision = reader.string()
+    if (tag === PAYLOAD_TAGS.type) type = reader.string()
+    else if (tag === PAYLOAD_TAGS.revision) revision = reader.string()
     else reader.skip(tag)
   }
   return { type, revision }
 }
 
 /** event.proto, `GetEventsRequest`: tag of `force_read_from_leader`. */
-const forceReadFromLeader = 56
+const FORCE_READ_FROM_LEADER = 56
 
 /** Whether an event stream that begins with this `GetEventsRequest` is to be read from the leader. */
 export function scanReadFromLeader(request: Buffer): boolean {
   const reader = new FieldReader(request)
   let isForced = false
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === forceReadFromLeader) isForced = reader.bool()
+    if (tag === FORCE_READ_FROM_LEADER) isForced = reader.bool()
     else reader.skip(tag)
   }
   return isForced

@@ -10,8 +10,8 @@ export const WireType = {
   fixed32: 5
 } as const
 
-const groupDepthMax = 100
-const twoTo32 = 4294967296
+const GROUP_DEPTH_MAX = 100
+const TWO_TO32 = 4294967296
 
 /**
  * Walks the fields of one message without decoding it. Refuses what no valid message contains: field number 0, the end of a
@@ -96,7 +96,7 @@ export class FieldReader {
       return first
     }
     const low = this.#varint()
-    return clamp(this.#high * twoTo32 + low)
+    return clamp(this.#high * TWO_TO32 + low)
   }
 
   /** int32 or enum: the lower 32 bits of the number, as in every decoder. */
@@ -117,7 +117,7 @@ export class FieldReader {
     const sign = -(low & 1)
     const magnitudeLow = ((low >>> 1) | (this.#high << 31)) ^ sign
     const magnitudeHigh = (this.#high >>> 1) ^ sign
-    return clamp(magnitudeHigh * twoTo32 + (magnitudeLow >>> 0))
+    return clamp(magnitudeHigh * TWO_TO32 + (magnitudeLow >>> 0))
   }
 
   double(): number {
@@ -225,7 +225,7 @@ export class FieldReader {
         if (open.pop() !== tag >>> 3) throw this.malformed('the end of a group does not match its start')
       } else if (kind === WireType.startGroup) {
         open.push(tag >>> 3)
-        if (open.length > groupDepthMax) throw this.malformed('groups are nested too deeply')
+        if (open.length > GROUP_DEPTH_MAX) throw this.malformed('groups are nested too deeply')
       } else this.skip(tag)
     }
   }

@@ -1,8 +1,8 @@
 import type { FieldReader } from './field-reader.js'
-import { checkEmbedded, serializedObject } from './shape.js'
+import { checkEmbedded, SERIALIZED_OBJECT } from './shape.js'
 
 /** common.proto, `ProcessingKey`. */
-export const processingKeys = {
+export const PROCESSING_KEYS = {
   routingKey: 0,
   priority: 1,
   timeout: 2,
@@ -12,9 +12,9 @@ export const processingKeys = {
 } as const
 
 /** common.proto, `ProcessingInstruction`. */
-const tags = { key: 8, value: 18 }
+const TAGS = { key: 8, value: 18 }
 /** common.proto, `MetaDataValue`; its five fields are a `oneof`, so the last one that is set counts. */
-const valueTags = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
+const VALUE_TAGS = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
 
 /** One processing instruction. At most one of the three values is defined: the one that was sent. */
 export interface ProcessingInstructionHead {
@@ -28,8 +28,8 @@ export function scanProcessingInstruction(reader: FieldReader): ProcessingInstru
   let key = 0
   let value: FieldReader | undefined
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === tags.key) key = reader.int32()
-    else if (tag === tags.value) value = reader.message()
+    if (tag === TAGS.key) key = reader.int32()
+    else if (tag === TAGS.value) value = reader.message()
     else reader.skip(tag)
   }
   return value === undefined
@@ -43,21 +43,21 @@ function withValue(key: number, reader: FieldReader): ProcessingInstructionHead 
   let boolean: boolean | undefined
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
-      case valueTags.text:
+      case VALUE_TAGS.text:
         text = reader.string()
         number = boolean = undefined
         break
-      case valueTags.number:
+      case VALUE_TAGS.number:
         number = reader.sint64()
         text = boolean = undefined
         break
-      case valueTags.boolean:
+      case VALUE_TAGS.boolean:
         boolean = reader.bool()
         text = number = undefined
         break
-      case valueTags.double:
-      case valueTags.bytes:
-        if (tag === valueTags.bytes) checkEmbedded(reader, serializedObject)
+      case VALUE_TAGS.double:
+      case VALUE_TAGS.bytes:
+        if (tag === VALUE_TAGS.bytes) checkEmbedded(reader, SERIALIZED_OBJECT)
         else reader.skip(tag)
         text = number = boolean = undefined
         break

@@ -2,9 +2,9 @@ import { doubleText } from './double-text.js'
 import { FieldReader } from './field-reader.js'
 
 /** A map entry: `key` 1, `value` 2. */
-const entryTags = { key: 10, value: 18 }
+const ENTRY_TAGS = { key: 10, value: 18 }
 /** common.proto, `MetaDataValue`. */
-const valueTags = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
+const VALUE_TAGS = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
 
 /** Metadata as text, for comparing with the tags of clients; a value that has no text (bytes) is undefined. */
 export type MetaDataText = ReadonlyMap<string, string | undefined>
@@ -32,8 +32,8 @@ function addEntry(reader: FieldReader, entries: Map<string, string | undefined>)
   let hasValue = false
   let value: string | undefined
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === entryTags.key) key = reader.string()
-    else if (tag === entryTags.value) {
+    if (tag === ENTRY_TAGS.key) key = reader.string()
+    else if (tag === ENTRY_TAGS.value) {
       value = valueText(reader.message())
       hasValue = true
     } else reader.skip(tag)
@@ -45,19 +45,19 @@ function valueText(reader: FieldReader): string | undefined {
   let text: string | undefined
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
-      case valueTags.text:
+      case VALUE_TAGS.text:
         text = reader.string()
         break
-      case valueTags.number:
+      case VALUE_TAGS.number:
         text = reader.sint64Text()
         break
-      case valueTags.boolean:
+      case VALUE_TAGS.boolean:
         text = String(reader.bool())
         break
-      case valueTags.double:
+      case VALUE_TAGS.double:
         text = doubleText(reader.double())
         break
-      case valueTags.bytes:
+      case VALUE_TAGS.bytes:
         reader.skip(tag)
         text = undefined
         break

@@ -1,9 +1,9 @@
 import { FieldReader } from './field-reader.js'
 
 /** query.proto, `QueryResponse`. */
-const tags = { errorCode: 18, errorMessage: 26, requestIdentifier: 58 }
+const TAGS = { errorCode: 18, errorMessage: 26, requestIdentifier: 58 }
 /** query.proto, `SubscriptionQueryResponse`. */
-const subscriptionTags = {
+const SUBSCRIPTION_TAGS = {
   subscriptionIdentifier: 18,
   initialResult: 26,
   update: 34,
@@ -25,13 +25,13 @@ export function scanQueryResponse(response: Buffer): QueryResponseHead {
   let hasMessage = false
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
-      case tags.requestIdentifier:
+      case TAGS.requestIdentifier:
         requestIdentifier = reader.string()
         break
-      case tags.errorCode:
+      case TAGS.errorCode:
         errorCode = reader.string()
         break
-      case tags.errorMessage:
+      case TAGS.errorMessage:
         reader.bytes()
         hasMessage = true
         break
@@ -55,7 +55,7 @@ export function scanSubscriptionQueryResponse(response: Buffer): SubscriptionQue
   let subscriptionIdentifier = ''
   let kind: SubscriptionQueryResponseKind | undefined
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === subscriptionTags.subscriptionIdentifier) {
+    if (tag === SUBSCRIPTION_TAGS.subscriptionIdentifier) {
       subscriptionIdentifier = reader.string()
       continue
     }
@@ -67,13 +67,13 @@ export function scanSubscriptionQueryResponse(response: Buffer): SubscriptionQue
 
 function kindOf(tag: number): SubscriptionQueryResponseKind | undefined {
   switch (tag) {
-    case subscriptionTags.initialResult:
+    case SUBSCRIPTION_TAGS.initialResult:
       return 'initialResult'
-    case subscriptionTags.update:
+    case SUBSCRIPTION_TAGS.update:
       return 'update'
-    case subscriptionTags.complete:
+    case SUBSCRIPTION_TAGS.complete:
       return 'complete'
-    case subscriptionTags.completeExceptionally:
+    case SUBSCRIPTION_TAGS.completeExceptionally:
       return 'completeExceptionally'
     default:
       return undefined

@@ -1,10 +1,10 @@
 import { FieldReader } from './field-reader.js'
-import { processingKeys, scanProcessingInstruction } from './instruction-scan.js'
+import { PROCESSING_KEYS, scanProcessingInstruction } from './instruction-scan.js'
 import { type MetaDataText, scanMetaData } from './meta-data-scan.js'
-import { checkEmbedded, metaDataEntry, serializedObject } from './shape.js'
+import { checkEmbedded, META_DATA_ENTRY, SERIALIZED_OBJECT } from './shape.js'
 
 /** query.proto, `QueryRequest`. */
-const tags = {
+const TAGS = {
   messageIdentifier: 10,
   query: 18,
   payload: 34,
@@ -38,27 +38,27 @@ export function scanQueryRequest(request: Buffer): QueryRequestHead {
   const instructions = new QueryInstructions()
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
-      case tags.messageIdentifier:
+      case TAGS.messageIdentifier:
         messageIdentifier = reader.string()
         break
-      case tags.query:
+      case TAGS.query:
         query = reader.string()
         break
-      case tags.processingInstruction:
+      case TAGS.processingInstruction:
         instructions.add(reader.message())
         break
-      case tags.clientId:
+      case TAGS.clientId:
         clientId = reader.string()
         break
-      case tags.componentName:
+      case TAGS.componentName:
         componentName = reader.string()
         break
-      case tags.payload:
-      case tags.responseType:
-        checkEmbedded(reader, serializedObject)
+      case TAGS.payload:
+      case TAGS.responseType:
+        checkEmbedded(reader, SERIALIZED_OBJECT)
         break
-      case tags.metaData:
-        checkEmbedded(reader, metaDataEntry)
+      case TAGS.metaData:
+        checkEmbedded(reader, META_DATA_ENTRY)
         break
       default:
         reader.skip(tag)
@@ -77,7 +77,7 @@ export function scanQueryRequest(request: Buffer): QueryRequestHead {
 }
 
 export function scanQueryMetaData(request: Buffer): MetaDataText {
-  return scanMetaData(request, tags.metaData)
+  return scanMetaData(request, TAGS.metaData)
 }
 
 /** Of several instructions with one key, the first counts; a value of another kind than expected counts as zero. */
@@ -90,16 +90,16 @@ class QueryInstructions {
   add(reader: FieldReader): void {
     const { key, number, boolean } = scanProcessingInstruction(reader)
     switch (key) {
-      case processingKeys.priority:
+      case PROCESSING_KEYS.priority:
         this.priority ??= number ?? 0
         break
-      case processingKeys.timeout:
+      case PROCESSING_KEYS.timeout:
         this.timeoutMs ??= number ?? 0
         break
-      case processingKeys.numberOfResults:
+      case PROCESSING_KEYS.numberOfResults:
         this.numberOfResults ??= number ?? 0
         break
-      case processingKeys.clientSupportsStreaming:
+      case PROCESSING_KEYS.clientSupportsStreaming:
         this.clientSupportsStreaming ??= boolean ?? false
         break
     }

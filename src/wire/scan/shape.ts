@@ -8,18 +8,18 @@ interface Shape {
 }
 
 /** common.proto, `SerializedObject`: `type` and `revision`. */
-export const serializedObject: Shape = { 10: TEXT, 18: TEXT }
+export const SERIALIZED_OBJECT: Shape = { 10: TEXT, 18: TEXT }
 
 /** An entry of `map<string, MetaDataValue>`; of a value, `text_value` and `bytes_value` are checked. */
-export const metaDataEntry: Shape = { 10: TEXT, 18: { 10: TEXT, 42: serializedObject } }
+export const META_DATA_ENTRY: Shape = { 10: TEXT, 18: { 10: TEXT, 42: SERIALIZED_OBJECT } }
 
 /** event.proto, `Event`. */
-export const wholeEvent: Shape = {
+export const WHOLE_EVENT: Shape = {
   10: TEXT,
   18: TEXT,
   34: TEXT,
-  50: serializedObject,
-  58: metaDataEntry
+  50: SERIALIZED_OBJECT,
+  58: META_DATA_ENTRY
 }
 
 /** Reads the message to its end. Throws if a text or an embedded message cannot be decoded. */

@@ -1,17 +1,17 @@
 import { FieldReader, WireType } from './field-reader.js'
-import { processingKeys, scanProcessingInstruction } from './instruction-scan.js'
+import { PROCESSING_KEYS, scanProcessingInstruction } from './instruction-scan.js'
 import { varintSize, writeVarint } from './varint.js'
 
 /** event.proto, `EventWithToken`. */
-const tokenTag = 8
-const eventTag = 18
+const TOKEN_TAG = 8
+const EVENT_TAG = 18
 /** event.proto, `Event`. */
-const timestampTag = 40
-const snapshotTag = 64
+const TIMESTAMP_TAG = 40
+const SNAPSHOT_TAG = 64
 /** query.proto, `QueryRequest.processing_instructions`. */
-const instructionTag = 58
+const INSTRUCTION_TAG = 58
 
-const snapshotTrue = Buffer.of(snapshotTag, 1)
+const SNAPSHOT_TRUE = Buffer.of(SNAPSHOT_TAG, 1)
 
 export interface InstructionId {
   /** Number of the field `instruction_id` of the outer message. */
@@ -42,10 +42,10 @@ export function eventWithToken(token: number, event: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(tokenSize + 1 + varintSize(event.length) + event.length)
   let at = 0
   if (token !== 0) {
-    bytes[at++] = tokenTag
+    bytes[at++] = TOKEN_TAG
     at = writeVarint(bytes, token, at)
   }
-  bytes[at++] = eventTag
+  bytes[at++] = EVENT_TAG
   at = writeVarint(bytes, event.length, at)
   event.copy(bytes, at)
   return bytes
@@ -53,15 +53,15 @@ export function eventWithToken(token: number, event: Buffer): Buffer {
 
 /** A copy of the `Event` with `snapshot` set to true. */
 export function markSnapshot(event: Buffer): Buffer {
-  return replaceFields(event, tag => tag === snapshotTag, snapshotTrue)
+  return replaceFields(event, tag => tag === SNAPSHOT_TAG, SNAPSHOT_TRUE)
 }
 
 /** A copy of the `Event` with this timestamp instead of its own. */
 export function withTimestamp(event: Buffer, timestampMs: number): Buffer {
   const field = Buffer.allocUnsafe(1 + varintSize(timestampMs))
-  field[0] = timestampTag
+  field[0] = TIMESTAMP_TAG
   writeVarint(field, timestampMs, 1)
-  return replaceFields(event, tag => tag === timestampTag, field)
+  return replaceFields(event, tag => tag === TIMESTAMP_TAG, field)
 }
 
 /** A copy of the message with `embedded` as the only value of its field `field`. */
@@ -80,15 +80,15 @@ export function withProcessingInstructions(request: Buffer, changes: QueryInstru
   const added: Buffer[] = []
   const replaced = new Set<number>()
   if (timeoutMs !== undefined) {
-    replaced.add(processingKeys.timeout)
-    added.push(numberInstruction(processingKeys.timeout, timeoutMs))
+    replaced.add(PROCESSING_KEYS.timeout)
+    added.push(numberInstruction(PROCESSING_KEYS.timeout, timeoutMs))
   }
   if (serverSupportsStreaming !== undefined) {
-    replaced.add(processingKeys.serverSupportsStreaming)
-    added.push(booleanInstruction(processingKeys.serverSupportsStreaming, serverSupportsStreaming))
+    replaced.add(PROCESSING_KEYS.serverSupportsStreaming)
+    added.push(booleanInstruction(PROCESSING_KEYS.serverSupportsStreaming, serverSupportsStreaming))
   }
   const isReplaced = (tag: number, value: FieldReader): boolean =>
-    tag === instructionTag && replaced.has(scanProcessingInstruction(value.message()).key)
+    tag === INSTRUCTION_TAG && replaced.has(scanProcessingInstruction(value.message()).key)
   return replaceFields(request, isReplaced, Buffer.concat(added))
 }
 
@@ -126,7 +126,7 @@ function booleanInstruction(key: number, value: boolean): Buffer {
 }
 
 function instruction(key: number, value: Buffer): Buffer {
-  return Buffer.concat([Buffer.of(instructionTag, 4 + value.length, 8, key, 18, value.length), value])
+  return Buffer.concat([Buffer.of(INSTRUCTION_TAG, 4 + value.length, 8, key, 18, value.length), value])
 }
 
 function varintBytes(value: bigint): number[] {

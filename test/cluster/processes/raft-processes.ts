@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ownProperties } from '../../../src/kernel/config/properties/own.js'
+import { OWN_PROPERTIES } from '../../../src/kernel/config/properties/own.js'
 import { freePorts } from '../../support/free-ports.js'
 import { repository } from '../../support/repository.js'
 import { RaftProcess } from './raft-process.js'
@@ -177,5 +177,5 @@ async function linkAll(names: readonly string[], ports: readonly number[]): Prom
 }
 
 function defaultOf(name: string): string {
-  return ownProperties.find(property => property.name === name)!.default!
+  return OWN_PROPERTIES.find(property => property.name === name)!.default!
 }

@@ -1,4 +1,4 @@
-import { isLate, systemClock, withDeadline } from '../../../src/kernel/index.js'
+import { IS_LATE, systemClock, withDeadline } from '../../../src/kernel/index.js'
 import type { SeededRandom } from '../../../src/storage/testing.js'
 import type { ListedContext } from '../../support/cluster-processes.js'
 import type { Fault } from './faults.js'
@@ -72,7 +72,7 @@ async function ask(
     const node = nodes[i % nodes.length]!
     const limits = { clock: systemClock, deadlineMs: ANSWER_MS }
     const failure = await withDeadline(limits, () => node.admin.change(method, path, body)).then(
-      answer => (answer === isLate ? 'no answer in time' : undefined),
+      answer => (answer === IS_LATE ? 'no answer in time' : undefined),
       (error: Error) => error.message
     )
     // An earlier attempt without an answer may have removed the node.

@@ -7,7 +7,7 @@ import {
   checkConfiguration,
   type LoadOptions,
   loadConfiguration,
-  propertyTable,
+  PROPERTY_TABLE,
   settingsFrom
 } from '../../../src/kernel/config/index.js'
 import { nearestName } from '../../../src/kernel/config/suggestion.js'
@@ -163,9 +163,9 @@ t.test('a plugin can declare its own properties, but not those of others', async
 
 t.test('secrets do not appear in any output', async t => {
   const cwd = t.testdir()
-  const secrets = propertyTable
-    .filter(({ sensitive }) => sensitive)
-    .map(({ name }) => name.replace(/<[^>]*>/, 'google'))
+  const secrets = PROPERTY_TABLE.filter(({ sensitive }) => sensitive).map(({ name }) =>
+    name.replace(/<[^>]*>/, 'google')
+  )
   t.ok(secrets.length >= 7)
   mkdirSync(join(cwd, 'config'))
   writeFileSync(

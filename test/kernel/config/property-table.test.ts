@@ -2,14 +2,14 @@ import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import t from 'tap'
 import { formatOf } from '../../../src/kernel/config/formats.js'
-import { environmentName, propertyTable, settingsFrom } from '../../../src/kernel/config/index.js'
+import { environmentName, PROPERTY_TABLE, settingsFrom } from '../../../src/kernel/config/index.js'
 import { mapPrefix, type Property } from '../../../src/kernel/config/property.js'
 import { PropertyIndex } from '../../../src/kernel/config/property-index.js'
 import type { Settings } from '../../../src/kernel/settings.js'
 
-const index = new PropertyIndex(propertyTable)
-const plain = propertyTable.filter(({ name }) => mapPrefix(name) === undefined)
-const maps = propertyTable.filter(({ name }) => mapPrefix(name) !== undefined)
+const index = new PropertyIndex(PROPERTY_TABLE)
+const plain = PROPERTY_TABLE.filter(({ name }) => mapPrefix(name) === undefined)
+const maps = PROPERTY_TABLE.filter(({ name }) => mapPrefix(name) !== undefined)
 const known = readFileSync('test/kernel/config/names.txt', 'utf8').trim().split('\n')
 
 t.test('the table contains every name that existing files may use', async t => {
@@ -19,7 +19,7 @@ t.test('the table contains every name that existing files may use', async t => {
 
 t.test('names are unique in every spelling, and every property has a description', async t => {
   const spelled = new Map<string, string>()
-  for (const { name, aliases = [], doc, accepted } of propertyTable) {
+  for (const { name, aliases = [], doc, accepted } of PROPERTY_TABLE) {
     t.match(doc, /^\S.*\.$/, `${name} is described in a sentence`)
     if (accepted !== undefined) t.match(accepted, /^\S.*\.$/, `the table says why ${name} has no effect`)
     for (const written of [name, ...aliases]) {
@@ -58,7 +58,7 @@ t.test('a property that inherits has the value of its parent property', async t 
 })
 
 t.test('every alias refers to its property', async t => {
-  for (const property of propertyTable) {
+  for (const property of PROPERTY_TABLE) {
     for (const alias of property.aliases ?? []) {
       t.equal(index.find(alias)?.property, property, alias)
       t.equal(index.findEnvironment(environmentName(alias))?.property, property, environmentName(alias))

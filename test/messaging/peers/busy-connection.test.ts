@@ -1,12 +1,12 @@
 import t from 'tap'
-import { defaultPeerOptions } from '../../../src/messaging/index.js'
+import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { handler as commandHandler } from '../command-fixtures.js'
 import { Answers, command, commandResponse } from '../fixtures.js'
 import { Caller, Handler, queryRequest, Subscriber } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
 
 t.test('a subscription query continues over a busy connection that is not falling behind', async t => {
-  const peers = { ...defaultPeerOptions, unsentBytesMax: 1000 }
+  const peers = { ...DEFAULT_PEER_OPTIONS, unsentBytesMax: 1000 }
   const cluster = new TestCluster(['a', 'b'], { peers })
   const handler = new Handler(cluster.get('a').queries)
   cluster.network.settle()
@@ -26,7 +26,7 @@ t.test('a subscription query continues over a busy connection that is not fallin
 })
 
 t.test('a query with too many unsent responses between two nodes fails, others continue', async t => {
-  const peers = { ...defaultPeerOptions, unsentBytesMax: 1000 }
+  const peers = { ...DEFAULT_PEER_OPTIONS, unsentBytesMax: 1000 }
   const cluster = new TestCluster(['a', 'b'], { peers })
   const asked = new Handler(cluster.get('a').queries)
   const { stream } = commandHandler(cluster.get('a').commands)
@@ -51,7 +51,7 @@ t.test(
   'a handler that leaves while it receives subscription queries grants the other node no extra permits',
   async t => {
     const queryPermits = { initial: 10, renewal: 5, threshold: 5 }
-    const cluster = new TestCluster(['a', 'b'], { peers: { ...defaultPeerOptions, queryPermits } })
+    const cluster = new TestCluster(['a', 'b'], { peers: { ...DEFAULT_PEER_OPTIONS, queryPermits } })
     const { queries, peers } = cluster.get('b')
     new Handler(cluster.get('a').queries, { clientId: 'stays' })
     const leaver = new Handler(cluster.get('a').queries, { clientId: 'leaves', query: 'other' })
@@ -73,7 +73,7 @@ t.test(
 t.test('a query is also cancelled on the other node if the queue to that node is full', async t => {
   const queryPermits = { initial: 2, renewal: 2, threshold: 0 }
   const cluster = new TestCluster(['a', 'b'], {
-    peers: { ...defaultPeerOptions, queryPermits, waitingMax: 1 }
+    peers: { ...DEFAULT_PEER_OPTIONS, queryPermits, waitingMax: 1 }
   })
   const { queries } = cluster.get('b')
   const handler = new Handler(cluster.get('a').queries)

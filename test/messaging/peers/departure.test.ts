@@ -1,5 +1,5 @@
 import t from 'tap'
-import { defaultPeerOptions } from '../../../src/messaging/index.js'
+import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { handler } from '../command-fixtures.js'
 import { Answers, command, commandResponse } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
@@ -126,7 +126,7 @@ t.test('a handler that registers again on a stopping node and then leaves gets n
 
 t.test('a node that stops answers at once all commands that wait for another node', async t => {
   const permits = { initial: 1, renewal: 1, threshold: 0 }
-  const cluster = new TestCluster(['a', 'b'], { peers: { ...defaultPeerOptions, commandPermits: permits } })
+  const cluster = new TestCluster(['a', 'b'], { peers: { ...DEFAULT_PEER_OPTIONS, commandPermits: permits } })
   handler(cluster.get('a').commands)
   cluster.network.settle()
   const answers = new Answers()

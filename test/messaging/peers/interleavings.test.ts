@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { defaultPeerOptions } from '../../../src/messaging/index.js'
+import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { Subscriber } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
 import { commands, queries, type Sent, type Side, type Worker } from './interleaving-sides.js'
@@ -49,7 +49,7 @@ const narrow = { commandPermits: permits, queryPermits: permits }
 /** Runs the script, lets all messages arrive, and returns a description of the first error. */
 function play(side: Side, script: readonly Action[], isNarrow: boolean): string | undefined {
   const cluster = new TestCluster(names, {
-    peers: { ...defaultPeerOptions, ...(isNarrow ? narrow : {}), loadIntervalMs: 1_000_000 }
+    peers: { ...DEFAULT_PEER_OPTIONS, ...(isNarrow ? narrow : {}), loadIntervalMs: 1_000_000 }
   })
   if (isNarrow) cluster.network.windowMax = 2
   const workers: Worker[] = []

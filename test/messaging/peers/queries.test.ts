@@ -1,5 +1,5 @@
 import t from 'tap'
-import { defaultPeerOptions } from '../../../src/messaging/index.js'
+import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { connect } from '../platform-fixtures.js'
 import { Caller, Handler, queryRequest, Subscriber } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
@@ -216,7 +216,7 @@ t.test('a subscription query', async t => {
   })
 
   t.test('fails alone when its subscriber or the connection cannot take its updates', async t => {
-    const peers = { ...defaultPeerOptions, unsentBytesMax: 1000 }
+    const peers = { ...DEFAULT_PEER_OPTIONS, unsentBytesMax: 1000 }
     const cluster = new TestCluster(['a', 'b'], { peers })
     const handler = new Handler(cluster.get('a').queries)
     cluster.network.settle()

@@ -2,7 +2,7 @@ import { ManualClock } from '../../../src/kernel/index.js'
 import {
   Admission,
   ClientRegistry,
-  defaultQueryOptions,
+  DEFAULT_QUERY_OPTIONS,
   type HandlerRegistration,
   type OutboundStream,
   Queries,
@@ -53,7 +53,7 @@ export function queriesWith(changes: Partial<QueryOptions> = {}) {
   }
   const handlers = { handlerAdded: told('+'), handlerRemoved: told('-') }
   const queries = new Queries(
-    { ...defaultQueryOptions, ...changes },
+    { ...DEFAULT_QUERY_OPTIONS, ...changes },
     { clock, randomId, clients, handlers, admission: new Admission() }
   )
   return { queries, clock, clients, topology }

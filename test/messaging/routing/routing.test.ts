@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import fc from 'fast-check'
 import t from 'tap'
-import { HashRing, virtualNodesMax } from '../../../src/messaging/routing/consistent-hash.js'
+import { HashRing, VIRTUAL_NODES_MAX } from '../../../src/messaging/routing/consistent-hash.js'
 import { RoundRobin } from '../../../src/messaging/routing/round-robin.js'
 import { preferredByTags } from '../../../src/messaging/routing/tag-preference.js'
 
@@ -91,7 +91,7 @@ t.test('among some candidates, the next virtual node of a candidate owns the key
 t.test('the number of virtual nodes is bounded, whatever the weight', async t => {
   const ring = new HashRing<string>()
   ring.set('greedy', 'greedy', 2_000_000_000)
-  ring.set('modest', 'modest', virtualNodesMax)
+  ring.set('modest', 'modest', VIRTUAL_NODES_MAX)
   let greedy = 0
   for (let key = 0; key < 2000; key++) if (ring.find(`key ${key}`) === 'greedy') greedy++
   t.ok(greedy > 850 && greedy < 1150, `not more than the largest weight allows: ${greedy}`)

@@ -15,7 +15,7 @@ import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import {
   Admission,
   ClientRegistry,
-  defaultQueryOptions,
+  DEFAULT_QUERY_OPTIONS,
   Queries,
   type QueryOptions
 } from '../../../src/messaging/index.js'
@@ -56,7 +56,7 @@ export class QueryWorld {
     let ids = 0
     const randomId = () => `id-${++ids}`
     this.queries = new Queries(
-      { ...defaultQueryOptions, ...options },
+      { ...DEFAULT_QUERY_OPTIONS, ...options },
       {
         clock: systemClock,
         randomId,

@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { type Binding, bindingNamed, bindings } from '../../../plugins/rocksdb/bindings.js'
+import { BINDINGS, type Binding, bindingNamed } from '../../../plugins/rocksdb/bindings.js'
 import { type Choice, chooseBinding } from '../../../plugins/rocksdb/choose-binding.js'
 import { findInstalled, type InstalledBinding } from '../../../plugins/rocksdb/installed-binding.js'
 import { probe, type Verdict } from '../../../plugins/rocksdb/probe.js'
@@ -94,7 +94,7 @@ t.test('one of the installed bindings is chosen', async t => {
   )
 
   await t.test('the binding that wrote the directory is tried first', async t => {
-    for (const { name } of bindings) t.equal(await chosen({ marker: markerOf(name) }), name)
+    for (const { name } of BINDINGS) t.equal(await chosen({ marker: markerOf(name) }), name)
   })
 
   await t.test(

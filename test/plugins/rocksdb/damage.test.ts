@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { cp, open, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { type BindingName, bindings } from '../../../plugins/rocksdb/bindings.js'
+import { BINDINGS, type BindingName } from '../../../plugins/rocksdb/bindings.js'
 import { BATCHES, damageChild, type Findings } from './support/damage-child.js'
 import { temporaryDirectory, whyNot } from './support/state-stores.js'
 
@@ -17,7 +17,7 @@ const DAMAGES: Readonly<Record<string, Damage>> = {
   'a zeroed page': (bytes, position) => void bytes.fill(0, position & ~4095, (position & ~4095) + 4096)
 }
 
-for (const { name } of bindings) {
+for (const { name } of BINDINGS) {
   t.test(name, async t => {
     const reason = await whyNot(t, name)
     if (reason !== undefined) return t.pass(reason, { skip: reason })

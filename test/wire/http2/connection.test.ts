@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { literalFields } from '../../../src/wire/http2/hpack/peer-table.js'
 import type { Http2Stream, RequestHandler, RequestHead } from '../../../src/wire/http2/index.js'
-import { preface } from '../../../src/wire/http2/protocol.js'
+import { PREFACE } from '../../../src/wire/http2/protocol.js'
 import { connectionOptions } from './support/body-server.js'
 import { frame, Line, postRequest, type SentFrame, setting, uint32 } from './support/line.js'
 
@@ -38,7 +38,7 @@ class Echo implements RequestHandler {
 
 /** Headers in three frames, padding, priorities, a repeated indexed field, a reset, trailers, and all kinds of control frames. */
 const conversation = Buffer.concat([
-  preface,
+  PREFACE,
   frame(4, 0, 0, Buffer.concat([setting(4, 100), setting(1, 100)])),
   frame(1, 0, 1, Buffer.of(0x83, 0x86)),
   frame(9, 0, 1, Buffer.of(0x84, 0x40, 1, 97)),

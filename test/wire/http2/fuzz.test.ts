@@ -8,7 +8,7 @@ import {
   type GrpcCall,
   GrpcConnection
 } from '../../../src/wire/http2/index.js'
-import { preface } from '../../../src/wire/http2/protocol.js'
+import { PREFACE } from '../../../src/wire/http2/protocol.js'
 import { GrpcStatus } from '../../../src/wire/index.js'
 import { connectionOptions } from './support/body-server.js'
 import { frame } from './support/line.js'
@@ -91,7 +91,7 @@ function attack(seed: number): void {
     onCall: (call: GrpcCall) => service.serve(call)
   }
   const connection = new GrpcConnection(sink, 'test', options)
-  connection.http2.receive(Buffer.concat([preface, frame(4, 0, 0)]))
+  connection.http2.receive(Buffer.concat([PREFACE, frame(4, 0, 0)]))
   for (let round = random.below(60); round > 0 && !connection.http2.isOver; round--) {
     const bytes = Buffer.concat(Array.from({ length: 1 + random.below(8) }, () => client.frame()))
     const cut = random.below(bytes.length)

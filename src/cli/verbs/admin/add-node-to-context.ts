@@ -1,5 +1,5 @@
 import type { AdminCommand } from './admin-command.js'
-import { parameters, roleOption } from './members.js'
+import { parameters, ROLE_OPTION } from './members.js'
 
 export const addNodeToContext: AdminCommand = {
   name: 'add-node-to-context',
@@ -10,7 +10,7 @@ export const addNodeToContext: AdminCommand = {
   options: [
     { flags: '-c, --context <name>', description: 'the context', isRequired: true },
     { flags: '-n, --node <name>', description: 'the node', isRequired: true },
-    roleOption
+    ROLE_OPTION
   ],
   example: 'add-node-to-context -c orders -n node-3 -r MESSAGING_ONLY',
   run: async (given, call) => {

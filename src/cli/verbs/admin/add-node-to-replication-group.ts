@@ -1,5 +1,5 @@
 import type { AdminCommand } from './admin-command.js'
-import { parameters, roleOption } from './members.js'
+import { parameters, ROLE_OPTION } from './members.js'
 
 export const addNodeToReplicationGroup: AdminCommand = {
   name: 'add-node-to-replication-group',
@@ -8,7 +8,7 @@ export const addNodeToReplicationGroup: AdminCommand = {
   options: [
     { flags: '-g, --replication-group <name>', description: 'the replication group', isRequired: true },
     { flags: '-n, --node <name>', description: 'the node', isRequired: true },
-    roleOption
+    ROLE_OPTION
   ],
   example: 'add-node-to-replication-group -g sales -n node-3',
   run: async (given, call) => {

@@ -24,7 +24,7 @@ import { updateLicense } from './update-license.js'
 import { users } from './users.js'
 
 /** In the order of help and documentation. */
-export const adminCommands: readonly AdminCommand[] = [
+export const ADMIN_COMMANDS: readonly AdminCommand[] = [
   initCluster,
   registerNode,
   unregisterNode,
@@ -51,7 +51,7 @@ export const adminCommands: readonly AdminCommand[] = [
 ]
 
 /** Options of every command. If a command has its own short option with the same letter, the common one has only its long name. */
-export const commonOptions: readonly AdminOption[] = [
+export const COMMON_OPTIONS: readonly AdminOption[] = [
   {
     flags: '-S, --server <url>',
     description: 'the server that gets the request; default: http://localhost:8024'

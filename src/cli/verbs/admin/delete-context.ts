@@ -1,11 +1,11 @@
 import type { AdminCommand } from './admin-command.js'
-import { preserveOption, preserving } from './members.js'
+import { PRESERVE_OPTION, preserving } from './members.js'
 
 export const deleteContext: AdminCommand = {
   name: 'delete-context',
   group: 'Context',
   summary: 'remove a context with all its events',
-  options: [{ flags: '-c, --context <name>', description: 'its name', isRequired: true }, preserveOption],
+  options: [{ flags: '-c, --context <name>', description: 'its name', isRequired: true }, PRESERVE_OPTION],
   example: 'delete-context -c orders',
   run: async (given, call) => {
     await call.change(

@@ -1,5 +1,5 @@
 import type { AdminCommand } from './admin-command.js'
-import { preserveOption, preserving } from './members.js'
+import { PRESERVE_OPTION, preserving } from './members.js'
 
 export const deleteNodeFromContext: AdminCommand = {
   name: 'delete-node-from-context',
@@ -9,7 +9,7 @@ export const deleteNodeFromContext: AdminCommand = {
   options: [
     { flags: '-c, --context <name>', description: 'the context', isRequired: true },
     { flags: '-n, --node <name>', description: 'the node', isRequired: true },
-    preserveOption
+    PRESERVE_OPTION
   ],
   example: 'delete-node-from-context -c orders -n node-3',
   run: async (given, call) => {

@@ -1,5 +1,5 @@
 import type { AdminCommand } from './admin-command.js'
-import { preserveOption, preserving } from './members.js'
+import { PRESERVE_OPTION, preserving } from './members.js'
 
 export const deleteNodeFromReplicationGroup: AdminCommand = {
   name: 'delete-node-from-replication-group',
@@ -8,7 +8,7 @@ export const deleteNodeFromReplicationGroup: AdminCommand = {
   options: [
     { flags: '-g, --replication-group <name>', description: 'the replication group', isRequired: true },
     { flags: '-n, --node <name>', description: 'the node', isRequired: true },
-    preserveOption
+    PRESERVE_OPTION
   ],
   example: 'delete-node-from-replication-group -g sales -n node-3',
   run: async (given, call) => {

@@ -1,5 +1,5 @@
 import type { AdminCommand } from './admin-command.js'
-import { preserveOption, preserving } from './members.js'
+import { PRESERVE_OPTION, preserving } from './members.js'
 
 export const deleteReplicationGroup: AdminCommand = {
   name: 'delete-replication-group',
@@ -7,7 +7,7 @@ export const deleteReplicationGroup: AdminCommand = {
   summary: 'remove a replication group with its contexts and all their events',
   options: [
     { flags: '-g, --replication-group <name>', description: 'its name', isRequired: true },
-    preserveOption
+    PRESERVE_OPTION
   ],
   example: 'delete-replication-group -g sales',
   run: async (given, call) => {

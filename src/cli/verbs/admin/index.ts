@@ -4,23 +4,23 @@ import type { Surroundings, Verb } from '../../verb.js'
 import { accessToken } from './access-token.js'
 import { AdminCall, AnswerError } from './admin-call.js'
 import { type AdminOption, GivenOptions } from './admin-command.js'
-import { adminCommands, commonOptions } from './commands.js'
+import { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands.js'
 import { tlsOptions } from './tls-options.js'
 
 export type { AdminCommand, AdminOption } from './admin-command.js'
-export { adminCommands, commonOptions } from './commands.js'
+export { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands.js'
 
 const FAILED = 1
 
 /** The commands of built-in plugins, and those of `axonserver-cli`. */
 export const admin: Verb = (program, surroundings, finish) => {
-  for (const command of [...surroundings.commands, ...adminCommands])
+  for (const command of [...surroundings.commands, ...ADMIN_COMMANDS])
     addCommand(program, command, surroundings, finish)
 }
 
 /** Rewrites `-prop` and `-h=node-1` for the parser: it knows only short options of one letter, and would take `=` as part of the value. */
 export function adminArguments(argv: readonly string[]): readonly string[] {
-  if (!adminCommands.some(({ name }) => name === argv[0])) return argv
+  if (!ADMIN_COMMANDS.some(({ name }) => name === argv[0])) return argv
   return argv.map(argument => argument.replace(/^-prop(?==|$)/, '--property').replace(/^(-[a-zA-Z])=/, '$1'))
 }
 
@@ -88,7 +88,7 @@ function optionsOf(command: NamedCommand): Option[] {
   const own = (command.options ?? []).map(toOption)
   if (command.isLocal) return own
   const taken = new Set(own.map(({ short }) => short))
-  const common = commonOptions.map(option => {
+  const common = COMMON_OPTIONS.map(option => {
     const [short] = option.flags.split(',')
     return toOption(taken.has(short) ? { ...option, flags: option.flags.replace(/^-., /, '') } : option)
   })

@@ -10,7 +10,7 @@ const ROLES = {
   secondary: 'SECONDARY'
 }
 
-export const memberOptions: readonly AdminOption[] = [
+export const MEMBER_OPTIONS: readonly AdminOption[] = [
   { flags: '-n, --nodes <names...>', description: 'primary nodes' },
   { flags: '-a, --active-backup <names...>', description: 'active backup nodes' },
   { flags: '-p, --passive-backup <names...>', description: 'passive backup nodes' },
@@ -18,12 +18,12 @@ export const memberOptions: readonly AdminOption[] = [
   { flags: '-s, --secondary <names...>', description: 'secondary nodes (refused by this version)' }
 ]
 
-export const roleOption: AdminOption = {
+export const ROLE_OPTION: AdminOption = {
   flags: '-r, --role <role>',
   description: `${Object.values(ROLES).join(', ')} (refused by this version); default: PRIMARY`
 }
 
-export const preserveOption: AdminOption = {
+export const PRESERVE_OPTION: AdminOption = {
   flags: '--preserve-event-store',
   description: 'keep the events on disk (refused by servers that do not support it yet)'
 }

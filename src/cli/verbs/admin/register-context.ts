@@ -1,5 +1,5 @@
 import type { AdminCommand } from './admin-command.js'
-import { givenMembers, memberOptions } from './members.js'
+import { givenMembers, MEMBER_OPTIONS } from './members.js'
 
 export const registerContext: AdminCommand = {
   name: 'register-context',
@@ -10,7 +10,7 @@ export const registerContext: AdminCommand = {
   options: [
     { flags: '-c, --context <name>', description: 'its name', isRequired: true },
     { flags: '-g, --replication-group <name>', description: 'an existing or a new replication group' },
-    ...memberOptions,
+    ...MEMBER_OPTIONS,
     { flags: '-prop, --property <key=value...>', description: 'properties of the context' }
   ],
   example: 'register-context -c orders -n node-1,node-2,node-3',

@@ -1,5 +1,5 @@
 import type { AdminCommand } from './admin-command.js'
-import { givenMembers, memberOptions } from './members.js'
+import { givenMembers, MEMBER_OPTIONS } from './members.js'
 
 export const registerReplicationGroup: AdminCommand = {
   name: 'register-replication-group',
@@ -7,7 +7,7 @@ export const registerReplicationGroup: AdminCommand = {
   summary: 'create a replication group',
   options: [
     { flags: '-g, --replication-group <name>', description: 'its name', isRequired: true },
-    ...memberOptions.map(option => ({ ...option, isRequired: option.flags.startsWith('-n') }))
+    ...MEMBER_OPTIONS.map(option => ({ ...option, isRequired: option.flags.startsWith('-n') }))
   ],
   example: 'register-replication-group -g sales -n node-1,node-2,node-3 -p backup-1',
   run: async (given, call) => {

@@ -1,8 +1,8 @@
 import { dataSize, duration, flag, group, int, list, text } from '../property.js'
 
-const threads = { accepted: 'Messages between nodes are sent without threads of their own.' }
+const THREADS = { accepted: 'Messages between nodes are sent without threads of their own.' }
 
-export const clusterProperties = group('Cluster', 'axoniq.axonserver', [
+export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
   text(
     '.autocluster.first',
     null,
@@ -47,8 +47,8 @@ export const clusterProperties = group('Cluster', 'axoniq.axonserver', [
     15_000,
     'Shortest time between two rounds in which a node moves clients.'
   ),
-  int('.cluster.query-threads', 1, 'Threads that forward queries to one node.', threads),
-  int('.cluster.command-threads', 1, 'Threads that forward commands to one node.', threads),
+  int('.cluster.query-threads', 1, 'Threads that forward queries to one node.', THREADS),
+  int('.cluster.command-threads', 1, 'Threads that forward commands to one node.', THREADS),
   duration(
     '.enterprise.context-configuration-sync-rate',
     3_600_000,
@@ -96,13 +96,13 @@ function flowControl(kind: 'command' | 'query') {
   ]
 }
 
-const mapped = { accepted: 'Files are not mapped into memory.' }
-const trimmed = {
+const MAPPED = { accepted: 'Files are not mapped into memory.' }
+const TRIMMED = {
   accepted: 'The journal deletes entries when no checkpoint and no follower needs them any more.'
 }
-const synced = { accepted: 'Data is synced to disk before it is confirmed.' }
+const SYNCED = { accepted: 'Data is synced to disk before it is confirmed.' }
 
-export const replicationProperties = group('Replication', 'axoniq.axonserver.replication', [
+export const REPLICATION_PROPERTIES = group('Replication', 'axoniq.axonserver.replication', [
   dataSize('.segment-size', '16MB', 'Size of a replication log file.', {
     accepted: 'All groups share one journal, see myelin.journal.segment-size.'
   }),
@@ -123,8 +123,8 @@ export const replicationProperties = group('Replication', 'axoniq.axonserver.rep
       min: 1
     }
   ),
-  duration('.force-interval', 1000, 'How often the replication log is forced to disk.', synced),
-  duration('.sync-interval', 1000, 'How often full replication log files are closed.', synced),
+  duration('.force-interval', 1000, 'How often the replication log is forced to disk.', SYNCED),
+  duration('.sync-interval', 1000, 'How often full replication log files are closed.', SYNCED),
   flag(
     '.force-snapshot-on-join',
     true,
@@ -161,8 +161,8 @@ export const replicationProperties = group('Replication', 'axoniq.axonserver.rep
       min: -1
     }
   ),
-  flag('.log-compaction-enabled', true, 'Delete old replication log files.', trimmed),
-  int('.log-retention-hours', 1, 'How long replication log files are kept once applied.', trimmed),
+  flag('.log-compaction-enabled', true, 'Delete old replication log files.', TRIMMED),
+  int('.log-retention-hours', 1, 'How long replication log files are kept once applied.', TRIMMED),
   int('.max-entries-per-batch', 10, 'Messages sent to one node before the next node has its turn.', {
     accepted: 'The size of a batch is limited in bytes.'
   }),
@@ -182,12 +182,12 @@ export const replicationProperties = group('Replication', 'axoniq.axonserver.rep
   }),
   duration('.primary-cleanup-delay', 5, 'Pause before buffers of the current log file are freed.', {
     unit: 's',
-    ...mapped
+    ...MAPPED
   }),
   duration('.secondary-cleanup-delay', 30, 'Pause before buffers of older log files are freed.', {
     unit: 's',
-    ...mapped
+    ...MAPPED
   }),
-  flag('.use-mmap-index', null, 'Map indexes of the replication log into memory.', mapped),
-  flag('.force-clean-mmap-index', null, 'Unmap indexes of the replication log when they are closed.', mapped)
+  flag('.use-mmap-index', null, 'Map indexes of the replication log into memory.', MAPPED),
+  flag('.force-clean-mmap-index', null, 'Unmap indexes of the replication log when they are closed.', MAPPED)
 ])

@@ -1,22 +1,22 @@
 import { choice, dataSize, duration, durationList, flag, float, group, int, type Row } from '../property.js'
 
-const indexFormats = ['JUMP_SKIP_INDEX', 'BLOOM_FILTER_INDEX']
-const retried = {
+const INDEX_FORMATS = ['JUMP_SKIP_INDEX', 'BLOOM_FILTER_INDEX']
+const RETRIED = {
   accepted: 'Aggregates are read from the local disk, where a retry would give the same result.'
 }
-const searched = { accepted: 'Searches in the event store are not available.' }
-const led = {
+const SEARCHED = { accepted: 'Searches in the event store are not available.' }
+const LED = {
   accepted:
     'Requests that need a leader wait for one, see axoniq.axonserver.replication.wait-for-leader-timeout.'
 }
 
-export const eventStoreProperties = group('Event store', 'axoniq.axonserver', [
+export const EVENT_STORE_PROPERTIES = group('Event store', 'axoniq.axonserver', [
   dataSize('.event.segment-size', '256MB', 'Size of a new event segment.', { min: 1, max: 2_147_483_647 }),
   int('.query.limit', 200, 'Rows that a search returns when its query has no limit.', {
     min: 0,
-    ...searched
+    ...SEARCHED
   }),
-  duration('.query.timeout', 300_000, 'How long a search may run.', searched),
+  duration('.query.timeout', 300_000, 'How long a search may run.', SEARCHED),
   duration('.new-permits-timeout', 120_000, 'An event stream that has no permits for this long is closed.'),
   duration('.event-processor-permits-check', 2000, 'How often streams without permits are looked for.', {
     accepted: 'Each stream has a timer of its own.'
@@ -30,7 +30,7 @@ export const eventStoreProperties = group('Event store', 'axoniq.axonserver', [
     }
   ),
   int('.max-events-per-transaction', 32_767, 'Largest number of events in one append.', { min: 1 }),
-  choice('.enterprise.default-index-type', indexFormats, 'JUMP_SKIP_INDEX', 'Index type of new contexts.', {
+  choice('.enterprise.default-index-type', INDEX_FORMATS, 'JUMP_SKIP_INDEX', 'Index type of new contexts.', {
     accepted: 'There is one kind of index.'
   }),
   choice(
@@ -48,8 +48,8 @@ export const eventStoreProperties = group('Event store', 'axoniq.axonserver', [
   int('.event.aggregate.prefetch', 5, 'Events of an aggregate that are read ahead.', {
     accepted: 'HTTP/2 flow control decides how many events are read ahead.'
   }),
-  int('.event.aggregate.retry.attempts', 3, 'Attempts to read an aggregate when reading fails.', retried),
-  duration('.event.aggregate.retry.delay', 100, 'Pause between attempts to read an aggregate.', retried),
+  int('.event.aggregate.retry.attempts', 3, 'Attempts to read an aggregate when reading fails.', RETRIED),
+  duration('.event.aggregate.retry.delay', 100, 'Pause between attempts to read an aggregate.', RETRIED),
   duration(
     '.event.aggregate.timeout',
     30_000,
@@ -57,21 +57,21 @@ export const eventStoreProperties = group('Event store', 'axoniq.axonserver', [
   ),
   int('.event.leader.retry.attempts', 3, 'Attempts to find the leader of a context.', {
     min: 0,
-    ...led
+    ...LED
   }),
-  duration('.event.leader.retry.delay', 100, 'Pause between two attempts to find the leader.', led),
+  duration('.event.leader.retry.delay', 100, 'Pause between two attempts to find the leader.', LED),
   flag('.event-transformation.enabled', true, 'Offer event transformations.', {
     accepted: 'Event transformations are not available.'
   })
 ])
 
-export const eventFileProperties = storeProperties(
+export const EVENT_FILE_PROPERTIES = storeProperties(
   'event',
   [],
   ['axoniq.axonserver.storage.event.max-indexes-in-memory']
 )
 
-export const snapshotFileProperties = storeProperties('snapshot', [
+export const SNAPSHOT_FILE_PROPERTIES = storeProperties('snapshot', [
   dataSize('.segment-size', '256MB', 'Size of a new snapshot segment.', {
     accepted: 'Snapshots are kept in the state store.',
     min: 1,
@@ -126,7 +126,7 @@ function storeProperties<Kind extends 'event' | 'snapshot', More extends Row<str
       searched
     ),
     durationList('.retention-time', '7d', `How long ${kind}s stay in each storage tier.`, tiers),
-    choice('.index-format', indexFormats, null, `Index type for ${kind}s.`, {
+    choice('.index-format', INDEX_FORMATS, null, `Index type for ${kind}s.`, {
       accepted: 'There is one kind of index.'
     }),
     int('.flags', 0, `Flags for the transformer of stored ${kind}s.`, {

@@ -1,6 +1,6 @@
 import { group, path, text } from '../property.js'
 
-export const locationProperties = group('File locations', 'axoniq.axonserver', [
+export const LOCATION_PROPERTIES = group('File locations', 'axoniq.axonserver', [
   path('.event.storage', './data', 'Directory of the event segments, one directory per context in it.'),
   path('.snapshot.storage', './data', 'Directory of snapshot files.', {
     accepted: 'Snapshots are kept in the state store below axoniq.axonserver.controldb-path.'
@@ -36,19 +36,19 @@ export const locationProperties = group('File locations', 'axoniq.axonserver', [
   path('.clustertemplate.path', './cluster-template.yml', 'Cluster template, applied once by an empty node.')
 ])
 
-const suffix = { accepted: 'File names are fixed.' }
+const SUFFIX = { accepted: 'File names are fixed.' }
 
-export const fileNameProperties = group('File names', 'axoniq.axonserver', [
-  text('.event.events-suffix', '.events', 'Ending of event segments.', suffix),
-  text('.event.index-suffix', '.index', 'Ending of event indexes.', suffix),
-  text('.event.bloom-index-suffix', '.bloom', 'Ending of bloom filters for events.', suffix),
-  text('.event.new-index-suffix', '.nindex', 'Ending of jump-skip indexes for events.', suffix),
-  text('.event.global-index-suffix', '.xref', 'Ending of global indexes for events.', suffix),
-  text('.snapshot.events-suffix', '.snapshots', 'Ending of snapshot segments.', suffix),
-  text('.snapshot.index-suffix', '.sindex', 'Ending of snapshot indexes.', suffix),
-  text('.snapshot.bloom-index-suffix', '.sbloom', 'Ending of bloom filters for snapshots.', suffix),
-  text('.snapshot.new-index-suffix', '.snindex', 'Ending of jump-skip indexes for snapshots.', suffix),
-  text('.snapshot.global-index-suffix', '.sxref', 'Ending of global indexes for snapshots.', suffix),
-  text('.replication.index-suffix', '.index', 'Ending of indexes of the replication log.', suffix),
-  text('.replication.log-suffix', '.log', 'Ending of replication log files.', suffix)
+export const FILE_NAME_PROPERTIES = group('File names', 'axoniq.axonserver', [
+  text('.event.events-suffix', '.events', 'Ending of event segments.', SUFFIX),
+  text('.event.index-suffix', '.index', 'Ending of event indexes.', SUFFIX),
+  text('.event.bloom-index-suffix', '.bloom', 'Ending of bloom filters for events.', SUFFIX),
+  text('.event.new-index-suffix', '.nindex', 'Ending of jump-skip indexes for events.', SUFFIX),
+  text('.event.global-index-suffix', '.xref', 'Ending of global indexes for events.', SUFFIX),
+  text('.snapshot.events-suffix', '.snapshots', 'Ending of snapshot segments.', SUFFIX),
+  text('.snapshot.index-suffix', '.sindex', 'Ending of snapshot indexes.', SUFFIX),
+  text('.snapshot.bloom-index-suffix', '.sbloom', 'Ending of bloom filters for snapshots.', SUFFIX),
+  text('.snapshot.new-index-suffix', '.snindex', 'Ending of jump-skip indexes for snapshots.', SUFFIX),
+  text('.snapshot.global-index-suffix', '.sxref', 'Ending of global indexes for snapshots.', SUFFIX),
+  text('.replication.index-suffix', '.index', 'Ending of indexes of the replication log.', SUFFIX),
+  text('.replication.log-suffix', '.log', 'Ending of replication log files.', SUFFIX)
 ])

@@ -1,6 +1,6 @@
 import { choice, duration, flag, group, int, list, text } from '../property.js'
 
-export const frameworkProperties = group('HTTP server and framework', 'spring', [
+export const FRAMEWORK_PROPERTIES = group('HTTP server and framework', 'spring', [
   text('.application.name', 'Axon Server', 'Default of info.app.name.'),
   text('.datasource.url', null, 'Address of the control database.', {
     accepted: 'There is no relational control database.',

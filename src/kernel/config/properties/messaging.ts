@@ -1,16 +1,16 @@
 import { choice, dataSize, duration, flag, group, int, list, onUnlessFalse, text } from '../property.js'
 
-const clientSide = { accepted: 'Clients state their own permits.' }
-const threads = { accepted: 'There are no thread pools of that kind.' }
+const CLIENT_SIDE = { accepted: 'Clients state their own permits.' }
+const THREADS = { accepted: 'There are no thread pools of that kind.' }
 
-export const messagingProperties = group('Messaging', 'axoniq.axonserver', [
+export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
   dataSize('.max-message-size', '4MB', 'Largest gRPC message that the server accepts; 0: 4MB.', {
     min: 0,
     max: 2_147_483_647
   }),
-  int('.initial-nr-of-permits', 1000, 'Permits that a client starts with.', clientSide),
-  int('.nr-of-new-permits', 500, 'Permits that a client adds.', clientSide),
-  int('.new-permits-threshold', 500, 'A client adds permits when it has only this many left.', clientSide),
+  int('.initial-nr-of-permits', 1000, 'Permits that a client starts with.', CLIENT_SIDE),
+  int('.nr-of-new-permits', 500, 'Permits that a client adds.', CLIENT_SIDE),
+  int('.new-permits-threshold', 500, 'A client adds permits when it has only this many left.', CLIENT_SIDE),
   duration(
     '.instruction.result.timeout',
     10,
@@ -87,7 +87,7 @@ export const messagingProperties = group('Messaging', 'axoniq.axonserver', [
   )
 ])
 
-export const keepAliveProperties = group('Keep-alive', 'axoniq.axonserver', [
+export const KEEP_ALIVE_PROPERTIES = group('Keep-alive', 'axoniq.axonserver', [
   duration('.keep-alive-time', '2500ms', 'How often the server pings a connection; 0: never.'),
   duration(
     '.keep-alive-timeout',
@@ -130,21 +130,21 @@ export const keepAliveProperties = group('Keep-alive', 'axoniq.axonserver', [
   )
 ])
 
-export const performanceProperties = group('Threads and metrics', 'axoniq.axonserver', [
-  int('.executor-thread-count', 4, 'Threads for calls of clients.', threads),
-  int('.cluster-executor-thread-count', 4, 'Threads for calls of nodes.', threads),
+export const PERFORMANCE_PROPERTIES = group('Threads and metrics', 'axoniq.axonserver', [
+  int('.executor-thread-count', 4, 'Threads for calls of clients.', THREADS),
+  int('.cluster-executor-thread-count', 4, 'Threads for calls of nodes.', THREADS),
   int('.command-threads', 1, 'Threads that send commands to a client.', {
     aliases: ['.command-thread'],
-    ...threads
+    ...THREADS
   }),
   int('.query-threads', 1, 'Threads that send queries to a client.', {
     aliases: ['.query-thread'],
-    ...threads
+    ...THREADS
   }),
-  int('.data-fetcher-threads', 24, 'Threads that read events.', threads),
-  int('.data-writer-threads', 8, 'Threads that write events.', threads),
-  int('.event-store-background-thread-count', 8, 'Threads for background work of the event store.', threads),
-  int('.event-store-processors-thread-count', 8, 'Threads that process events.', threads),
+  int('.data-fetcher-threads', 24, 'Threads that read events.', THREADS),
+  int('.data-writer-threads', 8, 'Threads that write events.', THREADS),
+  int('.event-store-background-thread-count', 8, 'Threads for background work of the event store.', THREADS),
+  int('.event-store-processors-thread-count', 8, 'Threads that process events.', THREADS),
   int('.grpc-buffered-messages', 500, 'Messages that a stream buffers.', {
     accepted: 'The buffer of a stream is limited in bytes, see myelin.grpc.stream-buffer-bytes.'
   }),
@@ -165,21 +165,21 @@ export const performanceProperties = group('Threads and metrics', 'axoniq.axonse
   flag('.legacy-metrics-enabled', true, 'Publish metrics under their names before 2023.2 too.')
 ])
 
-const always = { accepted: 'gRPC metrics are part of all other metrics.' }
-const tracing = { accepted: 'Traces are not exported to Jaeger.' }
-const pages = { accepted: 'There are no zPages.' }
+const ALWAYS = { accepted: 'gRPC metrics are part of all other metrics.' }
+const TRACING = { accepted: 'Traces are not exported to Jaeger.' }
+const PAGES = { accepted: 'There are no zPages.' }
 
-export const grpcMetricsProperties = group('gRPC metrics', 'axoniq.axonserver.metrics.grpc', [
-  flag('.enabled', false, 'Collect gRPC metrics.', always),
-  flag('.prometheus-enabled', false, 'Offer gRPC metrics to Prometheus.', always),
-  flag('.jaeger-enabled', false, 'Send traces to Jaeger.', tracing),
-  text('.jaeger-endpoint', null, 'Address of Jaeger.', tracing),
-  text('.jaeger-service-name', null, 'Name of this service in Jaeger.', tracing),
-  flag('.z-paged-enabled', false, 'Serve zPages.', { aliases: ['.z-pages-enabled'], ...pages }),
-  int('.z-pages-port', 8888, 'Port of zPages.', pages)
+export const GRPC_METRICS_PROPERTIES = group('gRPC metrics', 'axoniq.axonserver.metrics.grpc', [
+  flag('.enabled', false, 'Collect gRPC metrics.', ALWAYS),
+  flag('.prometheus-enabled', false, 'Offer gRPC metrics to Prometheus.', ALWAYS),
+  flag('.jaeger-enabled', false, 'Send traces to Jaeger.', TRACING),
+  text('.jaeger-endpoint', null, 'Address of Jaeger.', TRACING),
+  text('.jaeger-service-name', null, 'Name of this service in Jaeger.', TRACING),
+  flag('.z-paged-enabled', false, 'Serve zPages.', { aliases: ['.z-pages-enabled'], ...PAGES }),
+  int('.z-pages-port', 8888, 'Port of zPages.', PAGES)
 ])
 
-export const managementProperties = group('Management', 'management', [
+export const MANAGEMENT_PROPERTIES = group('Management', 'management', [
   list(
     '.endpoints.web.exposure.include',
     'metrics,info,health,loggers,prometheus,env',

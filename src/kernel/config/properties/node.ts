@@ -1,8 +1,8 @@
 import { flag, group, int, onUnlessFalse, path, text } from '../property.js'
 
-const port = { min: 0, max: 65535 }
+const PORT = { min: 0, max: 65535 }
 
-export const nodeProperties = group('Node', 'axoniq.axonserver', [
+export const NODE_PROPERTIES = group('Node', 'axoniq.axonserver', [
   text('.name', null, 'Name of this node, unique in its cluster.', {
     defaultText: 'internal-hostname where it is set, else the first label of the operating system host name'
   }),
@@ -24,9 +24,9 @@ export const nodeProperties = group('Node', 'axoniq.axonserver', [
   text('.internal-domain', null, 'Domain of the internal host. Empty counts as unset.', {
     defaultText: 'value of axoniq.axonserver.domain'
   }),
-  int('.port', 8124, 'Port of the gRPC server for clients.', port),
-  int('.internal-port', 8224, 'Port for the other nodes.', port),
-  int('server.port', 8024, 'Port of the HTTP server: dashboard, REST, health.', port),
+  int('.port', 8124, 'Port of the gRPC server for clients.', PORT),
+  int('.internal-port', 8224, 'Port for the other nodes.', PORT),
+  int('server.port', 8024, 'Port of the HTTP server: dashboard, REST, health.', PORT),
   text(
     '.tags.<key>',
     null,
@@ -71,6 +71,6 @@ export const nodeProperties = group('Node', 'axoniq.axonserver', [
   ),
   int('internal.server.port', 8080, 'HTTP port to report when server.port is unknown.', {
     accepted: 'server.port is always known.',
-    ...port
+    ...PORT
   })
 ])

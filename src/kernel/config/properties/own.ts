@@ -1,6 +1,6 @@
 import { choice, dataSize, duration, flag, group, int, list, path, text } from '../property.js'
 
-export const pluginProperties = group('Plugins and uploads', 'axoniq.axonserver', [
+export const PLUGIN_PROPERTIES = group('Plugins and uploads', 'axoniq.axonserver', [
   flag('.plugins-enabled', true, 'Let plugins be installed at run time.'),
   path('.plugin-package-directory', 'plugins/bundles', 'Directory of uploaded plugins.'),
   path('.plugin-cache-directory', 'plugins/cache', 'Work directory of plugins.', {
@@ -21,9 +21,9 @@ export const pluginProperties = group('Plugins and uploads', 'axoniq.axonserver'
   dataSize('spring.servlet.multipart.max-request-size', '25MB', 'Largest upload request.', { min: 0 })
 ])
 
-const pattern = { accepted: 'The layout of a line is fixed; logging.format=json gives objects.' }
+const PATTERN = { accepted: 'The layout of a line is fixed; logging.format=json gives objects.' }
 
-export const loggingProperties = group('Logging', 'logging', [
+export const LOGGING_PROPERTIES = group('Logging', 'logging', [
   choice(
     '.level.<logger>',
     ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF'],
@@ -47,8 +47,8 @@ export const loggingProperties = group('Logging', 'logging', [
     aliases: ['.logback.rollingpolicy.max-history']
   }),
   path('.config', null, 'Logback file. Only the names of the log files in it are used.'),
-  text('.pattern.console', null, 'Layout of a line on standard output.', pattern),
-  text('.pattern.file', null, 'Layout of a line in the log file.', pattern),
+  text('.pattern.console', null, 'Layout of a line on standard output.', PATTERN),
+  text('.pattern.file', null, 'Layout of a line in the log file.', PATTERN),
   choice(
     '.format',
     ['text', 'json'],
@@ -72,7 +72,7 @@ export const DEFAULT_PLUGINS: readonly string[] = [
   'rest'
 ]
 
-export const ownProperties = group('Myelin', 'myelin', [
+export const OWN_PROPERTIES = group('Myelin', 'myelin', [
   list(
     '.plugins',
     DEFAULT_PLUGINS.join(', '),

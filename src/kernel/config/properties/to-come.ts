@@ -1,9 +1,9 @@
 import type { Property } from '../property.js'
 
-const prefix = 'axoniq.axonserver'
+const PREFIX = 'axoniq.axonserver'
 
 /** Properties of features that this version does not have yet. When you add a feature, remove its properties here. */
-const toCome: readonly (readonly [reason: string, names: readonly string[]])[] = [
+const TO_COME: readonly (readonly [reason: string, names: readonly string[]])[] = [
   [
     'This version does not use it.',
     [
@@ -31,14 +31,14 @@ const toCome: readonly (readonly [reason: string, names: readonly string[]])[] =
   ]
 ]
 
-const reasons = new Map(
-  toCome.flatMap(([reason, names]) =>
-    names.map(name => [name.startsWith('.') ? prefix + name : name, reason] as const)
+const REASONS = new Map(
+  TO_COME.flatMap(([reason, names]) =>
+    names.map(name => [name.startsWith('.') ? PREFIX + name : name, reason] as const)
   )
 )
 
 /** Marks a property whose feature is missing as accepted without effect. */
 export function markToCome(property: Property): Property {
-  const accepted = reasons.get(property.name)
+  const accepted = REASONS.get(property.name)
   return accepted === undefined ? property : { ...property, accepted }
 }

@@ -8,10 +8,10 @@ export interface FileDocument {
   readonly profiles: readonly string[] | undefined
 }
 
-const onProfile = ['spring.config.activate.on-profile', 'spring.profiles']
+const ON_PROFILE = ['spring.config.activate.on-profile', 'spring.profiles']
 
 export function documentOf(entries: readonly RawEntry[]): FileDocument {
-  const condition = entries.find(entry => onProfile.includes(entry.key))
+  const condition = entries.find(entry => ON_PROFILE.includes(entry.key))
   const names = condition && [condition.value ?? []].flat().flatMap(value => value.split(','))
   const expression = names?.find(name => /[&|()]/.test(name))
   if (expression !== undefined)

@@ -4,12 +4,12 @@ import { matchEntries, type RawEntry, type Source } from './source.js'
 import { flattenTree } from './tree.js'
 
 /** Variables that look like a property and have another meaning. */
-const otherMeaning = new Set(['AXONIQ_LICENSE', 'SPRING_APPLICATION_JSON', 'JAVA_TOOL_OPTIONS', 'JAVA_OPTS'])
+const OTHER_MEANING = new Set(['AXONIQ_LICENSE', 'SPRING_APPLICATION_JSON', 'JAVA_TOOL_OPTIONS', 'JAVA_OPTS'])
 
 export function readEnvironment(env: NodeJS.ProcessEnv, index: PropertyIndex): Source {
   const entries: RawEntry[] = []
   for (const [name, value] of Object.entries(env)) {
-    if (value === undefined || otherMeaning.has(name) || isServiceLink(name, value)) continue
+    if (value === undefined || OTHER_MEANING.has(name) || isServiceLink(name, value)) continue
     entries.push({ key: name, value, where: `environment variable ${name}` })
   }
   const source = matchEntries(entries, name => index.findEnvironment(name))

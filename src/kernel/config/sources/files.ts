@@ -8,8 +8,8 @@ import { matchFileEntries, type Source } from './source.js'
 import { parseYaml } from './yaml-file.js'
 
 /** Of the files in one directory, a later one overrides an earlier one. */
-const extensions = ['.yaml', '.yml', '.properties']
-const fileBytesMax = 4 * 1024 * 1024
+const EXTENSIONS = ['.yaml', '.yml', '.properties']
+const FILE_BYTES_MAX = 4 * 1024 * 1024
 
 export interface FileReader {
   /** The files without a profile. */
@@ -32,7 +32,7 @@ export function fileReader(
   const read = (file: string) => readConfigurationFile(file, cwd, index)
   const files = locations.flatMap(({ kind, path }) => {
     if (kind === 'closed') return []
-    return kind === 'file' ? [path] : extensions.map(extension => join(path, baseName + extension))
+    return kind === 'file' ? [path] : EXTENSIONS.map(extension => join(path, baseName + extension))
   })
   const closed = locations.filter(({ kind }) => kind === 'closed').map(({ path }) => passedOver(path, cwd))
   return {
@@ -68,8 +68,8 @@ function readText(file: string, label: string): string | undefined {
     const stat = statSync(file, { throwIfNoEntry: false })
     if (stat === undefined) return undefined
     if (!stat.isFile()) throw new ConfigurationError([`${label}: expected a file; this is something else.`])
-    if (stat.size > fileBytesMax)
-      throw new ConfigurationError([`${label}: larger than ${fileBytesMax} bytes.`])
+    if (stat.size > FILE_BYTES_MAX)
+      throw new ConfigurationError([`${label}: larger than ${FILE_BYTES_MAX} bytes.`])
     return decode(readFileSync(file))
   } catch (error) {
     if (error instanceof ConfigurationError) throw error

@@ -55,7 +55,7 @@ export function matchFileEntries(entries: readonly RawEntry[], index: PropertyIn
   return matchEntries(entries, key => index.find(key))
 }
 
-const listItemsMax = 10_000
+const LIST_ITEMS_MAX = 10_000
 
 function collectItem(
   lists: Map<string, { readonly entry: RawEntry; readonly match: Match; readonly items: string[] }>,
@@ -67,7 +67,7 @@ function collectItem(
     list = { entry, match, items: [] }
     lists.set(match.id, list)
   }
-  if (match.index! < listItemsMax) list.items[match.index!] = String(entry.value ?? '')
+  if (match.index! < LIST_ITEMS_MAX) list.items[match.index!] = String(entry.value ?? '')
 }
 
 function addEntry(

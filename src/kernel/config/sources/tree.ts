@@ -1,7 +1,7 @@
 import { ConfigurationError } from '../configuration-error.js'
 import type { RawEntry } from './source.js'
 
-const entriesMax = 10_000
+const ENTRIES_MAX = 10_000
 
 type Where = (path: readonly (string | number)[]) => string
 
@@ -9,8 +9,8 @@ type Where = (path: readonly (string | number)[]) => string
 export function flattenTree(tree: unknown, where: Where): RawEntry[] {
   const entries: RawEntry[] = []
   const add = (key: string, value: string | readonly string[], path: readonly (string | number)[]) => {
-    if (entries.length === entriesMax) {
-      throw new ConfigurationError([`${where(path)}: more than ${entriesMax} keys; is this the right file?`])
+    if (entries.length === ENTRIES_MAX) {
+      throw new ConfigurationError([`${where(path)}: more than ${ENTRIES_MAX} keys; is this the right file?`])
     }
     entries.push({ key, value, where: where(path) })
   }

@@ -1,5 +1,5 @@
 /** Each connection may hold this much even if all together hold too much, so that one client cannot block the others. */
-const sureBytes = 64 * 1024
+const SURE_BYTES = 64 * 1024
 
 /**
  * Counts received bytes that cannot be processed yet, because the rest of the message is missing, or the half-close after the
@@ -16,7 +16,7 @@ export class AwaitedBytes {
 
   /** A counter for one connection, which adds to this one as well. */
   ofConnection(): AwaitedBytes {
-    return new AwaitedBytes(sureBytes, this)
+    return new AwaitedBytes(SURE_BYTES, this)
   }
 
   get bytes(): number {

@@ -1,7 +1,7 @@
 import type { CallMetadata } from '../../grpc/index.js'
 import type { RequestHead } from '../request-head.js'
 
-const unitMs: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 }
+const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 }
 
 /** The gRPC headers of a request, parsed once for all requests that share them. */
 export class CallHead implements CallMetadata {
@@ -40,5 +40,5 @@ export function mayBeOnNode(userAgent: string | undefined): boolean {
 function timeoutMsOf(text: string | undefined): number {
   if (text === undefined) return Number.POSITIVE_INFINITY
   const [, digits, unit] = /^(\d{1,8})([HMSmun])$/.exec(text) ?? []
-  return Number(digits) * (unitMs[unit ?? ''] ?? Number.NaN)
+  return Number(digits) * (UNIT_MS[unit ?? ''] ?? Number.NaN)
 }

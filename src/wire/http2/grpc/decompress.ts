@@ -2,11 +2,11 @@ import { gunzipSync, inflateSync } from 'node:zlib'
 import { GrpcStatus } from '../../grpc-status.js'
 import { CallFault } from './call-fault.js'
 
-const decompressors: Readonly<Record<string, typeof gunzipSync>> = { gzip: gunzipSync, deflate: inflateSync }
+const DECOMPRESSORS: Readonly<Record<string, typeof gunzipSync>> = { gzip: gunzipSync, deflate: inflateSync }
 
 /** Synchronous, because no known client compresses. `bytesMax` protects against decompression bombs. */
 export function decompress(body: Buffer, encoding: string, bytesMax: number): Buffer {
-  const decompressor = Object.hasOwn(decompressors, encoding) ? decompressors[encoding] : undefined
+  const decompressor = Object.hasOwn(DECOMPRESSORS, encoding) ? DECOMPRESSORS[encoding] : undefined
   if (decompressor === undefined) {
     throw new CallFault(GrpcStatus.UNIMPLEMENTED, `Messages compressed with "${encoding}" cannot be read`)
   }

@@ -18,7 +18,7 @@ export interface CallOwner {
 }
 
 /** The five bytes before each message. All calls share this buffer, because a stream copies it when it is written. */
-const prefix = Buffer.alloc(5)
+const PREFIX = Buffer.alloc(5)
 
 /** One gRPC call on a stream of HTTP/2. */
 export class GrpcCall implements TransportCall, StreamListener, MessageSink {
@@ -72,8 +72,8 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
 
   write(message: Buffer): boolean {
     this.#respond()
-    prefix.writeUInt32BE(message.length, 1)
-    return this.stream.write(prefix, message)
+    PREFIX.writeUInt32BE(message.length, 1)
+    return this.stream.write(PREFIX, message)
   }
 
   finish(status: GrpcStatus, description: string, errorCode?: string): void {

@@ -17,10 +17,10 @@ export interface CutterOptions {
   readonly awaited?: AwaitedBytes | undefined
 }
 
-const prefixBytes = 5
-const compressedFlag = 1
+const PREFIX_BYTES = 5
+const COMPRESSED_FLAG = 1
 /** Small parts are joined in one buffer up to this size: a Buffer object for each would take hundreds of bytes. */
-const joinedBytesMax = 8 * 1024
+const JOINED_BYTES_MAX = 8 * 1024
 
 /** Cuts the bytes of a caller into messages, which are views of these bytes. While paused, it stores what arrives. */
 export class MessageCutter {
@@ -31,7 +31,7 @@ export class MessageCutter {
   #bufferedBytes = 0
   /** How many of the buffered bytes are counted in `awaited`. */
   #countedBytes = 0
-  #neededBytes = prefixBytes
+  #neededBytes = PREFIX_BYTES
   #isPaused = false
   #isStranger = false
   #hasEnded = false
@@ -100,7 +100,7 @@ export class MessageCutter {
     const chunks = this.#chunks
     const last = chunks.at(-1)
     const length = (last?.length ?? 0) + to - from
-    if (last === undefined || length > joinedBytesMax) {
+    if (last === undefined || length > JOINED_BYTES_MAX) {
       chunks.push(keepable(bytes, from, to))
       return
     }
@@ -179,19 +179,19 @@ export class MessageCutter {
   /** Delivers the whole messages in `bytes`; returns where the rest begins. */
   #cut(bytes: Buffer, from: number, to: number): number {
     let offset = from
-    this.#neededBytes = prefixBytes
-    while (!this.#isPaused && !this.#isDone && to - offset >= prefixBytes) {
+    this.#neededBytes = PREFIX_BYTES
+    while (!this.#isPaused && !this.#isDone && to - offset >= PREFIX_BYTES) {
       const length = bytes.readUInt32BE(offset + 1)
       if (length > this.options.messageBytesMax) {
         this.#fail(tooLarge(length, this.options.messageBytesMax))
         return offset
       }
-      const end = offset + prefixBytes + length
+      const end = offset + PREFIX_BYTES + length
       if (end > to) {
-        this.#neededBytes = prefixBytes + length
+        this.#neededBytes = PREFIX_BYTES + length
         return offset
       }
-      this.#pass(bytes[offset]!, bytes.subarray(offset + prefixBytes, end))
+      this.#pass(bytes[offset]!, bytes.subarray(offset + PREFIX_BYTES, end))
       offset = end
     }
     return offset
@@ -200,7 +200,7 @@ export class MessageCutter {
   #pass(flag: number, body: Buffer): void {
     let message = body
     try {
-      if (flag === compressedFlag) message = decompress(body, this.encoding, this.options.messageBytesMax)
+      if (flag === COMPRESSED_FLAG) message = decompress(body, this.encoding, this.options.messageBytesMax)
       else if (flag !== 0)
         throw new CallFault(GrpcStatus.INTERNAL, `A message has the flag ${flag}, which gRPC does not know`)
     } catch (error) {
@@ -225,12 +225,12 @@ export class MessageCutter {
 }
 
 /** Views of buffers up to this size are kept: a copy would save too little memory. */
-const smallBufferBytes = 4096
+const SMALL_BUFFER_BYTES = 4096
 
 /** The bytes in a form that may be kept for long. A small part of a large buffer is copied: a view would keep the whole buffer. */
 export function keepable(bytes: Buffer, from = 0, to = bytes.length): Buffer {
   const { byteLength } = bytes.buffer
-  if (byteLength <= smallBufferBytes || (to - from) * 4 >= byteLength) return bytes.subarray(from, to)
+  if (byteLength <= SMALL_BUFFER_BYTES || (to - from) * 4 >= byteLength) return bytes.subarray(from, to)
   // `allocUnsafe` puts small buffers into a shared pool of 8 KiB, which is much cheaper than separate ones.
   const copy = Buffer.allocUnsafe(to - from)
   bytes.copy(copy, 0, from, to)

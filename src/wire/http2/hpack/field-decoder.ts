@@ -2,16 +2,16 @@ import { ConnectionError, ErrorCode } from '../protocol.js'
 import { DynamicTable } from './dynamic-table.js'
 import { HeaderField } from './header-field.js'
 import { decodeHuffman } from './huffman.js'
-import { staticTable } from './static-table.js'
+import { STATIC_TABLE } from './static-table.js'
 
-const nothing = Buffer.alloc(0)
+const NOTHING = Buffer.alloc(0)
 /** The most bytes of a number after its first one. Larger numbers exceed every index, length and table size that we accept. */
-const numberBytesMax = 4
+const NUMBER_BYTES_MAX = 4
 
 /** Decodes the header blocks of one connection, in their order (RFC 7541 3 and 6). */
 export class FieldDecoder {
   readonly table: DynamicTable
-  #bytes: Buffer = nothing
+  #bytes: Buffer = NOTHING
   #at = 0
   #to = 0
 
@@ -41,7 +41,7 @@ export class FieldDecoder {
       if (!isTooLarge) fields.push(field)
     }
     // Releases the read buffer, which is large: the connection may now be idle for long.
-    this.#bytes = nothing
+    this.#bytes = NOTHING
     return isTooLarge ? undefined : fields
   }
 
@@ -69,7 +69,7 @@ export class FieldDecoder {
 
   #entry(index: number): HeaderField {
     const field =
-      index <= staticTable.length ? staticTable[index - 1] : this.table.at(index - staticTable.length - 1)
+      index <= STATIC_TABLE.length ? STATIC_TABLE[index - 1] : this.table.at(index - STATIC_TABLE.length - 1)
     if (field === undefined) throw compressionError(`there is no field with the index ${index}`)
     return field
   }
@@ -79,7 +79,7 @@ export class FieldDecoder {
     const mask = (1 << bits) - 1
     let value = this.#byte() & mask
     if (value < mask) return value
-    for (let count = 0; count < numberBytesMax; count++) {
+    for (let count = 0; count < NUMBER_BYTES_MAX; count++) {
       const byte = this.#byte()
       value += (byte & 0x7f) << (7 * count)
       if (byte < 0x80) return value

@@ -1,11 +1,17 @@
 /** Added to the length of name and value for the size of an entry (RFC 7541 4.1). */
-const overheadBytes = 32
+const OVERHEAD_BYTES = 32
 
 /** RFC 9113 8.2.1: no capitals, spaces, control characters, colons, or characters beyond ASCII. */
-const wellFormedName = /^[!-9;-@[-~]+$/
-const wellFormedValue = /^(?![ \t])[^\0\r\n]*(?<![ \t])$/
+const WELL_FORMED_NAME = /^[!-9;-@[-~]+$/
+const WELL_FORMED_VALUE = /^(?![ \t])[^\0\r\n]*(?<![ \t])$/
 /** RFC 9113 8.2.2: headers that concern an HTTP/1 connection are not allowed. */
-const ofConnection = new Set(['connection', 'keep-alive', 'proxy-connection', 'transfer-encoding', 'upgrade'])
+const OF_CONNECTION = new Set([
+  'connection',
+  'keep-alive',
+  'proxy-connection',
+  'transfer-encoding',
+  'upgrade'
+])
 
 /** One header field. It is checked only when it is created, because requests reuse the fields of a table. */
 export class HeaderField {
@@ -18,14 +24,14 @@ export class HeaderField {
   ) {
     this.isPseudo = name.charCodeAt(0) === 58
     this.isWellFormed =
-      wellFormedName.test(this.isPseudo ? name.slice(1) : name) &&
-      wellFormedValue.test(value) &&
-      !ofConnection.has(name) &&
+      WELL_FORMED_NAME.test(this.isPseudo ? name.slice(1) : name) &&
+      WELL_FORMED_VALUE.test(value) &&
+      !OF_CONNECTION.has(name) &&
       (name !== 'te' || value === 'trailers')
   }
 
   /** As tables and SETTINGS_MAX_HEADER_LIST_SIZE count it (RFC 7541 4.1). */
   get size(): number {
-    return this.name.length + this.value.length + overheadBytes
+    return this.name.length + this.value.length + OVERHEAD_BYTES
   }
 }

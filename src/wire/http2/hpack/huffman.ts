@@ -2,7 +2,7 @@
  * The characters of RFC 7541 appendix B, by the length of their code in bits. Codes of one length follow each other in the order of
  * the characters, and shorter codes come first, so the lengths define the codes.
  */
-const charactersByBits: Readonly<Record<number, string>> = {
+const CHARACTERS_BY_BITS: Readonly<Record<number, string>> = {
   5: '012aceiost',
   6: ' %-./3456789=A_bdfghlmnpru',
   7: ':BCDEFGHIJKLMNOPQRSTUVWYjkqvwxyz',
@@ -26,18 +26,18 @@ const charactersByBits: Readonly<Record<number, string>> = {
   30: '\x0a\x0d\x16'
 }
 /** Length of the longest code. It belongs to EOS, which must not occur in a string (RFC 7541 5.2). */
-const endBits = 30
+const END_BITS = 30
 
 /**
  * The decoder is a table. A state is an inner node of the code tree. For each state and the next four bits, the table has the next
  * state and the character that was completed. There is at most one, because no code is shorter than five bits.
  */
-const isFailure = 0x0100_0000
-const hasCharacter = 0x0001_0000
-const states = 256
-const steps = new Uint32Array(states * 16)
+const IS_FAILURE = 0x0100_0000
+const HAS_CHARACTER = 0x0001_0000
+const STATES = 256
+const steps = new Uint32Array(STATES * 16)
 /** Whether a string may end in a state: its padding is at most seven bits, all of them 1. */
-const isEnd = new Uint8Array(states)
+const isEnd = new Uint8Array(STATES)
 buildTables()
 
 /** Buffer for one decoded string; grows with the longest string. */
@@ -52,11 +52,11 @@ export function decodeHuffman(bytes: Uint8Array, from: number, to: number): stri
   for (let at = from; at < to; at++) {
     const byte = bytes[at]!
     let step = steps[(state << 4) | (byte >> 4)]!
-    if (step >= isFailure) return undefined
-    if (step >= hasCharacter) text[length++] = step >> 8
+    if (step >= IS_FAILURE) return undefined
+    if (step >= HAS_CHARACTER) text[length++] = step >> 8
     step = steps[((step & 0xff) << 4) | (byte & 15)]!
-    if (step >= isFailure) return undefined
-    if (step >= hasCharacter) text[length++] = step >> 8
+    if (step >= IS_FAILURE) return undefined
+    if (step >= HAS_CHARACTER) text[length++] = step >> 8
     state = step & 0xff
   }
   return isEnd[state] === 1 ? text.toString('latin1', 0, length) : undefined
@@ -79,8 +79,8 @@ type Node = number | string | undefined
 function buildTree(): [Node, Node][] {
   const tree: [Node, Node][] = [[undefined, undefined]]
   let code = 0
-  for (let bits = 1; bits <= endBits; bits++, code *= 2) {
-    for (const character of charactersByBits[bits] ?? '') {
+  for (let bits = 1; bits <= END_BITS; bits++, code *= 2) {
+    for (const character of CHARACTERS_BY_BITS[bits] ?? '') {
       let node = 0
       for (let bit = bits - 1; bit > 0; bit--) {
         const side = Math.floor(code / 2 ** bit) % 2
@@ -99,9 +99,9 @@ function stepFrom(tree: readonly [Node, Node][], state: number, bits: number): n
   let character = 0
   for (let bit = 3; bit >= 0; bit--) {
     node = tree[node as number]![(bits >> bit) & 1]
-    if (node === undefined) return isFailure
+    if (node === undefined) return IS_FAILURE
     if (typeof node === 'string') {
-      character = hasCharacter | (node.charCodeAt(0) << 8)
+      character = HAS_CHARACTER | (node.charCodeAt(0) << 8)
       node = 0
     }
   }

@@ -1,9 +1,9 @@
 /** The default of SETTINGS_HEADER_TABLE_SIZE (RFC 9113 6.5.2). */
-const firstBytes = 4096
+const FIRST_BYTES = 4096
 
 /** Tells the client that we no longer use the table: its size becomes 0 (RFC 7541 6.3). */
-const emptied = Buffer.of(0x20)
-const nothing = Buffer.alloc(0)
+const EMPTIED = Buffer.of(0x20)
+const NOTHING = Buffer.alloc(0)
 
 /**
  * The client's HPACK table for our answers. We use it only while it has at least the default size; once the client makes it smaller,
@@ -13,7 +13,7 @@ export class PeerTable {
   /** Fields that we have added. */
   added = 0
   #isUsed = true
-  #prefix = nothing
+  #prefix = NOTHING
 
   get isUsed(): boolean {
     return this.#isUsed
@@ -21,15 +21,15 @@ export class PeerTable {
 
   /** The client has announced another SETTINGS_HEADER_TABLE_SIZE. */
   limit(bytes: number): void {
-    if (bytes >= firstBytes || !this.#isUsed) return
+    if (bytes >= FIRST_BYTES || !this.#isUsed) return
     this.#isUsed = false
-    this.#prefix = emptied
+    this.#prefix = EMPTIED
   }
 
   /** What the next block has to begin with (RFC 7541 4.2). */
   takePrefix(): Buffer {
     const prefix = this.#prefix
-    this.#prefix = nothing
+    this.#prefix = NOTHING
     return prefix
   }
 }

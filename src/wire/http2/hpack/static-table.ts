@@ -1,7 +1,7 @@
 import { HeaderField } from './header-field.js'
 
 /** RFC 7541 appendix A: `name` or `name=value`, in the order of their indexes, which begin at 1. */
-const entries = `
+const ENTRIES = `
 :authority :method=GET :method=POST :path=/ :path=/index.html :scheme=http :scheme=https :status=200 :status=204 :status=206
 :status=304 :status=400 :status=404 :status=500 accept-charset accept-encoding=gzip,_deflate accept-language accept-ranges accept
 access-control-allow-origin age allow authorization cache-control content-disposition content-encoding content-language
@@ -9,8 +9,7 @@ content-length content-location content-range content-type cookie date etag expe
 if-none-match if-range if-unmodified-since last-modified link location max-forwards proxy-authenticate proxy-authorization range
 referer refresh retry-after server set-cookie strict-transport-security transfer-encoding user-agent vary via www-authenticate`
 
-export const staticTable: readonly HeaderField[] = entries
-  .trim()
+export const STATIC_TABLE: readonly HeaderField[] = ENTRIES.trim()
   .split(/\s+/)
   .map(entry => {
     const [name, value = ''] = entry.split('=')

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { literalFields } from '../../../../src/wire/http2/hpack/peer-table.js'
 import { type GrpcCall, GrpcConnection } from '../../../../src/wire/http2/index.js'
-import { preface } from '../../../../src/wire/http2/protocol.js'
+import { PREFACE } from '../../../../src/wire/http2/protocol.js'
 import { connectionOptions } from '../support/body-server.js'
 import { frame } from '../support/line.js'
 
@@ -32,7 +32,7 @@ for (const kind of ['unary', 'clientStream'] as const) {
     const { http2 } = new GrpcConnection({ schedule() {}, write() {}, end() {} }, 'test', options)
     const others = frame(99, 0, 0, Buffer.alloc(16_000))
     const halves = [frame(0, 0, 3, message.subarray(0, 2)), frame(0, 0, 3, message.subarray(2))]
-    http2.receive(Buffer.concat([preface, frame(4, 0, 0), frame(1, 4, 1, request), frame(1, 4, 3, request)]))
+    http2.receive(Buffer.concat([PREFACE, frame(4, 0, 0), frame(1, 4, 1, request), frame(1, 4, 3, request)]))
     http2.receive(Buffer.concat([others, frame(0, 0, 1, message), ...halves, others]))
     t.strictSame(messages, [Buffer.of(7), Buffer.of(7)])
     t.ok(messages.every(({ buffer }) => buffer.byteLength <= Buffer.poolSize))
@@ -59,7 +59,7 @@ t.test('a half-close does not commit when the client cancels in the write that a
       onCall: (call: GrpcCall) => call.start(listener, 'clientStream')
     }
     const { http2 } = new GrpcConnection({ schedule() {}, write() {}, end() {} }, 'test', options)
-    http2.receive(Buffer.concat([preface, frame(4, 0, 0), frame(1, 4, 1, request), frame(0, 1, 1, message)]))
+    http2.receive(Buffer.concat([PREFACE, frame(4, 0, 0), frame(1, 4, 1, request), frame(0, 1, 1, message)]))
     const pong = frame(6, 1, 0, Buffer.alloc(8))
     http2.receive(isCancelled ? Buffer.concat([pong, frame(3, 0, 1, Buffer.from([0, 0, 0, 8]))]) : pong)
     await new Promise(resolve => setImmediate(resolve))

@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import {
   BufferPool,
   type ConnectionOptions,
-  defaultLimits,
+  DEFAULT_LIMITS,
   Http2Connection,
   Http2Counters,
   type Http2Limits,
@@ -14,7 +14,7 @@ import {
 
 export function connectionOptions(limits: Partial<Http2Limits> = {}): ConnectionOptions {
   return {
-    limits: { ...defaultLimits, ...limits },
+    limits: { ...DEFAULT_LIMITS, ...limits },
     counters: new Http2Counters(),
     buffers: new BufferPool(),
     occupancy: new Occupancy(),

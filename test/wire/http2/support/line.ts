@@ -4,7 +4,7 @@ import {
   Http2Connection,
   type RequestHandler
 } from '../../../../src/wire/http2/index.js'
-import { preface } from '../../../../src/wire/http2/protocol.js'
+import { PREFACE } from '../../../../src/wire/http2/protocol.js'
 
 export interface SentFrame {
   readonly type: number
@@ -44,7 +44,7 @@ export class Line implements ByteSink {
   }
 
   greet(): this {
-    return this.give(preface, frame(4, 0, 0))
+    return this.give(PREFACE, frame(4, 0, 0))
   }
 
   give(...bytes: readonly Buffer[]): this {
