@@ -25,6 +25,7 @@ export function eventStoreMetrics(
         yield* storage(store, tags)
       }
       yield gauge('myelin.event.receiving', 'Transactions being received', budget.usedBytes, {}, 'bytes')
+      yield* indexes(eventStore)
       const { stats } = eventStore.checkpointer
       yield counter('myelin.checkpoint.count', 'Checkpoints written', stats.checkpoints)
       yield counter('myelin.checkpoint.failures', 'Checkpoints postponed', stats.failures)
@@ -71,6 +72,16 @@ function* oldNames({ stats }: ContextStore, tags: Tags): Iterable<Measurement> {
     yield counter(`${name}.rate.count`, `${what} appended since start`, rate.count, tags)
     yield* rates(`${name}.rate`, `${what} appended`, rate, tags)
   }
+}
+
+function* indexes({ indexMemory: { cache, stats } }: EventStore): Iterable<Measurement> {
+  const prefix = 'myelin.event.index'
+  yield gauge(`${prefix}.cache`, 'Cached positions of events', cache.bytes, {}, 'bytes')
+  yield counter(`${prefix}.cache.hits`, 'Aggregate reads with cached positions', stats.cacheHits)
+  yield counter(`${prefix}.cache.misses`, 'Aggregate reads that asked the state store', stats.cacheMisses)
+  yield gauge(`${prefix}.filter`, 'Filters of aggregates', stats.filterBytes, {}, 'bytes')
+  yield gauge(`${prefix}.filter.ready`, 'Contexts whose filter is complete', stats.filtersReady)
+  yield counter(`${prefix}.absent`, 'Searches for aggregates that do not exist', stats.searchesInVain)
 }
 
 function* storage(store: ContextStore, tags: Tags): Iterable<Measurement> {

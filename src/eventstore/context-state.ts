@@ -21,6 +21,7 @@ import {
 } from './entry.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
 import { addTransaction } from './index/index-loading.js'
+import type { IndexMemory } from './index/index-memory.js'
 import { KNOWN_AGGREGATES_MAX, openIndexed } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
 import type { CommittedEntry } from './ports.js'
@@ -43,6 +44,7 @@ export interface ContextStateOptions extends SegmentFlushOptions {
   readonly fs: FileSystem
   readonly store: KeyValueStore
   readonly cache: ReadCache
+  readonly indexMemory: IndexMemory
   /** Called when an event was scheduled, no matter which node received the request. */
   readonly onScheduled?: (dueMs: number) => void
   /** The notifier of the state that this one replaces, so that streams which wait there are woken by new events. */
@@ -165,6 +167,7 @@ export class ContextState {
 
   async close(): Promise<void> {
     this.tail.notify()
+    this.index.close()
     await this.#flush.close()
   }
 

@@ -1,6 +1,7 @@
 import type { Clock, Logger } from '../kernel/index.js'
 import type { FileSystem, KeyValueStore } from '../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
+import type { IndexMemoryOptions } from './index/index-memory.js'
 import type { Sequencer } from './ports.js'
 import type { TrackerOptions } from './read/event-tracker.js'
 
@@ -14,6 +15,7 @@ export interface EventStoreOptions {
   /** Size of a segment part. Only tests set it, because they have less data. It must not change for existing data of a context. */
   readonly partBytes?: number
   readonly readCacheBytesMax: number
+  readonly index?: IndexMemoryOptions
   readonly unwrittenBytesMax: number
   readonly limits: AppendLimits
   readonly tracker: TrackerOptions

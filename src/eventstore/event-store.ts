@@ -6,6 +6,7 @@ import { ContextDirectories } from './context-directories.js'
 import type { ContextStore } from './context-store.js'
 import { DiskGuard } from './disk-guard.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
+import { IndexMemory } from './index/index-memory.js'
 import type { OpenedGroup } from './ports.js'
 import { pairWithLog } from './recovery/log-pairing.js'
 import { RunningContext } from './running-context.js'
@@ -19,6 +20,7 @@ const OPENINGS_AT_ONCE = 8
 export class EventStore {
   readonly checkpointer: Checkpointer
   readonly cache: ReadCache
+  readonly indexMemory: IndexMemory
   readonly #open = new Map<string, RunningContext>()
   readonly #refused = new Map<string, { readonly group: number; readonly words: string }>()
   readonly #guard: DiskGuard
@@ -30,6 +32,7 @@ export class EventStore {
     private readonly ports: EventStorePorts
   ) {
     this.cache = new ReadCache({ bytesMax: options.readCacheBytesMax })
+    this.indexMemory = new IndexMemory(options.index)
     this.checkpointer = new Checkpointer({
       ...ports,
       chain: new CheckpointChain(Buffer.from([KeyKind.checkpoint])),
@@ -184,6 +187,7 @@ export class EventStore {
       store: this.options,
       ports: this.ports,
       cache: this.cache,
+      indexMemory: this.indexMemory,
       checkpointer: this.checkpointer,
       refuseWrites: () => this.#guard.refusal,
       purge: (keySpace: number) => this.#purge(keySpace),

@@ -5,6 +5,7 @@ import { ContextGroup } from './context-group.js'
 import { type ContextCheckpoint, ContextState } from './context-state.js'
 import { ContextStore } from './context-store.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
+import type { IndexMemory } from './index/index-memory.js'
 import type { LogPosition } from './ports.js'
 import { takeOverEvents } from './recovery/take-over.js'
 import { Scheduler } from './schedule/scheduler.js'
@@ -19,6 +20,7 @@ export interface RunningContextOptions {
   readonly store: EventStoreOptions
   readonly ports: EventStorePorts
   readonly cache: ReadCache
+  readonly indexMemory: IndexMemory
   readonly checkpointer: Checkpointer
   /** The reason why writes to all contexts are refused now; undefined when they are accepted. */
   readonly refuseWrites: () => string | undefined
@@ -87,6 +89,7 @@ export class RunningContext {
         name,
         directory,
         cache,
+        indexMemory: options.indexMemory,
         onScheduled: dueMs => context.#scheduler.consider(dueMs)
       },
       payload

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { AggregateIndex } from '../../src/eventstore/index/aggregate-index.js'
+import { IndexMemory } from '../../src/eventstore/index/index-memory.js'
 import {
   decodeMarker,
   decodeRun,
@@ -11,7 +12,10 @@ import {
 } from '../../src/eventstore/index/segment-index.js'
 import { TimeIndex } from '../../src/eventstore/index/time-index.js'
 import { aggregateBucket, contextBucket, encodeOrdered, KeyKind } from '../../src/eventstore/state/keys.js'
+import { silentLogger } from '../../src/kernel/index.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
+
+const CONTEXT = { name: 'default', keySpace: 1, indexMemory: new IndexMemory(), log: silentLogger }
 
 t.test('a run is the same after encoding and decoding', t => {
   const run = fc.record({
@@ -85,7 +89,7 @@ t.test(
     const store = new MemoryKeyValueStore()
     await store.open()
     const index = new AggregateIndex(
-      { keySpace: 1, store, knownMax: 10 },
+      { ...CONTEXT, store, knownMax: 10 },
       new SegmentIndex(0, NO_TIMESTAMP),
       false
     )
@@ -120,7 +124,7 @@ t.test(
     const store = new MemoryKeyValueStore()
     await store.open()
     const index = new AggregateIndex(
-      { keySpace: 1, store, knownMax: 10 },
+      { ...CONTEXT, store, knownMax: 10 },
       new SegmentIndex(0, NO_TIMESTAMP),
       false
     )
@@ -140,7 +144,7 @@ t.test('a load reads again when a checkpoint ends meanwhile', async t => {
   const store = new MemoryKeyValueStore()
   await store.open()
   const index = new AggregateIndex(
-    { keySpace: 1, store, knownMax: 10 },
+    { ...CONTEXT, store, knownMax: 10 },
     new SegmentIndex(0, NO_TIMESTAMP),
     true
   )
@@ -164,7 +168,7 @@ t.test('the number of aggregates kept in memory from the store is bounded', asyn
   const store = new MemoryKeyValueStore()
   await store.open()
   const index = new AggregateIndex(
-    { keySpace: 1, store, knownMax: 10 },
+    { ...CONTEXT, store, knownMax: 10 },
     new SegmentIndex(0, NO_TIMESTAMP),
     true
   )
@@ -185,7 +189,7 @@ t.test(
     const store = new MemoryKeyValueStore()
     await store.open()
     const index = new AggregateIndex(
-      { keySpace: 1, store, knownMax: 1 },
+      { ...CONTEXT, store, knownMax: 1 },
       new SegmentIndex(0, NO_TIMESTAMP),
       true
     )

@@ -1,23 +1,16 @@
 import assert from 'node:assert'
-import type { KeyValueStore } from '../../storage/index.js'
-import {
-  aggregateBucket,
-  contextBucket,
-  decodeOrdered,
-  encodeOrdered,
-  KeyKind,
-  prefixEnd
-} from '../state/keys.js'
-import { type AggregateRun, decodeRun, SegmentIndex } from './segment-index.js'
+import { AggregateFilter, type AggregateFilterOptions } from './aggregate-filter.js'
+import { type AggregateRun, SegmentIndex } from './segment-index.js'
+import { StoredIndex, type StoredIndexOptions } from './stored-index.js'
 
-export interface AggregateIndexOptions {
-  readonly keySpace: number
-  readonly store: KeyValueStore
+export interface AggregateIndexOptions extends StoredIndexOptions, AggregateFilterOptions {
   /** Maximum number of aggregates whose highest sequence number stays in memory after it was read from the store. */
   readonly knownMax: number
 }
 
 const NOTHING: ReadonlyMap<string, number> = new Map()
+/** Reading so many ids and adding them to the filter takes about two milliseconds. */
+const IDS_PER_SLICE = 500
 
 /**
  * Finds the events of each aggregate, by segment part. Checkpoints write the index of every complete part to the key-value store. Indexes
@@ -34,6 +27,8 @@ export class AggregateIndex {
   /** Highest sequence numbers that the next entry needs. They stay until an event is added, even when other caches drop them. */
   #prepared: ReadonlyMap<string, number> = NOTHING
   #forgotten = 0
+  readonly #stored: StoredIndex
+  readonly #filter: AggregateFilter
 
   constructor(
     private readonly options: AggregateIndexOptions,
@@ -42,6 +37,8 @@ export class AggregateIndex {
     private storeHasRuns: boolean
   ) {
     this.#active = active
+    this.#stored = new StoredIndex(options)
+    this.#filter = new AggregateFilter(options, () => this.#listIds([...this.#complete, this.#active]))
   }
 
   get active(): SegmentIndex {
@@ -57,6 +54,7 @@ export class AggregateIndex {
   highestSequence(aggregateId: string): number | undefined {
     const active = this.#active.highestSequence(aggregateId)
     if (active !== undefined) return active
+    if (this.#filter.hasNeverSeen(aggregateId)) return -1
     for (let i = this.#complete.length - 1; i >= 0; i--) {
       const highest = this.#complete[i]!.highestSequence(aggregateId)
       if (highest !== undefined) return highest
@@ -76,30 +74,34 @@ export class AggregateIndex {
       const generation = this.#forgotten
       const missing = aggregateIds.filter(id => this.highestSequence(id) === undefined)
       if (missing.length === 0) return
-      const bucket = contextBucket(KeyKind.highestSequence, this.options.keySpace)
-      const values = await this.options.store.getMany(
-        missing.map(id => Buffer.concat([bucket, Buffer.from(id, 'utf8')]))
-      )
+      const values = await this.#stored.highestSequences(missing)
       // During this read, a part may have moved from memory to the store. Then the values may be out of date.
       if (generation !== this.#forgotten) continue
       missing.forEach((id, i) => {
-        const value = values[i]
-        if (!this.#inMemory(id)) this.#known.set(id, value === undefined ? -1 : decodeOrdered(value))
+        if (values[i] === -1) this.#filter.searchedInVain()
+        if (!this.#inMemory(id)) this.#known.set(id, values[i]!)
       })
       return
     }
   }
 
   trim(): void {
+    const { knownMax } = this.options
+    if (this.#known.size <= knownMax) return
+    // Removes many at once, because each new iteration of a Map first steps over the entries that were deleted before.
+    const keep = knownMax - Math.floor(knownMax / 16)
     for (const id of this.#known.keys()) {
-      if (this.#known.size <= this.options.knownMax) return
+      if (this.#known.size <= keep) return
       this.#known.delete(id)
     }
   }
 
   add(aggregateId: string | undefined, sequenceNumber: number, timestampMs: number, position: number): void {
     this.#prepared = NOTHING
-    if (aggregateId !== undefined && !this.#active.has(aggregateId)) this.#known.delete(aggregateId)
+    if (aggregateId !== undefined && !this.#active.has(aggregateId)) {
+      this.#known.delete(aggregateId)
+      this.#filter.add(aggregateId)
+    }
     this.#active.add(aggregateId, sequenceNumber, timestampMs, position)
   }
 
@@ -122,6 +124,11 @@ export class AggregateIndex {
     this.#forgetWritten()
   }
 
+  /** Frees the memory of the filter for other contexts. */
+  close(): void {
+    this.#filter.close()
+  }
+
   /** Drops the indexes that the store has from memory, except those of the active segment. */
   #forgetWritten(): void {
     const written = this.#complete.slice(0, this.#written)
@@ -133,20 +140,25 @@ export class AggregateIndex {
     this.#forgotten++
   }
 
-  /** All runs that hold a sequence number of at least `from`, in order. */
+  /** All runs that hold a sequence number of at least `from`, and possibly earlier ones, in order. */
   async runs(aggregateId: string, from: number): Promise<AggregateRun[]> {
     const inMemory = this.#memoryRuns(aggregateId)
     const first = inMemory[0]
     if (!this.storeHasRuns || (first !== undefined && first.firstSequence <= from)) return inMemory
-    const bucket = aggregateBucket(KeyKind.aggregateRun, this.options.keySpace, aggregateId)
-    const lt = first === undefined ? prefixEnd(bucket) : Buffer.concat([bucket, encodeOrdered(first.part)])
-    const stored: AggregateRun[] = []
-    for await (const [key, value] of this.options.store.iterate({ gte: bucket, lt, reverse: true })) {
-      const run = decodeRun(decodeOrdered(key, bucket.length), value)
-      stored.unshift(run)
-      if (run.firstSequence <= from) break
-    }
+    const oldestInMemory = this.#complete[0] ?? this.#active
+    const stored = await this.#stored.runs(aggregateId, from, oldestInMemory.part)
+    if (stored.length === 0 && first === undefined) this.#filter.searchedInVain()
     return [...stored, ...inMemory]
+  }
+
+  /** Holds on to the parts, because a checkpoint may move them to keys that the listing of the store has already passed. */
+  async *#listIds(inMemory: SegmentIndex[]): AsyncGenerator<string[]> {
+    const slice: string[] = []
+    while (inMemory.length > 0) {
+      for (const [id] of inMemory.pop()!.runs()) if (slice.push(id) === IDS_PER_SLICE) yield slice.splice(0)
+    }
+    yield slice
+    yield* this.#stored.aggregateIds(IDS_PER_SLICE)
   }
 
   /** Keeps the sequence numbers for the next entry. Returns false when one of them must be loaded first. */

@@ -16,6 +16,7 @@ import {
   readParts,
   rebuildMissing
 } from './index-loading.js'
+import type { IndexMemory } from './index-memory.js'
 import { NO_TIMESTAMP, type PartMarker, SegmentIndex } from './segment-index.js'
 import { TimeIndex } from './time-index.js'
 
@@ -24,6 +25,7 @@ export const KNOWN_AGGREGATES_MAX = 100_000
 interface Options extends EventSegmentsOptions {
   readonly name: string
   readonly store: KeyValueStore
+  readonly indexMemory: IndexMemory
 }
 
 interface Stored {
@@ -69,7 +71,7 @@ async function open(
   const markers = stored.markers.filter(marker => marker.part < part)
   const times = new TimeIndex(markers)
   const index = new AggregateIndex(
-    { keySpace, store: options.store, knownMax: KNOWN_AGGREGATES_MAX },
+    { ...options, keySpace, knownMax: KNOWN_AGGREGATES_MAX },
     new SegmentIndex(part, times.timestampMaxMs ?? NO_TIMESTAMP, segment),
     markers.length > 0
   )

@@ -9,6 +9,15 @@ export interface AggregateRun {
   readonly part: number
   readonly firstSequence: number
   readonly positions: readonly number[]
+  /** Set by readers. It lasts as long as the run is cached. */
+  lastRead?: RunRead
+}
+
+/** Which `positions` of a run were read (`to` is exclusive), and at what monotonic time. */
+export interface RunRead {
+  readonly from: number
+  readonly to: number
+  readonly atMs: number
 }
 
 interface MutableRun {

@@ -1,6 +1,6 @@
 import { ServerError } from '../../wire/index.js'
 import type { ContextState } from '../context-state.js'
-import type { AggregateRun } from '../index/segment-index.js'
+import type { AggregateRun, RunRead } from '../index/segment-index.js'
 
 /** EventStore.ListAggregateEvents */
 export interface AggregateEventsRequest {
@@ -20,6 +20,8 @@ export interface AggregateRequest {
 }
 
 const EVENTS_PER_READ = 128
+/** For so long after a read, its events are taken to be in the page cache of the operating system. */
+const PAGE_CACHE_MS = 60_000
 
 /** An aggregate's events in sequence order, in pieces that a slow caller may take one at a time (EventStore.ListAggregateEvents). */
 export async function* readAggregateEvents(
@@ -37,14 +39,23 @@ export async function* readAggregateEvents(
     let i = Math.max(0, from - run.firstSequence)
     if (i >= end) continue
     expected = assertContiguous(aggregateId, expected, run, i)
+    const read = { from: i, to: end, atMs: state.options.clock.monotonicMs() }
     while (i < end) {
       const next = Math.min(i + EVENTS_PER_READ, end)
-      const events = state.segments.eventsAt(run.part, run.positions, i, next)
+      const events = repeatsLastRead(run, read)
+        ? state.segments.eventsAgainAt(run.part, run.positions.slice(i, next))
+        : state.segments.eventsAt(run.part, run.positions, i, next)
       yield events instanceof Promise ? await events : events
       expected += next - i
       i = next
     }
+    run.lastRead = read
   }
+}
+
+function repeatsLastRead({ lastRead }: AggregateRun, { from, to, atMs }: RunRead): boolean {
+  if (lastRead === undefined) return false
+  return lastRead.from <= from && to <= lastRead.to && atMs - lastRead.atMs <= PAGE_CACHE_MS
 }
 
 function assertContiguous(aggregateId: string, expected: number, run: AggregateRun, offset: number): number {

@@ -214,6 +214,11 @@ export class EventSegments {
     return this.#points.eventsAt(this.#list.ofToken(token), positions.slice(from, to))
   }
 
+  /** Like `eventsAt`, for events that were read a moment ago. They are in the page cache, so they need not go through the thread pool. */
+  eventsAgainAt(token: number, positions: readonly number[]): Buffer[] | Promise<Buffer[]> {
+    return this.#points.eventsAt(this.#list.ofToken(token), positions, true)
+  }
+
   /** Reads and verifies a full segment, record by record. */
   async scan(segment: number, visit: TransactionVisitor): Promise<void> {
     const found = this.#find(segment)

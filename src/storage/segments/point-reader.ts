@@ -27,7 +27,7 @@ interface Span {
 /**
  * Reads single events by position, for aggregates. A read from the page cache costs 2–3 µs with a blocking call and 25 µs through the
  * thread pool. So segments that this process wrote or scanned are read with blocking calls. Older ones may be on a slow disk, so they are
- * read through the pool.
+ * read through the pool, unless the same events were just read.
  */
 export class PointReader {
   constructor(
@@ -35,7 +35,11 @@ export class PointReader {
     private readonly tail: EventTail
   ) {}
 
-  eventsAt(segment: Segment, positions: readonly number[]): Buffer[] | Promise<Buffer[]> {
+  eventsAt(
+    segment: Segment,
+    positions: readonly number[],
+    wereJustRead = false
+  ): Buffer[] | Promise<Buffer[]> {
     const events = new Array<Buffer>(positions.length)
     // Events before `limit` are in the file. Later ones may not be there yet, and are taken from the tail.
     const limit = this.tail.firstPosition(segment) ?? segment.dataLength
@@ -44,7 +48,8 @@ export class PointReader {
     const reading = new SpanReading(this.blocks, segment, limit, positions, events)
     const spans = this.#plan(segment, limit, positions.slice(0, inFile), events)
     if (spans.length === 0) return events
-    return isSmall(segment, spans) && reading.now(spans) ? events : reading.inPool(spans)
+    const isInPageCache = wereJustRead || spans[0]!.start >= segment.recentFrom
+    return isInPageCache && isSmall(spans) && reading.now(spans) ? events : reading.inPool(spans)
   }
 
   /** Takes the events that are in the tail. Returns how many of the positions lie before it. */
@@ -144,8 +149,8 @@ function joins(span: Span, position: number, end: number): boolean {
   return position - span.end <= GAP_BYTES_MAX - GUESS_BYTES && end - span.start <= SPAN_BYTES_MAX
 }
 
-function isSmall(segment: Segment, spans: readonly Span[]): boolean {
-  if (spans[0]!.start < segment.recentFrom || spans.length > SPANS_NOW_MAX) return false
+function isSmall(spans: readonly Span[]): boolean {
+  if (spans.length > SPANS_NOW_MAX) return false
   let bytes = 0
   for (const span of spans) bytes += span.end - span.start
   return bytes <= BYTES_NOW_MAX

@@ -91,6 +91,18 @@ export const ownProperties = group('Myelin', 'myelin', [
       min: 0
     }
   ),
+  dataSize(
+    '.event.index-cache-size',
+    '32MB',
+    'Memory for caching where the older events of aggregates are, for all contexts together; 0: no cache.',
+    { min: 0 }
+  ),
+  dataSize(
+    '.event.aggregate-filter-size',
+    '64MB',
+    'Most memory for the filters that tell that an aggregate is new, for all contexts together. An aggregate takes 2 to 4 bytes; 0: no filters.',
+    { min: 0 }
+  ),
   dataSize('.event.tail-cache-size', '4MB', 'Memory for caching the newest events of a context.', { min: 0 }),
   flag(
     '.event.take-over-unknown',

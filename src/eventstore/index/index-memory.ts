@@ -1,0 +1,40 @@
+import { RunCache } from './run-cache.js'
+
+export interface IndexMemoryOptions {
+  /** myelin.event.index-cache-size. Default 32 MiB. */
+  readonly cacheBytesMax?: number
+  /** myelin.event.aggregate-filter-size. Default 64 MiB. */
+  readonly filterBytesMax?: number
+  /** A context builds its filter after it has searched the store in vain for so many aggregates. Default 256. */
+  readonly searchesBeforeFilter?: number
+}
+
+/** The memory that the aggregate indexes of all contexts of a node share. Nothing is allocated before it is needed. */
+export class IndexMemory {
+  readonly cache: RunCache
+  readonly filterBytesMax: number
+  readonly searchesBeforeFilter: number
+  readonly stats = {
+    cacheHits: 0,
+    cacheMisses: 0,
+    filterBytes: 0,
+    /** Filters that are complete and answer. */
+    filtersReady: 0,
+    /** Aggregates that the store was asked for and did not have. A filter saves nearly all of these searches. */
+    searchesInVain: 0
+  }
+  #turn: Promise<unknown> = Promise.resolve()
+
+  constructor(options: IndexMemoryOptions = {}) {
+    this.cache = new RunCache(options.cacheBytesMax ?? 32 * 1024 * 1024)
+    this.filterBytesMax = options.filterBytesMax ?? 64 * 1024 * 1024
+    this.searchesBeforeFilter = options.searchesBeforeFilter ?? 256
+  }
+
+  /** Runs a step of building a filter. The contexts take turns, and client calls are served between any two steps. */
+  inTurn<T>(step: () => Promise<T>): Promise<T> {
+    const result = this.#turn.then(() => new Promise(resolve => setImmediate(resolve))).then(step)
+    this.#turn = Promise.allSettled([result])
+    return result
+  }
+}

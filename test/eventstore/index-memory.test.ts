@@ -1,0 +1,135 @@
+import t from 'tap'
+import { AggregateIndex } from '../../src/eventstore/index/aggregate-index.js'
+import { BloomFilter } from '../../src/eventstore/index/bloom-filter.js'
+import { writeIndexes } from '../../src/eventstore/index/index-changes.js'
+import { IndexMemory } from '../../src/eventstore/index/index-memory.js'
+import { NO_TIMESTAMP, SegmentIndex } from '../../src/eventstore/index/segment-index.js'
+import { type Logger, silentLogger } from '../../src/kernel/index.js'
+import { MemoryKeyValueStore } from '../../src/storage/index.js'
+import { eventually } from '../plugins/grpc/fixture.js'
+
+const ids = (prefix: string, count: number) => Array.from({ length: count }, (_, i) => `${prefix}-${i}`)
+
+/** An index whose aggregates are only in the store. */
+async function context(indexMemory: IndexMemory, stored: readonly string[]) {
+  const store = new MemoryKeyValueStore()
+  await store.open()
+  const warnings: string[] = []
+  const log: Logger = Object.create(silentLogger, {
+    warn: { value: (_: object, message: string) => warnings.push(message) }
+  })
+  const options = { name: 'orders', keySpace: 1, store, indexMemory, log, knownMax: 10 }
+  const index = new AggregateIndex(options, new SegmentIndex(0, NO_TIMESTAMP), false)
+  const add = (added: readonly string[]) => {
+    for (const [position, id] of added.entries()) index.add(id, 0, 1, position)
+  }
+  const checkpoint = async () => {
+    index.roll(index.active.part + 1)
+    await writeIndexes(store, 1, index.pending)
+    index.written(1)
+  }
+  const takenForNew = (asked: readonly string[]) =>
+    asked.filter(id => index.highestSequence(id) === -1).length
+  add(stored)
+  await checkpoint()
+  return { index, store, warnings, add, checkpoint, takenForNew }
+}
+
+const ready = ({ stats }: IndexMemory) => eventually(() => stats.filtersReady === 1, 'the filter is complete')
+
+t.test('a Bloom filter has every added id and few others, in at most 4 bytes for each', async t => {
+  const filter = new BloomFilter()
+  const all = ids('order', 100_000)
+  const added = all.slice(0, 70_000)
+  for (const id of added) filter.add(id, Number.POSITIVE_INFINITY)
+  t.ok(added.every(id => filter.mayHave(id)))
+  t.ok(all.slice(70_000).filter(id => filter.mayHave(id)).length < 300)
+  t.ok(filter.bytes <= 4 * added.length)
+})
+
+t.test(
+  'a filter is built only when new aggregates come, and then answers for nearly all of them',
+  async t => {
+    const memory = new IndexMemory()
+    const stored = ['', ...ids('old', 1700)]
+    const { index, takenForNew } = await context(memory, stored)
+    await index.load([...stored, ...ids('new', 255)])
+    for (let step = 0; step < 10; step++) await memory.inTurn(async () => {})
+    t.match(memory.stats, { filterBytes: 0, searchesInVain: 255 })
+    await index.runs('one more', 0)
+    await ready(memory)
+    t.equal(takenForNew(stored), 0)
+    t.ok(takenForNew(ids('newer', 1000)) > 990)
+  }
+)
+
+t.test('a checkpoint at any step of the build hides no aggregate from the filter', async t => {
+  const [before, during, stored] = [ids('a', 600), ids('b', 20), ids('c', 1100)]
+  const all = [...before, ...during, ...stored]
+  for (let steps = 0; steps < 16; steps++) {
+    const memory = new IndexMemory({ searchesBeforeFilter: 1 })
+    const { index, add, checkpoint, takenForNew } = await context(memory, stored)
+    add(before)
+    await index.load(['new'])
+    for (let step = 0; step < steps; step++) await memory.inTurn(async () => {})
+    add(during)
+    await checkpoint()
+    t.equal(takenForNew(all), 0, `after ${steps} steps`)
+    await ready(memory)
+    t.equal(takenForNew(all), 0)
+  }
+})
+
+t.test('a filter that outgrows the shared memory is dropped with a warning, and the others stay', async t => {
+  const memory = new IndexMemory({ searchesBeforeFilter: 1, filterBytesMax: 3072 })
+  const small = await context(memory, ids('a', 10))
+  await small.index.load(['new'])
+  await ready(memory)
+  const large = await context(memory, ids('b', 1200))
+  await large.index.load(['new'])
+  await eventually(() => large.warnings.length > 0, 'the warning')
+  t.match(large.warnings, [/raise myelin.event.aggregate-filter-size/])
+  t.equal(large.takenForNew(ids('b', 1200)), 0)
+  t.match(memory.stats, { filterBytes: 1024, filtersReady: 1 })
+  small.add(ids('c', 2000))
+  await small.checkpoint()
+  t.equal(small.takenForNew(ids('c', 2000)), 0, 'a complete filter is dropped too')
+  t.equal(small.warnings.length, 1)
+  t.match(memory.stats, { filterBytes: 0, filtersReady: 0 })
+})
+
+t.test('a filter never answers when its build failed or its context was closed', async t => {
+  for (const closed of ['store', 'index'] as const) {
+    const memory = new IndexMemory({ searchesBeforeFilter: 1 })
+    const built = await context(memory, ids('a', 2000))
+    await built.index.load(['new'])
+    for (let step = 0; step < 10 && memory.stats.filterBytes === 0; step++)
+      await memory.inTurn(async () => {})
+    await built[closed].close()
+    for (let step = 0; step < 20; step++) await memory.inTurn(async () => {})
+    t.equal(built.takenForNew(ids('a', 2000)), 0)
+    t.match(memory.stats, { filterBytes: 0, filtersReady: 0 })
+    t.equal(built.warnings.length, closed === 'store' ? 1 : 0)
+  }
+})
+
+t.test('the cache keeps within its bytes, and keeps an aggregate that is read all the time', async t => {
+  const memory = new IndexMemory({ cacheBytesMax: 10_000 })
+  const { index } = await context(memory, ['busy', ...ids('a', 200), ...new Array(2000).fill('long')])
+  let bytesMax = 0
+  for (const id of ['long', ...ids('a', 200), 'a-0', 'long']) {
+    await index.runs('busy', 0)
+    await index.runs(id, 0)
+    bytesMax = Math.max(bytesMax, memory.cache.bytes)
+  }
+  t.ok(bytesMax > 9000 && bytesMax <= 10_000, `${bytesMax} bytes`)
+  t.match(memory.stats, { cacheHits: 202, cacheMisses: 204 })
+})
+
+t.test('contexts with the same aggregate id do not get the runs of each other', async t => {
+  const memory = new IndexMemory()
+  const one = await context(memory, ['a'])
+  const other = await context(memory, ['b', 'a'])
+  t.match(await one.index.runs('a', 0), [{ positions: [0] }])
+  t.match(await other.index.runs('a', 0), [{ positions: [1] }])
+})

@@ -1,0 +1,187 @@
+import assert from 'node:assert/strict'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import t from 'tap'
+import { KeyKind } from '../../src/eventstore/state/keys.js'
+import { purgeRange } from '../../src/eventstore/state/purge.js'
+import type { KeyRange } from '../../src/storage/index.js'
+import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
+import { eventually } from '../plugins/grpc/fixture.js'
+import { event } from './store-fixture.js'
+import { GroupHistory, Member, move } from './transfer-fixture.js'
+import { disk } from './transfer-pair.js'
+
+const SEEDS = process.env.CI_FULL === '1' ? 200 : 4
+const SIZES = { segmentBytesMax: 2048, partBytes: 512, tailBytesMax: 256 }
+const NAMES = ['order-', 'größe-', '\u{1F600}', '\u0000', '\uFFFD']
+
+/** Answers late, with the data as of the call, so that appends and checkpoints happen during a search. */
+class SlowStore extends CrashingKeyValueStore {
+  override iterate(range: KeyRange) {
+    const entries = super.iterate(range)
+    return (async function* () {
+      for await (const entry of entries) {
+        await nextTurn()
+        yield entry
+      }
+    })()
+  }
+}
+
+/** A member with cache and filter, and a plain map of what it must answer. */
+class Trial {
+  readonly #history = new GroupHistory()
+  readonly #store = new SlowStore()
+  readonly #events = new Map<string, Buffer[]>()
+  readonly #random: SeededRandom
+  readonly #fs: FaultyFileSystem
+  member!: Member
+
+  constructor(seed: number) {
+    this.#random = new SeededRandom(seed)
+    this.#fs = new FaultyFileSystem({ seed })
+  }
+
+  async open(): Promise<void> {
+    const event = {
+      ...SIZES,
+      index: { searchesBeforeFilter: 1 + this.#random.below(4), cacheBytesMax: 100_000 }
+    }
+    const known = this.#history.lastIndex
+    this.member = await Member.open(
+      disk(this.#history, { fs: this.#fs.attach(), store: this.#store, known, event })
+    )
+  }
+
+  async restart(): Promise<void> {
+    await this.member.close()
+    await this.open()
+  }
+
+  async crash(): Promise<void> {
+    await this.member.store.state.flush()
+    this.#fs.crash()
+    this.#store.crash(this.#random)
+    await this.open()
+  }
+
+  async loseIndexes(): Promise<void> {
+    await this.member.close()
+    await this.#store.open()
+    for (const kind of [
+      KeyKind.aggregateRun,
+      KeyKind.highestSequence,
+      KeyKind.partMarker,
+      KeyKind.segmentPart
+    ])
+      await purgeRange(this.#store, Buffer.of(kind), Buffer.of(kind + 1))
+    await this.#store.close()
+    await this.open()
+  }
+
+  /** The sender has neither cache nor filter, and stores aggregates that the receiver's filter has never seen. */
+  async receiveState(): Promise<void> {
+    const event = { ...SIZES, index: { cacheBytesMax: 0, filterBytesMax: 0 } }
+    const sender = await Member.open(disk(this.#history, { known: this.#history.lastIndex, event }))
+    for (let i = 0; i < 40; i++) await this.#append(sender)
+    await move(sender, this.member)
+    await sender.close()
+  }
+
+  /** Appends, while reads and checkpoints run. */
+  async work(): Promise<void> {
+    const running: Promise<void>[] = []
+    for (let i = 0; i < 60; i++) {
+      await this.#append(this.member)
+      running.push(this.#read(this.#anyId()))
+      if (this.#random.chance(0.2)) running.push(this.member.checkpoint())
+      if (this.#random.chance(0.3)) await nextTurn()
+    }
+    await Promise.all(running)
+  }
+
+  async verify(): Promise<void> {
+    const { store, eventStore } = this.member
+    for (let i = 0; i < 4; i++) assert.equal(await store.highestSequence(`absent-${i}`), -1)
+    await eventually(() => eventStore.indexMemory.stats.filtersReady === 1, 'the filter is complete')
+    for (const [id, events] of this.#events) {
+      await assert.rejects(store.append([event(id, 0)]), { code: 'AXONIQ-2000' })
+      assert.equal(await store.highestSequence(id), events.length - 1)
+      await this.#read(id)
+      await this.#read(id)
+    }
+  }
+
+  async #append({ store }: Member): Promise<void> {
+    const id = this.#anyId()
+    const events = this.#events.get(id) ?? []
+    await store.append([event(id, events.length)])
+    this.#events.set(id, [...events, event(id, events.length)])
+  }
+
+  async #read(aggregateId: string): Promise<void> {
+    const confirmed = this.#events.get(aggregateId) ?? []
+    const initialSequence = this.#random.below(confirmed.length + 1)
+    const request = { aggregateId, initialSequence, maxSequence: 0, allowSnapshots: false }
+    const read: Buffer[] = []
+    for await (const events of this.member.store.aggregateEvents(request)) read.push(...events)
+    assert(initialSequence + read.length >= confirmed.length, `events of ${aggregateId} are missing`)
+    assert.deepEqual(
+      read,
+      read.map((_, i) => event(aggregateId, initialSequence + i))
+    )
+  }
+
+  #anyId(): string {
+    const n = this.#random.below(this.#random.chance(0.6) ? 6 : 1000)
+    return `${NAMES[n % NAMES.length]}${n}`
+  }
+}
+
+for (const incident of ['restart', 'crash', 'loseIndexes', 'receiveState'] as const) {
+  t.test(
+    `no aggregate is taken for new, and no read lacks an event: ${incident}`,
+    { timeout: 600_000 },
+    async t => {
+      for (let seed = 1; seed <= SEEDS; seed++) {
+        const trial = new Trial(seed)
+        await trial.open()
+        await trial.work()
+        for (let round = 0; round < 2; round++) {
+          await trial[incident]()
+          await trial.work()
+          await trial.verify()
+        }
+        await trial.member.close()
+        const { cacheHits, filterBytes } = trial.member.eventStore.indexMemory.stats
+        t.ok(
+          cacheHits > 0 && filterBytes === 0,
+          `seed ${seed}: the cache was used, and all filters are freed`
+        )
+      }
+    }
+  )
+}
+
+t.test('old events are read with blocking calls only if the same ones were read within a minute', async t => {
+  const options = disk(new GroupHistory(), { event: { ...SIZES, partBytes: 4096 } })
+  const writer = await Member.open(options)
+  await writer.store.append([event('a', 0), event('a', 1), event('a', 2)])
+  for (let i = 0; i < 100; i++) await writer.store.append([event('b', i)])
+  await writer.close()
+  const member = await Member.open({ ...options, known: options.history.lastIndex })
+  t.teardown(() => member.close())
+  const { files } = member.eventStore.cache
+  const blockingReads = t.capture(files, 'readNow', files.readNow)
+  const blocks = async (initialSequence: number, maxSequence: number) => {
+    const request = { aggregateId: 'a', initialSequence, maxSequence, allowSnapshots: false }
+    for await (const events of member.store.aggregateEvents(request))
+      t.equal(events.length, maxSequence - initialSequence + 1)
+    return blockingReads().length > 0
+  }
+  t.notOk(await blocks(0, 1), 'the first read')
+  t.ok(await blocks(0, 1), 'the same events')
+  t.notOk(await blocks(1, 2), 'a later event')
+  t.notOk(await blocks(0, 2), 'an earlier event')
+  member.clock.advance(60_001)
+  t.notOk(await blocks(0, 2), 'after a minute')
+})
