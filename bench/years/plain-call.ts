@@ -1,0 +1,35 @@
+import { once } from 'node:events'
+import type { ClientHttp2Session } from 'node:http2'
+
+const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
+const PREFIX_BYTES = 5
+
+/** A message with the prefix that gRPC gives it. */
+export function framed(message: Buffer): Buffer {
+  const frame = Buffer.concat([Buffer.alloc(PREFIX_BYTES), message])
+  frame.writeUInt32BE(message.length, 1)
+  return frame
+}
+
+/**
+ * Calls a method of the event store with framed messages, and returns the number of messages in the answer. Uses plain HTTP/2, because a
+ * gRPC library would take several times as long as the server for millions of events. Throws unless the status is OK.
+ */
+export async function plainCall(session: ClientHttp2Session, method: string, body: Buffer): Promise<number> {
+  const call = session.request({
+    ':method': 'POST',
+    ':path': `${SERVICE}/${method}`,
+    'content-type': 'application/grpc',
+    te: 'trailers'
+  })
+  const headers: Record<string, unknown> = {}
+  const chunks: Buffer[] = []
+  for (const name of ['response', 'trailers']) call.on(name, fields => Object.assign(headers, fields))
+  call.on('data', (chunk: Buffer) => chunks.push(chunk))
+  await once(call.end(body), 'close')
+  if (headers['grpc-status'] !== '0') throw new Error(`${method} failed: ${headers['grpc-message']}`)
+  const answer = Buffer.concat(chunks)
+  let messages = 0
+  for (let at = 0; at < answer.length; at += PREFIX_BYTES + answer.readUInt32BE(at + 1)) messages++
+  return messages
+}
