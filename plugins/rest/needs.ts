@@ -3,6 +3,8 @@ import type { Operation } from '../../src/wire/index.js'
 declare module 'fastify' {
   interface FastifyContextConfig {
     readonly operation?: Operation
+    /** The operation is needed only by browsers: the route gives no data to other callers. */
+    readonly isPage?: boolean
   }
 }
 

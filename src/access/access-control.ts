@@ -12,6 +12,7 @@ import { NAME_CHARACTERS_MAX } from './access-change.js'
 import type { AccessState } from './access-records.js'
 import { Attempts } from './attempts.js'
 import { allows } from './grants.js'
+import { GuessedNames } from './guessed-names.js'
 import { type FixedToken, KnownCallers } from './known-callers.js'
 import { LoginMemory } from './login-memory.js'
 import { networkOf } from './network-of.js'
@@ -30,6 +31,7 @@ export interface AccessControlOptions {
   readonly audit: Logger
 }
 
+/** The tag of the metric of refusals, and the `cause` of their errors. */
 export type RefusalReason =
   | 'no token'
   | 'unknown token'
@@ -41,6 +43,7 @@ export type RefusalReason =
 export class AccessControl implements AccessGate {
   readonly refusals = new Map<RefusalReason, number>()
   readonly #attempts: Attempts
+  readonly #names: GuessedNames
   readonly #held = new Set<HeldCall>()
   /** Limits the log lines for unknown callers, separately, so that these cannot use up the lines for known ones. */
   readonly #strangers: RefusalLines
@@ -53,6 +56,7 @@ export class AccessControl implements AccessGate {
 
   constructor(private readonly options: AccessControlOptions) {
     this.#attempts = new Attempts(options.clock)
+    this.#names = new GuessedNames(options.clock)
     this.#strangers = new RefusalLines(options.clock)
     this.#lacking = new RefusalLines(options.clock)
     this.#logins = new LoginMemory(options.clock, options.loginTtlMs)
@@ -90,27 +94,30 @@ export class AccessControl implements AccessGate {
     if (name.length > NAME_CHARACTERS_MAX)
       throw this.#refuse('wrong password', { from }, 'User name or password is wrong')
     const user = this.#callers().user(name)
-    if (user !== undefined && this.#logins.knows(name, password, user.shown)) return user
     // Counted by network, so that guesses from another network do not lock the user out.
     const network = networkOf(from)
-    const keys = [`from ${network}`, `user ${name} from ${network}`]
+    const key = `${name} from ${network}`
     const refuseHaste = () => {
-      const waitMs = this.#attempts.waitMs(...keys)
+      const waitMs = Math.max(this.#attempts.waitMs(key), this.#names.waitMs(network, key))
       if (waitMs <= 0) return
       const message = `Too many logins from ${from} have failed: try again in ${Math.ceil(waitMs / 1000)} s`
       throw this.#refuse('too many attempts', { user: name, from }, message)
     }
+    // This comes first, because a remembered password could otherwise be guessed at full speed.
     refuseHaste()
+    if (user !== undefined && this.#logins.knows(key, password, user.shown)) return user
     const isRight = await this.options.passwords.verify(password, user?.shown)
     // Checked again after the wait: otherwise an attacker could test many passwords at the same time.
     refuseHaste()
     if (isRight) {
-      this.#attempts.succeeded(...keys)
-      this.#logins.remember(name, password, user!.shown!)
+      this.#attempts.succeeded(key)
+      this.#names.succeeded(network, key)
+      this.#logins.remember(key, password, user!.shown!)
       this.options.audit.info({ from }, `[${name}] logged in`)
       return user!
     }
-    this.#attempts.failed(...keys)
+    this.#attempts.failed(key)
+    this.#names.failed(network, key)
     throw this.#refuse('wrong password', { user: name, from }, 'User name or password is wrong')
   }
 
@@ -173,6 +180,6 @@ export class AccessControl implements AccessGate {
     const { user = '<anonymous>', from } = fields
     const line = from === undefined ? this.#lacking.next(user) : this.#strangers.next(networkOf(from))
     if (line !== undefined) this.options.audit.warn({ ...fields, ...line }, `[${user}] refused: ${reason}`)
-    return new ServerError(code, message)
+    return new ServerError(code, message, { cause: reason })
   }
 }

@@ -5,7 +5,7 @@ const FREE_FAILURES = 5
 const FIRST_WAIT_MS = 1_000
 const WAIT_MS_MAX = 60_000
 /** The failures of a key are forgotten when there was no further one for this long. */
-const FORGET_MS = 15 * 60_000
+export const FORGET_MS = 15 * 60_000
 const KEYS_MAX = 10_000
 
 interface Failures {
@@ -13,7 +13,7 @@ interface Failures {
   readonly lastMs: number
 }
 
-/** Counts failed logins by key: network, or user and network. Each further failure doubles the wait before the next attempt. */
+/** Counts failed logins by key. Each further failure doubles the wait before the next attempt. */
 export class Attempts {
   /** Sorted by the time of the last failure. */
   readonly #failures = new Map<string, Failures>()
@@ -49,12 +49,18 @@ export class Attempts {
 
   #untilMs(key: string): number {
     const found = this.#find(key)
-    if (found === undefined || found.count <= FREE_FAILURES) return 0
-    return found.lastMs + Math.min(WAIT_MS_MAX, FIRST_WAIT_MS * 2 ** (found.count - FREE_FAILURES - 1))
+    return found === undefined ? 0 : found.lastMs + waitMsAfter(found.count)
   }
 
   #find(key: string): Failures | undefined {
     const found = this.#failures.get(key)
     return found !== undefined && this.clock.monotonicMs() - found.lastMs < FORGET_MS ? found : undefined
   }
+}
+
+/** How long the next attempt has to wait after this many failures. */
+export function waitMsAfter(failures: number): number {
+  return failures <= FREE_FAILURES
+    ? 0
+    : Math.min(WAIT_MS_MAX, FIRST_WAIT_MS * 2 ** (failures - FREE_FAILURES - 1))
 }

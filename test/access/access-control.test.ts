@@ -118,7 +118,19 @@ t.test('users log in with their password, and wrong passwords delay further atte
   )
   change({ kind: 'saveUser', user: { ...user, password } })
   for (let i = 0; i < 6; i++) await t.rejects(control.login('ann', 'wrong', 'there'), { message: /wrong/ })
-  await t.rejects(control.login('bob', 'secret', 'there'), { message: /try again in 1 s/ })
+  await t.rejects(control.login('ann', 'secret', 'there'), { message: /try again in 1 s/ })
+  change({ kind: 'saveUser', user: { name: 'bob', password, grants: [] } })
+  t.equal(
+    (await control.login('bob', 'secret', 'there')).name,
+    'bob',
+    'other names at the address do not wait'
+  )
+  for (const name of 'cdefg') await t.rejects(control.login(name, 'wrong', 'there'), { message: /wrong/ })
+  await t.rejects(
+    control.login('bob', 'secret', 'there'),
+    { message: /try again in 1 s/ },
+    'after many names all wait, also with a remembered password'
+  )
   t.equal(
     (await control.login('ann', 'secret', 'here')).name,
     'ann',

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { Attempts } from '../../src/access/attempts.js'
+import { GuessedNames } from '../../src/access/guessed-names.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 t.test('after repeated failures the waiting time doubles with each attempt', async t => {
@@ -28,4 +29,23 @@ t.test('at most 10,000 callers with failures are remembered, and only for a limi
   clock.advance(16 * 60_000)
   attempts.failed('from last')
   t.equal(attempts.size, 1)
+})
+
+t.test('names that fail again and again share one wait, which does not hold up other names', async t => {
+  const clock = new ManualClock()
+  const names = new GuessedNames(clock)
+  for (let i = 0; i < 20; i++) names.failed('proxy', `user-${i}`)
+  names.succeeded('proxy', 'ann')
+  t.equal(names.waitMs('proxy', 'bob'), 60_000, 'the login of another user does not end the wait')
+  t.equal(names.waitMs('elsewhere', 'bob'), 0)
+  clock.advance(60_000)
+  names.failed('proxy', 'user-19')
+  t.same([names.waitMs('proxy', 'user-18'), names.waitMs('proxy', 'bob')], [60_000, 0])
+  for (let i = 0; i < 20; i++) names.succeeded('proxy', `user-${i}`)
+  t.equal(names.waitMs('proxy', 'user-18'), 0, 'names that were only mistyped do not count')
+  for (let i = 0; i < 10_100; i++) names.failed(`network ${i}`, 'ann')
+  t.equal(names.size, 10_000)
+  clock.advance(16 * 60_000)
+  names.failed('last', 'ann')
+  t.equal(names.size, 1)
 })

@@ -36,7 +36,7 @@ export function guard(app: FastifyInstance, parts: GuardParts): void {
   app.decorateRequest('rights', undefined)
   app.addHook('onRequest', async (request, reply) => {
     const operation = request.routeOptions.config?.operation ?? 'AUTHENTICATED'
-    if (operation === 'OPEN') {
+    if (operation === 'OPEN' || (isPage(request) && !isBrowser(request))) {
       request.rights = known(request, parts)
       return undefined
     }
@@ -103,10 +103,13 @@ function lastingIdentity(
   }
 }
 
+function isPage({ routeOptions }: FastifyRequest): boolean {
+  return routeOptions.config?.isPage === true
+}
+
 /** Redirects browsers from the overview page to the login. Other requests get a 401, for which browsers ask for name and password. */
 function sendAway(request: FastifyRequest, reply: FastifyReply, wrong?: string): FastifyReply {
-  const isPage = request.routeOptions.url?.endsWith('/') === true
-  if (isPage && isBrowser(request)) return reply.redirect('login', 302)
+  if (isPage(request)) return reply.redirect('login', 302)
   const code = wrong === undefined ? 'AXONIQ-1000' : 'AXONIQ-1001'
   const wanted = 'This server wants an access token (header AxonIQ-Access-Token), or a user name and password'
   return reply

@@ -1,15 +1,22 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
+import type { RefusalReason } from '../../../src/access/index.js'
 import { type AccessGate, ServerError } from '../../../src/wire/index.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import { html } from '../overview-page/html.js'
-import { isForeignPage } from './foreign-page.js'
+import { FOREIGN_PAGE, isForeignPage } from './foreign-page.js'
 import type { Sessions } from './sessions.js'
 
 const POLICY =
   "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 const MESSAGES: ReadonlyMap<string, string> = new Map([
-  ['error', 'User name or password is wrong, or too many logins have failed. Try again in a moment.'],
+  ['error', 'User name or password is wrong.'],
+  [
+    'wait',
+    'Too many logins from your address have failed, so the password was not checked. Try again in a minute.'
+  ],
+  ['busy', 'The server is busy with other logins, so the password was not checked. Try again in a moment.'],
+  ['origin', FOREIGN_PAGE],
   ['logout', 'You are logged out.']
 ])
 
@@ -23,14 +30,14 @@ export function loginRoutes(product: string, gate: AccessGate, sessions: Session
 
     app.post('/login', needs('OPEN'), async (request, reply) => {
       const form = new URLSearchParams(typeof request.body === 'string' ? request.body : '')
-      if (isForeignPage(request)) return reply.redirect('login?error', 302)
+      if (isForeignPage(request)) return reply.redirect('login?origin', 302)
       try {
         const identity = await gate.login(form.get('username') ?? '', form.get('password') ?? '', request.ip)
         sessions.begin(request, reply, identity)
         return reply.redirect('./', 302)
       } catch (error) {
         if (!(error instanceof ServerError)) throw error
-        return reply.redirect('login?error', 302)
+        return reply.redirect(`login?${refusalOf(error)}`, 302)
       }
     })
 
@@ -41,6 +48,12 @@ export function loginRoutes(product: string, gate: AccessGate, sessions: Session
     app.get('/logout', needs('OPEN'), logOut)
     app.post('/logout', needs('OPEN'), logOut)
   }
+}
+
+/** The key in `MESSAGES`. */
+function refusalOf({ code, cause }: ServerError): string {
+  if (cause === ('too many attempts' satisfies RefusalReason)) return 'wait'
+  return code === 'AXONIQ-1900' ? 'busy' : 'error'
 }
 
 function page(reply: FastifyReply, product: string, message = ''): FastifyReply {

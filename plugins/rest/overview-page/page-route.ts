@@ -5,7 +5,7 @@ import { isBrowser } from '../error-replies.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import type { NodeList } from '../node-routes.js'
-import { BadRequest, visible } from '../parameters.js'
+import { visible } from '../parameters.js'
 import { viewOf } from './cluster-view.js'
 import { overviewPage } from './overview-page.js'
 import { pageScript } from './page-script.js'
@@ -30,17 +30,17 @@ const POLICY = [
   "form-action 'none'"
 ].join('; ')
 
-/** `/` for browsers: the overview page. */
+/** `/`: the overview page for browsers, and a fixed text for load balancers and start scripts. */
 export function pageRoute({ product, administration, nodes, wait, clock }: PageRouteOptions): Routes {
   return app => {
-    app.get('/', needs('AUTHENTICATED'), async (request, reply) => {
-      if (!isBrowser(request)) {
-        const api = `${app.prefix}/v1/public`
-        throw new BadRequest(
-          `The overview is a page for browsers. ${api} (nodes) and ${api}/context answer with JSON`,
-          404
-        )
-      }
+    const api = `${app.prefix}/v1/public`
+    const greeting = `${product} is running. The overview is a page for browsers. ${api} (nodes) and ${api}/context answer with JSON.\n`
+    app.options('/', needs('OPEN'), async (_request, reply) =>
+      reply.header('Allow', 'GET, HEAD, OPTIONS').send(greeting)
+    )
+    app.get('/', { config: { operation: 'AUTHENTICATED', isPage: true } }, async (request, reply) => {
+      reply.header('Cache-Control', 'no-store')
+      if (!isBrowser(request)) return reply.send(greeting)
       const url = `${request.protocol}://${request.host}${request.url.split('?')[0]!.replace(/\/$/, '')}`
       const view = viewOf(administration, nodes, visible(request), {
         notJoined: wait?.reason,
@@ -50,7 +50,6 @@ export function pageRoute({ product, administration, nodes, wait, clock }: PageR
       return reply
         .type('text/html; charset=utf-8')
         .header('Content-Security-Policy', POLICY)
-        .header('Cache-Control', 'no-store')
         .send(overviewPage(product, view))
     })
   }

@@ -25,6 +25,12 @@ t.test('users can log in with the login page or with basic authentication', { ti
   const asSystem = { 'AxonIQ-Access-Token': token, ...json }
   t.equal((await ask('/v1/users', asSystem, 'POST', user('ann', 'secret', ['ADMIN']))).status, 200)
 
+  for (const method of ['GET', 'HEAD', 'OPTIONS']) {
+    const answer = await ask('/', {}, method)
+    t.equal(answer.status, 200, `${method} / answers a load balancer`)
+    t.notMatch(await answer.text(), /default|localhost/, 'without data')
+  }
+  t.equal((await ask('/', { ...page, 'AxonIQ-Access-Token': 'unknown' })).status, 403)
   const sentAway = await ask('/', page)
   t.same([sentAway.status, sentAway.headers.get('location')], [302, 'login'])
   t.equal((await ask('/v1/public/context', page)).status, 401, 'other paths do not lead to the login page')
@@ -70,4 +76,20 @@ t.test('users can log in with the login page or with basic authentication', { ti
   t.equal((await ask('/v1/public/users', session)).status, 403, 'a role that is taken away is gone at once')
   await ask('/logout', session)
   t.equal((await ask('/v1/public/user', session)).status, 401)
+
+  await t.test('the login page names the reason of a refusal', async t => {
+    const logIn = async (body: string, headers = {}) => {
+      const next = (await ask('/login', { ...form, ...headers }, 'POST', body)).headers.get('location')
+      return next === './' ? 'logged in' : (await ask(`/${next}`)).text()
+    }
+    const ann = 'username=ann&password=secret'
+    const proxied = { Origin: 'http://proxy.example' }
+    t.match(await logIn(ann, proxied), /a proxy has changed the header Host/)
+    t.match(await logIn(ann, { Origin: 'null' }), /another server/)
+    t.equal(await logIn(ann, { ...proxied, 'X-Forwarded-Host': 'Proxy.example:80' }), 'logged in')
+    const guesses = await Promise.all(Array.from({ length: 8 }, () => logIn('username=bob&password=old')))
+    t.match(guesses.join(), /password is wrong/)
+    t.match(guesses.join(), /Too many logins/)
+    t.equal(await logIn(ann), 'logged in')
+  })
 })

@@ -24,15 +24,16 @@ async function start(t: Test, contextPath = '', wait: ClusterWait = {}) {
   return { administration, network, clock, app, browse, words }
 }
 
-t.test('browsers get the page, and other clients get 404 with a hint', async t => {
+t.test('browsers get the page, and other clients get a text with a hint', async t => {
   const { app, browse } = await start(t, '/axon')
   t.match(await browse('/axon'), { status: 200, headers: { 'content-type': /^text\/html/ } })
   const hint =
     /page for browsers\. \/axon\/v1\/public \(nodes\) and \/axon\/v1\/public\/context answer with JSON/
   for (const headers of [{}, { accept: '*/*' }])
     t.match(await ask(app, { url: '/axon/', headers }), {
-      status: 404,
-      body: { error: 'Not Found', message: hint }
+      status: 200,
+      headers: { 'content-type': /^text\/plain/ },
+      text: hint
     })
 })
 
