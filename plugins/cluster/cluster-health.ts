@@ -6,7 +6,8 @@ export function clusterHealth(administration: Administration, wait: Readonly<Clu
   return {
     name: 'cluster',
     check: () => {
-      if (wait.reason !== undefined) return { status: 'WARN', details: { notJoined: wait.reason } }
+      const notJoined = wait.reason ?? (administration.isInitialised ? undefined : wait.unusedTemplate)
+      if (notJoined !== undefined) return { status: 'WARN', details: { notJoined } }
       const others = administration.nodes().filter(({ name }) => name !== administration.node)
       const { severity, findings } = administration.verdict()
       const details: Record<string, unknown> = {}

@@ -1,11 +1,11 @@
+import { existsSync } from 'node:fs'
 import {
   type Administration,
   autocluster,
   type ClusterWait,
   type NodeDescription
 } from '../../src/cluster/index.js'
-import type { Clock, Logger, Settings } from '../../src/kernel/index.js'
-import { reasonOf } from '../../src/kernel/index.js'
+import { type Clock, type Logger, parseAddress, reasonOf, type Settings } from '../../src/kernel/index.js'
 import type { PeerAddress, PeerLink } from '../../src/peers/index.js'
 
 const PREFIX = 'axoniq.axonserver'
@@ -39,6 +39,8 @@ export async function startFormation(
     log.info('this node was removed from its cluster; it joins one again when it is registered')
     return
   }
+  wait.unusedTemplate = templateNotice(settings)
+  if (wait.unusedTemplate !== undefined) log.warn(wait.unusedTemplate)
   if (isAlone) await administration.initialise([DEFAULT_CONTEXT])
   if (first === undefined) return
   wait.reason = 'The first attempt is not over yet'
@@ -61,6 +63,13 @@ export async function startFormation(
 }
 
 function addressOf(text: string): PeerAddress {
-  const [, host = text, port] = /^(.+?):(\d+)$/.exec(text) ?? []
-  return { host, port: port === undefined ? INTERNAL_PORT : Number(port) }
+  return { host: text, port: INTERNAL_PORT, ...parseAddress(text) }
+}
+
+/** What to tell an operator who expects a template to form the cluster. Undefined: there is no template. */
+function templateNotice(settings: Settings): string | undefined {
+  const property = `${PREFIX}.clustertemplate.path`
+  const file = settings.string(property)!
+  if (!settings.isSet(property) && !existsSync(file)) return undefined
+  return `The cluster template ${file} is not applied, because this version reads no templates. Form the cluster with ${PREFIX}.autocluster.first, or with myelin init-cluster and register-node; then register the contexts, applications and users of the template (docs/operations.md)`
 }

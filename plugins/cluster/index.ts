@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto'
-import { lookup } from 'node:dns/promises'
 import { AccessAdministration, Passwords } from '../../src/access/index.js'
 import {
   Administration,
@@ -12,6 +11,7 @@ import {
 import { ConsensusToken } from '../../src/consensus/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
 import {
+  addressesOf,
   Clock,
   definePlugin,
   HealthCheck,
@@ -118,7 +118,7 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     clock: services.get(Clock),
     log: services.get(Logger).child({ logger: 'io.axoniq.axonserver.cluster' }),
     randomId: randomUUID,
-    resolve: lookup,
+    resolve: addressesOf,
     waitForLeaderMs: waitMs < 0 ? settings.number(`${PREFIX}.replication.max-election-timeout`) : waitMs,
     continueAlone: settings.string('myelin.cluster.continue-alone') || undefined,
     backupsTakeMessages: !settings.boolean(`${PREFIX}.force-connection-to-primary-or-messaging-node`)

@@ -1,4 +1,4 @@
-import { type Clock, type Logger, reasonOf, type Timer } from '../../src/kernel/index.js'
+import { type Clock, formatAddress, type Logger, reasonOf, type Timer } from '../../src/kernel/index.js'
 import {
   type CallLimits,
   type Greeting,
@@ -206,7 +206,7 @@ export class PeerNetwork implements PeerLink {
     const { node, incarnation, address: own } = this.#identity
     if (hello.node === node)
       return hello.incarnation === incarnation
-        ? `Node ${node} has called itself. If it is to begin the cluster, axoniq.axonserver.autocluster.first must be ${own.host}:${own.port}, its own internal address. If not, name another node`
+        ? `Node ${node} has called itself. If it is to begin the cluster, axoniq.axonserver.autocluster.first must be ${formatAddress(own.host, own.port)}, its own internal address. If not, name another node`
         : `Two nodes are named ${node}. Give each its own axoniq.axonserver.name.`
     const { address, cluster, target } = hello
     this.#addresses.greeted(hello.node, address)

@@ -1,4 +1,5 @@
 import type { Administration, JoinRequest } from '../../src/cluster/index.js'
+import { bareHost, formatAddress } from '../../src/kernel/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { success } from './administration-requests.js'
 import { clusterTemplate } from './cluster-template.js'
@@ -17,6 +18,15 @@ export function clusterRoutes(administration: Administration, nodes: NodeList): 
       return reply.code(202).send(success('Accepted'))
     })
 
+    app.post('/v2/cluster/init', needs('INIT_CLUSTER'), async (request, reply) => {
+      refuseDcb(query(request, 'dcb') || 'false')
+      await administration.initialise([
+        query(request, 'initialContext') || query(request, 'context') || 'default'
+      ])
+      // Scripts repeat the request until they find this text.
+      return reply.code(202).send(success('Accepted init cluster request'))
+    })
+
     // Sent to the node that is to join.
     app.post('/v1/cluster', needs('ADD_NODE_TO_CLUSTER'), async (request, reply) => {
       const wanted = readJoinRequest(objectBody(request))
@@ -24,7 +34,7 @@ export function clusterRoutes(administration: Administration, nodes: NodeList): 
       const { host, port } = wanted.first
       return reply
         .code(202)
-        .send(success(`Node ${administration.node} has joined the cluster of ${host}:${port}`))
+        .send(success(`Node ${administration.node} has joined the cluster of ${formatAddress(host, port)}`))
     })
 
     app.get('/v1/cluster', needs('LIST_NODES'), async () => nodes().map(describeNode))
@@ -54,6 +64,13 @@ export function clusterRoutes(administration: Administration, nodes: NodeList): 
   }
 }
 
+function refuseDcb(dcb: string): void {
+  if (dcb.toLowerCase() === 'false') return
+  throw new BadRequest(
+    `This version has no dynamic consistency boundaries (dcb=${dcb}), so nothing was changed. Send dcb=false for a context that stores events by aggregate`
+  )
+}
+
 /** Ignores all other members: clients send a complete description of a node, mostly without values. */
 function readJoinRequest(body: Readonly<Record<string, unknown>>): JoinRequest {
   const { internalHostName: host, internalGrpcPort, context, noContexts } = body
@@ -72,7 +89,7 @@ function readJoinRequest(body: Readonly<Record<string, unknown>>): JoinRequest {
     throw new BadRequest("'context' and 'noContexts' exclude each other")
   }
   return {
-    first: { host, port: port as number },
+    first: { host: bareHost(host), port: port as number },
     contexts: noContexts === true ? [] : contexts.length === 0 ? 'all' : contexts
   }
 }

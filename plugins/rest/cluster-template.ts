@@ -1,4 +1,5 @@
 import { ADMIN_CONTEXT, type Administration } from '../../src/cluster/index.js'
+import { formatAddress } from '../../src/kernel/index.js'
 
 /** Describes the cluster as `cluster-template.yml`, from which new nodes can form a cluster with the same contexts. */
 export async function clusterTemplate(administration: Administration): Promise<string> {
@@ -7,7 +8,7 @@ export async function clusterTemplate(administration: Administration): Promise<s
   const firstName = admins?.leader ?? admins?.roles[0]?.node ?? administration.node
   const first = administration.nodes().find(({ name }) => name === firstName)
   const template = {
-    first: first === undefined ? undefined : `${first.internalHostName}:${first.grpcInternalPort}`,
+    first: first === undefined ? undefined : formatAddress(first.internalHostName, first.grpcInternalPort),
     replicationGroups: administration.groups().map(group => ({
       name: group.name,
       roles: group.roles.map(({ node, role }) => ({ node, role })),

@@ -1,4 +1,4 @@
-import type { HealthStatus, Settings } from '../../src/kernel/index.js'
+import { bareHost, type HealthStatus, type Settings } from '../../src/kernel/index.js'
 
 export interface RestOptions {
   /** Tried in this order: IPv4 alone is used only if the machine has no IPv6. */
@@ -29,7 +29,7 @@ export function restOptions(settings: Settings): RestOptions {
   const host = settings.string('server.address')
   const actuatorPort = settings.number('management.server.port')
   return {
-    hosts: host === undefined ? ['::', '0.0.0.0'] : [host],
+    hosts: host === undefined ? ['::', '0.0.0.0'] : [bareHost(host).replace(/\.$/, '')],
     port,
     contextPath: pathPrefix(settings, 'server.servlet.context-path', ''),
     trustProxy: (settings.string('server.forward-headers-strategy') ?? 'none') !== 'none',

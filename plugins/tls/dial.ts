@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { isIP } from 'node:net'
 import { checkServerIdentity, connect, type PeerCertificate, type SecureContext } from 'node:tls'
+import { canonicalHost, formatAddress, lookupHost } from '../../src/kernel/index.js'
 import type { PortPlan } from './port-plan.js'
 
 interface Target {
@@ -13,8 +14,9 @@ export function dial({ host, port }: Target, plan: PortPlan, secureContext: Secu
   const socket = connect({
     host,
     port,
+    lookup: lookupHost,
     secureContext,
-    ...(isIP(host) === 0 && { servername: host }),
+    ...(isIP(host) === 0 && { servername: canonicalHost(host) }),
     rejectUnauthorized: true,
     checkServerIdentity: (_, certificate) => identityProblem(host, certificate)
   })
@@ -23,7 +25,7 @@ export function dial({ host, port }: Target, plan: PortPlan, secureContext: Secu
   socket.cork()
   socket.once('secureConnect', () => socket.uncork())
   socket.prependOnceListener('error', (error: NodeJS.ErrnoException & { reason?: string }) => {
-    const reason = reasonOf(error, `${host}:${port}`, plan)
+    const reason = reasonOf(error, formatAddress(host, port), plan)
     if (reason !== undefined) error.reason = reason
   })
   return socket

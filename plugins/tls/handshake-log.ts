@@ -20,7 +20,6 @@ const meanings: Readonly<Record<string, string>> = {
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED: 'the caller finds the certificate of this server expired',
   ERR_SSL_UNSUPPORTED_PROTOCOL: 'the caller knows only versions of TLS that are too old',
   ERR_SSL_NO_SHARED_CIPHER: 'the caller and this server have no cipher in common',
-  ERR_SSL_NO_APPLICATION_PROTOCOL: 'the caller does not speak HTTP/2',
   ECONNRESET: 'the caller ended the handshake: it may not accept the certificate of this server',
   ERR_TLS_HANDSHAKE_TIMEOUT: 'the caller did not finish the handshake within 10 s'
 }
@@ -59,10 +58,17 @@ export class HandshakeLog {
     const isRefused = socket.authorizationError !== null && socket.authorizationError !== undefined
     const reason = isRefused
       ? `the certificate of the caller is not accepted (${code})`
-      : (meanings[code] ?? error?.message ?? code)
+      : (meaningOf(code, this.port) ?? error?.message ?? code)
     this.options.log.warn(
       { port: this.port, peer: socket.remoteAddress ?? this.#closed?.peer, code, reason },
       'a connection with TLS was not made'
     )
   }
+}
+
+function meaningOf(code: string, port: TlsPort): string | undefined {
+  if (code !== 'ERR_SSL_NO_APPLICATION_PROTOCOL') return meanings[code]
+  return port === 'grpc'
+    ? 'the caller does not speak HTTP/2, which gRPC needs: browsers and scripts use server.port'
+    : 'the caller does not offer HTTP/1.1, which this port speaks: gRPC clients, which speak only HTTP/2, use axoniq.axonserver.port'
 }

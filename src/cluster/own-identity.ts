@@ -1,3 +1,4 @@
+import { formatAddress, isSameHost } from '../kernel/index.js'
 import { ServerError } from '../wire/index.js'
 import type { Catalogue } from './catalogue/catalogue.js'
 import type { NodeDescription, NodeRecord } from './catalogue/records.js'
@@ -16,7 +17,7 @@ export function identityChange(
   if (recorded === undefined) return undefined
   const isMoved =
     recorded.name !== node.name ||
-    recorded.internalHost !== node.internalHost ||
+    !isSameHost(recorded.internalHost, node.internalHost) ||
     recorded.internalPort !== node.internalPort
   if (isMoved && catalogue.nodes.length > 1) {
     throw new ServerError(
@@ -33,5 +34,5 @@ function describes(recorded: NodeRecord, node: NodeDescription): boolean {
 }
 
 function place({ name, internalHost, internalPort }: NodeDescription): string {
-  return `${name} at ${internalHost}:${internalPort}`
+  return `${name} at ${formatAddress(internalHost, internalPort)}`
 }

@@ -1,4 +1,5 @@
 // Only contracts and small helpers, because every area and test imports this file. To run a kernel, import kernel.ts.
+export { ADDRESS_FORMS, bareHost, canonicalHost, formatAddress, isSameHost, parseAddress } from './address.js'
 export { Clock, systemClock, type Timer } from './clock.js'
 export { ConfigurationError } from './config/configuration-error.js'
 export { ConfigurationReport, type EffectiveProperty, mask } from './config/effective.js'
@@ -15,6 +16,7 @@ export type { LogStream } from './logging/index.js'
 export { type Level, levels, parseLevel } from './logging/level.js'
 export type { LoggerLevel } from './logging/level-table.js'
 export { LoggerControl } from './logging/logger-control.js'
+export { addressesOf, lookupHost } from './lookup-host.js'
 export { ManualClock } from './manual-clock.js'
 export { counter, gauge, rates, type Tags, timer } from './measurements.js'
 export {

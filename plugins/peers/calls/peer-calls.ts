@@ -1,4 +1,4 @@
-import type { Logger } from '../../../src/kernel/index.js'
+import { formatAddress, type Logger } from '../../../src/kernel/index.js'
 import {
   type CallCounters,
   type CallLimits,
@@ -130,7 +130,7 @@ export class PeerCalls implements NodeCalls {
   }
 
   #addressed(address: PeerAddress): CalledNode | ServerError {
-    const name = `${address.host}:${address.port}`
+    const name = formatAddress(address.host, address.port)
     let called = this.#addresses.get(name)
     if (called !== undefined) return called
     if (this.#addresses.size >= ADDRESSES_MAX)

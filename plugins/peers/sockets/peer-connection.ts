@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net'
-import { type Clock, reasonOf, type Timer } from '../../../src/kernel/index.js'
+import { type Clock, lookupHost, reasonOf, type Timer } from '../../../src/kernel/index.js'
 import {
   decodeRefusal,
   encodePing,
@@ -194,7 +194,7 @@ export class PeerConnection {
 }
 
 function plainSocket({ host, port }: TargetAddress): Socket {
-  return connect({ host, port, noDelay: true })
+  return connect({ host, port, lookup: lookupHost, noDelay: true })
 }
 
 function lossOf(error: NodeJS.ErrnoException | undefined): LossKind {

@@ -1,4 +1,5 @@
 import type { NodeInfo } from '../../../src/cluster/index.js'
+import { formatAddress } from '../../../src/kernel/index.js'
 import type { ClusterView } from './cluster-view.js'
 import { type Html, html } from './html.js'
 
@@ -20,8 +21,8 @@ function row(node: NodeInfo, { node: self, contexts }: ClusterView): Html {
   return html`<tr><th scope="row">${name}${note !== '' && html`<small>${note}</small>`}</th>
 <td data-label="State">${connected ? html`<span class="good">Connected</span>` : html`<strong class="bad">Not connected</strong>`}</td>
 <td data-label="Leads">${leads} of ${contexts.length}</td>
-<td data-label="For applications">${hostName}:${grpcPort}</td>
-<td class="minor">${internalHostName}:${grpcInternalPort}</td>
+<td data-label="For applications">${formatAddress(hostName, grpcPort)}</td>
+<td class="minor">${formatAddress(internalHostName, grpcInternalPort)}</td>
 <td class="minor">${httpPort}</td></tr>
 `
 }

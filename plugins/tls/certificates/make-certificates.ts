@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { CertificateMade, CertificatesMade, CertificatesRequest } from '../../../src/cli/index.js'
-import { reasonOf } from '../../../src/kernel/index.js'
+import { canonicalHost, reasonOf } from '../../../src/kernel/index.js'
 import { type Issued, issue } from './issue.js'
 
 const AUTHORITY_DAYS = 3650
@@ -28,7 +28,9 @@ export function makeCertificates(request: CertificatesRequest): CertificatesMade
   return {
     authorityFile: authorityFiles.certificateFile,
     isNewAuthority: known === undefined,
-    nodes: nodes.map(hosts => make(hosts[0]!, [...new Set([...hosts, ...OWN_MACHINE])], 'node')),
+    nodes: nodes.map(hosts =>
+      make(hosts[0]!, [...new Set([...hosts.map(canonicalHost), ...OWN_MACHINE])], 'node')
+    ),
     clients: clients.map(name => make(name, [], 'client'))
   }
 }

@@ -1,5 +1,6 @@
 import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
+import { canonicalHost } from '../../../src/kernel/index.js'
 
 /** Name for messages: the common name, else the first alternative name. */
 export function subjectOf(certificate: X509Certificate): string {
@@ -32,7 +33,9 @@ export function namesOf(certificate: X509Certificate): readonly string[] {
 
 export function isFor(certificate: X509Certificate, host: string): boolean {
   const name =
-    isIP(host) === 0 ? certificate.checkHost(host, { subject: 'default' }) : certificate.checkIP(host)
+    isIP(host) === 0
+      ? certificate.checkHost(canonicalHost(host), { subject: 'default' })
+      : certificate.checkIP(host)
   return name !== undefined
 }
 

@@ -1,4 +1,5 @@
 import { withoutContext } from '../../access/index.js'
+import { formatAddress, isSameHost } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { CatalogueChange } from './change.js'
 import { checkNode, checkPrimaryLeft, replace, revised, withMember, withoutMember } from './members.js'
@@ -199,7 +200,7 @@ function checkAddress(state: CatalogueState, node: NodeDescription): void {
 }
 
 function isSameAddress(one: NodeDescription, other: NodeDescription): boolean {
-  return one.internalHost === other.internalHost && one.internalPort === other.internalPort
+  return isSameHost(one.internalHost, other.internalHost) && one.internalPort === other.internalPort
 }
 
 function isSame(known: NodeRecord, node: NodeDescription): boolean {
@@ -210,7 +211,7 @@ function isSame(known: NodeRecord, node: NodeDescription): boolean {
 function nameIsTaken(known: NodeDescription, node: NodeDescription): ServerError {
   return new ServerError(
     'AXONIQ-2500',
-    `${node.name} at ${node.internalHost}:${node.internalPort} cannot be in this cluster: it has ${known.name} at ${known.internalHost}:${known.internalPort}. Every node needs a name (axoniq.axonserver.name) and an internal address of its own`
+    `${node.name} at ${formatAddress(node.internalHost, node.internalPort)} cannot be in this cluster: it has ${known.name} at ${formatAddress(known.internalHost, known.internalPort)}. Every node needs a name (axoniq.axonserver.name) and an internal address of its own`
   )
 }
 

@@ -1,4 +1,4 @@
-import { reasonOf } from '../../kernel/index.js'
+import { formatAddress, reasonOf } from '../../kernel/index.js'
 import type { RefusalLog } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminChanges } from '../admin-changes.js'
@@ -21,7 +21,7 @@ export class Admission {
       return await admit(call, this.options)
     } catch (error) {
       const { name, internalHost, internalPort } = call.node
-      const place = `${internalHost}:${internalPort}`
+      const place = formatAddress(internalHost, internalPort)
       const code = error instanceof ServerError ? error.code : ''
       this.options.refusals.refused(`${name} ${place} ${code}`, {
         node: name,

@@ -1,4 +1,4 @@
-import { type Clock, type Logger, reasonOf } from '../../kernel/index.js'
+import { type Clock, formatAddress, isSameHost, type Logger, reasonOf } from '../../kernel/index.js'
 import type { Greeting, PeerAddress, PeerLink } from '../../peers/index.js'
 import type { Administration } from '../administration.js'
 import { ADMIN_CONTEXT } from '../catalogue/names.js'
@@ -30,7 +30,7 @@ const REPEAT_LOG_MS = 60_000
  */
 export async function autocluster(options: AutoclusterOptions): Promise<void> {
   const { first, own, contexts, administration } = options
-  const isFirst = sameHost(first.host, own.host) && first.port === own.port
+  const isFirst = isSameHost(first.host, own.host) && first.port === own.port
   let target = first
   if (isFirst) {
     const caller = await greetedByCluster(options)
@@ -67,7 +67,7 @@ async function untilInside(
       onWaiting(reason)
       if (reason !== told.reason || nowMs - told.atMs >= REPEAT_LOG_MS) {
         const level = nowMs - startedMs >= REPEAT_LOG_MS ? 'warn' : firstLevel
-        const place = `${first.host}:${first.port}`
+        const place = formatAddress(first.host, first.port)
         log[level]({ first: place, reason }, 'this node is not in the cluster yet, and tries again')
         told = { reason, atMs: nowMs }
       }
@@ -89,8 +89,4 @@ function greetedByCluster({
     })
     clock.after(LISTEN_MS, () => resolve(undefined))
   })
-}
-
-function sameHost(one: string, other: string): boolean {
-  return one.toLowerCase() === other.toLowerCase()
 }

@@ -4,6 +4,8 @@ import { token } from '../../kernel/index.js'
 export interface ClusterWait {
   /** Undefined: the node is in a cluster, or waits for a command. */
   reason?: string | undefined
+  /** Says that the node had a cluster template at its start and has not applied it. */
+  unusedTemplate?: string | undefined
 }
 
 export const ClusterWait = token<ClusterWait>('cluster/ClusterWait@1')

@@ -1,4 +1,4 @@
-import { type Clock, type Logger, reasonOf } from '../../kernel/index.js'
+import { type Clock, formatAddress, isSameHost, type Logger, reasonOf } from '../../kernel/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../admin-group.js'
@@ -46,8 +46,8 @@ export class Newcomer {
   async #ask({ first, contexts }: JoinRequest): Promise<void> {
     const { admin, calls, describe, log, admitted } = this.options
     const node = describe()
-    const place = `${first.host}:${first.port}`
-    if (first.host === node.internalHost && first.port === node.internalPort)
+    const place = formatAddress(first.host, first.port)
+    if (isSameHost(first.host, node.internalHost) && first.port === node.internalPort)
       throw new ServerError('AXONIQ-2502', `${place} is this node itself: name a node that is in a cluster`)
     const problem = this.options.problem()
     if (problem !== undefined)

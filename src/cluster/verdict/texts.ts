@@ -1,3 +1,4 @@
+import { formatAddress } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../catalogue/names.js'
 import type { ClusterFacts } from './facts.js'
 import { listed } from './listed.js'
@@ -133,5 +134,5 @@ function registration(name: string, { node: self, nodes }: ClusterFacts): string
   const member = nodes.find(node => node.name === self)
   const port = member?.grpcInternalPort ?? INTERNAL_PORT
   const host = `${member?.internalHostName ?? self}${port === INTERNAL_PORT ? '' : ` -p ${port}`}`
-  return `myelin register-node -S http://${newcomer?.hostName ?? name}:${newcomer?.httpPort} -h ${host}`
+  return `myelin register-node -S http://${newcomer ? formatAddress(newcomer.hostName, newcomer.httpPort) : name} -h ${host}`
 }

@@ -2,6 +2,7 @@ import type { PropertyDeclaration } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import { ConfigurationError } from './configuration-error.js'
 import { type ConfigurationReport, effectiveProperties } from './effective.js'
+import { mistypedValues } from './mistyped-values.js'
 import { oddPaths } from './odd-paths.js'
 import type { Property } from './property.js'
 import { PropertyIndex } from './property-index.js'
@@ -79,7 +80,12 @@ function interpret(
   const { values } = validation
   return {
     settings: new SettingsView({ index, values, set: resolved.set, cwd }),
-    problems: [...sources.flatMap(source => source.problems), ...resolved.problems, ...validation.problems],
+    problems: [
+      ...sources.flatMap(source => source.problems),
+      ...resolved.problems,
+      ...mistypedValues(resolved.set.values(), index),
+      ...validation.problems
+    ],
     warnings: [
       ...sources.flatMap(({ warnings = [] }) => warnings),
       ...resolved.warnings,

@@ -1,4 +1,5 @@
 import { isIP } from 'node:net'
+import { bareHost, isSameHost } from '../address.js'
 import type { Settings } from '../settings.js'
 
 export interface NodeIdentity {
@@ -37,7 +38,7 @@ export function nodeIdentity(settings: Settings, osHostname: string): NodeIdenti
 function externalHost(settings: Settings, osHostname: string, warnings: string[]): Host {
   const domain = configured(settings, 'domain')
   const hostname = configured(settings, 'hostname')
-  if (hostname !== undefined) return split(hostname, domain, '', `${prefix}.hostname`, warnings)
+  if (hostname !== undefined) return split(bareHost(hostname), domain, '', `${prefix}.hostname`, warnings)
   if (domain !== undefined && osHostname.endsWith(`.${domain}`)) {
     return { hostname: osHostname.slice(0, -domain.length - 1), domain }
   }
@@ -54,7 +55,7 @@ function internalHost(settings: Settings, external: Host, warnings: string[]): H
   const isOfSystem =
     configured(settings, 'hostname') === undefined && configured(settings, 'domain') === undefined
   const otherDomain = isOfSystem ? '' : external.domain
-  return split(hostname, domain, otherDomain, `${prefix}.internal-hostname`, warnings)
+  return split(bareHost(hostname), domain, otherDomain, `${prefix}.internal-hostname`, warnings)
 }
 
 /** An empty internal domain counts as unset, unless `experimental.allow-empty-domain` lets it mean "no domain". */
@@ -78,7 +79,7 @@ function split(
     return { hostname: configuredHost, domain: domain ?? '' }
   }
   const rest = afterFirstDot(configuredHost)
-  if (rest !== '' && domain !== undefined && domain !== rest) {
+  if (rest !== '' && domain !== undefined && !isSameHost(domain, rest)) {
     warnings.push(
       `${property} is ${configuredHost}; .${rest} is dropped, because the domain is set to ${domain}.`
     )

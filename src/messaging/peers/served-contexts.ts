@@ -1,3 +1,4 @@
+import { formatAddress } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ClientNode, MessagingPeers } from './messaging-peers.js'
 
@@ -69,7 +70,7 @@ export class ServedContexts {
     const advice =
       other === undefined
         ? 'No node that serves them is connected: try again later.'
-        : `Connect to ${other.name} (${other.hostName}:${other.grpcPort}).`
+        : `Connect to ${other.name} (${formatAddress(other.hostName, other.grpcPort)}).`
     throw new ServerError('AXONIQ-1400', `${this.node} does not serve clients of ${context}. ${advice}`)
   }
 

@@ -1,4 +1,4 @@
-import { type Clock, systemClock, type Timer } from '../../kernel/index.js'
+import { type Clock, formatAddress, systemClock, type Timer } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { NodeCallListener, NodeCallRequest, NodeCalls, OutgoingCall, PeerTarget } from '../node-calls.js'
 
@@ -48,7 +48,7 @@ class Answer implements NodeCallListener {
   wait(call: OutgoingCall, target: PeerTarget, { timeoutMs, clock = systemClock }: CallNodeOptions): void {
     this.#timer = clock.after(timeoutMs, () => {
       call.cancel()
-      const node = typeof target === 'string' ? target : `${target.host}:${target.port}`
+      const node = typeof target === 'string' ? target : formatAddress(target.host, target.port)
       this.#fail('AXONIQ-1500', `Node ${node} has not answered within ${timeoutMs} ms`)
     })
   }

@@ -39,9 +39,11 @@ async function portsOf(
     'server.ssl.certificate-private-key': key,
     ...changes
   }
-  const ports = new TlsPorts({ clock: systemClock, log: silentLogger, checkIntervalMs: 0 })
+  const warnings: unknown[] = []
+  const log = { ...silentLogger, warn: (fields: unknown) => void warnings.push(fields) }
+  const ports = new TlsPorts({ clock: systemClock, log, checkIntervalMs: 0 })
   await ports.start(portPlans(settingsFrom(properties)))
-  return { authority, ports }
+  return { authority, ports, warnings }
 }
 
 function read(options: RequestOptions): Promise<string> {
@@ -71,6 +73,15 @@ t.test('HTTP requires a certificate if configured, but the port of the actuator 
   const plain = getHttp({ host: '127.0.0.1', port: http })
   const [error] = (await once(plain, 'error')) as [NodeJS.ErrnoException]
   t.match(error.code, /ECONNRESET|HPE_/, 'without TLS there is no answer')
+})
+
+t.test('the log names the right port for a caller that speaks only HTTP/2 to the HTTP port', async t => {
+  const { ports, warnings } = await portsOf(t)
+  const http = listener(t, { tls: ports.port('http') })
+  await http.listen([])
+  await once(connect({ host: '127.0.0.1', port: http.port, ALPNProtocols: ['h2'] }), 'error')
+  await eventually(() => JSON.stringify(warnings).includes('NO_APPLICATION_PROTOCOL'), 'the warning')
+  t.match(warnings.at(-1), { reason: /does not offer HTTP\/1\.1.*axoniq\.axonserver\.port/ })
 })
 
 t.test('an optional client certificate must be valid when a client shows one', async t => {

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import type { RequestOptions } from 'node:https'
+import { lookupHost } from '../../../kernel/index.js'
 import { type ClientTls, describeTlsError } from './tls-options.js'
 
 export interface AdminCallOptions {
@@ -33,6 +34,11 @@ export class AnswerError extends Error {
 /** Requests of one command to the REST interface. */
 export class AdminCall {
   constructor(private readonly options: AdminCallOptions) {}
+
+  /** The user wants JSON (`-o json`). */
+  get isJson(): boolean {
+    return this.options.isJson
+  }
 
   /** Gets a list: the JSON of the server with `-o json`, otherwise the text that `show` makes of the entries. */
   async list<Entry>(path: string, show: (entries: readonly Entry[]) => string): Promise<string> {
@@ -78,6 +84,7 @@ export class AdminCall {
     const { token, tls, listMsMax = LIST_MS_MAX } = this.options
     const response = await request(url, body, method === 'GET' ? listMsMax : CHANGE_MS_MAX, {
       method,
+      lookup: lookupHost,
       headers: {
         ...headers,
         ...(body !== undefined && { 'Content-Length': body.length }),

@@ -3,7 +3,7 @@ import type { AdminCall } from './admin-call.js'
 /** A command for a running server. Name, options, output and exit codes are those of `axonserver-cli`. */
 export interface AdminCommand {
   readonly name: string
-  readonly group: 'Cluster' | 'Context' | 'Replication group' | 'Applications' | 'Users'
+  readonly group: 'Cluster' | 'Context' | 'Replication group' | 'Applications' | 'Users' | 'Metrics'
   /** One line, for lists. */
   readonly summary: string
   /** Further sentences for help and documentation. */

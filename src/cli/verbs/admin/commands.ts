@@ -11,6 +11,7 @@ import { deleteNodeFromReplicationGroup } from './delete-node-from-replication-g
 import { deleteReplicationGroup } from './delete-replication-group.js'
 import { deleteUser } from './delete-user.js'
 import { initCluster } from './init-cluster.js'
+import { metrics } from './metrics.js'
 import { registerApplication } from './register-application.js'
 import { registerContext } from './register-context.js'
 import { registerNode } from './register-node.js'
@@ -47,7 +48,8 @@ export const adminCommands: readonly AdminCommand[] = [
   deleteApplication,
   registerUser,
   users,
-  deleteUser
+  deleteUser,
+  metrics
 ]
 
 /** Options of every command. If a command has its own short option with the same letter, the common one has only its long name. */

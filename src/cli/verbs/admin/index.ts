@@ -66,8 +66,8 @@ function add(
 
 async function callFor(given: GivenOptions): Promise<AdminCall> {
   const server = given.text('server') ?? `${given.has('https') ? 'https' : 'http'}://localhost:8024`
-  if (!/^https?:\/\/[^/]/.test(server) || !URL.canParse(server)) {
-    throw new Error(`-S is "${server}": write http://host:port`)
+  if (!/^https?:\/\/[^/]/i.test(server) || !URL.canParse(server)) {
+    throw new Error(`-S is "${server}": write http://host:port, with an IPv6 address in brackets`)
   }
   return new AdminCall({
     server,

@@ -1,3 +1,4 @@
+import { ADDRESS_FORMS, parseAddress } from '../../../kernel/index.js'
 import type { AdminCommand } from './admin-command.js'
 
 const INTERNAL_PORT = '8224'
@@ -11,7 +12,8 @@ export const registerNode: AdminCommand = {
   options: [
     {
       flags: '-h, --internal-host <host>',
-      description: 'a node of the cluster: the host name under which the new node reaches it',
+      description:
+        'a node of the cluster: the name or address under which the new node reaches it, with or without :port',
       isRequired: true
     },
     {
@@ -26,10 +28,15 @@ export const registerNode: AdminCommand = {
     const context = given.text('context')
     const noContexts = given.has('no-contexts')
     if (context !== undefined && noContexts) throw new Error('-c and --no-contexts exclude each other')
-    const port = given.text('internal-port') ?? INTERNAL_PORT
+    const written = given.required('internal-host')
+    const address = parseAddress(written)
+    if (address === undefined) throw new Error(`-h is "${written}": write ${ADDRESS_FORMS}`)
+    const port = given.text('internal-port') ?? String(address.port ?? INTERNAL_PORT)
     if (!/^\d+$/.test(port)) throw new Error(`"${port}" is no port number`)
+    if (address.port !== undefined && address.port !== Number(port))
+      throw new Error(`-h names the port ${address.port}, and -p the port ${port}: give one of them`)
     await call.change('POST', '/v1/cluster', {
-      internalHostName: given.required('internal-host'),
+      internalHostName: address.host,
       internalGrpcPort: Number(port),
       context: context ?? null,
       noContexts: noContexts || null

@@ -1,0 +1,32 @@
+import t, { type Test } from 'tap'
+import { checkConfiguration } from '../../../src/kernel/config/index.js'
+
+const PREFIX = 'axoniq.axonserver'
+const check = (t: Test, line: string) =>
+  checkConfiguration({ argv: [], env: {}, cwd: t.testdir({ 'axonserver.properties': line }) })
+
+t.test('a property that has run into the value before it is named', async t => {
+  for (const [name, value, lost] of [
+    ['autocluster.first', `node-1:8224${PREFIX}.autocluster.contexts=a,b`, `${PREFIX}.autocluster.contexts`],
+    ['autocluster.contexts', 'a,b server.port = 1', 'server.port'],
+    ['name', 'aAXONIQ_AXONSERVER_HOSTNAME=b', `${PREFIX}.hostname`],
+    ['accesscontrol.token', 'hidden==management.server.port=1', 'management.server.port']
+  ]) {
+    const { text, exitCode } = check(t, `${PREFIX}.${name}=${value}`)
+    t.equal(exitCode, 1)
+    t.match(text, `${lost} has run into the value of ${PREFIX}.${name} (axonserver.properties:1)`)
+    t.notMatch(text, 'hidden')
+  }
+})
+
+t.test('other values may contain equal signs', async t => {
+  for (const line of [`${PREFIX}.accesscontrol.token=a.b_c==`, 'info.app.description=with server.port=1'])
+    t.equal(check(t, line).exitCode, 0, line)
+})
+
+t.test('the first node of a cluster must be an address', async t => {
+  t.match(check(t, `${PREFIX}.autocluster.first=host:port`), {
+    exitCode: 1,
+    text: /expected host, host:port/
+  })
+})
