@@ -1,0 +1,45 @@
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import t from 'tap'
+import { until } from '../support/cluster-processes.js'
+import { EventClient } from '../support/event-client.js'
+import { repository } from '../support/repository.js'
+import { ServerProcess } from '../support/server-process.js'
+
+/** Has the aggregates `a` and `b`, in segments of 4 kB. */
+const EARLIER_DATA = join(repository, 'test/durability/earlier-data/16d989d-stopped.tar.gz')
+const PROPERTIES = { 'axoniq.axonserver.event.segment-size': '16KB', 'myelin.checkpoint.interval': '1s' }
+/** More than a context needs to build its filter, and more than one slice of the build. */
+const NEW_AGGREGATES = 700
+
+t.test(
+  'the filter knows the aggregates of an earlier version, also after a stop and a kill',
+  { timeout: 300_000 },
+  async t => {
+    const directory = t.testdir()
+    execFileSync('tar', ['xzf', EARLIER_DATA, '-C', directory])
+    const stored = ['a', 'b']
+    for (const [life, signal] of (['SIGTERM', 'SIGKILL', 'SIGTERM'] as const).entries()) {
+      const server = await ServerProcess.start({ directory, properties: PROPERTIES })
+      const client = new EventClient(server.address)
+      try {
+        const added = Array.from({ length: NEW_AGGREGATES }, (_, i) => `${i}-of-life-${life}`)
+        await Promise.all(added.map(id => client.append(id, 0, 1)))
+        await until('the filter is complete', async () => {
+          const metrics = await fetch(`${server.url}/actuator/prometheus`)
+          return /^myelin_event_index_filter_ready\S* 1$/m.test(await metrics.text())
+        })
+        const answers = await Promise.all(stored.map(id => client.append(id, 0, 1).then(() => id, String)))
+        t.same(
+          answers.filter(answer => !answer.includes('Invalid sequence number')),
+          [],
+          `life ${life}`
+        )
+        stored.push(...added)
+      } finally {
+        client.close()
+        await server.stop(signal)
+      }
+    }
+  }
+)
