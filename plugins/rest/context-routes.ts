@@ -25,13 +25,14 @@ export function contextRoutes(administration: Administration, options: ContextRo
     app.post('/v1/context', needs('CREATE_CONTEXT'), async (request, reply) => {
       const wanted = readCreateRequest(objectBody(request))
       await administration.createContext(wanted)
-      return reply.code(202).send(success(`Context ${wanted.context} created`))
+      return reply.code(202).send(success(`Context ${wanted.context} created${unread(wanted.metaData)}`))
     })
 
     app.patch('/v1/context/:context', needs('UPDATE_CONTEXT_PROPERTIES'), async request => {
       const name = pathParameter(request, 'context')
-      await administration.updateContext(name, readMetaData(objectBody(request)))
-      return success(`Properties of context ${name} updated`)
+      const properties = readMetaData(objectBody(request))
+      await administration.updateContext(name, properties)
+      return success(`Properties of context ${name} updated${unread(properties)}`)
     })
 
     app.delete('/v1/context/:context', needs('DELETE_CONTEXT'), async (request, reply) => {
@@ -65,6 +66,14 @@ export function contextRoutes(administration: Administration, options: ContextRo
       return reply.code(200).send()
     })
   }
+}
+
+/** Other servers act on properties such as `event.retention-time`. Whoever sets one must not believe that this version does. */
+function unread(properties: Readonly<Record<string, string>> = {}): string {
+  const keys = Object.keys(properties)
+  return keys.length === 0
+    ? ''
+    : `. These properties are kept, but nothing reads them yet: ${keys.join(', ')}`
 }
 
 function readCreateRequest(body: Readonly<Record<string, unknown>>): CreateContext {

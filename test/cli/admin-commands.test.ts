@@ -124,7 +124,10 @@ t.test('context commands pass every option to the server', async t => {
     '--property',
     'z=3'
   ]
-  t.same(await run('register-context', '-c', 'orders', '-g', 'sales', ...options), done())
+  t.match(await run('register-context', '-c', 'orders', '-g', 'sales', ...options), {
+    ...done(),
+    errors: /kept, but nothing reads them yet: x, y, z/
+  })
   const orders = () => administration.contexts().find(({ context }) => context === 'orders')
   const roles = [
     ['a', 'PRIMARY'],
@@ -137,7 +140,10 @@ t.test('context commands pass every option to the server', async t => {
   t.same(await run('register-context', '-c', 'spread', '-n', 'a', 'b', '-s', 'c'), done(), 'a list of words')
   t.match(administration.contexts().at(-1), { context: 'spread', roles: [{}, {}, { role: 'SECONDARY' }] })
   t.same(await run('register-context', '-c', 'plain'), done())
-  t.same(await run('update-context', '-c', 'orders', '-prop', 'x=2'), done())
+  t.match(await run('update-context', '-c', 'orders', '-prop', 'x=2'), {
+    ...done(),
+    errors: /nothing reads them yet: x/
+  })
   t.match(orders(), { metaData: { x: '2', y: 'a=b' } })
   t.match(
     await run('add-node-to-context', '-c', 'orders', '-n', 'c', '-r', 'PRIMARY'),

@@ -14,16 +14,19 @@ export const registerContext: AdminCommand = {
     { flags: '-prop, --property <key=value...>', description: 'properties of the context' }
   ],
   example: 'register-context -c orders -n node-1,node-2,node-3',
-  run: async (given, call) => {
+  run: async (given, call, warn) => {
     const roles = givenMembers(given)
-    await call.change('POST', '/v1/context', {
+    const metaData = given.map('property')
+    const message = await call.change('POST', '/v1/context', {
       context: given.required('context'),
       leader: null,
       replicationGroup: given.text('replication-group') ?? null,
       nodes: roles.map(({ node }) => node),
       roles,
-      metaData: given.map('property')
+      metaData
     })
+    // The message names the properties that have no effect.
+    if (Object.keys(metaData).length > 0) warn(message)
     return ''
   }
 }

@@ -4,15 +4,16 @@ export const updateContext: AdminCommand = {
   name: 'update-context',
   group: 'Context',
   summary: 'change properties of a context',
-  description: 'Properties that are not given stay as they are.',
+  description:
+    'Properties that are not given stay as they are. This version keeps the properties of a context, and nothing reads them yet.',
   options: [
     { flags: '-c, --context <name>', description: 'its name', isRequired: true },
     { flags: '-prop, --property <key=value...>', description: 'the properties to set', isRequired: true }
   ],
   example: 'update-context -c orders -prop event.retention-time=30d',
-  run: async (given, call) => {
+  run: async (given, call, warn) => {
     const path = `/v1/context/${encodeURIComponent(given.required('context'))}`
-    await call.change('PATCH', path, given.map('property'))
+    warn(await call.change('PATCH', path, given.map('property')))
     return ''
   }
 }
