@@ -1,4 +1,5 @@
 import semver from 'semver'
+import { REPLACE_ADVICE } from '../../src/storage/index.js'
 import { type Binding, bindingNamed, bindings } from './bindings.js'
 import { describeBinding, type InstalledBinding } from './installed-binding.js'
 import type { Verdict } from './probe.js'
@@ -81,7 +82,7 @@ function refusal(
 ): string {
   const reasons = passedOver.join('; ')
   if (marker !== undefined) {
-    return `No storage engine may open ${directory}, which ${marker.binding} ${marker.bindingVersion} wrote, with ${here} (${reasons}). Run a Node version for which ${marker.binding} works with myelin.storage.engine=auto, or start this node with empty directories and restore a backup or let it join its cluster again`
+    return `No storage engine may open ${directory}, which ${marker.binding} ${marker.bindingVersion} wrote, with ${here} (${reasons}). Run a Node version for which ${marker.binding} works with myelin.storage.engine=auto. ${REPLACE_ADVICE}`
   }
   if (setting !== 'auto') {
     return `myelin.storage.engine=${setting} does not work with ${here} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that it supports`

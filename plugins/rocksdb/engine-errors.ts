@@ -1,4 +1,4 @@
-import { StorageDamagedError, StorageFullError } from '../../src/storage/index.js'
+import { REPLACE_ADVICE, StorageDamagedError, StorageFullError } from '../../src/storage/index.js'
 
 type FailureKind = 'damaged' | 'locked' | 'full'
 
@@ -44,7 +44,7 @@ export function damagedStore(
   cause?: unknown
 ): StorageDamagedError {
   return new StorageDamagedError(
-    `The state store in ${directory} is damaged: ${what}. Restore the directory from a backup taken together with the event segments and the journal; a node of a cluster can also start with empty directories and join again`,
+    `The state store in ${directory} is damaged: ${what}. Restore the directory from a backup taken together with the event segments and the journal. ${REPLACE_ADVICE}`,
     { cause }
   )
 }

@@ -99,7 +99,7 @@ export class AdminChanges {
     const missing = primaries.filter(name => !there.has(name))
     const needed = `${Math.floor(primaries.length / 2) + 1} of its ${primaries.length} nodes are needed`
     return missing.length === 0
-      ? `${needed}, and all are connected: try again in a moment`
+      ? `${needed}, and all are connected: try again in a moment. If this lasts, "myelin cluster" says why`
       : `${needed}, and ${missing.join(', ')} ${missing.length === 1 ? 'is' : 'are'} not connected: start them, or repair the network between the nodes`
   }
 }

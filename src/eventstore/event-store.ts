@@ -124,7 +124,7 @@ export class EventStore {
     else if (await this.#directories.holdsEvents(directory))
       this.ports.log.warn(
         { context: definition.name, directory },
-        'the context is removed, but the event files in its directory stay, because it is not certain that they belong to it: delete them by hand'
+        'the context is removed, but the event files in its directory stay, because it is not certain that they belong to it: they may be the last copy of other events, so find that out before you delete them by hand'
       )
     await this.#purgeKeys(definition.contextId)
     this.checkpointer.remove(definition.group)

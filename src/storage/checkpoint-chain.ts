@@ -2,6 +2,7 @@ import assert from 'node:assert'
 import { crc32 } from 'node:zlib'
 import type { KeyValueBatch, KeyValueStore } from './key-value-store.js'
 import { StorageDamagedError } from './log-storage.js'
+import { REPLACE_ADVICE } from './replace-advice.js'
 
 export interface StoredCheckpoint {
   readonly number: number
@@ -167,6 +168,6 @@ function decode(number: number, bytes: Buffer): CheckpointRecord {
 
 function damaged(what: string): StorageDamagedError {
   return new StorageDamagedError(
-    `The state store below axoniq.axonserver.controldb-path is damaged: ${what}. Restore its directory from a backup taken together with the event segments and the journal; a node of a cluster can also start with empty directories and join again`
+    `The state store below axoniq.axonserver.controldb-path is damaged: ${what}. Restore its directory from a backup taken together with the event segments and the journal. ${REPLACE_ADVICE}`
   )
 }

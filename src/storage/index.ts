@@ -26,6 +26,7 @@ export {
 export { MemoryKeyValueStore } from './memory-key-value-store.js'
 export { MemoryLogStorage } from './memory-log-storage.js'
 export { isDiskFull, NodeFileSystem } from './node-file-system.js'
+export { REPLACE_ADVICE } from './replace-advice.js'
 export type { EventCursor } from './segments/event-cursor.js'
 export {
   EVENT_CRC_SEED,

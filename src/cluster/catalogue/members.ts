@@ -88,7 +88,7 @@ export function checkPrimaryLeft(group: GroupRecord, without: string): void {
   const what = group.name === ADMIN_CONTEXT ? group.name : `replication group ${group.name}`
   throw new ServerError(
     'AXONIQ-2310',
-    `${without} is the last PRIMARY of ${what}: make another node PRIMARY first, or delete the group`
+    `${without} is the last PRIMARY of ${what}: make another node PRIMARY first. Deleting the group would delete all its events`
   )
 }
 

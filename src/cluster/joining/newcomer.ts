@@ -97,6 +97,6 @@ function hasCluster(cause: unknown): ServerError {
     return cause
   return new ServerError(
     'AXONIQ-2306',
-    'This node has contexts of its own, so it is a cluster already, and event stores are never merged. Let the other node join this one, or start this node with empty directories'
+    'This node has contexts of its own, so it is a cluster already, and event stores are never merged. Let the other node join this one, or start this node with new, empty directories. Keep the old ones, which may hold the only copy of its events'
   )
 }

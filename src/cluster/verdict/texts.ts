@@ -22,20 +22,45 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
     return {
       title: `${facts.node} is not in its cluster yet`,
       meaning: `It takes no clients. The reason: ${facts.notJoined}`,
-      remedy: 'Remove the reason. The node keeps trying'
+      remedy: 'Deal with the reason. The node keeps trying'
     }
   }
-  return subject.severity === 'broken' ? brokenTexts(subject) : degradedTexts(subject, facts)
+  return subject.severity === 'broken' ? brokenTexts(subject, facts) : degradedTexts(subject, facts)
 }
 
-function brokenTexts({ kind, contexts, nodes }: Subject): Texts {
+function brokenTexts(subject: Subject, facts: ClusterFacts): Texts {
+  const { kind, contexts, nodes } = subject
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
   const text = stopped(contexts)
   const title = `${text[0]!.toUpperCase()}${text.slice(1)}`
   const isAlsoAdmin = stores.length > 0 && stores.length < contexts.length
   const also = isAlsoAdmin ? '. Nodes, contexts and users cannot be changed either' : ''
-  const { why, remedy } = stoppage(kind, nodes, stores)
+  const { why, remedy } = kind === 'copiesLost' ? lostCopies(subject, facts) : stoppage(kind, nodes, stores)
   return { title, meaning: `${why}${also}`, remedy }
+}
+
+function lostCopies({ contexts, nodes }: Subject, facts: ClusterFacts) {
+  const members = facts.contexts
+    .filter(({ context }) => contexts.includes(context))
+    .flatMap(({ members }) => members)
+  const copies = members.filter(
+    ({ node, role, state }) => !nodes.includes(node) && role !== 'MESSAGING_ONLY' && state !== 'empty'
+  )
+  const holders = [...new Set(copies.map(({ node }) => node))]
+  const lost = `${listed(nodes)} ${nodes.length === 1 ? 'has' : 'have'} no complete copy`
+  if (holders.length === 0)
+    return {
+      why: `${lost}, and no other node has one`,
+      remedy: `Keep what is left on ${listed(nodes)}, and restore the directories from a backup, or ${LOST_NODES}`
+    }
+  const isOne = holders.length === 1
+  const left = isOne
+    ? `One copy is left, on ${holders[0]}, which is`
+    : `The copies that are left, on ${listed(holders)}, are`
+  return {
+    why: `${lost}. ${left} no majority. So there is no leader that could complete the others, and waiting does not help`,
+    remedy: `Keep all data, and let ${isOne ? holders[0] : 'the node with the most events'} continue alone (myelin.cluster.continue-alone). That concerns the whole cluster, so first ${LOST_NODES}`
+  }
 }
 
 function stoppage(kind: Finding['kind'], nodes: readonly string[], contexts: readonly string[]) {
@@ -47,11 +72,6 @@ function stoppage(kind: Finding['kind'], nodes: readonly string[], contexts: rea
       return {
         why: `${names} ${answer}, and the other primaries are no majority`,
         remedy: `Start ${names} again${isOne ? '' : ': a majority of the primaries is enough'}. If ${isOne ? 'it is' : 'they are'} gone for good, ${LOST_NODES}`
-      }
-    case 'copiesLost':
-      return {
-        why: `${names} ${isOne ? 'has' : 'have'} no complete copy, and the copies that are left are no majority. So there is no leader that could complete the others`,
-        remedy: `Let the node with the most events continue alone: ${LOST_NODES}`
       }
     case 'backupMissing':
       return {

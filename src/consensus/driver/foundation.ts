@@ -1,4 +1,4 @@
-import { StorageDamagedError } from '../../storage/index.js'
+import { REPLACE_ADVICE, StorageDamagedError } from '../../storage/index.js'
 import { EMPTY_CONF_STATE, EMPTY_HARD_STATE, type Entry, type HardState, type Index } from '../core/index.js'
 import type { GroupPosition, Membership } from '../ports.js'
 import type { DriverContext } from './context.js'
@@ -89,8 +89,7 @@ function checkNothingLost(
   position: GroupPosition,
   { membership, stored, last }: { membership: Membership; stored: HardState; last: Index }
 ): void {
-  const remedy =
-    'Restore this node from a backup of all its directories, or remove its data and let it join again as a new member'
+  const remedy = `Restore this node from a backup of all its directories. ${REPLACE_ADVICE}`
   if (stored.commit > last) {
     throw new StorageDamagedError(
       `The log of replication group ${group} ends at ${last}, before ${stored.commit}, which was committed. ${remedy}`

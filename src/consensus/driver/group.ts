@@ -1,5 +1,5 @@
 import { type Logger, reasonOf } from '../../kernel/index.js'
-import { StorageFullError } from '../../storage/index.js'
+import { REPLACE_ADVICE, StorageFullError } from '../../storage/index.js'
 import {
   type Index,
   type Message,
@@ -238,7 +238,7 @@ export class Group implements LoopTask, WritingGroup {
   digestDiffers(index: Index): void {
     this.context.metrics.digestMismatches++
     this.fail(
-      `the data of this node differs from the leader's at log index ${index}: remove the node's data and let it join again`,
+      `the data of this node differs from the leader's at log index ${index}. ${REPLACE_ADVICE}`,
       undefined
     )
   }

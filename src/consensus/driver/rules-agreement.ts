@@ -16,6 +16,8 @@ export function agreeOnRules(group: Group): void {
     }
   }
   if (known <= rules || !proposeFact(group, { rules: known })) return
+  // Every new group agrees on its first rules, which says nothing about earlier versions.
+  if (membership.rules === undefined) return
   group.logger.info(
     { group: group.id, rules: known },
     'the members now apply entries by newer rules, so earlier versions of Myelin cannot be members any more'

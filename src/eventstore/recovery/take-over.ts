@@ -4,6 +4,7 @@ import {
   findLaterTransactions,
   type KeyValueStore,
   type LaterTransactions,
+  REPLACE_ADVICE,
   StorageDamagedError,
   segmentFileName,
   type TransactionRecord
@@ -123,7 +124,7 @@ class TakeOver {
     const { definition, place } = this.options
     const remedy = this.found.isAlone(this.#position)
       ? `Restore the journal that belongs to these events from a backup. Or stop this node, move ${this.#journal} away and start it: it continues with the events in the files, without snapshots and scheduled events that were only in the journal`
-      : 'Restore this node from a backup of all its directories, or remove its data and let it join again as a new member'
+      : `Restore this node from a backup of all its directories. ${REPLACE_ADVICE}`
     return new StorageDamagedError(
       `Context ${definition.name} in ${place.directory} is not opened, and nothing of it was changed: ${what}. ${remedy}`
     )

@@ -32,7 +32,7 @@ export function noNode(context: string, place: CallPlace): ServerError {
   return place === 'leader'
     ? new ServerError(
         'AXONIQ-2100',
-        `Context ${context} has no leader at the moment: try again when a majority of its primaries is up`
+        `Context ${context} has no leader at the moment: it needs a majority of its primaries, each with its copy. Try again; if this lasts, "myelin cluster" says why, and what to do`
       )
     : new ServerError('AXONIQ-1400', `No node that stores context ${context} can be reached from this one`)
 }

@@ -128,7 +128,7 @@ export class JournalRecovery {
     const manifest = decodeManifest(recordBody(record))
     if (manifest.format !== JOURNAL_FORMAT) {
       throw new Error(
-        `${path} was written by another version of Myelin (journal format ${manifest.format}, this version reads ${JOURNAL_FORMAT}): start that version, or give this node an empty data directory`
+        `${path} was written by another version of Myelin (journal format ${manifest.format}, this version reads ${JOURNAL_FORMAT}): start that version, and keep the data as it is`
       )
     }
     // This is the first write of the oldest file. The records before it are not needed any more and can't be compared.

@@ -177,7 +177,7 @@ export const administrationErrors = {
     httpStatus: 406,
     callerFault: true,
     sentence: 'The last node of a group cannot leave it.',
-    remedy: 'Add another node first, or delete the group.'
+    remedy: 'Add another node first. Deleting the group would delete all its events.'
   },
   'AXONIQ-2311': {
     name: 'INVALID_PROPERTY_VALUE',

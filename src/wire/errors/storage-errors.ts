@@ -9,8 +9,7 @@ export const storageErrors = {
     httpStatus: 404,
     callerFault: true,
     sentence: 'The replication group has no leader at the moment.',
-    remedy:
-      'Repeat in a few seconds. If there is still no leader, start a majority of the nodes of the group.'
+    remedy: 'Repeat in a few seconds. If there is still no leader, "myelin cluster" says why, and what to do.'
   },
   'AXONIQ-2200': {
     name: 'INVALID_TRANSACTION_TOKEN',
