@@ -120,6 +120,8 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     randomId: randomUUID,
     resolve: addressesOf,
     waitForLeaderMs: waitMs < 0 ? settings.number(`${PREFIX}.replication.max-election-timeout`) : waitMs,
+    formsByItself:
+      Boolean(settings.string(`${PREFIX}.autocluster.first`)) || settings.boolean(`${PREFIX}.standalone`),
     continueAlone: settings.string('myelin.cluster.continue-alone') || undefined,
     backupsTakeMessages: !settings.boolean(`${PREFIX}.force-connection-to-primary-or-messaging-node`)
   })

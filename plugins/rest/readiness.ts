@@ -35,6 +35,7 @@ export function readiness(
 
 /** Why a context of this node is not ready yet, or undefined if all are. */
 function missing(administration: Administration): string | undefined {
+  if (administration.isRejoining) return 'This node has lost its journal, and is not a full member again yet'
   const replicas = administration.replicas()
   // Ignores contexts without a replica here: their copy is damaged, which health reports and waiting does not repair.
   const canServe = (context: string, { node, role }: NodeAndRole) =>

@@ -60,8 +60,9 @@ export class AdminGroup {
   #catalogue = new Catalogue()
   #standing: Standing | undefined
   #damage: string | undefined
-  /** Position of the last checkpoint, if the log is damaged. */
+  /** Position of the last checkpoint, if the log is damaged or lost. */
   #damagedAt: LogPosition | undefined
+  #isJournalLost = false
   #checkpointedIndex = 0
   #isRunning = false
   /** Number of changes that are being carried out here. There is no checkpoint meanwhile, so that a restart finds them in the log. */
@@ -86,6 +87,11 @@ export class AdminGroup {
   /** How the log is damaged; undefined: it is not. With a damaged log, nothing can be changed, and some contexts may be missing. */
   get damage(): string | undefined {
     return this.#damage
+  }
+
+  /** The group does not run until `renew`, and the configuration is that of the last checkpoint. */
+  get isJournalLost(): boolean {
+    return this.#isJournalLost
   }
 
   /** False while the node starts, and does not know yet whether it belongs to a cluster. */
@@ -118,7 +124,8 @@ export class AdminGroup {
   /** Applies the log entries after the last checkpoint. Resolves with the contexts whose removal has to be finished. */
   async open(
     restored: GroupCheckpoint | undefined,
-    opened: OpenedGroup | undefined
+    opened: OpenedGroup | undefined,
+    isJournalLost = false
   ): Promise<readonly ContextRecord[]> {
     const { here, removed: removedBefore = [], ...state } = (restored?.payload ?? {}) as Payload
     this.#standing = here
@@ -127,7 +134,10 @@ export class AdminGroup {
     this.#checkpointedIndex = position.index
     if (here?.kind === 'left') this.options.sequencer.remove(ADMIN_GROUP)
     else if (opened?.damage !== undefined) this.#refuse(opened.damage, restored)
-    else if (here?.kind !== 'leaving' && (restored !== undefined || opened !== undefined))
+    else if (isJournalLost && here?.kind !== 'leaving') {
+      this.#isJournalLost = true
+      this.#damagedAt = position
+    } else if (here?.kind !== 'leaving' && (restored !== undefined || opened !== undefined))
       await this.#start(position)
     const removed = [...removedBefore, ...(this.#removedInReplay ?? [])]
     this.#removedInReplay = undefined
@@ -150,6 +160,15 @@ export class AdminGroup {
     await this.#start(position)
   }
 
+  /** Goes on under a new id after the loss of the journal. The id is stored first: with a log, the next start would use the old one. */
+  async renew(position: LogPosition, beginLog: () => Promise<void>): Promise<void> {
+    await this.#write(position, this.options.eventStore.checkpointer.newest(ADMIN_GROUP)!.payload as Payload)
+    await beginLog()
+    await this.#start(position)
+    this.#isJournalLost = false
+    this.#damagedAt = undefined
+  }
+
   /** This node was removed from the cluster. `removeEverything` must be repeatable, because it runs again after a crash. */
   async leave(removeEverything: () => Promise<void>): Promise<void> {
     const { sequencer } = this.options
@@ -162,6 +181,8 @@ export class AdminGroup {
     await removeEverything()
     sequencer.remove(ADMIN_GROUP)
     this.#catalogue = new Catalogue()
+    this.#isJournalLost = false
+    this.#damagedAt = undefined
     await this.#write(START, { here: { kind: 'left', cluster } })
   }
 

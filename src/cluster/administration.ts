@@ -113,6 +113,8 @@ export interface Administration {
   readonly isInitialised: boolean
   /** This node is a member of `_admin`. */
   readonly isAdminNode: boolean
+  /** This node was started without its journal, and does not have all its roles again yet. */
+  readonly isRejoining: boolean
 
   /** Founds a cluster with these contexts; this node leads them. Repeating it changes nothing. */
   initialise(contexts: readonly string[]): Promise<void>

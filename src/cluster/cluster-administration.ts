@@ -57,6 +57,10 @@ export class ClusterAdministration implements Administration {
     return catalogue.nodes.length === 0 || this.#isMember(catalogue.admin)
   }
 
+  get isRejoining(): boolean {
+    return this.options.cluster.rejoining.isUnderWay
+  }
+
   initialise(contexts: readonly string[]): Promise<void> {
     return this.#oneAtATime(async () => {
       for (const name of contexts) checkName(name)
@@ -182,19 +186,14 @@ export class ClusterAdministration implements Administration {
     if (node !== undefined && !catalogue.groupOf(record).members.some(member => member.node === node)) {
       throw new ServerError('AXONIQ-2307', `${node} is no member of context ${context}`)
     }
-    const leader = this.#leaderOf(record)
-    if (leader === null) {
-      throw new ServerError('AXONIQ-2100', `Context ${context} has no leader that could hand over`)
-    }
-    if (leader === node) return node
-    return this.options.cluster.transferLeadership(record.group, node)
+    return this.options.cluster.transferLeadership(record, node)
   }
 
   #facts(): ClusterFacts {
     const { cluster, wait } = this.options
     return observe({
       node: cluster.record?.name ?? this.node,
-      notJoined: wait?.reason,
+      notJoined: wait?.reason ?? cluster.rejoining.reason,
       nodes: this.nodes(),
       contexts: this.#shownContexts(),
       catalogue: cluster.admin.catalogue,

@@ -20,6 +20,8 @@ export interface ClusterOptions {
     | 'proposeMembership'
     | 'transferLeadership'
     | 'surviveAlone'
+    | 'campaign'
+    | 'found'
   >
   readonly calls: NodeCalls
   readonly link: PeerLink
@@ -34,6 +36,8 @@ export interface ClusterOptions {
   /** replication.wait-for-leader-timeout */
   readonly waitForLeaderMs: number
   readonly backupsTakeMessages: boolean
+  /** The properties let this node begin or join a cluster without a command. */
+  readonly formsByItself?: boolean
   /** Name of a cluster whose majority is lost for good, and which this node is to continue alone. */
   readonly continueAlone?: string | undefined
 }

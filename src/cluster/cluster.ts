@@ -1,17 +1,21 @@
-import type { Member } from '../consensus/index.js'
+import type { GroupPosition, Member } from '../consensus/index.js'
 import type { Timer } from '../kernel/index.js'
 import type { NodeService, PeerAddress } from '../peers/index.js'
 import { ServerError } from '../wire/index.js'
 import { AdminChanges } from './admin-changes.js'
 import { AdminGroup, type ContextChanges } from './admin-group.js'
 import { ADMIN_GROUP } from './catalogue/names.js'
-import type { NodeRecord } from './catalogue/records.js'
+import type { ContextRecord, NodeRecord } from './catalogue/records.js'
 import type { ClusterOptions } from './cluster-options.js'
 import { Newcomer } from './joining/newcomer.js'
+import { Rejoining } from './joining/rejoining.js'
 import { clusterAt, ownIdAt } from './last-checkpoint.js'
 import { continueAlone, nameAnew } from './last-resort.js'
+import { startFirstElection } from './local/first-election.js'
+import { KeptCopies } from './local/kept-copies.js'
 import { leftoverLogs } from './local/leftover-logs.js'
 import { LocalContexts } from './local/local-contexts.js'
+import { handOver } from './nodes/hand-over.js'
 import { ClusterCalls } from './nodes/node-protocol.js'
 import { NodeReports } from './nodes/node-reports.js'
 import { clusterService } from './nodes/node-service.js'
@@ -31,6 +35,7 @@ export class Cluster {
   readonly reports: NodeReports
   readonly replicas: Replicas
   readonly newcomer: Newcomer
+  readonly rejoining: Rejoining
   readonly service: NodeService
   readonly #calls: ClusterCalls
   readonly #removals: Removals
@@ -42,12 +47,15 @@ export class Cluster {
   /** Contexts whose clients may connect to this node. */
   #served: ReadonlySet<string> = new Set()
   #isLeaving = false
+  #isStopped = false
 
   constructor(private readonly options: ClusterOptions) {
     const { eventStore, sequencer, consensus, link, clock, log, waitForLeaderMs } = options
     const node = options.describe().name
     const catalogue = () => this.admin.catalogue
-    const ownName = () => this.record?.name
+    // Without its journal, this node must not act as the member that the catalogue still names.
+    const ownName = () => (this.admin.isJournalLost ? undefined : this.record?.name)
+    const isConnected = (other: string) => this.connected().includes(other)
     this.#calls = new ClusterCalls(options.calls)
     this.#removals = new Removals(this.#calls, consensus)
     this.admin = new AdminGroup({
@@ -63,6 +71,14 @@ export class Cluster {
       eventStore,
       clock,
       log,
+      kept: new KeptCopies({ ...options, admin: this.admin }),
+      created: (record, member) =>
+        startFirstElection(record, member, {
+          consensus,
+          clock,
+          isConnected,
+          isStopped: () => this.#isStopped
+        }),
       ownIdIn: group =>
         consensus.status(group)?.self ?? ownIdAt(eventStore.checkpointer.newest(group)?.position),
       isRemoved: ({ group }, id) => this.#removals.has(group, id, this.connected())
@@ -102,7 +118,7 @@ export class Cluster {
       consensus,
       local: this.#local,
       reports: this.reports,
-      isConnected: other => this.connected().includes(other),
+      isConnected,
       backupsTakeMessages: options.backupsTakeMessages
     })
     this.newcomer = new Newcomer({
@@ -113,7 +129,15 @@ export class Cluster {
       admitted: (cluster, nodes) => this.#know(cluster, new Map(Object.entries(nodes)))
     })
     const { admin, changes, reports } = this
-    this.service = clusterService({ admin, changes, reports, consensus, clock, log })
+    this.rejoining = new Rejoining({
+      ...options,
+      admin,
+      calls: this.#calls,
+      connected: () => this.connected(),
+      leave: () => this.#leave()
+    })
+    const { formsByItself = false } = options
+    this.service = clusterService({ admin, changes, reports, consensus, formsByItself, clock, log })
     link.onConnection(({ node: other, isConnected }) => {
       if (isConnected) this.reports.tell()
       else this.reports.lost(other)
@@ -139,16 +163,22 @@ export class Cluster {
     const logs = new Map(opened.map(log => [log.group, log]))
     const { consensus, continueAlone: lost, link, log } = this.options
     const groups = [...logs.keys()]
-    const isSurvivor = lost !== undefined && (await continueAlone(lost, restored, { groups, consensus, log }))
+    const { node } = this.places
+    const { checkpointer } = eventStore
+    const isSurvivor =
+      lost !== undefined && (await continueAlone(lost, { node, groups, checkpointer, consensus, log }))
     const newName = this.options.randomId()
     const oldName = clusterAt(restored.get(ADMIN_GROUP))
     // Before any group runs: otherwise a survivor would tell the nodes of the old cluster that they are removed, and they would obey.
     link.belongTo(isSurvivor ? newName : oldName)
-    const removed = await this.admin.open(restored.get(ADMIN_GROUP), logs.get(ADMIN_GROUP))
+    const checkpoint = checkpointer.newest(ADMIN_GROUP)
+    const position = checkpoint?.position as GroupPosition | undefined
+    const isLost = position !== undefined && consensus.found.hasLost(ADMIN_GROUP, position)
+    const removed = await this.admin.open(checkpoint, logs.get(ADMIN_GROUP), isLost)
     if (isSurvivor) {
       // Before the contexts open, which may take minutes: a change or a crash until then would connect this node to the old cluster again.
-      await nameAnew(this.admin, newName, log)
-      await eventStore.checkpointer.run()
+      await nameAnew(this.admin, { cluster: newName, node }, log)
+      await checkpointer.run()
     }
     const { catalogue, standing, damage } = this.admin
     if (!isSurvivor) link.belongTo(catalogue.cluster ?? oldName)
@@ -173,7 +203,8 @@ export class Cluster {
         { cluster: this.admin.catalogue.cluster, nodes: catalogue.nodes.length },
         'this node belongs to a cluster'
       )
-    eventStore.checkpointer.startTimer()
+    if (this.admin.isJournalLost) this.rejoining.start(position!)
+    checkpointer.startTimer()
   }
 
   /** Names of the nodes that this one has a connection to. */
@@ -189,12 +220,16 @@ export class Cluster {
     return this.options.consensus.membershipOf(group)?.members
   }
 
-  /** Hands the leadership of a group over, wherever it is led. */
-  async transferLeadership(group: number, to?: string): Promise<string> {
-    const leader = this.reports.leaderOf(group)
-    if (leader === undefined || leader === this.places.node)
-      return this.options.consensus.transferLeadership(group, to)
-    return (await this.#calls.transferLeadership(leader, { group, to })).leader
+  /** Hands the leadership of a context over, wherever it is led. Resolves with the name of the new leader's node. */
+  transferLeadership(record: ContextRecord, to?: string): Promise<string> {
+    const { reports, places } = this
+    return handOver(record, to, {
+      ...this.options,
+      node: places.node,
+      reports,
+      calls: this.#calls,
+      connected: () => this.connected()
+    })
   }
 
   onChange(listener: () => void): void {
@@ -203,6 +238,8 @@ export class Cluster {
 
   /** Stops all timers. The event store stays open, and the plugin closes it. */
   stop(): void {
+    this.#isStopped = true
+    this.rejoining.stop()
     this.#watch.cancel()
     this.#steward.stop()
     this.#local.stop()
@@ -233,7 +270,9 @@ export class Cluster {
       this.#know(standing.cluster, new Map(Object.entries(standing.nodes)))
       return
     }
-    const others = catalogue.nodes.filter(({ member }) => member !== this.admin.ownId)
+    const others = catalogue.nodes.filter(
+      ({ member, name }) => member !== this.admin.ownId && name !== this.places.node
+    )
     this.#know(
       catalogue.cluster,
       new Map(others.map(node => [node.name, { host: node.internalHost, port: node.internalPort }]))
@@ -258,6 +297,8 @@ export class Cluster {
   }
 
   #look(): void {
+    // The removal of its old id does not mean that this node was removed.
+    if (this.admin.isJournalLost) return
     const { catalogue, ownId, standing } = this.admin
     const isJoining = standing?.kind === 'joining'
     if (this.#isLeaving || ownId === undefined || (standing !== undefined && !isJoining)) return

@@ -12,3 +12,12 @@ export function clusterAt(checkpoint: GroupCheckpoint | undefined): string | und
   const { cluster, here } = (checkpoint?.payload ?? {}) as { cluster?: string; here?: Standing }
   return cluster ?? (here?.kind === 'joining' ? here.cluster : undefined)
 }
+
+/**
+ * True if the checkpoint of a context was written with an earlier journal. Ids grow, and a node gets its id in `_admin` when it registers a
+ * journal, so all ids that it uses with this journal are at least as high.
+ */
+export function isOfLostJournal(position: LogPosition, idInAdmin: number | undefined): boolean {
+  const id = ownIdAt(position)
+  return id !== undefined && idInAdmin !== undefined && id < idInAdmin
+}

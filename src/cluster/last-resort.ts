@@ -1,10 +1,21 @@
 import type { Consensus, GroupPosition } from '../consensus/index.js'
-import type { GroupCheckpoint } from '../eventstore/index.js'
+import type { EventStore } from '../eventstore/index.js'
 import { type Logger, reasonOf } from '../kernel/index.js'
 import { StorageDamagedError } from '../storage/index.js'
 import type { AdminGroup } from './admin-group.js'
 import { ADMIN_GROUP } from './catalogue/names.js'
-import type { CatalogueState } from './catalogue/records.js'
+import { type CatalogueState, FOUNDER } from './catalogue/records.js'
+import { isOfLostJournal, ownIdAt } from './last-checkpoint.js'
+import { asOnlyMember, isOwnMember } from './membership.js'
+
+export interface LastResortOptions {
+  /** Name of this node. */
+  readonly node: string
+  readonly groups: readonly number[]
+  readonly checkpointer: EventStore['checkpointer']
+  readonly consensus: Pick<Consensus, 'surviveAlone' | 'found'>
+  readonly log: Logger
+}
 
 const START = { index: 0, term: 0 }
 
@@ -13,16 +24,10 @@ const START = { index: 0, term: 0 }
  * must be the name of that cluster. `nameAnew` then gives it a new name, so that the property has no effect a second time. False:
  * nothing was done.
  */
-export async function continueAlone(
-  lostCluster: string,
-  restored: ReadonlyMap<number, GroupCheckpoint>,
-  {
-    groups,
-    consensus,
-    log
-  }: { groups: readonly number[]; consensus: Pick<Consensus, 'surviveAlone'>; log: Logger }
-): Promise<boolean> {
-  const { cluster } = (restored.get(ADMIN_GROUP)?.payload ?? {}) as Partial<CatalogueState>
+export async function continueAlone(lostCluster: string, options: LastResortOptions): Promise<boolean> {
+  const { groups, checkpointer, consensus, log } = options
+  const admin = checkpointer.newest(ADMIN_GROUP)
+  const { cluster } = (admin?.payload ?? {}) as Partial<CatalogueState>
   if (cluster !== lostCluster) {
     if (cluster?.startsWith(lostCluster))
       throw new Error(
@@ -34,22 +39,50 @@ export async function continueAlone(
     )
     return false
   }
-  for (const group of groups) {
-    const position = (restored.get(group)?.position ?? START) as GroupPosition
-    await consensus.surviveAlone(group, position).catch((error: unknown) => {
+  const isJournalLost = consensus.found.hasLost(ADMIN_GROUP, admin!.position as GroupPosition)
+  // Without a journal `_admin` comes last, so that a start after a crash finds the loss again.
+  const ordered = isJournalLost ? [...groups].sort((a, b) => b - a) : groups
+  for (const group of ordered) {
+    const position = (checkpointer.newest(group)?.position ?? START) as GroupPosition
+    const hasLog = !isJournalLost && !isOfLostJournal(position, ownIdAt(admin!.position))
+    const hasState = position.index > 0 || isOwnMember(position)
+    const surviving =
+      !hasLog && hasState ? surviveWithoutLog(group, options) : consensus.surviveAlone(group, position)
+    await surviving.catch((error: unknown) => {
       // A context that is damaged, or has no events here yet, must not keep the others from going on.
       if (group === ADMIN_GROUP || !(error instanceof StorageDamagedError)) throw error
-      log.error({ group, reason: reasonOf(error) }, 'a context cannot go on by itself: purge or delete it')
+      log.error(
+        { group, reason: reasonOf(error) },
+        'this node has no usable copy of a context. Keep the directories of the other nodes, which may have its only events (docs/recovery.md). Purging the context begins it anew, without events'
+      )
     })
   }
   return true
 }
 
-export async function nameAnew(admin: AdminGroup, cluster: string, log: Logger): Promise<void> {
+export async function nameAnew(
+  admin: AdminGroup,
+  { cluster, node }: { cluster: string; node: string },
+  log: Logger
+): Promise<void> {
   const { ownId } = admin
-  if (ownId !== undefined) await admin.propose({ kind: 'continueAlone', cluster, member: ownId })
+  const before = admin.catalogue.contexts.map(({ name }) => name)
+  if (ownId !== undefined) await admin.propose({ kind: 'continueAlone', cluster, member: ownId, node })
   log.warn(
     { cluster },
     'this node goes on by itself: what only other nodes had is lost, and none of them can come back with its data'
   )
+  const contexts = before.filter(name => admin.catalogue.find(name) === undefined)
+  if (contexts.length > 0)
+    log.warn(
+      { contexts },
+      'only other nodes have the events of these contexts: keep their directories (docs/operations.md)'
+    )
+}
+
+/** The checkpoint gets this node as its only member. The start then takes later events from the files, as on a single node. */
+function surviveWithoutLog(group: number, { node, checkpointer }: LastResortOptions): Promise<void> {
+  const { position, payload } = checkpointer.newest(group)!
+  const alone = asOnlyMember(position as GroupPosition, { id: ownIdAt(position) ?? FOUNDER, node })
+  return checkpointer.put(group, { position: alone, payload }, [])
 }

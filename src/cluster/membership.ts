@@ -1,4 +1,4 @@
-import type { Member, Membership } from '../consensus/index.js'
+import type { GroupPosition, Member, Membership } from '../consensus/index.js'
 import { type ContextRecord, FOUNDER, storesEvents } from './catalogue/records.js'
 
 const NOBODY = { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false }
@@ -26,4 +26,30 @@ export function firstMembership({ founders }: ContextRecord, { id }: Member): Me
     },
     members: founders
   }
+}
+
+/** The same state, for a new member of the same node. It is not among the members, so it waits until a leader adds it. */
+export function asSuccessor(position: GroupPosition, id: number): GroupPosition {
+  return { ...position, membership: { ...position.membership!, self: id } }
+}
+
+/** The same state, with one member, which needs no other to lead. */
+export function asOnlyMember(
+  position: GroupPosition,
+  { id, node }: Pick<Member, 'id' | 'node'>
+): GroupPosition {
+  const { rules, removed } = position.membership ?? {}
+  const membership: Membership = {
+    self: id,
+    conf: { ...NOBODY, voters: [id] },
+    members: [{ id, node, role: 'PRIMARY', priority: 0 }],
+    ...(rules !== undefined && { rules }),
+    ...(removed !== undefined && { removed: removed.filter(other => other !== id) })
+  }
+  return { ...position, membership }
+}
+
+/** False: at this position, the member of this node was not added yet. */
+export function isOwnMember({ membership }: GroupPosition): boolean {
+  return membership?.members.some(({ id }) => id === membership.self) ?? false
 }

@@ -30,6 +30,8 @@ export class OwnRecord {
 
   update(): void {
     const { admin, changes, describe, randomId, log } = this.options
+    // The record would get the new journal, and keep the id whose votes were in the old one.
+    if (admin.isJournalLost) return
     const node = describe()
     const { current } = this
     const change = this.#isChanging ? undefined : identityChange(admin.catalogue, current, node)

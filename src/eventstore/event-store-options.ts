@@ -2,7 +2,7 @@ import type { Clock, Logger } from '../kernel/index.js'
 import type { FileSystem, KeyValueStore } from '../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemoryOptions } from './index/index-memory.js'
-import type { Sequencer } from './ports.js'
+import type { LogPosition, Sequencer } from './ports.js'
 import type { TrackerOptions } from './read/event-tracker.js'
 
 export interface EventStoreOptions {
@@ -56,4 +56,6 @@ export interface ContextDefinition {
   readonly directory: string
   /** Members of its group, in the sequencer's format. Needed when this node has neither a log nor a checkpoint of the group yet. */
   readonly membership?: unknown
+  /** Replaces the position of the last checkpoint, for a new member. Later events are cut off, so other members must have them. */
+  readonly resumeAt?: LogPosition
 }

@@ -76,10 +76,13 @@ export class RunningContext {
     if (received?.installed === undefined) await removeIncoming(place)
     else await finishInstall(place, received)
     const { otherDirectories, takeOverUnknown = false } = store
-    const checkpoint = await takeOverEvents(
-      { ...ports, definition, place, checkpointer, otherDirectories, takeOverUnknown },
-      restored
-    )
+    const resumed = definition.resumeAt && { position: definition.resumeAt, payload: received }
+    const checkpoint =
+      resumed ??
+      (await takeOverEvents(
+        { ...ports, definition, place, checkpointer, otherDirectories, takeOverUnknown },
+        restored
+      ))
     const payload = checkpoint?.payload as ContextCheckpoint | undefined
     const state = await ContextState.open(
       {
@@ -94,6 +97,7 @@ export class RunningContext {
       },
       payload
     )
+    if (resumed !== undefined) await checkpointer.put(group, resumed, [])
     const context = new RunningContext(options, state, checkpoint?.position)
     context.#purge(otherKeySpace(state.keySpace))
     const position = checkpoint?.position ?? (await beginAs(definition.membership, options, state))

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { Catalogue } from '../../src/cluster/catalogue/catalogue.js'
+import type { KeptCopies } from '../../src/cluster/local/kept-copies.js'
 import { LocalContexts } from '../../src/cluster/local/local-contexts.js'
 import type { ContextDefinition, EventStore } from '../../src/eventstore/index.js'
 import { ManualClock, silentLogger, systemClock } from '../../src/kernel/index.js'
@@ -36,6 +37,8 @@ t.test('a change that arrives during the start waits until all contexts on disk 
     eventStore: eventStore as unknown as EventStore,
     clock: systemClock,
     log: silentLogger,
+    kept: { has: () => false } as unknown as KeptCopies,
+    created: () => {},
     ownIdIn: group => catalogue.membersOf(catalogue.contexts.find(other => other.group === group)!)[0]!.id,
     isRemoved: async () => false
   })
@@ -65,6 +68,8 @@ t.test('a removal that fails is repeated later, without waiting for another chan
     eventStore: eventStore as unknown as EventStore,
     clock,
     log: silentLogger,
+    kept: { has: () => false } as unknown as KeptCopies,
+    created: () => {},
     ownIdIn: () => 1,
     isRemoved: async () => false
   })

@@ -46,6 +46,7 @@ class Cluster {
 
 /** The administration of a cluster in memory. It checks the rules of a real cluster, but carries out every change at once. */
 export class MemoryAdministration implements Administration {
+  isRejoining = false
   #cluster: Cluster | undefined
   readonly #listeners = new Set<() => void>()
   readonly #lags = new Map<string, Partial<FollowerStatus>>()

@@ -55,7 +55,12 @@ export type CatalogueChange =
   | { readonly kind: 'purgeContext'; readonly name: string }
   | { readonly kind: 'access'; readonly change: AccessChange }
   /** The majority is lost for good. This member goes on alone, as another cluster. */
-  | { readonly kind: 'continueAlone'; readonly cluster: string; readonly member: number }
+  | {
+      readonly kind: 'continueAlone'
+      readonly cluster: string
+      readonly member: number
+      readonly node?: string
+    }
   /** A leader reports that these revisions of the members are in force. Context id 0 is `_admin`. */
   | {
       readonly kind: 'settled'

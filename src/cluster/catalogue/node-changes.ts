@@ -106,14 +106,24 @@ export function unregisterNode(
 /** Removes all other nodes, and the contexts whose events the survivor lacks. A removed node that comes back is in another cluster. */
 export function continueAlone(
   state: CatalogueState,
-  { cluster, member }: Change<'continueAlone'>
+  { cluster, member, node: ownName }: Change<'continueAlone'>
 ): CatalogueState {
-  const nodes = state.nodes.filter(node => node.member === member)
-  const name = nodes[0]?.name
+  // A survivor that has just got a new id may not have the entry yet that gave it.
+  const survivor =
+    state.nodes.find(node => node.member === member) ?? state.nodes.find(node => node.name === ownName)
+  if (survivor === undefined)
+    throw new ServerError(
+      'AXONIQ-1301',
+      `The cluster has no node ${ownName}: start this node under its former name`
+    )
+  const { name } = survivor
+  const nodes = [{ ...survivor, member }]
+  const nextMember = Math.max(state.nextMember, member + 1)
   const groups = state.groups.flatMap(group => {
     const own = group.members.find(({ node, role }) => node === name && storesEvents(role))
     if (own === undefined && group.name !== ADMIN_CONTEXT) return []
-    const members = [{ priority: 0, id: member, node: name!, ...own, role: 'PRIMARY' as const }]
+    const id = Math.max(own?.id ?? 0, member)
+    const members = [{ priority: 0, node: name, ...own, id, role: 'PRIMARY' as const }]
     return [{ ...group, members, revision: group.revision + 1 }]
   })
   const stays = ({ replicationGroup }: ContextRecord) => groups.some(group => group.name === replicationGroup)
@@ -121,7 +131,16 @@ export function continueAlone(
   const gone = state.contexts.filter(context => !stays(context))
   const access =
     state.access && gone.reduce((before, context) => withoutContext(before, context.name), state.access)
-  return { ...state, ...(access && { access }), cluster, nodes, groups, contexts, adminSettled: 0 }
+  return {
+    ...state,
+    ...(access && { access }),
+    cluster,
+    nextMember,
+    nodes,
+    groups,
+    contexts,
+    adminSettled: 0
+  }
 }
 
 /** Deletes the records of removed nodes that are in no group any more. */

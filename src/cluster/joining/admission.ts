@@ -3,12 +3,20 @@ import type { RefusalLog } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminChanges } from '../admin-changes.js'
 import type { AdminGroup } from '../admin-group.js'
-import { CLUSTER_PROTOCOL, type JoinAnswer, type JoinCall } from '../nodes/node-protocol.js'
+import {
+  CLUSTER_PROTOCOL,
+  type JoinAnswer,
+  type JoinCall,
+  type RejoinAnswer,
+  type RejoinCall
+} from '../nodes/node-protocol.js'
 
 export interface AdmissionOptions {
   readonly admin: AdminGroup
   readonly changes: AdminChanges
   readonly now: () => number
+  /** This node is on its way into a cluster, and needs no command for that. */
+  readonly isForming: () => boolean
   readonly refusals: Pick<RefusalLog, 'refused'>
 }
 
@@ -20,6 +28,8 @@ export class Admission {
     try {
       return await admit(call, this.options)
     } catch (error) {
+      // Nodes that are started together ask too early, which is no reason for a warning.
+      if (this.options.isForming()) throw error
       const { name, internalHost, internalPort } = call.node
       const place = formatAddress(internalHost, internalPort)
       const code = error instanceof ServerError ? error.code : ''
@@ -31,17 +41,30 @@ export class Admission {
       throw error
     }
   }
+
+  /** Gives a member with a new journal new ids in its old roles. A node that was removed does not get back in this way. */
+  async readmit({ node, member }: RejoinCall): Promise<RejoinAnswer> {
+    const { catalogue, isJournalLost } = this.options.admin
+    if (isJournalLost) throw new ServerError('AXONIQ-2100', 'it has lost its journal, too')
+    if (catalogue.hasRemoved(node.name, member)) return { member: null }
+    if (!catalogue.nodes.some(({ name, leaving }) => name === node.name && leaving === undefined))
+      throw new ServerError('AXONIQ-2307', `it does not know ${node.name} as a member`)
+    const answer = await admit({ protocol: CLUSTER_PROTOCOL, node, contexts: [] }, this.options)
+    return { member: answer.member }
+  }
 }
 
 async function admit(
   { protocol, node, contexts, cluster: itsCluster }: JoinCall,
-  { admin, changes, now }: AdmissionOptions
+  { admin, changes, now, isForming }: AdmissionOptions
 ): Promise<JoinAnswer> {
   const { cluster, initialised } = admin.catalogue
   if (!initialised || cluster === undefined)
     throw new ServerError(
       'AXONIQ-2502',
-      'That node is in no cluster itself. Initialise it first (myelin init-cluster), or name another one'
+      isForming()
+        ? 'That node is still forming or joining its cluster: try again in a moment'
+        : 'That node is in no cluster itself. Initialise it first (myelin init-cluster), or name another one'
     )
   if (protocol !== CLUSTER_PROTOCOL)
     throw new ServerError(
@@ -51,7 +74,7 @@ async function admit(
   if (itsCluster !== undefined && itsCluster !== cluster)
     throw new ServerError(
       'AXONIQ-2306',
-      `${node.name} belongs to another cluster, and event stores are never merged. Start it with empty directories to let it join this one`
+      `${node.name} belongs to another cluster, and event stores are never merged. To let it join this one, start it with new, empty directories. Keep the old ones, which may hold the only copy of its events`
     )
   // This node must have applied the registration: an older record has an id that was removed, or whose votes the node has lost.
   if (

@@ -4,6 +4,7 @@ import type { Clock, Logger, Timer } from '../../kernel/index.js'
 import type { Catalogue } from '../catalogue/catalogue.js'
 import { type ContextRecord, storesEvents } from '../catalogue/records.js'
 import { firstMembership } from '../membership.js'
+import type { KeptCopies } from './kept-copies.js'
 
 export interface LocalContextsOptions {
   readonly catalogue: () => Catalogue
@@ -12,6 +13,9 @@ export interface LocalContextsOptions {
   readonly eventStore: EventStore
   readonly clock: Clock
   readonly log: Logger
+  readonly kept: KeptCopies
+  /** Called when this node has created its copy of a context. */
+  readonly created: (record: ContextRecord, member: Member) => void
   /** This node's member id in the group of a context that is here. Undefined: the group does not run, and no checkpoint has the id. */
   readonly ownIdIn: (group: number) => number | undefined
   /** True once the group has removed this member. */
@@ -111,6 +115,10 @@ export class LocalContexts {
     const catalogue = this.options.catalogue()
     const there = catalogue.contexts.filter(({ group }) => known.has(group))
     await inParallel(there, async record => {
+      if (this.options.kept.has(record)) {
+        this.options.kept.announce(record)
+        return this.#note(record)
+      }
       // Until there is a checkpoint, the log names the members. A node without peers may have another name by now.
       const self = catalogue.nodes.length === 1 ? this.#wanted(catalogue, record) : undefined
       const membership = self && firstMembership(record, self)
@@ -130,8 +138,16 @@ export class LocalContexts {
     const missing: (readonly [ContextRecord, Member])[] = []
     for (const record of catalogue.contexts) {
       const wanted = this.#wanted(catalogue, record)
+      // The entry that created the context may have been in the lost journal, so that the start did not know it.
+      if (!this.#homes.has(record.contextId) && this.options.kept.has(record)) this.#note(record)
       const home = this.#homes.get(record.contextId)
       if (home !== undefined && !isStill(home, wanted)) {
+        if (
+          wanted !== undefined &&
+          this.options.kept.has(record) &&
+          (await this.#reopen(record, home, wanted))
+        )
+          continue
         if (!this.#isLeft(catalogue, record, home)) continue
         await this.#delete(record)
         this.options.log.info({ context: record.name }, 'the events of a context have left this node')
@@ -139,6 +155,17 @@ export class LocalContexts {
       if (wanted !== undefined && !this.#homes.has(record.contextId)) missing.push([record, wanted])
     }
     await inParallel(missing, ([record, member]) => this.#create(record, member))
+  }
+
+  /** Opens a copy whose journal was lost under the new id, as soon as that is safe. False: the copy is of no use, and has to be replaced. */
+  async #reopen(record: ContextRecord, home: Home, wanted: Member): Promise<boolean> {
+    const { kept } = this.options
+    const catalogue = this.options.catalogue()
+    if (kept.isOnlyCopy(record, catalogue.membersOf(record))) await kept.openAlone(record, wanted)
+    else if (!this.#isLeft(catalogue, record, home)) return true
+    else if (!(await kept.openAsSuccessor(record, wanted))) return false
+    this.#note(record)
+    return true
   }
 
   /** This node as a member that stores the events of the context. */
@@ -174,6 +201,7 @@ export class LocalContexts {
     const membership = firstMembership(record, member)
     await this.options.eventStore.createContext({ ...record, ...(membership && { membership }) })
     this.#note(record)
+    this.options.created(record, member)
     // Test containers wait for the beginning of this line.
     this.options.log.info(
       `${record.replicationGroup}: context ${record.name} created, my role ${member.role}`

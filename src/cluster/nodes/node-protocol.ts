@@ -6,6 +6,7 @@ import type { NodeDescription } from '../catalogue/records.js'
 /** Methods that nodes call on each other to manage the cluster. Requests and answers are JSON. */
 export const ClusterMethod = {
   join: '/myelin.Cluster/Join',
+  rejoin: '/myelin.Cluster/Rejoin',
   change: '/myelin.Cluster/Change',
   standing: '/myelin.Cluster/Standing',
   report: '/myelin.Cluster/Report',
@@ -27,6 +28,18 @@ export interface JoinAnswer {
   readonly cluster: string
   readonly member: number
   readonly nodes: Readonly<Record<string, PeerAddress>>
+}
+
+/** A member that has lost its journal asks for a new id. */
+export interface RejoinCall {
+  readonly node: NodeDescription
+  /** Its former id in the group of `_admin`. */
+  readonly member: number
+}
+
+export interface RejoinAnswer {
+  /** Null: the node was removed from the cluster. */
+  readonly member: number | null
 }
 
 /**
@@ -71,7 +84,7 @@ export interface NodeReport {
 }
 
 export interface ReportAnswer {
-  /** False: the node is in no cluster, so it has lost its data. Absent: it is still starting, or of an earlier version. */
+  /** False: the node is in no cluster, so it has lost its data or its journal. Absent: it is still starting, or of an earlier version. */
   readonly isMember?: boolean | undefined
 }
 
@@ -85,6 +98,10 @@ export class ClusterCalls {
 
   join(first: PeerTarget, call: JoinCall): Promise<JoinAnswer> {
     return this.#ask(first, ClusterMethod.join, call, CHANGE_TIMEOUT_MS)
+  }
+
+  rejoin(node: string, call: RejoinCall): Promise<RejoinAnswer> {
+    return this.#ask(node, ClusterMethod.rejoin, call, CHANGE_TIMEOUT_MS)
   }
 
   /** Resolves with the index of the change in the log of `_admin`. */

@@ -11,6 +11,7 @@ import {
   ClusterMethod,
   type JoinCall,
   type NodeReport,
+  type RejoinCall,
   type ReportAnswer,
   type StandingCall,
   type TransferCall
@@ -22,6 +23,7 @@ export interface ClusterServiceOptions {
   readonly changes: AdminChanges
   readonly reports: NodeReports
   readonly consensus: Pick<Consensus, 'status' | 'transferLeadership'>
+  readonly formsByItself: boolean
   readonly clock: Clock
   readonly log: Logger
 }
@@ -30,10 +32,16 @@ export interface ClusterServiceOptions {
 export function clusterService(options: ClusterServiceOptions): NodeService {
   const { admin, changes, reports, consensus, clock, log } = options
   const refusals = new RefusalLog(log, clock, 'a node that wants to join is refused')
-  const admission = new Admission({ admin, changes, now: () => clock.now(), refusals })
+  const isForming = () =>
+    !admin.catalogue.initialised &&
+    (!admin.isOpen ||
+      admin.standing?.kind === 'joining' ||
+      (options.formsByItself && admin.standing === undefined))
+  const admission = new Admission({ isForming, admin, changes, now: () => clock.now(), refusals })
   return {
     methods: [
       jsonMethod(ClusterMethod.join, (call: JoinCall) => admission.admit(call)),
+      jsonMethod(ClusterMethod.rejoin, (call: RejoinCall) => admission.readmit(call)),
       jsonMethod(ClusterMethod.change, async (change: CatalogueChange) => ({
         index: await changes.take(change)
       })),
@@ -47,7 +55,9 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
       })),
       jsonMethod(ClusterMethod.report, async (report: NodeReport, node) => {
         reports.received(node, report)
-        return (admin.isOpen ? { isMember: admin.ownId !== undefined } : {}) satisfies ReportAnswer
+        return (
+          admin.isOpen ? { isMember: admin.ownId !== undefined && !admin.isJournalLost } : {}
+        ) satisfies ReportAnswer
       })
     ]
   }

@@ -107,7 +107,7 @@ export class Disks {
 
   refused(): void {
     this.group.fail(
-      'this node does not have its votes and confirmed entries any more: its journal was lost or exchanged. Remove it from the group and let it join again as a new member, or restore all its directories as they were',
+      'this node does not have its votes and confirmed entries any more: its journal was lost or exchanged. Restore all its directories as they were. Or stop it, move only its journal away and start it: it keeps its events, and joins again as a new member',
       undefined
     )
   }

@@ -55,6 +55,17 @@ export class FoundLog {
     return others.length > 0 && others.every(hasOneMember)
   }
 
+  /** True if the state is that of a group with other members, and the log has nothing of the group: this member has forgotten its votes. */
+  hasLost(group: number, { term, membership }: GroupPosition): boolean {
+    const isShared = membership?.members.some(({ id }) => id !== membership.self) ?? false
+    return isShared && term > 0 && (this.log.hardState(group)?.term ?? 0) === 0
+  }
+
+  /** Begins a lost log again, after the state at this position. Only for a member with a new id, which has never voted. */
+  resumeAt(group: number, { index, term }: GroupPosition): Promise<void> {
+    return this.log.append([{ group, entries: [], hardState: { term, vote: 0, commit: index } }])
+  }
+
   /**
    * Appends entries that the log has lost at its end, and marks them as committed. Missing indexes get empty entries, like those
    * of leaders. Only for a group with one member: others could have different entries at these indexes.

@@ -41,7 +41,10 @@ export async function surviveAlone(
   const changes = confEntries.map(({ data }) => decodeConfChange(data))
   const tables = changes.flatMap(({ context: bytes }) => decodeTable(bytes) ?? [])
   const { self } = membership
-  const members = tables.at(-1)?.members ?? membership.members
+  const known = tables.at(-1)?.members ?? membership.members
+  // A member that has kept the state of its predecessor may not have been added yet.
+  const own: Member = { id: self, node: context.node, role: 'PRIMARY', priority: 0 }
+  const members = known.some(({ id }) => id === self) ? known : [...known, own]
   const removed = tables.at(-1)?.removed ?? membership.removed ?? []
   const conf = changes.reduce((state, change) => confStateAfter(state, change), membership.conf)
   const term = Math.max(hardState.term, (log.hardState(group) ?? EMPTY_HARD_STATE).term) + 1

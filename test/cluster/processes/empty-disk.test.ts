@@ -36,26 +36,33 @@ t.test(
   }
 )
 
-t.test('a member that has lost only its journal is refused, and its events are not touched', async t => {
-  const processes = await RaftProcesses.start()
-  t.teardown(() => processes.remove())
-  const leader = await processes.leader()
-  const member = processes.nodes.find(node => node !== leader)!
-  const events = join(member.directory, 'data/default')
-  const client = new EventClient(leader.grpcAddress)
-  await client.append('a', 0, 3)
-  client.close()
-  await until(async () => existsSync(events) && sizesIn(events).some(([, size]) => size > 0))
-  await member.kill()
-  const before = sizesIn(events)
-  rmSync(join(member.directory, 'data/_journal'), { recursive: true })
-  const starting = member.start().catch(() => undefined)
-  await until(async () => /journal was lost/.test(member.output))
-  t.same(sizesIn(events), before)
-  await (await processes.leader()).probe.command('lastToken')
-  await member.kill()
-  await starting
-})
+t.test(
+  'a member that has lost only its journal keeps its events, and comes back as a new member',
+  async t => {
+    const processes = await RaftProcesses.start()
+    t.teardown(() => processes.remove())
+    const leader = await processes.leader()
+    const member = processes.nodes.find(node => node !== leader)!
+    const events = join(member.directory, 'data/default')
+    const client = new EventClient(leader.grpcAddress)
+    await client.append('a', 0, 3)
+    client.close()
+    await until(async () => existsSync(events) && sizesIn(events).some(([, size]) => size > 0))
+    const oldId = (await member.status())!.self
+    await member.kill()
+    const before = sizesIn(events)
+    rmSync(join(member.directory, 'data/_journal'), { recursive: true })
+    const others = processes.nodes.filter(node => node !== member)
+    for (const node of others) await node.kill()
+    await member.start()
+    await until(async () => /journal was lost/.test(member.output))
+    t.same(sizesIn(events), before, 'nothing is touched while this may be the last copy')
+    await Promise.all(others.map(node => node.start()))
+    await processes.serving(60_000)
+    t.ok((await member.status())!.membership.removed?.includes(oldId))
+    t.equal(await member.probe.command('lastToken'), 2)
+  }
+)
 
 function sizesIn(directory: string): [string, number][] {
   return readdirSync(directory).map(name => [name, statSync(join(directory, name)).size])

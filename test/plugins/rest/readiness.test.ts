@@ -43,3 +43,12 @@ t.test('a node becomes ready after a time limit, because others may start only a
   clock.advance(31_000)
   t.same(check(), { status: 'UP' })
 })
+
+t.test('a node that has lost its journal is not ready before it has its roles again', async t => {
+  const { administration, info, check } = start()
+  administration.isRejoining = true
+  info.phase = 'ready'
+  t.match(check(), because(/lost its journal/))
+  administration.isRejoining = false
+  t.same(check(), { status: 'UP' })
+})

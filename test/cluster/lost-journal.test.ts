@@ -1,0 +1,155 @@
+import t from 'tap'
+import type { MemoryDisk, MemoryNode } from './memory/memory-node.js'
+import { checkpointed, join, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
+
+/** Crashes a node after a checkpoint, and removes its journal and the other directories that are named. */
+async function withoutJournal(nodes: MemoryNodes, name: string, ...others: string[]): Promise<MemoryDisk> {
+  const node = nodes.node(name)
+  await checkpointed(node, ...node.consensus.groups())
+  const disk = nodes.crash(name)
+  const lost = disk.fs.paths.filter(path => ['/log/', ...others].some(start => path.startsWith(start)))
+  for (const path of lost) await disk.fs.remove(path)
+  return disk
+}
+
+function hasEvent({ name, eventStore }: MemoryNode, token: number, context = 'default'): Promise<void> {
+  return until(`${name} has event ${token} of ${context}`, () =>
+    eventStore.stores().some(store => store.name === context && store.lastToken() >= token)
+  )
+}
+
+function finds({ name, administration }: MemoryNode, text: RegExp): Promise<void> {
+  return until(`${name} finds ${text}`, () => text.test(JSON.stringify(administration.verdict())))
+}
+
+t.test('members that lose their journals in turn come back, and never use their old ids', async t => {
+  const nodes = nodesOf(t)
+  await nodes.form('a', 'b', 'c')
+  for (const name of ['a', 'b', 'a']) {
+    await hasEvent(nodes.node(name), await nodes.append())
+    const oldId = nodes.node(name).cluster.admin.ownId!
+    const disk = await withoutJournal(nodes, name)
+    const token = await nodes.append()
+    const before = nodes.network.sent.length
+    const node = await nodes.start(name, disk)
+    node.eventStore.deleteContext = async () => void t.fail('the events are to stay')
+    t.equal(node.administration.isRejoining, true)
+    await until('it has its roles again', () => !node.administration.isRejoining)
+    await hasEvent(node, token)
+    await nodes.settled()
+    await finds(node, /"works"/)
+    const sent = nodes.network.sent.slice(before).filter(({ from }) => from === name)
+    const ids = new Set(sent.flatMap(({ messages }) => messages.map(({ message }) => message.from)))
+    t.ok(ids.has(node.cluster.admin.ownId!))
+    t.notOk(ids.has(oldId))
+  }
+  await hasEvent(await nodes.restart('a'), await nodes.append())
+  t.same(nodes.fatals, [])
+})
+
+t.test('a member without journal does not help a node to lead that lacks an event', async t => {
+  const nodes = nodesOf(t)
+  await nodes.form('a', 'b', 'c')
+  const ofC = nodes.crash('c')
+  const token = await nodes.append()
+  const ofB = await withoutJournal(nodes, 'b')
+  const ofA = nodes.crash('a')
+  const c = await nodes.start('c', ofC)
+  await nodes.start('b', ofB)
+  const b = await nodes.restart('b')
+  await finds(c, /Start a again/)
+  t.same(b.consensus.groups(), [], 'no group runs, also after a second start')
+  await nodes.start('a', ofA)
+  for (const node of [b, c]) await hasEvent(node, token)
+})
+
+t.test('a context that is newer than the checkpoint of _admin does not run under its old id', async t => {
+  const nodes = nodesOf(t)
+  const [a, , c] = await nodes.form('a', 'b', 'c')
+  await checkpointed(c!, 0)
+  await c!.eventStore.checkpointer.stop()
+  await a!.administration.createContext({ context: 'young' })
+  await hasEvent(c!, await nodes.append('young'), 'young')
+  const disk = nodes.crash('c')
+  for (const path of disk.fs.paths.filter(path => path.startsWith('/log/'))) await disk.fs.remove(path)
+  const again = await nodes.start('c', disk)
+  const ids = new Set<number | undefined>()
+  again.consensus.subscribe({ created: group => void ids.add(again.consensus.membershipOf(group)?.self) })
+  await hasEvent(again, await nodes.append('young'), 'young')
+  t.same([...ids], [again.cluster.admin.ownId])
+})
+
+t.test('the only copy of a context goes on, and lost events are fetched', async t => {
+  const nodes = nodesOf(t)
+  const [a, , c] = await nodes.form('a', 'b', 'c')
+  await a!.administration.createContext({ context: 'own', roles: [{ node: 'c', role: 'PRIMARY' }] })
+  await nodes.append('own')
+  const token = await nodes.append()
+  await hasEvent(c!, token)
+  await hasEvent(await nodes.start('c', await withoutJournal(nodes, 'c', '/events/default/')), token)
+  t.equal(await nodes.append('own'), 1)
+  await nodes.settled()
+  await nodes.restart('c')
+  t.equal(await nodes.append('own'), 2)
+})
+
+t.test('a node that was removed does not come back by losing its journal', async t => {
+  const nodes = nodesOf(t)
+  const [a, b] = await nodes.form('a', 'b', 'c')
+  const disk = await withoutJournal(nodes, 'c')
+  await a!.administration.removeNode('c')
+  await until('c is forgotten', () => [a!, b!].every(node => node.cluster.admin.catalogue.nodes.length === 2))
+  const c = await nodes.start('c', disk)
+  await until('c has left', () => c.cluster.admin.standing?.kind === 'left')
+  await join(c, a!)
+  await hasEvent(c, await nodes.append())
+  t.same(nodes.fatals, [])
+})
+
+t.test('if all journals are lost, the nodes name the way on, which keeps the events', async t => {
+  const nodes = nodesOf(t)
+  const [a] = await nodes.form('a', 'b', 'c')
+  const token = await nodes.append()
+  await hasEvent(a!, token)
+  const lost = a!.administration.cluster!
+  const disks = new Map<string, MemoryDisk>()
+  for (const name of ['a', 'b', 'c']) disks.set(name, await withoutJournal(nodes, name))
+  for (const [name, disk] of disks) await nodes.start(name, disk)
+  await finds(nodes.node('a'), new RegExp(`lost its journal, too.*continue-alone=${lost}`))
+  await nodes.start('a', nodes.crash('a'), lost)
+  t.equal(await nodes.append(), token + 1)
+  const alone = await nodes.restart('a')
+  for (const name of ['b', 'c']) nodes.crash(name)
+  await join(await nodes.start('b'), alone)
+  await hasEvent(nodes.node('b'), token + 1)
+  await nodes.settled()
+})
+
+t.test('a copy whose group has no majority left is kept, and can continue alone', async t => {
+  const nodes = nodesOf(t)
+  const [a, b] = await nodes.form('a', 'b', 'c')
+  const roles = ['a', 'b'].map(node => ({ node, role: 'PRIMARY' }))
+  await a!.administration.createContext({ context: 'pair', roles })
+  await hasEvent(b!, await nodes.append('pair'), 'pair')
+  const again = await nodes.start('b', await withoutJournal(nodes, 'b'))
+  await hasEvent(again, await nodes.append())
+  await finds(a!, /copiesLost.*One copy is left, on a, which is no majority.*continue-alone/)
+  await nodes.start('b', nodes.crash('b'), a!.administration.cluster)
+  for (const name of ['a', 'c']) nodes.crash(name)
+  t.equal(await nodes.append('pair'), 1)
+  await nodes.settled()
+})
+
+t.test('a node that has its new id, and has heard of no leader since, can continue alone', async t => {
+  const nodes = nodesOf(t)
+  const [a, , c] = await nodes.form('a', 'b', 'c')
+  await hasEvent(c!, await nodes.append())
+  const disk = await withoutJournal(nodes, 'c')
+  nodes.network.filter = (from, to) => from !== 'c' && to !== 'c'
+  const again = await nodes.start('c', disk)
+  await until('c has a new id', () => !again.cluster.admin.isJournalLost)
+  for (const name of ['a', 'b']) nodes.crash(name)
+  await nodes.start('c', nodes.crash('c'), a!.administration.cluster)
+  t.equal(await nodes.append(), 1)
+  await nodes.settled()
+})
