@@ -13,6 +13,8 @@ import myelin.compat.framework.Ledger.Open;
 import myelin.compat.framework.Ledger.Write;
 import myelin.compat.framework.LedgerView.Echo;
 import org.axonframework.axonserver.connector.AxonServerConfiguration;
+import org.axonframework.commandhandling.gateway.CommandGateway;
+import org.axonframework.commandhandling.gateway.DefaultCommandGateway;
 import org.axonframework.config.Configuration;
 import org.axonframework.config.Configurer;
 import org.axonframework.config.DefaultConfigurer;
@@ -49,7 +51,8 @@ public final class ClusterMain {
         viewing.eventProcessing(processing -> processing.usingPooledStreamingEventProcessors()
                 .registerSaga(ApprovalSaga.class));
         views = viewing.start();
-        calling = client("calling").start();
+        calling = client("calling").registerComponent(CommandGateway.class, c -> DefaultCommandGateway.builder()
+                .commandBus(c.commandBus()).retryScheduler(UnsentCommands.retryScheduler()).build()).start();
         watcher = new Watcher(calling.queryGateway());
     }
 

@@ -1,7 +1,5 @@
 package myelin.compat.framework;
 
-import io.grpc.Status;
-import io.grpc.StatusRuntimeException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -31,7 +29,7 @@ final class Outcomes {
         this.handled = handled;
     }
 
-    /** Sends a message and waits for its outcome. A message that has not left the client is sent again. */
+    /** Sends a message and waits for its outcome. An unsent query is sent again; the gateway does that for commands. */
     void record(int number, Supplier<CompletableFuture<Integer>> message) {
         long begin = System.nanoTime();
         String outcome = "";
@@ -42,7 +40,7 @@ final class Outcomes {
                 break;
             } catch (ExecutionException | RuntimeException failed) {
                 outcome = describe(failed);
-                if (!isUnsent(failed)) {
+                if (!isUnsentQuery(failed)) {
                     break;
                 }
                 unsent.incrementAndGet();
@@ -56,17 +54,13 @@ final class Outcomes {
         longestNs = Math.max(longestNs, System.nanoTime() - begin);
     }
 
-    /** The connector fails calls with this status and no text while it has no connection. */
-    private static boolean isUnsent(Throwable failed) {
+    private boolean isUnsentQuery(Throwable failed) {
         for (Throwable cause = failed; cause != null; cause = cause.getCause()) {
             if (cause instanceof AxonServerQueryDispatchException && "UNAVAILABLE".equals(cause.getMessage())) {
                 return true;
             }
-            if (cause instanceof StatusRuntimeException status) {
-                return status.getStatus().getCode() == Status.Code.UNAVAILABLE && status.getStatus().getDescription() == null;
-            }
         }
-        return false;
+        return kind.equals("query") && UnsentCommands.isUnsent(failed);
     }
 
     private static String describe(Throwable failed) {
