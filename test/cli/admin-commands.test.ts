@@ -126,7 +126,7 @@ t.test('context commands pass every option to the server', async t => {
   ]
   t.match(await run('register-context', '-c', 'orders', '-g', 'sales', ...options), {
     ...done(),
-    errors: /kept, but nothing reads them yet: x, y, z/
+    complaint: /kept, but nothing reads them yet: x, y, z/
   })
   const orders = () => administration.contexts().find(({ context }) => context === 'orders')
   const roles = [
@@ -142,7 +142,7 @@ t.test('context commands pass every option to the server', async t => {
   t.same(await run('register-context', '-c', 'plain'), done())
   t.match(await run('update-context', '-c', 'orders', '-prop', 'x=2'), {
     ...done(),
-    errors: /nothing reads them yet: x/
+    complaint: /nothing reads them yet: x/
   })
   t.match(orders(), { metaData: { x: '2', y: 'a=b' } })
   t.match(
