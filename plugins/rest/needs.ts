@@ -7,6 +7,8 @@ declare module 'fastify' {
     readonly description?: RouteDescription | undefined
     /** For routes that say themselves in which context the caller needs the right. Undefined as result: in any one. */
     readonly checkedContext?: (request: FastifyRequest) => string | undefined
+    /** The operation is needed only by browsers: the route gives no data to other callers. */
+    readonly isPage?: boolean
   }
 }
 

@@ -15,6 +15,7 @@ import { AuthenticatedCallers } from './authenticated-callers.js'
 import type { Authenticator } from './authenticator.js'
 import { AuthenticatorChain } from './authenticator-chain.js'
 import { allows, type Grants } from './grants.js'
+import { GuessedNames } from './guessed-names.js'
 import { KnownCallers } from './known-callers.js'
 import { LoginMemory } from './login-memory.js'
 import { networkOf } from './network-of.js'
@@ -34,6 +35,7 @@ export interface AccessControlOptions {
   readonly audit: Logger
 }
 
+/** The tag of the metric of refusals, and the `cause` of their errors. */
 export type RefusalReason =
   | 'no token'
   | 'unknown token'
@@ -46,6 +48,7 @@ export class AccessControl implements AccessGate {
   readonly refusals = new Map<RefusalReason, number>()
   readonly authenticated: AuthenticatedCallers
   readonly #attempts: Attempts
+  readonly #names: GuessedNames
   readonly #held = new Set<HeldCall>()
   /** Limits the log lines for unknown callers, separately, so that these cannot use up the lines for known ones. */
   readonly #strangers: RefusalLines
@@ -56,6 +59,7 @@ export class AccessControl implements AccessGate {
 
   constructor(private readonly options: AccessControlOptions) {
     this.#attempts = new Attempts(options.clock)
+    this.#names = new GuessedNames(options.clock)
     this.#strangers = new RefusalLines(options.clock)
     this.#lacking = new RefusalLines(options.clock)
     this.#logins = new LoginMemory(options.clock, options.loginTtlMs)
@@ -87,32 +91,35 @@ export class AccessControl implements AccessGate {
     if (name.length > NAME_CHARACTERS_MAX)
       throw this.#refuse('wrong password', { from }, 'User name or password is wrong')
     const user = this.#callers().user(name)
-    if (user !== undefined && this.#logins.knows(name, password, user.shown)) return user
     // Counted by network, so that guesses from another network do not lock the user out.
     const network = networkOf(from)
-    const keys = [`from ${network}`, `user ${name} from ${network}`]
+    const key = `${name} from ${network}`
     const refuseHaste = () => {
-      const waitMs = this.#attempts.waitMs(...keys)
+      const waitMs = Math.max(this.#attempts.waitMs(key), this.#names.waitMs(network, key))
       if (waitMs <= 0) return
       const message = `Too many logins from ${from} have failed: try again in ${Math.ceil(waitMs / 1000)} s`
       throw this.#refuse('too many attempts', { user: name, from }, message)
     }
+    // This comes first, because a remembered password could otherwise be guessed at full speed.
     refuseHaste()
     const question = { user: name, password, from }
     const remembered = user === undefined ? this.authenticated.remembered(question) : undefined
     if (remembered !== undefined) return remembered
+    if (user !== undefined && this.#logins.knows(key, password, user.shown)) return user
     const isRight = await this.options.passwords.verify(password, user?.shown)
     // Authenticators come after the slow check, so that guesses reach them no faster. They never get the password of a registered user.
     const other = user === undefined ? await this.authenticated.ask(question) : undefined
     // Checked again after the wait: otherwise an attacker could test many passwords at the same time.
     refuseHaste()
     if (isRight || other !== undefined) {
-      this.#attempts.succeeded(...keys)
-      if (isRight) this.#logins.remember(name, password, user!.shown!)
+      this.#attempts.succeeded(key)
+      this.#names.succeeded(network, key)
+      if (isRight) this.#logins.remember(key, password, user!.shown!)
       this.options.audit.info({ from }, `[${name}] logged in`)
       return other ?? user!
     }
-    this.#attempts.failed(...keys)
+    this.#attempts.failed(key)
+    this.#names.failed(network, key)
     throw this.#refuse('wrong password', { user: name, from }, 'User name or password is wrong')
   }
 
@@ -197,6 +204,6 @@ export class AccessControl implements AccessGate {
     const { user = '<anonymous>', from } = fields
     const line = from === undefined ? this.#lacking.next(user) : this.#strangers.next(networkOf(from))
     if (line !== undefined) this.options.audit.warn({ ...fields, ...line }, `[${user}] refused: ${reason}`)
-    return new ServerError(code, message)
+    return new ServerError(code, message, { cause: reason })
   }
 }

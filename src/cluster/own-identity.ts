@@ -1,3 +1,4 @@
+import { formatAddress, isSameHost } from '../kernel/index.js'
 import { ServerError } from '../wire/index.js'
 import type { Catalogue } from './catalogue/catalogue.js'
 import type { NodeDescription, NodeRecord } from './catalogue/records.js'
@@ -16,12 +17,12 @@ export function identityChange(
   if (recorded === undefined) return undefined
   const isMoved =
     recorded.name !== node.name ||
-    recorded.internalHost !== node.internalHost ||
+    !isSameHost(recorded.internalHost, node.internalHost) ||
     recorded.internalPort !== node.internalPort
   if (isMoved && catalogue.nodes.length > 1) {
     throw new ServerError(
       'AXONIQ-2500',
-      `This node is in the cluster as ${place(recorded)}, and was started as ${place(node)}, where the other nodes do not look for it. Set axoniq.axonserver.name, internal-hostname, internal-domain and internal-port as they were; or unregister ${recorded.name} on another node, and let this one join anew with empty directories`
+      `This node is in the cluster as ${place(recorded)}, and was started as ${place(node)}, where the other nodes do not look for it. Set axoniq.axonserver.name, internal-hostname, internal-domain and internal-port as they were, and let the old names resolve to the new addresses (DNS, /etc/hosts): that loses nothing. If a majority of the other nodes runs, you can instead unregister ${recorded.name} there, and then let this node join with new, empty directories; keep the old ones until it has caught up. As the last resort, start the node with the most events with myelin.cluster.continue-alone=${catalogue.cluster}: see "When nodes are lost" in docs/operations.md`
     )
   }
   return describes(recorded, node) ? undefined : 'describe'
@@ -33,5 +34,5 @@ function describes(recorded: NodeRecord, node: NodeDescription): boolean {
 }
 
 function place({ name, internalHost, internalPort }: NodeDescription): string {
-  return `${name} at ${internalHost}:${internalPort}`
+  return `${name} at ${formatAddress(internalHost, internalPort)}`
 }

@@ -153,6 +153,7 @@ export class ContextState {
   async close(): Promise<void> {
     this.options.tail.notify()
     for (const { state } of this.#opened) await state.close?.()
+    this.index.close()
     await this.#flush.close()
   }
 

@@ -1,7 +1,8 @@
-import type { Membership } from '../consensus/index.js'
+import type { GroupPosition, Membership } from '../consensus/index.js'
 import type { Clock, Logger } from '../kernel/index.js'
 import type { FileSystem, KeyValueStore, ReadCache } from '../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
+import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
 import type { Sequencer } from './ports.js'
 import type { TrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'
@@ -16,6 +17,7 @@ export interface EventStoreOptions {
   /** Size of a segment part. Only tests set it, because they have less data. It must not change for existing data of a context. */
   readonly partBytes?: number
   readonly readCacheBytesMax: number
+  readonly index?: IndexMemoryOptions
   readonly unwrittenBytesMax: number
   readonly limits: AppendLimits
   readonly tracker: TrackerOptions
@@ -56,6 +58,8 @@ export interface ContextDefinition {
   readonly directory: string
   /** Members of its group. Needed when this node has neither a log nor a checkpoint of the group yet. */
   readonly membership?: Membership
+  /** Replaces the position of the last checkpoint, for a new member. Later events are cut off, so other members must have them. */
+  readonly resumeAt?: GroupPosition
 }
 
 /** What the state and the parts of one context work with. It stays the same when a state from a peer replaces the state. */
@@ -63,5 +67,6 @@ export interface ContextOptions extends EventStoreOptions, EventStorePorts, Cont
   /** Path of the directory with the context's event files. */
   readonly directory: string
   readonly cache: ReadCache
+  readonly indexMemory: IndexMemory
   readonly tail: TailNotifier
 }

@@ -7,6 +7,7 @@ import { ContextDirectories } from './context-directories.js'
 import type { ContextStore } from './context-store.js'
 import { DiskGuard } from './disk-guard.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
+import { IndexMemory } from './index/index-memory.js'
 import { PARTS } from './parts/all-parts.js'
 import { pairWithLog } from './recovery/log-pairing.js'
 import { RunningContext } from './running-context.js'
@@ -18,6 +19,7 @@ import { removeIncoming } from './transfer/segment-install.js'
 export class EventStore {
   readonly checkpointer: Checkpointer
   readonly cache: ReadCache
+  readonly indexMemory: IndexMemory
   readonly #open = new Map<string, RunningContext>()
   readonly #refused = new Map<string, { readonly group: number; readonly words: string }>()
   readonly #guard: DiskGuard
@@ -29,6 +31,7 @@ export class EventStore {
     private readonly ports: EventStorePorts
   ) {
     this.cache = new ReadCache({ bytesMax: options.readCacheBytesMax })
+    this.indexMemory = new IndexMemory(options.index)
     this.checkpointer = new Checkpointer({
       ...ports,
       chain: new CheckpointChain(Buffer.from([KeyKind.checkpoint])),
@@ -108,7 +111,7 @@ export class EventStore {
     else if (await this.#directories.holdsEvents(directory))
       this.ports.log.warn(
         { context: definition.name, directory },
-        'the context is removed, but the event files in its directory stay, because it is not certain that they belong to it: delete them by hand'
+        'the context is removed, but the event files in its directory stay, because it is not certain that they belong to it: they may be the last copy of other events, so find that out before you delete them by hand'
       )
     await this.#purgeKeys(definition.contextId)
     this.checkpointer.remove(definition.group)
@@ -171,6 +174,7 @@ export class EventStore {
       store: this.options,
       ports: this.ports,
       cache: this.cache,
+      indexMemory: this.indexMemory,
       checkpointer: this.checkpointer,
       refuseWrites: () => this.#guard.refusal,
       purge: (keySpace: number) => this.#purge(keySpace),

@@ -5,6 +5,7 @@ import { ContextParticipant } from './checkpoint/context-participant.js'
 import { type ContextCheckpoint, ContextState } from './context-state.js'
 import { ContextStore } from './context-store.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
+import type { IndexMemory } from './index/index-memory.js'
 import { PARTS, RULES_MAX } from './parts/all-parts.js'
 import type { LeaderWork } from './parts/part.js'
 import { TailNotifier } from './read/tail-notifier.js'
@@ -20,6 +21,7 @@ export interface RunningContextOptions {
   readonly store: EventStoreOptions
   readonly ports: EventStorePorts
   readonly cache: ReadCache
+  readonly indexMemory: IndexMemory
   readonly checkpointer: Checkpointer
   /** The reason why writes to all contexts are refused now; undefined when they are accepted. */
   readonly refuseWrites: () => string | undefined
@@ -66,15 +68,27 @@ export class RunningContext implements StateMachine {
     if (received?.installed === undefined) await removeIncoming(place)
     else await finishInstall(place, received)
     const { otherDirectories, takeOverUnknown = false } = store
-    const checkpoint = await takeOverEvents(
-      { ...ports, definition, place, checkpointer, otherDirectories, takeOverUnknown },
-      restored
-    )
+    const resumed = definition.resumeAt && { position: definition.resumeAt, payload: received }
+    const checkpoint =
+      resumed ??
+      (await takeOverEvents(
+        { ...ports, definition, place, checkpointer, otherDirectories, takeOverUnknown },
+        restored
+      ))
     const payload = checkpoint?.payload as ContextCheckpoint | undefined
     const state = await ContextState.open(
-      { ...store, ...ports, ...definition, directory, cache, tail: new TailNotifier() },
+      {
+        ...store,
+        ...ports,
+        ...definition,
+        directory,
+        cache,
+        indexMemory: options.indexMemory,
+        tail: new TailNotifier()
+      },
       payload
     )
+    if (resumed !== undefined) await checkpointer.put(definition.group, resumed, [])
     const context = new RunningContext(options, state, checkpoint?.position)
     context.#purge(otherKeySpace(state.keySpace))
     const position = checkpoint?.position ?? (await beginAsMember(options, state))

@@ -63,7 +63,7 @@ export const VOCABULARY: Since<CatalogueChange> = {
       deleteUser: { kind: 1, name: 1 }
     }
   },
-  continueAlone: { kind: 1, cluster: 1, member: 1 },
+  continueAlone: { kind: 1, cluster: 1, member: 1, node: 1 },
   settled: { kind: 1, revisions: 1 }
 }
 

@@ -1,4 +1,5 @@
 import { type Clock, type Logger, reasonOf } from '../../../kernel/index.js'
+import { REPLACE_ADVICE } from '../../../storage/index.js'
 import {
   type Index,
   type LogView,
@@ -160,7 +161,7 @@ export class Replica {
   digestDiffers(index: Index): void {
     this.needs.metrics.digestMismatches++
     this.fail(
-      `the data of this node differs from the leader's at log index ${index}: remove the node's data and let it join again`,
+      `the data of this node differs from the leader's at log index ${index}. ${REPLACE_ADVICE}`,
       undefined
     )
   }

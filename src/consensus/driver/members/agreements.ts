@@ -32,6 +32,8 @@ export class Agreements {
       }
     }
     if (known <= rules || !this.#propose({ rules: known })) return
+    // Every new group agrees on its first rules, which says nothing about earlier versions.
+    if (replica.membership.rules === undefined) return
     logger.info(
       { group: replica.group, rules: known },
       'the members now apply entries by newer rules, so earlier versions of Myelin cannot be members any more'
