@@ -78,7 +78,9 @@ export class GreetedSocket {
 
   /** Closes the connection after everything that was written has been sent. */
   finish(): void {
-    this.#frames.finish()
+    const farewell = this.#inbound?.farewell?.()
+    if (farewell === undefined) this.#frames.finish()
+    else this.endWith(farewell)
   }
 
   endWith(frame: Buffer): void {

@@ -35,6 +35,10 @@ export class InboundCallLane implements InboundStream {
     this.calls.onDrain()
   }
 
+  farewell(): Buffer {
+    return this.calls.farewell()
+  }
+
   onEnd(): void {
     this.#checking.cancel()
     this.calls.onBroken('the connection has ended')

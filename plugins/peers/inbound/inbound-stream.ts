@@ -4,6 +4,8 @@ import type { OpenedFrame } from '../../../src/peers/index.js'
 export interface InboundStream {
   onFrame(frame: OpenedFrame): void
   onDrain?(): void
+  /** The frame with which this node ends the connection when it stops. */
+  farewell?(): Buffer
   /** The connection has ended. */
   onEnd(): void
 }

@@ -1,6 +1,6 @@
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { OpenedFrame } from '../frames/index.js'
+import { beginFrame, FrameKind, type OpenedFrame } from '../frames/index.js'
 import type { ServedMethods } from '../served-methods.js'
 import { CallChannel, type CallChannelOptions, type CallLink } from './call-channel.js'
 import { writeFailure } from './call-failure.js'
@@ -12,6 +12,7 @@ export interface InboundCallsOptions extends CallChannelOptions {
   readonly methods: ServedMethods
 }
 
+const ID_BYTES_MAX = 10
 const PATH_BYTES_MAX = 1024
 const CONTEXT_BYTES_MAX = 4096
 const CALLER_BYTES_MAX = 4096
@@ -19,6 +20,7 @@ const CALLER_BYTES_MAX = 4096
 /** Calls of another node on one connection, served by the methods of this node. */
 export class InboundCalls extends CallChannel<ServedCall> {
   readonly #methods: ServedMethods
+  #lastId = 0
 
   constructor(link: CallLink, options: InboundCallsOptions) {
     super(link, options, true)
@@ -29,6 +31,13 @@ export class InboundCalls extends CallChannel<ServedCall> {
     this.counters.failed++
     writeFailure(this.batch, id, { error, isCertain })
     this.schedule()
+  }
+
+  /** The last frame of a node that stops: it names the last call that has arrived. No frame may be passed to `onFrame` afterwards. */
+  farewell(): Buffer {
+    const writer = beginFrame(FrameKind.farewell, ID_BYTES_MAX)
+    writer.varint(this.#lastId)
+    return writer.finish()
   }
 
   /** Logs an unexpected error of a service, which is a bug. */
@@ -46,6 +55,7 @@ export class InboundCalls extends CallChannel<ServedCall> {
     // Waiting answers alone never exceed this sum. Refusals can, because they have no other bound.
     if (this.waitingBytes > 2 * waitingBytesMax + messageBytesMax)
       body.fail('the caller does not read its answers')
+    this.#lastId = Math.max(this.#lastId, id)
     this.counters.calls++
     const method = this.#find(id, path, context)
     if (method === undefined) return

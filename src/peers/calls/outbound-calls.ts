@@ -13,6 +13,7 @@ const OPEN_HEAD_BYTES = 32
 /** Calls from this node to another on one connection. */
 export class OutboundCalls extends CallChannel<OutboundCall> {
   #lastId = 0
+  #lastHeardId = Number.POSITIVE_INFINITY
 
   open(request: NodeCallRequest, listener: NodeCallListener): OutgoingCall {
     const refusal = this.#refusal()
@@ -34,6 +35,16 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
     this.batch.end()
     this.schedule()
     return call
+  }
+
+  override onFrame(frame: OpenedFrame): void {
+    if (frame.kind === FrameKind.farewell) this.#lastHeardId = frame.body.varint()
+    else super.onFrame(frame)
+  }
+
+  /** The other node has stopped, and has said that this call had not arrived by then. */
+  isUnheard(id: number): boolean {
+    return id > this.#lastHeardId
   }
 
   /** Number of writes so far. A call that was opened after the last write was not sent yet. */
@@ -145,7 +156,8 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   onBroken(reason: string): void {
     // The answer is complete, and only waits for its paused reader.
     if (this.receiver.hasLast) return
-    this.#fail(this.channel.brokenWith(reason), this.channel.writeCount === this.#openedAt)
+    const isUnsent = this.channel.writeCount === this.#openedAt
+    this.#fail(this.channel.brokenWith(reason), isUnsent || this.channel.isUnheard(this.id))
   }
 
   onRoom(): void {

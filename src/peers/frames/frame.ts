@@ -24,7 +24,8 @@ export const FrameKind = {
   callFail: 14,
   callCredit: 15,
   challenge: 16,
-  proof: 17
+  proof: 17,
+  farewell: 18
 } as const
 
 export const FRAME_BYTES_MAX = 1024 * 1024

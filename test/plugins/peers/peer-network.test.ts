@@ -1,5 +1,5 @@
 import { connect } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { peerMetrics } from '../../../plugins/peers/metrics.js'
 import { PeerNetwork, type PeerNetworkOptions } from '../../../plugins/peers/peer-network.js'
@@ -146,6 +146,26 @@ t.test('two nodes of the same name refuse each other', async t => {
   const other = await start(t, 'a')
   await t.rejects(other.call(a.address), { isCertain: true, message: /Two nodes are named a/ })
 })
+
+t.test(
+  'calls that are on their way while a node stops are not served, and their caller knows it',
+  async t => {
+    const a = await start(t, 'a')
+    const b = await start(t, 'b')
+    know(a.network, b)
+    await a.call('b')
+    const calls: CallRecorder[] = []
+    for (let turn = 0; turn < 30; turn++) {
+      if (turn === 5) void b.network.close()
+      const heard = new CallRecorder()
+      calls.push(heard)
+      a.network.calls.open('b', { path: stream }, heard)
+      await nextTurn()
+    }
+    await until('all calls have ended', () => calls.every(({ isOver }) => isOver))
+    t.equal(calls.filter(({ failure }) => !failure?.isCertain).length, b.service.calls.length)
+  }
+)
 
 t.test('calls fail when their node ends, and reach it again when it is back', async t => {
   const a = await start(t, 'a')
