@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { endWithThisProcess } from './process-guard.js'
 import { shippedServer } from './shipped-server.js'
 
 export interface ServerProcessOptions {
@@ -89,6 +90,7 @@ export class ServerProcess {
       // A process group of its own, so that a prefix command such as strace ends together with the server.
       detached: true
     })
+    endWithThisProcess(child)
     return new ServerProcess(directory, child)
   }
 

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePorts } from '../../support/free-ports.js'
+import { endWithThisProcess } from '../../support/process-guard.js'
 import { repository } from '../../support/repository.js'
 import type { BareNodeOptions } from './bare-node.js'
 import { ProbeClient } from './probe-client.js'
@@ -91,6 +92,7 @@ export class BareNodes {
       // Makes a process group, so that a kill ends both the prefix command and the node.
       detached: true
     })
+    endWithThisProcess(child)
     this.#children.push(child)
     const port = await portOf(child)
     return { name: options.name, child, probe: await ProbeClient.connect(port) }

@@ -1,0 +1,77 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readdirSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { endWithThisProcess } from '../support/process-guard.js'
+import { repository } from '../support/repository.js'
+import { type Report, readReport } from './report.js'
+import { isSlow } from './slow-files.js'
+
+// `run.js [--all] [--jobs N] [PART_OF_A_PATH…]` runs test files, each in a plain Node process. The command `tap` would add loaders to
+// each process, which take longer than most files do.
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    all: { type: 'boolean', default: false },
+    // One more than there are cores, because many tests wait for disks and elections.
+    jobs: { type: 'string', default: String(availableParallelism() + 1) }
+  }
+})
+const TIMEOUT_SECONDS = Number(process.env.TAP_TIMEOUT ?? (process.env.CI_FULL === '1' ? 7200 : 900))
+
+const files = readdirSync(join(repository, 'test'), { recursive: true, encoding: 'utf8' })
+  .map(file => `test/${file.replaceAll('\\', '/')}`)
+  .filter(file => file.endsWith('.test.ts'))
+  .sort()
+const chosen = files.filter(file =>
+  positionals.length > 0 ? positionals.some(part => file.includes(part)) : values.all || !isSlow(file)
+)
+const waiting = [...chosen]
+const totals = { passed: 0, failed: 0, skipped: 0 }
+const failedFiles: string[] = []
+
+await Promise.all(Array.from({ length: Number(values.jobs) }, work))
+for (const file of failedFiles) console.log(`FAILED ${file}`)
+if (chosen.length < files.length)
+  console.log(`${chosen.length} of ${files.length} files ran; npm run test:all runs all`)
+console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`)
+process.exitCode = totals.failed > 0 || totals.passed + totals.skipped === 0 ? 1 : 0
+
+async function work(): Promise<void> {
+  for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
+    const startMs = performance.now()
+    const { passed, failed, skipped, details } = await run(file)
+    totals.passed += passed
+    totals.failed += failed
+    totals.skipped += skipped.length
+    console.log(
+      `${failed > 0 ? 'FAILED' : 'ok'} ${file} ${((performance.now() - startMs) / 1000).toFixed(1)} s`
+    )
+    for (const name of skipped) console.log(`  skipped: ${name}`)
+    if (failed === 0) continue
+    failedFiles.push(file)
+    console.log(details)
+  }
+}
+
+async function run(file: string): Promise<Report> {
+  const child = spawn(process.execPath, [join('dist', file.replace(/\.ts$/, '.js'))], {
+    cwd: repository,
+    env: { ...process.env, TAP_TIMEOUT: String(TIMEOUT_SECONDS) },
+    stdio: ['ignore', 'pipe', 'pipe'],
+    detached: true,
+    // Ends a test that is too busy to notice its own timeout.
+    timeout: (TIMEOUT_SECONDS + 30) * 1000,
+    killSignal: 'SIGKILL'
+  })
+  endWithThisProcess(child)
+  let [output, errors] = ['', '']
+  child.stdout.setEncoding('utf8').on('data', text => (output += text))
+  child.stderr.setEncoding('utf8').on('data', text => (errors += text))
+  // A process that the test has left behind may keep the pipes open.
+  child.once('exit', () => setTimeout(() => child.stdio.map(pipe => pipe?.destroy()), 10_000).unref())
+  const [exitCode] = (await once(child, 'close')) as [number | null]
+  return readReport(`${output}\n${errors}`, exitCode)
+}

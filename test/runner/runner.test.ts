@@ -1,0 +1,44 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { repository } from '../support/repository.js'
+import { readReport } from './report.js'
+import { ALWAYS_RUN, SLOW_FILES } from './slow-files.js'
+
+t.test('top-level tests are counted, and failures keep their diagnostics', async t => {
+  const failure = '    not ok 1 - inner\n      ---\n      found: 2\n      ...\n'
+  const output = `    ok 1 - inner\nok 1 - a\nok 2 - b # SKIP no Java\n${failure}not ok 3 - c\n1..3\n`
+  t.same(readReport(output, 1), {
+    passed: 1,
+    failed: 1,
+    skipped: ['b # SKIP no Java'],
+    details: `${failure}not ok 3 - c\n`
+  })
+})
+
+t.test('a file that crashes, is killed or ends early has failed', async t => {
+  t.equal(readReport('ok 1 - a\n1..1\n', 0).failed, 0)
+  t.match(readReport('SyntaxError', 1), { failed: 1, details: 'SyntaxError' })
+  t.equal(readReport('ok 1 - a\n1..1\n', null).failed, 1)
+  t.equal(readReport('ok 1 - a\n', 0).failed, 1)
+})
+
+t.test('the lists of files name only what exists', async t => {
+  t.same(
+    [...SLOW_FILES, ...ALWAYS_RUN].filter(path => !existsSync(join(repository, path))),
+    []
+  )
+})
+
+t.test('a guarded process ends when its test is killed', { timeout: 60_000 }, async t => {
+  const program = `
+    import { spawn } from 'node:child_process'
+    import { endWithThisProcess } from '${new URL('../support/process-guard.js', import.meta.url)}'
+    endWithThisProcess(spawn('sleep', ['120'], { detached: true, stdio: 'inherit' }))
+    process.kill(process.pid, 'SIGKILL')`
+  const test = spawn(process.execPath, ['--input-type=module', '--eval', program])
+  // The pipes close only when `sleep` has ended too.
+  t.same(await once(test, 'close'), [null, 'SIGKILL'])
+})

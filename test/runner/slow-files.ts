@@ -1,0 +1,44 @@
+/**
+ * Beginnings of the paths that `npm test` leaves to `npm run test:all`, so that it ends within five minutes on two cores. A file belongs
+ * here if it takes more than about ten seconds.
+ */
+export const SLOW_FILES = [
+  'test/cli/admin-commands.test.ts',
+  'test/cluster/deployments/',
+  'test/cluster/processes/',
+  'test/cluster/secured/',
+  'test/cluster/torment.test.ts',
+  'test/compat/',
+  'test/durability/',
+  'test/eventstore/crash.test.ts',
+  'test/eventstore/transfer-crash.test.ts',
+  'test/eventstore/transfer-stream.test.ts',
+  'test/hostile/',
+  'test/kernel/examples.test.ts',
+  'test/plugins/grpc/over-grpc-js.test.ts',
+  'test/plugins/rocksdb/classic-level.test.ts',
+  'test/plugins/rocksdb/damage.test.ts',
+  'test/plugins/rocksdb/rocksdb.test.ts',
+  'test/plugins/tls/files.test.ts',
+  'test/plugins/tls/nodes.test.ts',
+  'test/plugins/tls/renewal.test.ts',
+  'test/simulation/simulation.test.ts',
+  'test/storage/journal/crash.test.ts',
+  'test/storage/journal/raft-traffic-damage.test.ts',
+  'test/storage/segments/segment-crash.test.ts',
+  'test/storage/segments/segment-damage.test.ts',
+  'test/wire/http2/h2spec.test.ts',
+  'test/wire/scan.test.ts',
+  'test/plugins/rocksdb/newest-lts.test.ts'
+]
+
+/** These run anyway, so that `npm test` sees a real client, a restart and a cluster of processes. */
+export const ALWAYS_RUN = [
+  'test/cluster/processes/any-node.test.ts',
+  'test/compat/node-stubs.test.ts',
+  'test/durability/restart.test.ts'
+]
+
+export function isSlow(file: string): boolean {
+  return SLOW_FILES.some(start => file.startsWith(start)) && !ALWAYS_RUN.includes(file)
+}
