@@ -8,6 +8,7 @@ export function commandMetrics(commands: CommandRouter, withOldNames: boolean): 
     *measurements() {
       yield* newNames(commands)
       yield* ownNames(commands)
+      yield gauge('myelin.commands.held', 'Bytes of commands in progress', commands.heldBytes, {}, 'bytes')
       if (withOldNames) yield* oldNames(commands)
     }
   }

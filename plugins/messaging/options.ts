@@ -16,6 +16,7 @@ export function messagingOptions(settings: Settings): Omit<MessagingOptions, 'qu
       scanIntervalMs,
       inProgressMax: inProgressMax(settings.number(`${prefix}.command-cache-capacity`)),
       inProgressPerContextMax: contextLimit(settings),
+      heldBytesMax: settings.number('myelin.messaging.held-bytes-max'),
       waitingMax: settings.number(`${prefix}.command-queue-capacity-per-client`)
     },
     instructions: {

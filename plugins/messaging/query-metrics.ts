@@ -17,6 +17,13 @@ export function queryMetrics(queries: Queries, withOldNames: boolean): MetricsSo
       yield* newNames(queries)
       yield* subscriptionMetrics(queries)
       yield* ownNames(queries)
+      yield gauge(
+        'myelin.queries.held',
+        'Bytes of queries and subscription queries in progress',
+        queries.heldBytes,
+        {},
+        'bytes'
+      )
       if (!withOldNames) return
       yield* oldNames(queries)
       yield* oldSubscriptionMetrics(queries)

@@ -10,6 +10,7 @@ export function queryOptions(settings: Settings): QueryOptions {
     ...defaultQueryOptions,
     activeMax: inProgressMax(settings.number(`${prefix}.query-cache-capacity`)),
     activePerContextMax: contextLimit(settings),
+    heldBytesMax: settings.number('myelin.messaging.held-bytes-max'),
     waitingMax: settings.number(`${prefix}.query-queue-capacity-per-client`),
     timeoutMs: settings.number(`${prefix}.default-query-timeout`),
     scanIntervalMs: settings.number(`${prefix}.cache-close-rate`),

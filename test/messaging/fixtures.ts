@@ -58,6 +58,7 @@ export const defaultOptions: MessagingOptions = {
     timeoutMs: 300_000,
     scanIntervalMs: 5000,
     inProgressMax: 25_000,
+    heldBytesMax: 256 * 1024 * 1024,
     inProgressPerContextMax: Number.POSITIVE_INFINITY,
     waitingMax: 10_000
   },

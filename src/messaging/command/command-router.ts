@@ -1,4 +1,5 @@
 import type { Clock, Logger, Timer } from '../../kernel/index.js'
+import { keepable } from '../../wire/http2/index.js'
 import { type ErrorCode, scanCommand, scanCommandMetaData, scanCommandResponse } from '../../wire/index.js'
 import type { Admission } from '../admission.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
@@ -61,6 +62,10 @@ export class CommandRouter implements HandlerDirectory, ForeignCommandOwner {
   /** Commands not answered yet. */
   get inProgress(): number {
     return this.#active.size
+  }
+
+  get heldBytes(): number {
+    return this.#active.held.bytes
   }
 
   /**
@@ -232,6 +237,7 @@ export class CommandRouter implements HandlerDirectory, ForeignCommandOwner {
     if (handler !== undefined) return this.#offer(pending, handler)
     const retired = state.routes.retired(head.name)
     if (retired !== undefined && this.#isNeeded(pending)) return this.#offer(pending, retired)
+    pending.command = keepable(command)
     return state.awaited.hold(head.name, pending) || this.#failUnhandled(pending)
   }
 
@@ -239,9 +245,7 @@ export class CommandRouter implements HandlerDirectory, ForeignCommandOwner {
     const { head } = pending
     pending.handler = handler
     const outcome = handler.queue.offer(pending, head.priority)
-    // Copied, because these bytes are a slice of a larger receive buffer and would keep all of it in memory.
-    if (outcome === 'queued' && typeof pending.caller !== 'function')
-      pending.command = Buffer.from(pending.command)
+    if (outcome === 'queued') pending.command = keepable(pending.command)
     if (outcome !== 'refused') return true
     const message = `${handler.queue.waiting} commands wait for ${handler.clientId}, which is the limit. Send ${head.name} again later.`
     return this.#active.fail(pending, 'AXONIQ-1900', message)

@@ -1,4 +1,5 @@
-import type { CommandHead, ErrorCode } from '../../wire/index.js'
+import type { ErrorCode } from '../../wire/index.js'
+import { HeldBytes } from '../flow/held-bytes.js'
 import type { CommandContext } from './command-context.js'
 import { commandError } from './command-error.js'
 import type { CommandStats } from './command-stats.js'
@@ -9,6 +10,8 @@ export interface CommandLimits {
   readonly inProgressMax: number
   /** Commands in progress in one context. */
   readonly inProgressPerContextMax: number
+  /** Bytes of the commands in progress on this node. */
+  readonly heldBytesMax: number
 }
 
 export interface CommandsInProgressPorts {
@@ -19,12 +22,15 @@ export interface CommandsInProgressPorts {
 
 /** Tracks commands from their arrival to their answer, and sends the error if a command ends without a handler's answer. */
 export class CommandsInProgress {
+  readonly held: HeldBytes
   #size = 0
 
   constructor(
     private readonly limits: CommandLimits,
     private readonly ports: CommandsInProgressPorts
-  ) {}
+  ) {
+    this.held = new HeldBytes(limits.heldBytesMax)
+  }
 
   get size(): number {
     return this.#size
@@ -33,13 +39,14 @@ export class CommandsInProgress {
   /** False: a limit is reached or the id is in use, and the caller got an error. */
   admit(context: CommandContext, pending: PendingCommand): boolean {
     const { head } = pending
-    const refusal = this.#refusal(context, head)
+    const refusal = this.#refusal(context, pending)
     if (refusal !== undefined) return this.#answerError(pending, 'AXONIQ-1900', refusal)
     if (context.pending.has(head.messageIdentifier)) {
       const message = `A command with the id ${head.messageIdentifier} is still in progress. Give every command an id of its own.`
       return this.#answerError(pending, 'AXONIQ-4005', message)
     }
     context.pending.add(pending)
+    this.held.hold(pending, pending.command.length)
     this.#size++
     return true
   }
@@ -52,11 +59,16 @@ export class CommandsInProgress {
   /** False: the command had already ended. */
   forget(pending: PendingCommand): boolean {
     if (this.ports.find(pending.context)?.pending.remove(pending) !== true) return false
+    this.held.release(pending)
     this.#size--
     return true
   }
 
-  #refusal({ name: context, pending }: CommandContext, { name }: CommandHead): string | undefined {
+  #refusal(
+    { name: context, pending }: CommandContext,
+    { head, command }: PendingCommand
+  ): string | undefined {
+    const { name } = head
     const { inProgressMax, inProgressPerContextMax } = this.limits
     if (this.#size >= inProgressMax) {
       return `${inProgressMax} commands wait for an answer on this server, which is the limit. Send ${name} again later.`
@@ -64,7 +76,7 @@ export class CommandsInProgress {
     if (pending.size >= inProgressPerContextMax) {
       return `${inProgressPerContextMax} commands wait for an answer in ${context}, which is the limit. Send ${name} again later.`
     }
-    return undefined
+    return this.held.hasRoom(command.length) ? undefined : this.held.refusal(name)
   }
 
   #answerError(pending: PendingCommand, code: ErrorCode, message: string): false {

@@ -14,6 +14,8 @@ export interface MessageTimer {
 }
 
 const timersMax = 10_000
+/** Callers choose the names, and the table outlives their messages. Longer keys are not counted. */
+const KEY_CHARACTERS_MAX = 2048
 
 /**
  * One timer per context, message name, sender and handler. Every new client process has a new client id, so the table is
@@ -36,6 +38,7 @@ export class TimerTable {
 
   record(context: string, request: string, source: string, target: string, durationMs: number): void {
     const key = `${context}\n${request}\n${source}\n${target}`
+    if (key.length > KEY_CHARACTERS_MAX) return
     const timer = this.#timers.get(key) ?? this.#create(key, context, request, source, target)
     timer.count++
     timer.totalMs += durationMs

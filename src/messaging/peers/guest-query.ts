@@ -30,7 +30,7 @@ export class GuestQuery implements RunningQuery, TargetQuery {
 
   constructor(
     readonly head: QueryRequestHead,
-    private readonly request: Buffer,
+    readonly request: Buffer,
     readonly sender: QuerySender
   ) {
     this.receivedAtMs = sender.now()

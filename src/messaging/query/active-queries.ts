@@ -1,3 +1,4 @@
+import { keepable } from '../../wire/http2/index.js'
 import {
   type ErrorCode,
   type QueryRequestHead,
@@ -42,7 +43,8 @@ export class ActiveQueries implements QueryOwner {
     this.node.admission.checkMessage(this.context, head.clientId, () => scanQueryMetaData(request))
     this.node.stats.received(this.context)
     const registrations = this.#select(head, request)
-    const refusal = this.#refusal(head, registrations)
+    const isHandled = registrations.length > 0 || this.awaited.canHold(head.query)
+    const refusal = isHandled ? this.#lackOfRoom(head, request) : noHandler(head)
     if (refusal !== undefined) {
       this.#refuse(head, caller, refusal)
       return undefined
@@ -59,7 +61,7 @@ export class ActiveQueries implements QueryOwner {
 
   /** Adds a query that another node has sent to handlers here. Returns the reason if it is refused. */
   take(query: RunningQuery): QueryFailure | undefined {
-    const refusal = this.#lackOfRoom(query.head)
+    const refusal = this.#lackOfRoom(query.head, query.request)
     if (refusal === undefined) this.#add(query)
     return refusal
   }
@@ -134,8 +136,16 @@ export class ActiveQueries implements QueryOwner {
     )
   }
 
-  handlerFailed(): void {
+  handlerFailed(query: ActiveQuery, response: Buffer): Buffer {
     this.node.stats.handlerErrors++
+    const held = this.node.heldByQueries
+    held.release(query)
+    held.hold(query, query.request.length)
+    const kept = held.hasRoom(response.length)
+      ? keepable(response)
+      : queryError(this.randomId(), query.id, 'AXONIQ-1900', held.refusal(query.head.query))
+    held.hold(query, kept.length)
+    return kept
   }
 
   failed(code: ErrorCode): void {
@@ -154,6 +164,7 @@ export class ActiveQueries implements QueryOwner {
 
   ended(query: RunningQuery): void {
     this.#queries.delete(query.head.messageIdentifier)
+    this.node.heldByQueries.release(query)
     this.node.active--
     if (this.awaited.waiting > 0 && query instanceof ActiveQuery) this.awaited.remove(query)
   }
@@ -176,15 +187,11 @@ export class ActiveQueries implements QueryOwner {
 
   #add(query: RunningQuery): void {
     this.#queries.set(query.head.messageIdentifier, query)
+    this.node.heldByQueries.hold(query, query.request.length)
     this.node.active++
   }
 
-  #refusal(head: QueryRequestHead, registrations: readonly QueryRegistration[]): QueryFailure | undefined {
-    if (registrations.length === 0 && !this.awaited.canHold(head.query)) return noHandler(head)
-    return this.#lackOfRoom(head)
-  }
-
-  #lackOfRoom({ query, messageIdentifier }: QueryRequestHead): QueryFailure | undefined {
+  #lackOfRoom({ query, messageIdentifier }: QueryRequestHead, request: Buffer): QueryFailure | undefined {
     const { activeMax, activePerContextMax } = this.node.options
     if (this.#queries.has(messageIdentifier)) {
       const message = `A query with the id ${messageIdentifier} is still active. Give every query an id of its own.`
@@ -200,7 +207,8 @@ export class ActiveQueries implements QueryOwner {
         `${activePerContextMax} queries are in progress in ${this.context}, which is the limit. Send ${query} again later.`
       )
     }
-    return undefined
+    const held = this.node.heldByQueries
+    return held.hasRoom(request.length) ? undefined : tooMany(held.refusal(query))
   }
 
   #refuse(head: QueryRequestHead, caller: OutboundStream, { code, message }: QueryFailure): void {

@@ -14,8 +14,8 @@ export interface QueryOwner {
   randomId(): string
   /** A handler has completed the query. */
   answered(query: ActiveQuery, registration: QueryRegistration, durationMs: number): void
-  /** A handler has answered with an error. */
-  handlerFailed(): void
+  /** A handler has answered with an error. Returns the response that the query may keep for its caller. */
+  handlerFailed(query: ActiveQuery, response: Buffer): Buffer
   /** The server has answered with an error. */
   failed(code: ErrorCode): void
   /** Another instance of the same component. */
@@ -98,8 +98,7 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
     if (this.#isEnded) return false
     if (this.isStreaming && !this.#isFromSource(stream, isError)) return false
     if (isError) {
-      this.#heldError = response
-      this.#owner.handlerFailed()
+      this.#heldError = this.#owner.handlerFailed(this, response)
       return true
     }
     this.#heldError = undefined

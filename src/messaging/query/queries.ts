@@ -49,6 +49,11 @@ export class Queries implements HandlerDirectory {
     return this.#node.active
   }
 
+  /** Bytes of the queries and subscription queries in progress. */
+  get heldBytes(): number {
+    return this.#node.heldByQueries.bytes + this.#node.heldBySubscriptions.bytes
+  }
+
   /** Counts of all subscription queries. */
   get subscriptions(): Readonly<SubscriptionCounts> {
     return this.#node.subscriptions

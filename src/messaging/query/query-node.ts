@@ -1,5 +1,6 @@
 import type { Clock } from '../../kernel/index.js'
 import type { Admission } from '../admission.js'
+import { HeldBytes } from '../flow/held-bytes.js'
 import { noSubscriptions } from '../subscription/subscription-stats.js'
 import type { QueryOptions } from './query-options.js'
 import { QueryStats } from './query-stats.js'
@@ -8,6 +9,8 @@ import { QueryStats } from './query-stats.js'
 export class QueryNode {
   readonly stats: QueryStats
   readonly subscriptions = noSubscriptions()
+  readonly heldByQueries: HeldBytes
+  readonly heldBySubscriptions: HeldBytes
   /** Queries in progress. */
   active = 0
 
@@ -18,5 +21,7 @@ export class QueryNode {
     readonly admission: Admission
   ) {
     this.stats = new QueryStats(clock)
+    this.heldByQueries = new HeldBytes(options.heldBytesMax)
+    this.heldBySubscriptions = new HeldBytes(options.heldBytesMax)
   }
 }

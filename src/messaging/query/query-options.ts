@@ -3,6 +3,8 @@ export interface QueryOptions {
   readonly activeMax: number
   /** Queries in progress in one context. */
   readonly activePerContextMax: number
+  /** Bytes of the queries in progress on this node. Subscription queries may take as many. */
+  readonly heldBytesMax: number
   /** Messages that wait for one handler stream, see PermitQueue. */
   readonly waitingMax: number
   /** Age at which a query that is not streaming fails; checked at every scan. */
@@ -24,6 +26,7 @@ export interface QueryOptions {
 export const defaultQueryOptions: QueryOptions = {
   activeMax: 25_000,
   activePerContextMax: Number.POSITIVE_INFINITY,
+  heldBytesMax: 256 * 1024 * 1024,
   waitingMax: 10_000,
   timeoutMs: 300_000,
   scanIntervalMs: 5_000,

@@ -4,6 +4,8 @@ import type { QueryHandler } from './query-handler.js'
 /** A query that handlers have not finished. It came from a caller of this node, or from another node. */
 export interface RunningQuery {
   readonly head: QueryRequestHead
+  /** The `QueryRequest`. */
+  readonly request: Buffer
   readonly receivedAtMs: number
   /** A streaming query gets responses from only one handler, and may never end. */
   readonly isStreaming: boolean

@@ -7,6 +7,8 @@ export interface SubscriptionCounts {
 }
 
 const keysMax = 10_000
+/** Callers choose the names, and the table outlives their messages. Longer keys are not counted. */
+const KEY_CHARACTERS_MAX = 2048
 
 /**
  * Counts by key. Callers choose the keys, so the table is bounded: a new key replaces the oldest one that has no active
@@ -21,6 +23,7 @@ export class SubscriptionCountTable {
     const found = this.#counts.get(key)
     if (found !== undefined) return found
     const created = noSubscriptions()
+    if (key.length > KEY_CHARACTERS_MAX) return created
     if (this.#counts.size < this.max || this.#evictOldest()) this.#counts.set(key, created)
     return created
   }

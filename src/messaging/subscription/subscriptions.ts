@@ -1,3 +1,4 @@
+import { keepable } from '../../wire/http2/index.js'
 import {
   type ErrorCode,
   GrpcStatus,
@@ -15,6 +16,9 @@ import { providerRequest, providerUnsubscribe, queryOf, unknownUnsubscribe } fro
 import { SubscriptionCall, type SubscriptionHost } from './subscription-call.js'
 import { type SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 import { SubscriptionCountTable } from './subscription-stats.js'
+
+/** A subscription query keeps its request as it came, as the message for handlers, and perhaps to ask for the initial result. */
+const REQUEST_COPIES = 3
 
 /** Another node, whose subscription queries were forwarded to handlers here. */
 export interface GuestSubscriber {
@@ -78,6 +82,7 @@ export class Subscriptions implements SubscriptionHost {
     this.#subscriptions.delete(subscription.id)
     this.awaited.remove(subscription)
     take(this.#ofQuery, subscription.query, subscription)
+    this.node.heldBySubscriptions.release(subscription)
     subscription.ended()
     const message = providerUnsubscribe(subscription.subscriptionQuery)
     for (const provider of [...subscription.providers]) {
@@ -89,7 +94,14 @@ export class Subscriptions implements SubscriptionHost {
   askInitialResult(subscription: SubscriptionQuery, request: Buffer): void {
     this.awaited.remove(subscription)
     if (this.#ask(subscription, request)) return
-    subscription.waitingRequest = request
+    const held = this.node.heldBySubscriptions
+    const moreBytes = Math.max(0, request.length - subscription.subscribeMessage.length)
+    if (!held.hasRoom(moreBytes)) {
+      subscription.subscriber.initialResultFailed('AXONIQ-1900', held.refusal(subscription.query))
+      return
+    }
+    held.hold(subscription, moreBytes)
+    subscription.waitingRequest = keepable(request)
     if (!this.awaited.hold(subscription.query, subscription)) this.retry(subscription, true)
   }
 
@@ -169,7 +181,7 @@ export class Subscriptions implements SubscriptionHost {
     return chosen.length > 0
   }
 
-  #check({ id, query }: SubscriptionDescription, providers: number): void {
+  #check({ id, query, request }: SubscriptionDescription, providers: number): void {
     const { subscriptionsMax } = this.node.options
     if (providers === 0 && !this.awaited.canHold(query)) {
       // Clients recognise this error by its description and by the status CANCELLED, which differs from the usual status of the code.
@@ -182,6 +194,9 @@ export class Subscriptions implements SubscriptionHost {
       const message = `A subscription query with the id ${id} is still active. Give every one an id of its own.`
       throw new ServerError('AXONIQ-5007', message)
     }
+    const held = this.node.heldBySubscriptions
+    if (!held.hasRoom(request.length * REQUEST_COPIES))
+      throw new ServerError('AXONIQ-1900', held.refusal(query))
     if (this.node.subscriptions.active >= subscriptionsMax) {
       const message = `${subscriptionsMax} subscription queries are in progress on this server, which is the limit. Send ${query} again later.`
       throw new ServerError('AXONIQ-1900', message)
@@ -193,6 +208,7 @@ export class Subscriptions implements SubscriptionHost {
     const counts = [this.node.subscriptions, this.byQuery.get(query), this.byComponent.get(componentName)]
     const subscription = new SubscriptionQuery(description, providerRequest(request), counts)
     this.#subscriptions.set(id, subscription)
+    this.node.heldBySubscriptions.hold(subscription, request.length * REQUEST_COPIES)
     put(this.#ofQuery, query, subscription)
     return subscription
   }

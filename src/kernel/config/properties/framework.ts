@@ -45,7 +45,7 @@ export const frameworkProperties = group('HTTP server and framework', 'spring', 
   int(
     'server.tomcat.max-connections',
     8192,
-    'HTTP connections that may be open at the same time; further ones are refused.',
+    'HTTP connections that may be open at the same time; a further one replaces the oldest of the address that has most.',
     {
       min: 1
     }

@@ -198,6 +198,12 @@ export const ownProperties = group('Myelin', 'myelin', [
     'auto',
     'Database library of the state store; auto: the first one that works on this machine.'
   ),
+  dataSize(
+    '.messaging.held-bytes-max',
+    '256MB',
+    'Memory for commands in progress; queries and subscription queries each get as much. The last quarter is kept for small messages.',
+    { min: 1 }
+  ),
   choice(
     '.grpc.transport',
     ['own', 'grpc-js'],
@@ -212,7 +218,12 @@ export const ownProperties = group('Myelin', 'myelin', [
       min: 1
     }
   ),
-  int('.grpc.max-connections', 20_000, 'Client connections that may be open at the same time.', { min: 1 }),
+  int(
+    '.grpc.max-connections',
+    20_000,
+    'Client connections that may be open at the same time, if the limit of open files allows it (docs/security.md).',
+    { min: 1 }
+  ),
   duration('.grpc.drain-timeout', '5s', 'How long a stop waits for calls in progress to end.', {
     max: 9 * 60_000
   })

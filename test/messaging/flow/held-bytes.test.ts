@@ -1,0 +1,60 @@
+import t from 'tap'
+import { TimerTable } from '../../../src/messaging/flow/timer-table.js'
+import { SubscriptionCountTable } from '../../../src/messaging/subscription/subscription-stats.js'
+import { dispatchMany, handler } from '../command-fixtures.js'
+import { Answers, defaultOptions, messagingWith } from '../fixtures.js'
+import { Caller, Handler, queriesWith, queryRequest, Subscriber } from '../query/fixtures.js'
+
+const LARGE = 'x'.repeat(100_000)
+const LIMITS = { heldBytesMax: 450_000 }
+
+t.test('large commands fill their memory, and small ones still pass', async t => {
+  const { commands } = messagingWith({ commands: { ...defaultOptions.commands, ...LIMITS } }).messaging
+  const { stream } = handler(commands, { permits: 0 })
+  const answers = new Answers()
+  dispatchMany(commands, 4, answers, { routingKey: LARGE })
+  dispatchMany(commands, 100, answers)
+  t.same(answers.codes, ['AXONIQ-1900'])
+  t.match(answers.all[0]?.errorMessage?.message, /held-bytes-max/)
+  stream.close('gone')
+  t.equal(commands.heldBytes, 0)
+})
+
+t.test('queries, and the errors that they keep for their callers, are limited in bytes', async t => {
+  const { queries } = queriesWith(LIMITS)
+  const answering = new Handler(queries)
+  const callers = ['a', 'b', 'c', 'd'].map(id => {
+    const caller = new Caller()
+    queries.query('default', queryRequest({ id, component: LARGE }), caller)
+    return caller
+  })
+  for (const id of ['a', 'b']) {
+    answering.fail(id, LARGE)
+    answering.complete(id)
+  }
+  answering.complete('c')
+  t.same(
+    callers.map(({ results }) => results[0]?.slice(0, 11)),
+    ['AXONIQ-1900', 'xxxxxxxxxxx', undefined, 'AXONIQ-1900']
+  )
+  t.equal(queries.heldBytes, 0)
+})
+
+t.test('subscription queries are limited in bytes', async t => {
+  const { queries } = queriesWith(LIMITS)
+  new Handler(queries)
+  const [first, second] = [new Subscriber(queries), new Subscriber(queries)]
+  first.subscribe('a', { component: LARGE })
+  second.subscribe('b', { component: LARGE })
+  t.equal(first.outcome, 'open')
+  t.match(second.error, { code: 'AXONIQ-1900' })
+  first.unsubscribe('a')
+  t.equal(queries.heldBytes, 0)
+})
+
+t.test('statistics do not keep huge names', async t => {
+  const [timers, counts] = [new TimerTable(), new SubscriptionCountTable()]
+  timers.record('default', 'order', LARGE, 'handler', 1)
+  counts.get(LARGE)
+  t.same([timers.size, [...counts.entries()].length], [0, 0])
+})
