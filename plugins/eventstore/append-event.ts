@@ -5,11 +5,14 @@ import { checkReadable } from './event-size.js'
 
 /** The encoded field 1, `success: true`. It is a valid `Confirmation` and a valid `ConfirmationWithConsistencyMarker`. */
 export const CONFIRMED = Buffer.from([0x08, 0x01])
+/** Even an empty event takes this much memory. */
+const EVENT_BYTES_MIN = 128
 
 /** EventStore.AppendEvent: the transaction is stored when the client half-closes the call. Any other end discards it. */
 export class AppendEventCall implements StreamListener {
   #events: Buffer[] = []
   #bytes = 0
+  #heldBytes = 0
   #ended = false
 
   constructor(
@@ -30,7 +33,8 @@ export class AppendEventCall implements StreamListener {
       return
     }
     const { budget } = this.options
-    if (!budget.take(this.call.peer, event.length)) {
+    const heldBytes = Math.max(event.length, EVENT_BYTES_MIN)
+    if (!budget.take(this.call.peer, heldBytes)) {
       this.#fail(
         new ServerError(
           'AXONIQ-1900',
@@ -40,6 +44,7 @@ export class AppendEventCall implements StreamListener {
       return
     }
     this.#bytes += event.length
+    this.#heldBytes += heldBytes
     this.#events.push(event)
   }
 
@@ -75,7 +80,7 @@ export class AppendEventCall implements StreamListener {
 
   #release(): void {
     this.#events = []
-    this.options.budget.give(this.call.peer, this.#bytes)
-    this.#bytes = 0
+    this.options.budget.give(this.call.peer, this.#heldBytes)
+    this.#heldBytes = 0
   }
 }

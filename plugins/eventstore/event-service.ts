@@ -31,18 +31,22 @@ import { AppendEventCall, CONFIRMED } from './append-event.js'
 import { checkReadable } from './event-size.js'
 import { ListEventsCall } from './list-events.js'
 import { PacedStream } from './paced-stream.js'
+import type { ReadLimits } from './read-limits.js'
 
 export interface EventServiceOptions {
   readonly clock: Clock
   /** axoniq.axonserver.event.aggregate.timeout */
   readonly stallTimeoutMs: number
   readonly budget: SharedBytes
+  readonly readLimits: ReadLimits
   readonly limits: AppendLimits
   /** axoniq.axonserver.max-message-size */
   readonly messageBytesMax: number
 }
 
 const SNAPSHOTS_PER_READ = 16
+/** After a larger snapshot, the next one is read alone. */
+const SMALL_SNAPSHOT_BYTES = 32 * 1024
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
 
 /** io.axoniq.axonserver.grpc.event.EventStore */
@@ -90,7 +94,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       kind: 'bidiStream',
       place: 'store',
       placeOf: first => (scanReadFromLeader(first) ? 'leader' : 'store'),
-      open: call => new ListEventsCall(call, store(call))
+      open: call => new ListEventsCall(call, store(call), options.readLimits.blacklists)
     },
     storedMethod('ReadHighestSequenceNr', 'READ_HIGHEST_SEQNR', async (request, call) => {
       const { aggregateId } = decodeMessage(ReadHighestSequenceNrRequest, request)
@@ -134,12 +138,14 @@ async function* aggregateSnapshots(store: ContextStore, request: Buffer): AsyncI
   )
   let to = maxSequence === 0 && initialSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
   let left = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY
+  let count = 1
   while (left > 0) {
-    const limit = Math.min(left, SNAPSHOTS_PER_READ)
+    const limit = Math.min(left, count)
     const snapshots = await store.aggregateSnapshots(aggregateId, initialSequence, to, limit)
-    yield snapshots
+    if (snapshots.length > 0) yield snapshots
     const oldest = snapshots.at(-1)
     if (oldest === undefined || snapshots.length < limit) return
+    count = snapshots.every(({ length }) => length <= SMALL_SNAPSHOT_BYTES) ? SNAPSHOTS_PER_READ : 1
     left -= snapshots.length
     to = scanEvent(oldest).sequenceNumber - 1
   }

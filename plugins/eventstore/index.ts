@@ -21,6 +21,7 @@ import { GrpcService, messageBytesMax, SharedBytes } from '../../src/wire/grpc/i
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
 import { eventStoreMetrics } from './metrics.js'
+import { ReadLimits } from './read-limits.js'
 import { schedulerService } from './scheduler-service.js'
 
 const PREFIX = 'axoniq.axonserver'
@@ -39,12 +40,14 @@ export default definePlugin({
   extends: [GrpcService, HealthCheck, MetricsSource],
   register: ({ services, settings }) => {
     const budget = new SharedBytes(RECEIVE_BYTES_MAX)
+    const readLimits = new ReadLimits()
     services.bind(EventStoreToken, bound => new EventStore(optionsOf(settings), portsOf(bound)))
     services.add(GrpcService, bound =>
       eventService(bound.get(EventStoreToken), {
         clock: bound.get(Clock),
         stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
         budget,
+        readLimits,
         limits: limitsOf(settings),
         messageBytesMax: messageBytesMax(settings)
       })
@@ -53,6 +56,7 @@ export default definePlugin({
       schedulerService(bound.get(EventStoreToken), { messageBytesMax: messageBytesMax(settings) })
     )
     services.add(HealthCheck, bound => eventStoreHealth(bound.get(EventStoreToken)))
+    services.add(MetricsSource, () => readLimits)
     services.add(MetricsSource, bound =>
       eventStoreMetrics(
         bound.get(EventStoreToken),

@@ -1,15 +1,20 @@
 import type { ContextStore, EventTracker } from '../../src/eventstore/index.js'
 import { GetEventsRequest } from '../../src/wire/generated/event.js'
-import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import type { SharedBytes, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
+
+/** Memory of an excluded payload type beyond its characters. */
+const ENTRY_BYTES = 64
 
 /** EventStore.ListEvents: the first request opens the tracker. Every request may add permits and payload types to exclude. */
 export class ListEventsCall implements StreamListener {
   #tracker: EventTracker | undefined
+  #blacklistBytes = 0
 
   constructor(
     private readonly call: StreamCall,
-    private readonly store: ContextStore
+    private readonly store: ContextStore,
+    private readonly blacklists: SharedBytes
   ) {}
 
   onMessage(message: Buffer): void {
@@ -18,24 +23,40 @@ export class ListEventsCall implements StreamListener {
     this.#tracker ??= this.store.track(request.trackingToken, {
       clientId: request.clientId,
       send: event => this.call.write(event),
-      end: error => (error === undefined ? this.call.end() : this.call.fail(error))
+      end: error => {
+        this.#release()
+        if (error === undefined) this.call.end()
+        else this.call.fail(error)
+      }
     })
     const tracker = this.#tracker
-    for (const { type, revision } of request.blacklist) tracker.blacklist(type, revision)
+    for (const { type, revision } of request.blacklist) {
+      const bytes = ENTRY_BYTES + type.length + revision.length
+      // Without memory the type is still sent, and the client ignores it.
+      if (!this.blacklists.take(this.call.peer, bytes)) break
+      if (tracker.blacklist(type, revision)) this.#blacklistBytes += bytes
+      else this.blacklists.give(this.call.peer, bytes)
+    }
     if (isFirst) tracker.start(request.numberOfPermits)
     else tracker.addPermits(request.numberOfPermits)
   }
 
   onHalfClose(): void {
-    this.#tracker?.stop()
+    this.onCancel()
     this.call.end()
   }
 
   onCancel(): void {
     this.#tracker?.stop()
+    this.#release()
   }
 
   onDrain(): void {
     this.#tracker?.resume()
+  }
+
+  #release(): void {
+    this.blacklists.give(this.call.peer, this.#blacklistBytes)
+    this.#blacklistBytes = 0
   }
 }

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { eventService } from '../../plugins/eventstore/event-service.js'
+import { ReadLimits } from '../../plugins/eventstore/read-limits.js'
 import { systemClock } from '../../src/kernel/index.js'
 import { Forwarding } from '../../src/peers/index.js'
 import {
@@ -28,6 +29,7 @@ class EventPort {
   ) {
     const { places } = node.cluster
     const service = eventService(node.eventStore, {
+      readLimits: new ReadLimits(),
       clock: systemClock,
       stallTimeoutMs: 30_000,
       budget: new SharedBytes(1024 * 1024),

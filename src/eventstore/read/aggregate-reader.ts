@@ -22,8 +22,12 @@ export interface AggregateRequest {
 const EVENTS_PER_READ = 128
 /** For so long after a read, its events are taken to be in the page cache of the operating system. */
 const PAGE_CACHE_MS = 60_000
+const BYTES_PER_READ = 512 * 1024
 
-/** An aggregate's events in sequence order, in pieces that a slow caller may take one at a time (EventStore.ListAggregateEvents). */
+/**
+ * An aggregate's events in sequence order, in pieces that a slow caller may take one at a time (EventStore.ListAggregateEvents).
+ * A piece has at most 512 KiB, or is one larger event. An empty piece announces such an event, so that the caller can wait for memory.
+ */
 export async function* readAggregateEvents(
   state: ContextState,
   request: AggregateRequest
@@ -34,6 +38,7 @@ export async function* readAggregateEvents(
   const last = Math.min(to, highest ?? Number.POSITIVE_INFINITY)
   if (last < from) return
   let expected = from
+  let count = EVENTS_PER_READ
   for (const run of await state.index.runs(aggregateId, from)) {
     const end = Math.min(last - run.firstSequence + 1, run.positions.length)
     let i = Math.max(0, from - run.firstSequence)
@@ -41,13 +46,20 @@ export async function* readAggregateEvents(
     expected = assertContiguous(aggregateId, expected, run, i)
     const read = { from: i, to: end, atMs: state.options.clock.monotonicMs() }
     while (i < end) {
-      const next = Math.min(i + EVENTS_PER_READ, end)
-      const events = repeatsLastRead(run, read)
-        ? state.segments.eventsAgainAt(run.part, run.positions.slice(i, next))
-        : state.segments.eventsAt(run.part, run.positions, i, next)
-      yield events instanceof Promise ? await events : events
-      expected += next - i
-      i = next
+      const next = Math.min(i + count, end)
+      const found = repeatsLastRead(run, read)
+        ? state.segments.eventsAgainAt(run.part, run.positions.slice(i, next), BYTES_PER_READ)
+        : state.segments.eventsAt(run.part, run.positions, i, next, BYTES_PER_READ)
+      let events = found instanceof Promise ? await found : found
+      if (events.length === 0) {
+        yield events
+        events = await state.segments.eventsAt(run.part, run.positions, i, i + 1)
+      }
+      // After large events, looking at many more would be wasted.
+      if (i + events.length < end) count = Math.min(events.length * 2, EVENTS_PER_READ)
+      expected += events.length
+      i += events.length
+      yield events
     }
     run.lastRead = read
   }

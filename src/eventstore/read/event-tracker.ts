@@ -94,13 +94,15 @@ export class EventTracker {
     this.#schedule()
   }
 
-  blacklist(type: string, revision: string): void {
+  /** False: nothing was added. */
+  blacklist(type: string, revision: string): boolean {
     const key = payloadKey(type, revision)
     const characters = this.#blacklistCharacters + key.length
-    if (this.#blacklist.size >= BLACKLIST_MAX || characters > BLACKLIST_CHARACTERS_MAX) return
-    if (this.#blacklist.has(key)) return
+    if (this.#blacklist.size >= BLACKLIST_MAX || characters > BLACKLIST_CHARACTERS_MAX) return false
+    if (this.#closed || this.#blacklist.has(key)) return false
     this.#blacklist.add(key)
     this.#blacklistCharacters = characters
+    return true
   }
 
   /** The transport accepts messages again. */
@@ -159,7 +161,11 @@ export class EventTracker {
         const run = next instanceof Promise ? await next : next
         if (this.#closed) return
         this.#running = false
-        this.#deliver(run)
+        if (next instanceof Promise) {
+          // Many streams may have waited for the same block. In rounds of their own, the transport can end those that take too much memory.
+          this.#unsent = run
+          this.#schedule()
+        } else this.#deliver(run)
       } else {
         this.#running = false
         this.source.tail.wait(this.#wake)

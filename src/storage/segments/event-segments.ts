@@ -204,19 +204,27 @@ export class EventSegments {
     return new EventCursor({ segments: this.#list, tail: this.#tail, blocks: this.#blocks }, fromToken)
   }
 
-  /** The events whose frames begin at `positions[from]` to `positions[to - 1]` of the segment of this token; positions ascend. */
+  /**
+   * The events whose frames begin at `positions[from]` to `positions[to - 1]` of the segment of this token; positions ascend.
+   * With `bytesMax`, only the first ones that fit, which may be none.
+   */
   eventsAt(
     token: number,
     positions: readonly number[],
     from: number,
-    to: number
+    to: number,
+    bytesMax = Number.POSITIVE_INFINITY
   ): Buffer[] | Promise<Buffer[]> {
-    return this.#points.eventsAt(this.#list.ofToken(token), positions.slice(from, to))
+    return this.#points.eventsAt(this.#list.ofToken(token), positions.slice(from, to), bytesMax)
   }
 
   /** Like `eventsAt`, for events that were read a moment ago. They are in the page cache, so they need not go through the thread pool. */
-  eventsAgainAt(token: number, positions: readonly number[]): Buffer[] | Promise<Buffer[]> {
-    return this.#points.eventsAt(this.#list.ofToken(token), positions, true)
+  eventsAgainAt(
+    token: number,
+    positions: readonly number[],
+    bytesMax = Number.POSITIVE_INFINITY
+  ): Buffer[] | Promise<Buffer[]> {
+    return this.#points.eventsAt(this.#list.ofToken(token), positions, bytesMax, true)
   }
 
   /** Reads and verifies a full segment, record by record. */

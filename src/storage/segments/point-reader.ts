@@ -35,18 +35,33 @@ export class PointReader {
     private readonly tail: EventTail
   ) {}
 
+  /** The first of these events, as far as they fit into `bytesMax`; that may be none. */
   eventsAt(
     segment: Segment,
     positions: readonly number[],
+    bytesMax: number,
     wereJustRead = false
+  ): Buffer[] | Promise<Buffer[]> {
+    const found = this.#find(segment, positions, bytesMax, wereJustRead)
+    return found instanceof Promise
+      ? found.then(events => leading(events, bytesMax))
+      : leading(found, bytesMax)
+  }
+
+  /** The result has holes where events were not read because of `bytesMax`. */
+  #find(
+    segment: Segment,
+    positions: readonly number[],
+    bytesMax: number,
+    wereJustRead: boolean
   ): Buffer[] | Promise<Buffer[]> {
     const events = new Array<Buffer>(positions.length)
     // Events before `limit` are in the file. Later ones may not be there yet, and are taken from the tail.
     const limit = this.tail.firstPosition(segment) ?? segment.dataLength
     const inFile = this.#takeFromTail(segment, limit, positions, events)
     if (inFile === 0) return events
-    const reading = new SpanReading(this.blocks, segment, limit, positions, events)
-    const spans = this.#plan(segment, limit, positions.slice(0, inFile), events)
+    const reading = new SpanReading(this.blocks, segment, limit, positions, events, bytesMax)
+    const spans = firstSpans(this.#plan(segment, limit, positions.slice(0, inFile), events), bytesMax)
     if (spans.length === 0) return events
     const isInPageCache = wereJustRead || spans[0]!.start >= segment.recentFrom
     return isInPageCache && isSmall(spans) && reading.now(spans) ? events : reading.inPool(spans)
@@ -100,16 +115,19 @@ class SpanReading {
     private readonly segment: Segment,
     private readonly limit: number,
     private readonly positions: readonly number[],
-    private readonly events: Buffer[]
+    private readonly events: Buffer[],
+    /** How much more than was guessed may still be read. */
+    private spareBytes: number
   ) {}
 
-  /** False when the file is not open yet. */
+  /** False when the file is not open yet, or an event is too large for a blocking read. */
   now(spans: readonly Span[]): boolean {
     for (const span of spans) {
       const bytes = Buffer.allocUnsafe(span.end - span.start)
       if (!this.blocks.readFullyNow(this.segment, bytes, span.start)) return false
       const whole = this.#take(span, bytes)
       if (whole !== undefined) {
+        if (whole.length > BYTES_NOW_MAX) return false
         if (!this.blocks.readFullyNow(this.segment, whole, span.start)) return false
         this.#take(span, whole)
       }
@@ -138,11 +156,34 @@ class SpanReading {
       const offset = position - span.start
       const end = offset + FRAME_HEADER_BYTES + readU32(bytes, offset)
       if (span.start + end > this.limit) refuse(this.segment, position)
-      if (end > bytes.length && i + 1 === span.to) return Buffer.allocUnsafe(end)
+      if (end > bytes.length && i + 1 === span.to) {
+        if (end - bytes.length > this.spareBytes) return undefined
+        this.spareBytes -= end - bytes.length
+        return Buffer.allocUnsafe(end)
+      }
       this.events[i] = eventIn(bytes, offset) ?? refuse(this.segment, position)
     }
     return undefined
   }
+}
+
+function firstSpans(spans: Span[], bytesMax: number): Span[] {
+  let bytes = 0
+  const over = spans.findIndex(({ start, end }) => {
+    bytes += end - start
+    return bytes > bytesMax
+  })
+  return over < 0 ? spans : spans.slice(0, over)
+}
+
+/** The events before the first hole, as far as they fit. */
+function leading(events: Buffer[], bytesMax: number): Buffer[] {
+  let bytes = 0
+  for (let i = 0; i < events.length; i++) {
+    bytes += events[i]?.length ?? Number.POSITIVE_INFINITY
+    if (bytes > bytesMax) return events.slice(0, i)
+  }
+  return events
 }
 
 function joins(span: Span, position: number, end: number): boolean {

@@ -1,5 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import t from 'tap'
+import { Turns } from '../../../plugins/eventstore/turns.js'
 import { Event, EventWithToken } from '../../../src/wire/generated/event.js'
 import { decodeMessage, scanEvent } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -324,4 +325,19 @@ t.test('events of one context are not visible in another', async t => {
   t.equal(await client.highest('a', 'other'), 0)
   t.equal((await client.aggregate({}, 'other')).length, 1)
   t.equal((await client.aggregate({})).length, 3)
+})
+
+t.test('reads that wait are served by caller in rotation, and a cancelled one takes no turn', async t => {
+  const turns = new Turns(1)
+  const begun: string[] = []
+  const tasks = new Map(
+    ['a1', 'a2', 'a3', 'a4', 'b1', 'c1'].map(name => [
+      name,
+      { caller: name[0]!, begin: () => begun.push(name) }
+    ])
+  )
+  for (const task of tasks.values()) if (turns.take('default', task)) task.begin()
+  turns.give('default', tasks.get('c1')!)
+  for (const name of begun) turns.give('default', tasks.get(name)!)
+  t.same([begun, turns.waiting], [['a1', 'a2', 'b1', 'a3', 'a4'], 0])
 })

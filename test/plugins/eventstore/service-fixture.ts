@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { Client, type ClientDuplexStream, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import type { Test } from 'tap'
 import { eventService } from '../../../plugins/eventstore/event-service.js'
+import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { schedulerService } from '../../../plugins/eventstore/scheduler-service.js'
 import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import type { EventStoreOptions } from '../../../src/eventstore/index.js'
@@ -52,6 +53,7 @@ export async function serveEvents(t: Test, options: ServiceOptions = {}): Promis
   const budget = new SharedBytes(options.receiveBytesMax ?? 64 * 1024 * 1024)
   const services = [
     eventService(node.eventStore, {
+      readLimits: new ReadLimits(),
       clock: node.clock,
       stallTimeoutMs: STALL_TIMEOUT_MS,
       budget,
