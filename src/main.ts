@@ -4,11 +4,13 @@ import {
   type CheckResult,
   collectLessOften,
   endOnUnexpectedErrors,
+  keepFilesPrivate,
   listenForStop,
   PidFile,
   runCommandLine,
   type StartRequest,
   type StopRequest,
+  warnOfReadableData,
   writeBanner
 } from './cli/index.js'
 import type { Kernel } from './kernel/kernel.js'
@@ -44,6 +46,7 @@ async function makeCertificates(request: CertificatesRequest): Promise<Certifica
 async function startServer(request: StartRequest): Promise<never> {
   const stop = listenForStop()
   collectLessOften()
+  keepFilesPrivate()
   // Keeps the process alive while plugins only wait for promises.
   setInterval(() => {}, 2 ** 30)
   try {
@@ -64,6 +67,8 @@ async function run({ argv, explain }: StartRequest, stop: StopRequest): Promise<
   const pidFile = PidFile.write(kernel.settings.string('axoniq.axonserver.pid-file-location')!, log)
   try {
     await kernel.start()
+    if (kernel.settings.boolean('axoniq.axonserver.accesscontrol.enabled'))
+      warnOfReadableData(kernel.settings.string('axoniq.axonserver.controldb-path')!, log)
     if (explain) print(`${kernel.explain().join('\n')}\n`)
     log.info(
       `Started AxonServer in ${seconds(performance.now() - startMs)} seconds (process running for ${seconds(process.uptime() * 1000)})`

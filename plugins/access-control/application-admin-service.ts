@@ -1,4 +1,9 @@
-import { type AccessAdministration, type ApplicationRecord, joinGrants } from '../../src/access/index.js'
+import {
+  type AccessAdministration,
+  type ApplicationRecord,
+  joinGrants,
+  keepLastAdministrator
+} from '../../src/access/index.js'
 import {
   ApplicationId,
   ApplicationOverview,
@@ -16,18 +21,20 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
     methods: [
       unaryMethod(
         `${SERVICE}/CreateOrUpdateApplication`,
-        async request => {
+        async (request, { rights }) => {
           const { applicationName, description, token, rolesPerContext, metaData } = decodeMessage(
             ApplicationRequest,
             request
           )
-          const created = await access.saveApplication({
+          const application = {
             name: applicationName,
             description,
             token,
             grants: joinGrants(rolesPerContext),
             metaData
-          })
+          }
+          keepLastAdministrator(access.state, rights?.identity, application)
+          const created = await access.saveApplication(application)
           return encodeMessage(Token, { token: created })
         },
         about('CREATE_APP')
@@ -39,8 +46,10 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
       ),
       listMethod(
         `${SERVICE}/DeleteApplication`,
-        async request => {
-          await access.deleteApplication(nameIn(request))
+        async (request, { rights }) => {
+          const name = nameIn(request)
+          keepLastAdministrator(access.state, rights?.identity, { name })
+          await access.deleteApplication(name)
           return []
         },
         about('DELETE_APP')

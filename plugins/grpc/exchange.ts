@@ -5,6 +5,7 @@ import {
   type GrpcMethod,
   refusalOf,
   type ServerCall,
+  type SharedBytes,
   statusOf
 } from '../../src/wire/grpc/index.js'
 import { CallFault, type CallListener, type TransportCall } from '../../src/wire/http2/index.js'
@@ -16,6 +17,7 @@ import {
   MalformedMessageError,
   ServerError
 } from '../../src/wire/index.js'
+import type { Callers } from './callers.js'
 import type { MethodCounters } from './method-counters.js'
 
 export interface ExchangeOptions {
@@ -23,11 +25,17 @@ export interface ExchangeOptions {
   readonly gate?: ContextGate | undefined
   /** Absent: access control is off, and every caller may do everything. */
   readonly access?: AccessGate | undefined
-  /** The application that the client certificate of a connection names. */
-  readonly clientAt?: ((peer: string) => string | undefined) | undefined
+  readonly callers: Callers
+  /** Limits the calls of methods that need no token. */
+  readonly openCalls: SharedBytes
   readonly messageBytesMax: number
   readonly streamBufferBytes: number
 }
+
+/** The largest message to a method that needs no token, also after it is decompressed. */
+const OPEN_MESSAGE_BYTES_MAX = 12 * 1024
+/** What such a call is counted as, with its headers and its message. */
+const OPEN_CALL_BYTES = 16 * 1024
 
 export type ExchangeSubject = Pick<GrpcMethod, 'path' | 'kind' | 'anyContext' | 'place' | 'operation'>
 
@@ -109,6 +117,7 @@ export abstract class Exchange implements ServerCall, CallListener {
 
   /** Checks access and context before any message is read. False: the call has ended with an error. */
   protected admit(subject: ExchangeSubject): boolean {
+    if (subject.operation === 'OPEN' && !this.#admitAnybody()) return false
     try {
       if (this.options.access !== undefined) this.#letIn(subject, this.options.access)
       const refusal = refusalOf(subject, this.context, this.options.gate)
@@ -143,14 +152,27 @@ export abstract class Exchange implements ServerCall, CallListener {
     }
   }
 
+  #admitAnybody(): boolean {
+    const { openCalls } = this.options
+    if (!openCalls.take(this.peer, OPEN_CALL_BYTES)) {
+      this.finish(GrpcStatus.RESOURCE_EXHAUSTED, 'Too many calls without a token are open; end some of them')
+      return false
+    }
+    this.#letGo = () => openCalls.give(this.peer, OPEN_CALL_BYTES)
+    this.call.limitMessages(OPEN_MESSAGE_BYTES_MAX)
+    return true
+  }
+
   #letIn({ kind, anyContext, operation = 'AUTHENTICATED' }: ExchangeSubject, gate: AccessGate): void {
     const { metadata, peer } = this.call
     const token = metadata.get('axoniq-access-token') ?? metadata.get('access-token')
     const context = anyContext ? undefined : this.context
-    const certificate = this.options.clientAt?.(peer)
+    const certificate = this.options.callers.certificateOf(peer)
     const from = peer.slice(0, peer.lastIndexOf(':'))
     this.rights = letIn(gate, { token, certificate, from }, { operation, context })
-    if (this.rights === undefined || kind === 'unary') return
+    if (this.rights === undefined) return
+    this.options.callers.recognise(peer)
+    if (kind === 'unary') return
     const { identity } = this.rights
     const refuse = (error: ServerError) => this.abort(() => this.fail(error))
     this.#letGo = gate.hold({ identity, operation, context, refuse })

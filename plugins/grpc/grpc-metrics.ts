@@ -1,4 +1,4 @@
-import type { Measurement, MetricsSource } from '../../src/kernel/index.js'
+import { gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
 import type { GrpcServer } from './grpc-server.js'
 import type { MethodCounters } from './method-counters.js'
 
@@ -73,6 +73,13 @@ export function grpcMetrics(server: GrpcServer): MetricsSource {
         description: 'Connections refused because myelin.grpc.max-connections was reached',
         value: dropped
       }
+      yield gauge(
+        'grpc.server.anonymous.memory',
+        'Memory reserved for calls that need no token',
+        server.openCalls.usedBytes,
+        {},
+        'bytes'
+      )
       yield* server.transport.measurements()
     }
   }

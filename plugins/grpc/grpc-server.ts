@@ -1,9 +1,10 @@
 import type { Socket } from 'node:net'
 import { type Clock, type Logger, systemClock } from '../../src/kernel/index.js'
-import type { ContextGate, GrpcService } from '../../src/wire/grpc/index.js'
+import { type ContextGate, type GrpcService, SharedBytes } from '../../src/wire/grpc/index.js'
 import { AwaitedBytes } from '../../src/wire/http2/index.js'
 import { type AccessGate, Connections, type PortTls } from '../../src/wire/index.js'
 import { callService } from './call-service.js'
+import { Callers } from './callers.js'
 import { GrpcJsTransport } from './grpc-js/grpc-js-transport.js'
 import { MethodTable } from './method-table.js'
 import { OwnTransport } from './own/own-transport.js'
@@ -35,6 +36,7 @@ export interface GrpcServerOptions {
 
 /** The most bytes of unfinished messages of all calls together. */
 const awaitedBytesMax = 256 * 1024 * 1024
+const OPEN_CALLS_BYTES_MAX = 32 * 1024 * 1024
 /** See TransportOptions. */
 const sessionCheckMs = 20_000
 
@@ -44,8 +46,9 @@ export class GrpcServer {
   readonly connections: Connections
   readonly awaited: AwaitedBytes
   readonly transport: Transport
-  /** The applications that client certificates name, by the remote address of the connection. */
-  readonly #clients = new Map<string, string>()
+  /** Memory of the calls of methods that need no token. */
+  readonly openCalls = new SharedBytes(OPEN_CALLS_BYTES_MAX)
+  readonly #callers = new Callers(peer => this.connections.trust(peer))
 
   constructor(private readonly options: GrpcServerOptions) {
     this.methods = new MethodTable(options.services)
@@ -54,10 +57,12 @@ export class GrpcServer {
       ...options,
       clock: options.clock ?? systemClock,
       awaited: this.awaited,
+      isStranger: (peer: string) => this.#callers.isStranger(peer),
       sessionCheckMs: options.sessionCheckMs ?? sessionCheckMs,
       serve: callService(this.methods, {
         ...options,
-        clientAt: peer => this.#clients.get(peer)
+        callers: this.#callers,
+        openCalls: this.openCalls
       })
     }
     this.transport =
@@ -85,11 +90,12 @@ export class GrpcServer {
   }
 
   #accept(socket: Socket): void {
-    const client = this.options.tls?.clientOf(socket)
-    if (client !== undefined) {
-      const peer = `${socket.remoteAddress}:${socket.remotePort}`
-      this.#clients.set(peer, client)
-      socket.once('close', () => this.#clients.delete(peer))
+    const { access, tls } = this.options
+    const peer = `${socket.remoteAddress}:${socket.remotePort}`
+    if (access === undefined) this.connections.trust(peer)
+    else if (!this.#callers.add(peer, socket, tls?.clientOf(socket))) {
+      socket.destroy()
+      return
     }
     this.transport.accept(socket)
   }

@@ -1,4 +1,10 @@
-import type { Clock, HealthCheck, Logger, Timer } from '../../src/kernel/index.js'
+import {
+  type Clock,
+  type HealthCheck,
+  type Logger,
+  sharedRounds,
+  type Timer
+} from '../../src/kernel/index.js'
 import {
   HealthCheckRequest,
   HealthCheckResponse,
@@ -26,7 +32,7 @@ const recheckMs = 5000
 
 /**
  * `grpc.health.v1.Health`. All services are SERVING between start and stop. The server as a whole (empty name) is also
- * NOT_SERVING while one of the health checks is down; watchers are told within five seconds.
+ * NOT_SERVING while one of the health checks is down; watchers are told within five seconds. All callers share the checks.
  */
 export class HealthService implements GrpcService {
   readonly methods = [
@@ -44,11 +50,14 @@ export class HealthService implements GrpcService {
   ]
 
   readonly #watches = new Set<Watch>()
+  readonly #checksPass: () => Promise<boolean>
   #serving = false
   #isStopping = false
   #timer: Timer | undefined
 
-  constructor(private readonly options: HealthServiceOptions) {}
+  constructor(private readonly options: HealthServiceOptions) {
+    this.#checksPass = sharedRounds(options.clock, () => this.#runChecks())
+  }
 
   /** Sends watchers the last status and ends their streams, which would delay the stop. */
   drain(): void {
@@ -98,7 +107,7 @@ export class HealthService implements GrpcService {
     return isUp && this.#serving ? ServingStatus.SERVING : ServingStatus.NOT_SERVING
   }
 
-  async #checksPass(): Promise<boolean> {
+  async #runChecks(): Promise<boolean> {
     const passes = await Promise.all(this.options.checks.map(check => this.#passes(check)))
     return passes.every(pass => pass)
   }

@@ -16,11 +16,20 @@ import {
   messageBytesMax,
   waitForLeaderMs
 } from '../../src/wire/grpc/index.js'
-import { AccessGate, closedGate, Tls, tlsOfPort } from '../../src/wire/index.js'
+import {
+  AccessGate,
+  affordableConnections,
+  closedGate,
+  descriptorsMax,
+  Tls,
+  tlsOfPort
+} from '../../src/wire/index.js'
 import { Gateway, type GatewayOptions, GatewayToken } from './gateway.js'
 import type { TransportName } from './grpc-server.js'
 
 const PREFIX = 'axoniq.axonserver'
+/** Room for fewer clients than this is worth a warning, also if nobody has asked for more. */
+const CONNECTIONS_EXPECTED = 1000
 
 /** The port for clients. It opens after all services have started, and closes before they stop. */
 export default definePlugin({
@@ -47,7 +56,8 @@ export default definePlugin({
     services.bind(GrpcEndpoint, bound => bound.get(GatewayToken))
     services.add(MetricsSource, bound => bound.get(GatewayToken))
   },
-  start: async ({ services, settings }) => {
+  start: async ({ services, settings, log }) => {
+    warnOfFewDescriptors(settings, log)
     const gate = services.find(ContextGate)
     const served = services.all(GrpcService)
     await services.get(GatewayToken).start({
@@ -74,9 +84,19 @@ function optionsOf(settings: Settings): Omit<GatewayOptions, 'clock' | 'log'> {
     keepAliveTimeoutMs: settings.number(`${PREFIX}.keep-alive-timeout`),
     messageBytesMax: messageBytesMax(settings),
     streamBufferBytes: settings.number('myelin.grpc.stream-buffer-bytes'),
-    connectionsMax: settings.number('myelin.grpc.max-connections'),
+    connectionsMax: Math.min(settings.number('myelin.grpc.max-connections'), affordableConnections('grpc')),
     drainMs: settings.number('myelin.grpc.drain-timeout')
   }
+}
+
+function warnOfFewDescriptors(settings: Settings, log: Logger): void {
+  const property = 'myelin.grpc.max-connections'
+  const connections = affordableConnections('grpc')
+  if (connections >= (settings.isSet(property) ? settings.number(property) : CONNECTIONS_EXPECTED)) return
+  log.warn(
+    { connections, openFilesMax: descriptorsMax() },
+    `the limit of open files allows fewer client connections than ${property}. Raise it with ulimit -n, or LimitNOFILE in systemd`
+  )
 }
 
 /** Undefined on a node without a cluster. */

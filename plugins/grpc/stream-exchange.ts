@@ -61,6 +61,10 @@ export class StreamExchange extends Exchange implements StreamCall {
     return this.call.unsentBytes
   }
 
+  occupy(bytes: number): void {
+    this.call.occupy?.(bytes)
+  }
+
   end(): void {
     this.finish(GrpcStatus.OK, 'OK')
   }

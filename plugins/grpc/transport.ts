@@ -19,6 +19,8 @@ export interface TransportOptions {
   readonly log: Logger
   /** Serves a call; false: there is no such method. */
   readonly serve: (path: string, call: TransportCall) => boolean
+  /** Access control is on, and no call of this connection has passed it yet. */
+  readonly isStranger: (peer: string) => boolean
   /** 0: never ping. */
   readonly keepAliveMs: number
   readonly keepAliveTimeoutMs: number

@@ -5,6 +5,7 @@ import { FlowControl } from '../../src/wire/generated/common.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
+import { KeptInstructions } from './kept-instructions.js'
 
 const service = '/io.axoniq.axonserver.grpc.command.CommandService'
 /** command.proto, `CommandProviderOutbound`: what a handler sends; `outboundAck` is `CommandProviderInbound.ack`. */
@@ -44,7 +45,8 @@ export function commandService(messaging: Messaging, log: Logger): GrpcService {
 /** The stream of one command handler. */
 function openStream(call: StreamCall, { commands, node }: Messaging, log: Logger): StreamListener {
   const stream = commands.openHandlerStream(call.context, call)
-  const process = (field: number, request: Buffer) => receive(stream, field, request)
+  const kept = new KeptInstructions(call)
+  const process = (field: number, request: Buffer) => receive(stream, kept, field, request)
   return new InstructionStream({
     call,
     stream,
@@ -57,22 +59,34 @@ function openStream(call: StreamCall, { commands, node }: Messaging, log: Logger
 }
 
 /** False: this server does not know the instruction. */
-function receive(stream: CommandHandlerStream, field: number, request: Buffer): boolean {
+function receive(
+  stream: CommandHandlerStream,
+  kept: KeptInstructions,
+  field: number,
+  request: Buffer
+): boolean {
   switch (field) {
     case fields.commandResponse:
       stream.respond(request)
       return true
     case fields.flowControl: {
       const { clientId, permits } = decodeMessage(FlowControl, request)
+      kept.identify(request)
       stream.addPermits(clientId, permits)
       return true
     }
-    case fields.subscribe:
-      stream.subscribe(decodeMessage(CommandSubscription, request))
+    case fields.subscribe: {
+      const subscription = decodeMessage(CommandSubscription, request)
+      stream.subscribe(subscription)
+      kept.replace(subscription.command, request)
       return true
-    case fields.unsubscribe:
-      stream.unsubscribe(decodeMessage(CommandSubscription, request).command)
+    }
+    case fields.unsubscribe: {
+      const { command } = decodeMessage(CommandSubscription, request)
+      stream.unsubscribe(command)
+      kept.remove(command)
       return true
+    }
     default:
       return field === fields.ack
   }

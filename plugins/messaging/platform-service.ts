@@ -5,6 +5,7 @@ import { ClientIdentification, EventProcessorInfo } from '../../src/wire/generat
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
+import { KeptInstructions } from './kept-instructions.js'
 
 const service = '/io.axoniq.axonserver.grpc.control.PlatformService'
 /** control.proto, `PlatformInboundInstruction`: what a client sends; `outboundAck` is `PlatformOutboundInstruction.ack`. */
@@ -62,7 +63,8 @@ function placeClient(
 /** The platform stream of one client. */
 function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger): StreamListener {
   const session = platform.openStream(call.context, call)
-  const process = (field: number, request: Buffer) => receive(session, field, request)
+  const kept = new KeptInstructions(call)
+  const process = (field: number, request: Buffer) => receive(session, kept, field, request)
   return new InstructionStream({
     call,
     stream: session,
@@ -75,15 +77,19 @@ function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger
 }
 
 /** False: this server does not know the instruction. */
-function receive(session: ClientSession, field: number, request: Buffer): boolean {
+function receive(session: ClientSession, kept: KeptInstructions, field: number, request: Buffer): boolean {
   switch (field) {
     case fields.heartbeat:
       session.heartbeat()
       return true
-    case fields.eventProcessorInfo:
-      session.processorInfo(decodeMessage(EventProcessorInfo, request))
+    case fields.eventProcessorInfo: {
+      const info = decodeMessage(EventProcessorInfo, request)
+      session.processorInfo(info)
+      kept.replace(info.processorName, request)
       return true
+    }
     case fields.register:
+      kept.identify(request)
       register(session, decodeMessage(ClientIdentification, request))
       return true
     case fields.ack:

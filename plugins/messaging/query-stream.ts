@@ -5,6 +5,7 @@ import { QueryComplete, QuerySubscription } from '../../src/wire/generated/query
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
+import { KeptInstructions } from './kept-instructions.js'
 
 /** query.proto, `QueryProviderOutbound`: what a handler sends; `outboundAck` is `QueryProviderInbound.ack`. */
 const fields = {
@@ -31,12 +32,18 @@ export function openQueryStream(
   { queries, nodeName, log }: QueryServiceOptions
 ): StreamListener {
   const stream = queries.openHandlerStream(call.context, call)
-  const process = (field: number, request: Buffer) => receive(stream, field, request)
+  const kept = new KeptInstructions(call)
+  const process = (field: number, request: Buffer) => receive(stream, kept, field, request)
   return new InstructionStream({ call, stream, fields, nodeName, log, sender: 'query handler', process })
 }
 
 /** False: this server does not know the instruction. */
-function receive(stream: QueryHandlerStream, field: number, request: Buffer): boolean {
+function receive(
+  stream: QueryHandlerStream,
+  kept: KeptInstructions,
+  field: number,
+  request: Buffer
+): boolean {
   switch (field) {
     case fields.queryResponse:
       stream.respond(request)
@@ -49,17 +56,22 @@ function receive(stream: QueryHandlerStream, field: number, request: Buffer): bo
       return true
     case fields.flowControl: {
       const { clientId, permits } = decodeMessage(FlowControl, request)
+      kept.identify(request)
       stream.addPermits(clientId, permits)
       return true
     }
     case fields.subscribe: {
       const { query, resultName, clientId, componentName } = decodeMessage(QuerySubscription, request)
       stream.subscribe(query, resultName, clientId, componentName)
+      kept.add(query, request)
       return true
     }
-    case fields.unsubscribe:
-      stream.unsubscribe(decodeMessage(QuerySubscription, request).query)
+    case fields.unsubscribe: {
+      const { query } = decodeMessage(QuerySubscription, request)
+      stream.unsubscribe(query)
+      kept.remove(query)
       return true
+    }
     default:
       return field === fields.ack
   }

@@ -15,11 +15,20 @@ export function auditProtection(settings: Settings, audit: Logger): void {
   }
 }
 
-const STRANGERS_PATH_MAX = 200
+const LIMITED_PATH_MAX = 200
 
-/** Logs every request for a change: caller, path, address and status. With access control, lines about unknown callers are limited. */
+/**
+ * Logs every request for a change: caller, path, address and status. With access control, the lines that a caller can
+ * cause without any right are limited: refusals, logins and logouts.
+ */
 export function auditRequests(app: FastifyInstance, audit: Logger, isGuarded: boolean): void {
   const strangers = new RefusalLines(systemClock)
+  const known = new RefusalLines(systemClock)
+  const limitedLine = (request: FastifyRequest) => {
+    if (request.rights === undefined) return strangers.next(networkOf(request.ip))
+    const line = known.next(request.rights.identity.id)
+    return line && request.url.length <= LIMITED_PATH_MAX ? { ...parametersOf(request), ...line } : line
+  }
   app.addHook('onResponse', (request, reply, done) => {
     const { method, ip: from, rights, routeOptions } = request
     const { statusCode: status } = reply
@@ -28,10 +37,12 @@ export function auditRequests(app: FastifyInstance, audit: Logger, isGuarded: bo
     const isReading = readingMethods.has(method) && routeOptions.config?.operation !== 'RAFT_STEPDOWN'
     done()
     if (isReading) return
-    const isStranger = rights === undefined && isGuarded
-    const line = isStranger ? strangers.next(networkOf(from)) : parametersOf(request)
+    const isRefused = status >= 400 && status < 500
+    const isLimited =
+      isGuarded && (rights === undefined || isRefused || routeOptions.config?.operation === 'OPEN')
+    const line = isLimited ? limitedLine(request) : parametersOf(request)
     if (line === undefined) return
-    const shown = isStranger ? path.slice(0, STRANGERS_PATH_MAX) : path
+    const shown = isLimited ? path.slice(0, LIMITED_PATH_MAX) : path
     audit.info({ ...line, from, status }, `[${rights?.identity.name ?? '<anonymous>'}] ${method} ${shown}`)
   })
 }

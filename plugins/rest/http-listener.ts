@@ -1,7 +1,8 @@
-import type { AddressInfo, Server } from 'node:net'
+import type { AddressInfo } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
 import type { FastifyInstance } from 'fastify'
 import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
+import { affordableConnections, ConnectionLimit } from '../../src/wire/index.js'
 import { createHttpServer, type HttpServerOptions, type Routes } from './http-server.js'
 
 export interface HttpListenerOptions extends HttpServerOptions {
@@ -19,8 +20,7 @@ const LOOPBACK = ['127.0.0.1', '::1']
 /** Opens an HTTP port, and closes it. */
 export class HttpListener implements MetricsSource {
   #app: FastifyInstance | undefined
-  #open = 0
-  #refused = 0
+  #limit: ConnectionLimit | undefined
 
   constructor(private readonly options: HttpListenerOptions) {}
 
@@ -32,11 +32,11 @@ export class HttpListener implements MetricsSource {
 
   *measurements() {
     const tags = { port: this.options.portProperty }
-    yield gauge('myelin.http.connections', 'Open HTTP connections', this.#open, tags)
+    yield gauge('myelin.http.connections', 'Open HTTP connections', this.#limit?.open ?? 0, tags)
     yield counter(
       'myelin.http.connections.refused',
       'HTTP connections refused because there were as many as allowed',
-      this.#refused,
+      this.#limit?.dropped ?? 0,
       tags
     )
   }
@@ -53,7 +53,11 @@ export class HttpListener implements MetricsSource {
   /** False: this machine does not have the address, and the next one is to be tried. */
   async #listenOn(host: string, routes: readonly Routes[], isLast: boolean): Promise<boolean> {
     const app = createHttpServer(this.options, routes)
-    this.#limit(app.server)
+    // No connection is trusted: an HTTP client whose connection was replaced opens another one.
+    this.#limit = new ConnectionLimit(
+      app.server,
+      Math.min(this.options.connectionsMax, affordableConnections('http'))
+    )
     this.options.tls?.follow(app.server as unknown as TlsServer)
     try {
       await app.listen({ port: this.options.port, host })
@@ -64,15 +68,6 @@ export class HttpListener implements MetricsSource {
     }
     this.#app = app
     return true
-  }
-
-  #limit(server: Server): void {
-    server.maxConnections = this.options.connectionsMax
-    server.on('drop', () => this.#refused++)
-    server.on('connection', socket => {
-      this.#open++
-      socket.once('close', () => this.#open--)
-    })
   }
 
   async close(): Promise<void> {

@@ -5,6 +5,7 @@ import { refuseForeignPage } from './access/foreign-page.js'
 import { auditRequests } from './audit.js'
 import { ErrorReplies } from './error-replies.js'
 import type { RequestMeters } from './meters/request-meters.js'
+import { limitRequests } from './request-limits.js'
 import { RouteTable } from './route-table.js'
 
 export interface HttpServerOptions {
@@ -62,6 +63,7 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ro
   options.requests?.watch(app)
   if (options.audit !== undefined) auditRequests(app, options.audit, options.guard !== undefined)
   const { guard = trustEverybody } = options
+  if (options.guard !== undefined) limitRequests(app)
   guard(app)
   app.setErrorHandler((error, request, reply) => replies.send(error as FastifyError, request, reply))
   app.setNotFoundHandler((request, reply) => {

@@ -20,5 +20,6 @@ export {
 } from './grants.js'
 export type { FixedToken } from './known-callers.js'
 export { networkOf } from './network-of.js'
+export { keepLastAdministrator, refuseOwnAccount } from './own-account.js'
 export { Passwords } from './passwords.js'
 export { RefusalLines } from './refusal-lines.js'

@@ -69,10 +69,10 @@ export class KnownCallers {
   }
 }
 
-function applicationId(name: string): string {
+export function applicationId(name: string): string {
   return `application/${name}`
 }
 
-function userId(name: string): string {
+export function userId(name: string): string {
   return `user/${name}`
 }

@@ -8,6 +8,7 @@ import { start } from './verbs/start.js'
 export { writeBanner } from './banner.js'
 export { collectLessOften } from './garbage-collection.js'
 export { PidFile } from './pid-file.js'
+export { keepFilesPrivate, warnOfReadableData } from './private-files.js'
 export { listenForStop, type StopRequest } from './stop-request.js'
 export { endOnUnexpectedErrors } from './unexpected-errors.js'
 export type {

@@ -41,4 +41,5 @@ export {
 export { type Product, readProduct } from './product.js'
 export { RateMeter } from './rate-meter.js'
 export { Settings } from './settings.js'
+export { sharedRounds } from './shared-rounds.js'
 export { serviceName, type Token, token, tokenName } from './token.js'

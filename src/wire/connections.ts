@@ -1,5 +1,6 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'
+import { ConnectionLimit } from './connection-limit.js'
 import type { PortTls } from './tls.js'
 
 export interface ConnectionsOptions {
@@ -27,7 +28,7 @@ export class Connections {
   /** Connections in the TLS handshake, by the address of the caller; the oldest first. */
   readonly #greeting = new Map<string, Socket>()
   readonly #server: Server
-  #dropped = 0
+  readonly #limit: ConnectionLimit
 
   constructor(private readonly options: ConnectionsOptions) {
     const socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay: probeAfterMs }
@@ -37,15 +38,13 @@ export class Connections {
         ? createServer(socketOptions, onConnection)
         : createTlsServer({ ...socketOptions, ...tls.options }, socket => this.#secured(socket))
     tls?.follow(this.#server as TlsServer)
-    // Connections are counted before their TLS handshake, because a handshake takes memory, too.
     this.#server.prependListener('connection', (socket: Socket) => this.#add(socket))
-    this.#server.maxConnections = options.connectionsMax
-    this.#server.on('drop', () => this.#dropped++)
+    this.#limit = new ConnectionLimit(this.#server, options.connectionsMax)
   }
 
   /** Changes the limit of an open port, for example when the number of known nodes changes. */
   set connectionsMax(count: number) {
-    this.#server.maxConnections = count
+    this.#limit.max = count
   }
 
   get port(): number {
@@ -57,9 +56,14 @@ export class Connections {
     return this.#sockets.size
   }
 
-  /** Connections that were refused because `connectionsMax` was reached. */
+  /** Connections that were refused or replaced because `connectionsMax` was reached. */
   get dropped(): number {
-    return this.#dropped
+    return this.#limit.dropped
+  }
+
+  /** See ConnectionLimit.trust. */
+  trust(peer: string): void {
+    this.#limit.trust(peer)
   }
 
   listen(): Promise<void> {

@@ -54,6 +54,10 @@ export class GrpcJsCall implements TransportCall, MessageSink {
     return this.call.stream.destroyed || this.call.stream.closed
   }
 
+  limitMessages(bytesMax: number): void {
+    this.#cutter.limit(bytesMax)
+  }
+
   start(listener: CallListener, kind: GrpcMethod['kind']): void {
     const { stream } = this.call
     this.#listener = listener

@@ -10,6 +10,7 @@ import {
 import { GrpcStatus } from '../../../src/wire/index.js'
 import type { Transport, TransportOptions } from '../transport.js'
 import { SocketConnection, type SocketOptions } from './socket-connection.js'
+import { StrangerTime } from './stranger-time.js'
 import { Turn } from './turn.js'
 
 /** How often deadlines and keepalive are checked. */
@@ -32,6 +33,7 @@ export class OwnTransport implements Transport {
       occupancy: this.#occupancy,
       buffers: new BufferPool(),
       turn: new Turn(),
+      strangerTime: new StrangerTime(),
       nowMs: () => clock.monotonicMs(),
       // A client that sends nothing at all gets as much time as one that has stopped sending.
       greetingMs: keepAliveMs === 0 ? sessionCheckMs : keepAliveMs + keepAliveTimeoutMs,
@@ -69,6 +71,11 @@ export class OwnTransport implements Transport {
       yield counter('grpc.server.calls.refused', 'Calls that were refused before they began', count, {
         reason
       })
+    yield gauge(
+      'grpc.server.connections.slowed',
+      'Connections without a token that wait to be read',
+      this.#options.strangerTime.waiting.size
+    )
     yield gauge('grpc.server.calls.memory', 'Memory that open calls take', this.#occupancy.bytes, {}, 'bytes')
   }
 
@@ -80,6 +87,8 @@ export class OwnTransport implements Transport {
   #tick(): void {
     const nowMs = this.options.clock.monotonicMs()
     for (const connection of this.#connections) connection.tick(nowMs)
+    this.#occupancy.tick(nowMs)
+    this.#options.strangerTime.tick()
   }
 
   #stopTicks(): void {

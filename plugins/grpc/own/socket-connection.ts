@@ -2,21 +2,31 @@ import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Logger } from '../../../src/kernel/index.js'
 import { type ByteSink, GrpcConnection, type GrpcOptions } from '../../../src/wire/http2/index.js'
+import type { StrangerTime } from './stranger-time.js'
 import type { Turn } from './turn.js'
 
 export interface SocketOptions extends GrpcOptions {
   readonly log: Logger
   readonly turn: Turn
+  readonly strangerTime: StrangerTime
+  readonly isStranger: (peer: string) => boolean
 }
 
 /** How long a client may take to close a connection that we have ended. */
 const closingMs = 1000
+/** Bytes of a stranger are read in slices of this size. The first one never waits, so that a new client can show its token. */
+const SLICE_BYTES = 2048
+/** After a read that took longer, other connections and timers go first. Node would read up to 2 MiB from one socket in a row. */
+const READ_MS_MAX = 10
 
 /** Connects a GrpcConnection to its socket, with or without TLS. */
 export class SocketConnection implements ByteSink {
   readonly #grpc: GrpcConnection
   readonly #sent = () => this.#grpc.http2.sent()
   #endedMs: number | undefined
+  #strangerBytes = 0
+  /** Reads the bytes that wait for the next turn of this stranger. */
+  #readOn = () => {}
 
   constructor(
     private readonly socket: Duplex,
@@ -24,9 +34,12 @@ export class SocketConnection implements ByteSink {
   ) {
     const { remoteAddress, remotePort } = socket as Partial<Socket>
     this.#grpc = new GrpcConnection(this, `${remoteAddress}:${remotePort}`, options)
-    socket.on('data', (chunk: Buffer) => this.#receive(chunk))
+    socket.on('data', (chunk: Buffer) => this.#read(chunk))
     socket.on('error', () => {})
-    socket.on('close', () => this.#grpc.http2.lost())
+    socket.on('close', () => {
+      options.strangerTime.waiting.delete(this.#readOn)
+      this.#grpc.http2.lost()
+    })
   }
 
   schedule(): void {
@@ -57,7 +70,43 @@ export class SocketConnection implements ByteSink {
     if (nowMs - this.#endedMs > closingMs) this.socket.destroy()
   }
 
-  #receive(chunk: Buffer): void {
+  #read(chunk: Buffer): void {
+    if (this.options.isStranger(this.#grpc.peer)) this.#readStranger(chunk)
+    else if (this.#receive(chunk) > READ_MS_MAX) {
+      this.socket.pause()
+      setImmediate(() => this.socket.resume())
+    }
+  }
+
+  #readStranger(chunk: Buffer): void {
+    const { strangerTime, isStranger } = this.options
+    let rest = chunk
+    while (rest.length > 0 && isStranger(this.#grpc.peer)) {
+      if (strangerTime.isUsedUp && this.#strangerBytes >= SLICE_BYTES) {
+        this.#awaitTurn(rest)
+        return
+      }
+      const slice = rest.subarray(0, SLICE_BYTES)
+      rest = rest.subarray(slice.length)
+      this.#strangerBytes += slice.length
+      strangerTime.spend(this.#receive(slice))
+    }
+    if (rest.length > 0) this.#receive(rest)
+  }
+
+  #awaitTurn(rest: Buffer): void {
+    this.socket.pause()
+    this.#readOn = () => {
+      // The socket delivers nothing before this function has returned, and by then it may be paused again.
+      this.socket.resume()
+      this.#readStranger(rest)
+    }
+    this.options.strangerTime.waiting.add(this.#readOn)
+  }
+
+  /** Returns how many milliseconds it took. */
+  #receive(chunk: Buffer): number {
+    const beganMs = this.options.nowMs()
     try {
       this.#grpc.http2.receive(chunk)
     } catch (error) {
@@ -68,5 +117,6 @@ export class SocketConnection implements ByteSink {
       )
       this.socket.destroy()
     }
+    return this.options.nowMs() - beganMs
   }
 }

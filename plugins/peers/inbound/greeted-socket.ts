@@ -44,6 +44,11 @@ export class GreetedSocket {
     )
   }
 
+  /** Address and port of the caller. */
+  get peer(): string {
+    return this.#frames.peer
+  }
+
   /** The caller as it has introduced itself; undefined before its greeting. */
   get caller(): Pick<Hello, 'node' | 'cluster'> | undefined {
     return this.#caller

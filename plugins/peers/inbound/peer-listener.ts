@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { Clock, Logger } from '../../../src/kernel/index.js'
 import { encodeGone, encodeWelcome, type Hello, Lane, RefusalLog } from '../../../src/peers/index.js'
-import { Connections, type PortTls } from '../../../src/wire/index.js'
+import { affordableConnections, Connections, type PortTls } from '../../../src/wire/index.js'
 import type { Identity } from '../sockets/identity.js'
 import { GreetedSocket } from './greeted-socket.js'
 import type { InboundStats, InboundStream } from './inbound-stream.js'
@@ -59,7 +59,7 @@ export class PeerListener {
       handshakesMax: HANDSHAKES_MAX,
       purpose: 'the other nodes',
       property: 'axoniq.axonserver.internal-port',
-      connectionsMax: this.#connectionsMax,
+      connectionsMax: this.#acceptedMax,
       onConnection: socket => this.#accept(socket)
     })
   }
@@ -81,7 +81,7 @@ export class PeerListener {
   /** Number of other nodes in the cluster. The limit of connections depends on it. */
   set knownNodes(count: number) {
     this.#knownNodes = count
-    this.#connections.connectionsMax = this.#connectionsMax
+    this.#connections.connectionsMax = this.#acceptedMax
   }
 
   async listen(): Promise<void> {
@@ -118,7 +118,8 @@ export class PeerListener {
       socket.refuse(new Error(refusal))
       return undefined
     }
-    if (!isKnown(hello.node)) this.#takeStranger(socket)
+    if (isKnown(hello.node)) this.#connections.trust(socket.peer)
+    else this.#takeStranger(socket)
     socket.write(encodeWelcome({ node, incarnation, proof }))
     // A node that calls by address may use several addresses of this node, with one connection to each.
     const isOnlyOne = hello.lane !== Lane.snapshot && hello.target !== ''
@@ -148,6 +149,10 @@ export class PeerListener {
     this.#silent.delete(socket)
     this.#strangers.delete(socket)
     for (const [key, open] of this.#lanes) if (open === socket) this.#lanes.delete(key)
+  }
+
+  get #acceptedMax(): number {
+    return Math.min(this.#connectionsMax, affordableConnections('internal'))
   }
 
   get #connectionsMax(): number {

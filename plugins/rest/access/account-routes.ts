@@ -3,7 +3,9 @@ import {
   type ApplicationRecord,
   formatGrants,
   joinGrants,
-  parseGrants
+  keepLastAdministrator,
+  parseGrants,
+  refuseOwnAccount
 } from '../../../src/access/index.js'
 import { roles, ServerError } from '../../../src/wire/index.js'
 import { readMetaData } from '../administration-requests.js'
@@ -25,20 +27,24 @@ export function accountRoutes(access: AccessAdministration): Routes {
     })
     app.post('/v1/applications', needs('CREATE_APP'), async (request, reply) => {
       const { name, description, token, roles: given, metaData } = objectBody(request)
-      const created = await access.saveApplication({
+      const application = {
         name: text('name', name),
         description: optionalText('description', description) ?? '',
         token: optionalText('token', token),
         grants: joinGrants(rolesPerContext(given)),
         metaData: metaData == null ? {} : readMetaData(metaData)
-      })
+      }
+      keepLastAdministrator(access.state, request.rights?.identity, application)
+      const created = await access.saveApplication(application)
       return reply.type('text/plain; charset=utf-8').send(created)
     })
     app.patch('/v1/applications/:name', needs('RENEW_APP_TOKEN'), async (request, reply) =>
       reply.type('text/plain; charset=utf-8').send(await access.renewToken(pathParameter(request, 'name')))
     )
     app.delete('/v1/applications/:name', needs('DELETE_APP'), async (request, reply) => {
-      await access.deleteApplication(pathParameter(request, 'name'))
+      const name = pathParameter(request, 'name')
+      keepLastAdministrator(access.state, request.rights?.identity, { name })
+      await access.deleteApplication(name)
       return reply.send()
     })
 
@@ -52,15 +58,15 @@ export function accountRoutes(access: AccessAdministration): Routes {
     app.post('/v1/users', needs('MERGE_USER'), async (request, reply) => {
       const { userName, password, roles: given } = objectBody(request)
       const name = text('userName', userName)
-      // Otherwise the last administrator could remove their own role.
-      if (request.rights?.identity.id === `user/${name}`)
-        throw new ServerError('AXONIQ-1001', 'You cannot change your own account: ask another administrator')
+      refuseOwnAccount(request.rights?.identity, name)
       const grants = parseGrants(texts('roles', given))
       await access.saveUser({ name, password: optionalText('password', password), grants })
       return reply.send()
     })
     app.delete('/v1/users/:name', needs('DELETE_USER'), async (request, reply) => {
-      await access.deleteUser(pathParameter(request, 'name'))
+      const name = pathParameter(request, 'name')
+      refuseOwnAccount(request.rights?.identity, name)
+      await access.deleteUser(name)
       return reply.send()
     })
 

@@ -9,13 +9,16 @@ interface Session {
 }
 
 const COOKIE = 'JSESSIONID'
-const SESSIONS_MAX = 10_000
+/** One more login ends the session that this user has not used for longest, and never that of another user. */
+const SESSIONS_PER_USER_MAX = 100
 const ID_BYTES = 24
 
 /** Browser logins on this node. The rights of a user are not stored here, but checked at each request. */
 export class Sessions {
   /** Sorted by last use, the oldest first. */
   readonly #sessions = new Map<string, Session>()
+  /** The ids of the sessions of each user, sorted by last use, the oldest first. */
+  readonly #ofUser = new Map<string, Set<string>>()
 
   constructor(
     private readonly clock: Pick<Clock, 'monotonicMs'>,
@@ -31,11 +34,11 @@ export class Sessions {
     const id = idOf(request)
     const session = id === undefined ? undefined : this.#sessions.get(id)
     if (id === undefined || session === undefined) return undefined
-    this.#sessions.delete(id)
+    this.#remove(id)
     const nowMs = this.clock.monotonicMs()
     if (nowMs - session.usedMs > this.timeoutMs) return undefined
     session.usedMs = nowMs
-    this.#sessions.set(id, session)
+    this.#add(id, session)
     return session.identity
   }
 
@@ -43,17 +46,40 @@ export class Sessions {
   begin(request: FastifyRequest, reply: FastifyReply, identity: Identity): void {
     this.end(request, reply)
     const id = randomBytes(ID_BYTES).toString('base64url')
-    this.#sessions.set(id, { identity, usedMs: this.clock.monotonicMs() })
-    const [oldest] = this.#sessions.keys()
-    if (this.#sessions.size > SESSIONS_MAX) this.#sessions.delete(oldest!)
+    this.#removeExpired()
+    this.#add(id, { identity, usedMs: this.clock.monotonicMs() })
     reply.header('Set-Cookie', cookie(id, request.protocol === 'https'))
   }
 
   end(request: FastifyRequest, reply: FastifyReply): void {
     const id = idOf(request)
     if (id === undefined) return
-    this.#sessions.delete(id)
+    this.#remove(id)
     reply.header('Set-Cookie', `${cookie('', request.protocol === 'https')}; Max-Age=0`)
+  }
+
+  #add(id: string, session: Session): void {
+    const ids = this.#ofUser.get(session.identity.id) ?? new Set()
+    this.#sessions.set(id, session)
+    this.#ofUser.set(session.identity.id, ids.add(id))
+    const [oldest] = ids
+    if (ids.size > SESSIONS_PER_USER_MAX) this.#remove(oldest!)
+  }
+
+  #remove(id: string): void {
+    const user = this.#sessions.get(id)?.identity.id
+    if (user === undefined) return
+    const ids = this.#ofUser.get(user)!
+    this.#sessions.delete(id)
+    ids.delete(id)
+    if (ids.size === 0) this.#ofUser.delete(user)
+  }
+
+  #removeExpired(): void {
+    for (const [id, { usedMs }] of this.#sessions) {
+      if (this.clock.monotonicMs() - usedMs <= this.timeoutMs) return
+      this.#remove(id)
+    }
   }
 }
 

@@ -1,5 +1,12 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import { type Health, type HealthCheck, type HealthStatus, reasonOf } from '../../../src/kernel/index.js'
+import {
+  type Health,
+  type HealthCheck,
+  type HealthStatus,
+  reasonOf,
+  sharedRounds,
+  systemClock
+} from '../../../src/kernel/index.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import { pathParameter } from '../parameters.js'
@@ -28,7 +35,7 @@ export function healthRoutes(options: HealthRoutesOptions): Routes {
     showsDetails === 'always' || (showsDetails === 'to the known' && rights !== undefined)
   const send = (request: FastifyRequest, reply: FastifyReply, body: { readonly status: HealthStatus }) =>
     sendActuatorJson(request, reply.code(healthCode(body.status)), JSON.stringify(body))
-  const sorted = [...checks].sort((a, b) => (a.name < b.name ? -1 : 1))
+  const sorted = checks.map(shared).sort((a, b) => (a.name < b.name ? -1 : 1))
   const groups = probes ? { groups: Object.keys(PROBES) } : {}
   return app => {
     app.get(`${basePath}/health`, needs('OPEN'), async (request, reply) => {
@@ -52,6 +59,11 @@ export function healthRoutes(options: HealthRoutesOptions): Routes {
       })
     }
   }
+}
+
+/** Anybody may ask for health, so callers share the work. */
+function shared(check: HealthCheck): HealthCheck {
+  return { name: check.name, check: sharedRounds(systemClock, () => check.check()) }
 }
 
 async function checkAll(checks: readonly HealthCheck[]): Promise<Record<string, Health>> {

@@ -1,5 +1,12 @@
 import type { FastifyRequest } from 'fastify'
-import type { Logger, LoggerControl, Measurement, MetricsSource } from '../../../src/kernel/index.js'
+import {
+  type Logger,
+  type LoggerControl,
+  type Measurement,
+  type MetricsSource,
+  sharedRounds,
+  systemClock
+} from '../../../src/kernel/index.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import { BadRequest, pathParameter } from '../parameters.js'
@@ -16,16 +23,17 @@ export interface MetricsRoutesOptions {
   readonly logging: Pick<LoggerControl, 'logger'>
 }
 
-/** `/actuator/metrics`, collected at each request. */
+/** `/actuator/metrics`, collected once for the requests that arrive together. */
 export function metricsRoutes(options: MetricsRoutesOptions): Routes {
   const { basePath } = options
+  const collected = sharedRounds(systemClock, () => collect(options))
   return app => {
     app.get(`${basePath}/metrics`, needs('OPEN'), async (request, reply) => {
-      const names = [...new Set(collect(options).flatMap(namesOf))].sort()
+      const names = [...new Set((await collected()).flatMap(namesOf))].sort()
       return sendActuatorJson(request, reply, JSON.stringify({ names }))
     })
     app.get(`${basePath}/metrics/:name`, needs('OPEN'), async (request, reply) => {
-      const json = meter(options, pathParameter(request, 'name'), tagsOf(request))
+      const json = meter(await collected(), pathParameter(request, 'name'), tagsOf(request))
       return json === undefined ? reply.callNotFound() : sendActuatorJson(request, reply, json)
     })
   }
@@ -33,9 +41,10 @@ export function metricsRoutes(options: MetricsRoutesOptions): Routes {
 
 /** `/actuator/prometheus`. */
 export function prometheusRoutes(options: MetricsRoutesOptions): Routes {
+  const text = sharedRounds(systemClock, () => Buffer.from(prometheusText(collect(options))))
   return app => {
     app.get(`${options.basePath}/prometheus`, needs('OPEN'), async (_request, reply) =>
-      reply.type('text/plain; version=0.0.4; charset=utf-8').send(prometheusText(collect(options)))
+      reply.type('text/plain; version=0.0.4; charset=utf-8').send(await text())
     )
   }
 }
@@ -48,8 +57,7 @@ function namesOf(measurement: Measurement): string[] {
 type TagFilter = readonly (readonly [key: string, value: string])[]
 
 /** Undefined: no metric has this name and these tags. */
-function meter(options: MetricsRoutesOptions, name: string, tags: TagFilter): string | undefined {
-  const all = collect(options)
+function meter(all: readonly Measurement[], name: string, tags: TagFilter): string | undefined {
   const named = all.filter(measurement => measurement.name === name)
   if (named.length > 0 || !name.endsWith(percentileSuffix)) {
     const wanted = having(named, tags)

@@ -1,8 +1,9 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { availableParallelism, cpus, loadavg } from 'node:os'
 import { memoryUsage } from 'node:process'
 import { getHeapStatistics } from 'node:v8'
 import { gauge, type KernelInfo, type Measurement, type MetricsSource } from '../../../src/kernel/index.js'
+import { descriptorsMax } from '../../../src/wire/index.js'
 
 /** Metrics of this process and its machine, under the names that dashboards for Axon Server use. */
 export function processMeters({ startedAtMs }: KernelInfo): MetricsSource {
@@ -46,9 +47,9 @@ function* memory(): Iterable<Measurement> {
 function* openFiles(): Iterable<Measurement> {
   try {
     const open = readdirSync('/proc/self/fd').length
-    const most = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))
+    const most = descriptorsMax()
     yield gauge('process.files.open', 'Open files and connections', open, {}, 'files')
-    if (most !== null) yield gauge('process.files.max', 'Most that may be open', Number(most[1]), {}, 'files')
+    if (Number.isFinite(most)) yield gauge('process.files.max', 'Most that may be open', most, {}, 'files')
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code !== 'ENOENT' && code !== 'EACCES' && code !== 'EMFILE') throw error

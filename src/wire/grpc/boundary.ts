@@ -39,6 +39,8 @@ export interface StreamCall extends ServerCall {
   write(message: Buffer): boolean
   /** Written bytes that are not sent yet: of this call, or of all calls that the same other node forwards. Undefined: unknown. */
   readonly unsentBytes?: number | undefined
+  /** Counts bytes that the service keeps for this call towards the memory of its connection; negative: it keeps less. */
+  occupy?(bytes: number): void
   /** Half-closes our side with status OK. */
   end(): void
   /** Stops taking messages from the caller, so that HTTP/2 flow control holds it back, until `resume`. */

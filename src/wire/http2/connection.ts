@@ -3,7 +3,7 @@ import type { EndReason, Http2Counters } from './counters.js'
 import { type Frame, FrameReader } from './frame-reader.js'
 import type { Http2Limits } from './limits.js'
 import { Liveness, type LivenessOptions } from './liveness.js'
-import type { Occupancy } from './occupancy.js'
+import type { Occupancy, Occupant } from './occupancy.js'
 import { type ByteSink, Output } from './output.js'
 import { Patience } from './patience.js'
 import { checkPriority } from './priority.js'
@@ -36,7 +36,7 @@ const crumbBytes = 64
  * The server's side of one HTTP/2 connection (RFC 9113): reads requests from bytes, and writes the bytes of answers. It has no socket
  * and no timer: the owner of both calls `receive`, `flush`, `sent`, `tick` and `lost`.
  */
-export class Http2Connection {
+export class Http2Connection implements Occupant {
   readonly sending: Sending
   readonly #reader = new FrameReader()
   readonly #output: Output
@@ -61,6 +61,7 @@ export class Http2Connection {
     this.#patience = new Patience(nowMs)
     this.#requests = new Requests(handler, options, this.sending, this.#patience)
     this.#liveness = new Liveness(options, nowMs())
+    options.occupancy.occupants.add(this)
     announceSettings(this.#output, limits)
     this.#windowUpdate(limits.connectionWindowBytes - firstWindowBytes)
   }
@@ -71,6 +72,15 @@ export class Http2Connection {
 
   get openStreams(): number {
     return this.#requests.streams.size
+  }
+
+  get occupiedBytes(): number {
+    return this.#requests.occupiedBytes
+  }
+
+  evict(): void {
+    const message = 'open calls and unread answers take too much memory'
+    if (!this.#isOver) this.#fail(new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, message, 'memory'))
   }
 
   receive(chunk: Buffer): void {
@@ -100,6 +110,7 @@ export class Http2Connection {
 
   /** The socket has closed. The listeners of all open streams are told. */
   lost(): void {
+    this.options.occupancy.occupants.delete(this)
     this.#isOver = true
     this.#requests.end()
   }

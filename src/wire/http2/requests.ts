@@ -22,9 +22,10 @@ export class Requests implements StreamOwner {
   /** Requests with a higher stream id are refused (RFC 9113 6.8). */
   lastIdMax = 2 ** 31 - 1
   lastId = 0
+  /** As counted by Occupancy. */
+  occupiedBytes = 0
   readonly #received: ReceiveWindow
   #heldBytes = 0
-  #occupiedBytes = 0
   /** How many streams have ended while the work for them goes on. */
   #abandoned = 0
   readonly #blocks: HeaderBlocks
@@ -80,7 +81,7 @@ export class Requests implements StreamOwner {
     if (stream === undefined) this.#late(streamId)
     else if (stream.hasEnded) this.#refuse(stream, ErrorCode.STREAM_CLOSED)
     else if (!stream.received.take(to - from)) this.#refuse(stream, ErrorCode.FLOW_CONTROL_ERROR)
-    else if (!stream.hasBegun && this.options.occupancy.isUsedUp(this.#occupiedBytes)) this.#turnAway(stream)
+    else if (!stream.hasBegun && this.options.occupancy.isUsedUp(this.occupiedBytes)) this.#turnAway(stream)
     else {
       stream.hasBegun = true
       stream.hasEnded = hasEnded
@@ -134,7 +135,7 @@ export class Requests implements StreamOwner {
   closed(stream: Http2Stream): void {
     this.streams.delete(stream.id)
     this.#heldBytes -= stream.heldBytes
-    this.#occupiedBytes -= stream.occupiedBytes
+    this.occupiedBytes -= stream.occupiedBytes
     this.options.occupancy.change(-stream.occupiedBytes)
     // Its held bytes may have used up the connection's window. Then no frame would arrive that makes us enlarge it.
     if (stream.heldBytes > 0) this.#allow(0, this.#received, this.#heldBytes)
@@ -143,9 +144,9 @@ export class Requests implements StreamOwner {
   queued(stream: Http2Stream, changeBytes: number): boolean {
     const { occupancy } = this.options
     stream.occupiedBytes += changeBytes
-    this.#occupiedBytes += changeBytes
+    this.occupiedBytes += changeBytes
     occupancy.change(changeBytes)
-    return !occupancy.isUsedUp(this.#occupiedBytes)
+    return !occupancy.isUsedUp(this.occupiedBytes)
   }
 
   held(stream: Http2Stream, changeBytes: number): void {
@@ -211,9 +212,9 @@ export class Requests implements StreamOwner {
     if (streamId > this.lastIdMax) return this.reset(streamId, ErrorCode.REFUSED_STREAM)
     if (this.streams.size + this.#abandoned >= limits.streamsMax)
       return this.#reject(streamId, 'tooMany', ErrorCode.REFUSED_STREAM)
-    const occupiedBytes = occupancy.enter(headers.bytes, this.#occupiedBytes)
+    const occupiedBytes = occupancy.enter(headers.bytes, this.occupiedBytes)
     if (occupiedBytes === 0) return this.#reject(streamId, 'memory', ErrorCode.REFUSED_STREAM)
-    this.#occupiedBytes += occupiedBytes
+    this.occupiedBytes += occupiedBytes
     const stream = new Http2Stream(streamId, this, limits.streamWindowBytes)
     stream.expectedBytes = headers.contentLength
     stream.occupiedBytes = occupiedBytes

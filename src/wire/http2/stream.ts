@@ -126,6 +126,11 @@ export class Http2Stream implements Sender {
     this.#close()
   }
 
+  /** Counts bytes that the listener keeps until the stream ends. */
+  occupy(bytes: number): void {
+    if (!this.isClosed) this.owner.queued(this, bytes)
+  }
+
   /** Sets how many received bytes wait for a paused listener. The client may send that much less. */
   hold(bytes: number): void {
     if (bytes === this.heldBytes || this.isClosed) return

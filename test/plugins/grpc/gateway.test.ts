@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { gzipSync } from 'node:zlib'
 import { fromBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import t, { type Test } from 'tap'
@@ -185,4 +187,32 @@ t.test('a service that fails to finish, or never finishes, does not prevent the 
   await stopped
   t.same(told, ['Failing', 'Endless'])
   finish()
+})
+
+t.test('watchers share the health checks, and too many of them keep no other caller out', async t => {
+  let runs = 0
+  const checks = [{ name: 'counted', check: (): Health => ({ status: 'UP', details: { runs: ++runs } }) }]
+  const clock = new ManualClock()
+  const { port } = await gateway(t, { checks }, clock)
+  const session = connect(t, port)
+  for (let batch = 0; batch < 8; batch++)
+    await Promise.all(
+      Array.from({ length: 256 }, () => once(request(session, watch).end(frame(asking(''))), 'data'))
+    )
+  runs = 0
+  clock.advance(5000)
+  t.match(await exchange(session, check, [asking('')]), { status: '8', text: /without a token/ })
+  t.equal(runs, 1)
+  t.match(await exchange(connect(t, port), check, [asking('')]), { status: '0' })
+  session.destroy()
+})
+
+t.test('methods that need no token take only small messages, compressed or not', async t => {
+  const session = connect(t, (await gateway(t)).port)
+  const compressed = (service: string) =>
+    answer(request(session, check, { 'grpc-encoding': 'gzip' }).end(frame(gzipSync(asking(service)), 1)))
+  const long = 'x'.repeat(13_000)
+  t.match(await compressed(eventStore), { status: '0' })
+  t.match(await compressed(long), { status: '8', text: /12288 bytes when decompressed/ })
+  t.match(await exchange(session, watch, [asking(long)]), { status: '8', text: /allowed for this method/ })
 })

@@ -3,6 +3,8 @@ import { connect } from 'node:net'
 import t from 'tap'
 import type { Routes } from '../../../plugins/rest/http-server.js'
 import { needs } from '../../../plugins/rest/needs.js'
+import { limitRequests } from '../../../plugins/rest/request-limits.js'
+import { type Clock, systemClock } from '../../../src/kernel/index.js'
 import { listener } from './fixtures.js'
 
 const routes: Routes[] = [app => app.get('/', needs('OPEN'), async () => 'here')]
@@ -96,3 +98,27 @@ t.test(
     t.equal(await (await fetch(`http://127.0.0.1:${created.port}/`)).text(), 'here')
   }
 )
+
+t.test('a connection that floods an open route has to wait between its requests', async t => {
+  let waits = 0
+  const clock: Clock = {
+    ...systemClock,
+    monotonicMs: () => 0,
+    after: (_delayMs, task) => {
+      waits++
+      return systemClock.after(0, task)
+    }
+  }
+  const created = listener(t)
+  await created.listen([
+    app => limitRequests(app, clock),
+    app => app.get('/open', needs('OPEN'), async () => '')
+  ])
+  const socket = connect(created.port, '127.0.0.1')
+  t.teardown(() => socket.destroy())
+  for (let i = 0; i < 204; i++) {
+    socket.write('GET /open HTTP/1.1\r\nHost: x\r\n\r\n')
+    await once(socket, 'data')
+  }
+  t.equal(waits, 3)
+})

@@ -245,3 +245,29 @@ t.test('work that continues after a reset counts as an open request', t => {
   t.equal(streams.length, 11, 'the next request is accepted when the work has ended')
   t.end()
 })
+
+t.test(
+  'the connection that holds most is ended when answers outgrow the memory, or keep it full',
+  async t => {
+    const occupancy = new Occupancy(1024 * 1024)
+    const shared = { ...options(), occupancy }
+    const holding = (bytes: number) => {
+      const streams: Http2Stream[] = []
+      const line = new Line({ onRequest: stream => void streams.push(stream) }, shared).greet()
+      line.give(frame(4, 0, 0, setting(4, 0)), open(0))
+      streams[0]!.write(Buffer.alloc(0), Buffer.alloc(bytes))
+      return line
+    }
+    const [large, modest] = [holding(1_000_000), holding(400_000)]
+    await Promise.resolve()
+    t.same([large.isEnded, modest.isEnded], [true, false], 'beyond the ceiling, at once')
+    const lasting = holding(700_000)
+    await Promise.resolve()
+    for (const nowMs of [0, 1999]) occupancy.tick(nowMs)
+    t.notOk(lasting.isEnded, 'below the ceiling, a client has time to read')
+    occupancy.tick(2000)
+    t.same([lasting.isEnded, modest.isEnded, shared.counters.ended.memory], [true, false, 2])
+    for (const line of [large, modest, lasting]) line.connection.lost()
+    t.same([occupancy.bytes, occupancy.occupants.size], [0, 0])
+  }
+)

@@ -56,6 +56,10 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
     return this.stream.queuedBytes
   }
 
+  limitMessages(bytesMax: number): void {
+    this.#cutter.limit(bytesMax)
+  }
+
   start(listener: CallListener, kind: GrpcMethod['kind']): void {
     this.#listener = listener
     this.#kind = kind
@@ -82,6 +86,10 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
       this.#respond()
       this.stream.end(okTrailers)
     } else this.stream.end(failureFields(status, description, errorCode, !this.#hasResponded))
+  }
+
+  occupy(bytes: number): void {
+    this.stream.occupy(bytes)
   }
 
   release(): void {
@@ -111,6 +119,8 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
   }
 
   onMessage(message: Buffer): void {
+    // A service may keep the only message of a call until it has answered.
+    if (this.#kind === 'unary' || this.#kind === 'serverStream') this.stream.occupy(message.length)
     this.#listener?.onMessage(message)
   }
 

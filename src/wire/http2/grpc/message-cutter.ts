@@ -36,13 +36,21 @@ export class MessageCutter {
   #hasEnded = false
   #isDone = false
   #isDelivering = false
+  #messageBytesMax: number
 
   constructor(
     private readonly sink: MessageSink,
     private readonly options: CutterOptions,
     /** Header `grpc-encoding`. */
     private readonly encoding: string
-  ) {}
+  ) {
+    this.#messageBytesMax = options.messageBytesMax
+  }
+
+  /** Lowers the size that a message may have. */
+  limit(bytesMax: number): void {
+    this.#messageBytesMax = Math.min(this.#messageBytesMax, bytesMax)
+  }
 
   /** Bytes that wait because of a pause. */
   get heldBytes(): number {
@@ -178,8 +186,8 @@ export class MessageCutter {
     this.#neededBytes = prefixBytes
     while (!this.#isPaused && !this.#isDone && to - offset >= prefixBytes) {
       const length = bytes.readUInt32BE(offset + 1)
-      if (length > this.options.messageBytesMax) {
-        this.#fail(tooLarge(length, this.options.messageBytesMax))
+      if (length > this.#messageBytesMax) {
+        this.#fail(this.#tooLarge(length))
         return offset
       }
       const end = offset + prefixBytes + length
@@ -196,7 +204,7 @@ export class MessageCutter {
   #pass(flag: number, body: Buffer): void {
     let message = body
     try {
-      if (flag === compressedFlag) message = decompress(body, this.encoding, this.options.messageBytesMax)
+      if (flag === compressedFlag) message = decompress(body, this.encoding, this.#messageBytesMax)
       else if (flag !== 0)
         throw new CallFault(GrpcStatus.INTERNAL, `A message has the flag ${flag}, which gRPC does not know`)
     } catch (error) {
@@ -212,6 +220,17 @@ export class MessageCutter {
     this.close()
     if (isWhole) this.sink.onWhole()
     else this.sink.onFault(new CallFault(GrpcStatus.INTERNAL, 'The stream ended in the middle of a message'))
+  }
+
+  #tooLarge(length: number): CallFault {
+    const advice =
+      this.#messageBytesMax < this.options.messageBytesMax
+        ? ' for this method'
+        : '; raise axoniq.axonserver.max-message-size to allow it'
+    return new CallFault(
+      GrpcStatus.RESOURCE_EXHAUSTED,
+      `A message has ${length} bytes, more than the ${this.#messageBytesMax} that are allowed${advice}`
+    )
   }
 
   #fail(fault: CallFault): void {
@@ -237,12 +256,5 @@ export function tooManyAwaited({ allBytes }: AwaitedBytes): CallFault {
   return new CallFault(
     GrpcStatus.RESOURCE_EXHAUSTED,
     `The server holds ${allBytes} bytes of unfinished messages, which is its limit; send the message again later`
-  )
-}
-
-function tooLarge(length: number, bytesMax: number): CallFault {
-  return new CallFault(
-    GrpcStatus.RESOURCE_EXHAUSTED,
-    `A message has ${length} bytes, more than the ${bytesMax} that are allowed; raise axoniq.axonserver.max-message-size to allow it`
   )
 }

@@ -25,6 +25,8 @@ export interface TransportCall {
   readonly awaited: AwaitedBytes | undefined
   /** What is written from now on does not arrive. */
   readonly isGone: boolean
+  /** Before `start`: lowers the size that a message of this call may have, compressed or not. */
+  limitMessages(bytesMax: number): void
   /** Begins to deliver messages. */
   start(listener: CallListener, kind: GrpcMethod['kind']): void
   /** Delivers no messages until `resume`. Meanwhile flow control stops the caller. */
@@ -34,6 +36,8 @@ export interface TransportCall {
   write(message: Buffer): boolean
   /** Written bytes that are not sent yet; undefined: unknown. */
   readonly unsentBytes?: number | undefined
+  /** See StreamCall.occupy. Absent: the transport does not count memory. */
+  occupy?(bytes: number): void
   /** Ends the call after the messages that were written. `errorCode` goes into the trailer AxonIQ-ErrorCode. */
   finish(status: GrpcStatus, description: string, errorCode?: string): void
   release(): void

@@ -1,0 +1,29 @@
+import { type Identity, ServerError } from '../wire/index.js'
+import type { AccessState } from './access-records.js'
+import { allows, type Grants } from './grants.js'
+import { applicationId, userId } from './known-callers.js'
+
+/** Throws AXONIQ-1001 if the caller is this user. Users neither change nor delete themselves, so the last administrator stays. */
+export function refuseOwnAccount(caller: Identity | undefined, user: string): void {
+  if (caller?.id === userId(user))
+    throw new ServerError('AXONIQ-1001', 'You cannot change your own account: ask another administrator')
+}
+
+/**
+ * Throws AXONIQ-1001 if an application gives up its own role ADMIN, and nobody else has it. `grants` are those after the change; an
+ * application that is deleted has none.
+ */
+export function keepLastAdministrator(
+  { applications, users }: AccessState,
+  caller: Identity | undefined,
+  { name, grants = [] }: { readonly name: string; readonly grants?: Grants }
+): void {
+  if (caller?.id !== applicationId(name)) return
+  const remaining = [
+    { grants },
+    ...applications.filter(other => other.name !== name),
+    ...users.filter(({ password }) => password !== undefined)
+  ]
+  if (remaining.some(account => allows(account.grants, 'CREATE_APP', undefined))) return
+  throw new ServerError('AXONIQ-1001', `${name} is the last administrator: register another one first`)
+}

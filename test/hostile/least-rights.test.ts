@@ -1,0 +1,217 @@
+import { once } from 'node:events'
+import { chmodSync, readdirSync, statSync } from 'node:fs'
+import { connect as connectTcp, type Socket } from 'node:net'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import { warnOfReadableData } from '../../src/cli/index.js'
+import { silentLogger } from '../../src/kernel/index.js'
+import { literalFields } from '../../src/wire/http2/hpack/peer-table.js'
+import { wrapMessage } from '../../src/wire/index.js'
+import { connect, exchange, frame, request } from '../plugins/grpc/fixture.js'
+import { EventClient } from '../support/event-client.js'
+import { ServerProcess } from '../support/server-process.js'
+import { frame as http2Frame, preface } from './support/raw-connection.js'
+
+const TOKEN = 'application-token-0123456789'
+const APPLICATION = { 'axoniq-access-token': TOKEN }
+const ADMINISTRATOR = { 'axoniq-access-token': 'administrator-token-0123456789' }
+const EVENTS = '/io.axoniq.axonserver.grpc.event.EventStore'
+const DESCRIPTORS = 512
+
+t.setTimeout(180_000)
+const server = await ServerProcess.start({
+  prefix: ['sh', '-c', `umask 022; ulimit -n ${DESCRIPTORS}; exec "$@"`, 'sh'],
+  properties: {
+    'axoniq.axonserver.accesscontrol.enabled': 'true',
+    'axoniq.axonserver.accesscontrol.token': TOKEN,
+    'axoniq.axonserver.accesscontrol.admin-token': ADMINISTRATOR['axoniq-access-token'],
+    'axoniq.axonserver.keep-alive-time': '0'
+  }
+})
+const client = new EventClient(server.address, 'default', TOKEN)
+t.teardown(async () => {
+  client.close()
+  await server.stop()
+  server.remove()
+})
+
+async function ask(
+  method: string,
+  path: string,
+  headers: Record<string, string> = {},
+  body?: object | string
+) {
+  const response = await fetch(server.url + path, {
+    method,
+    redirect: 'manual',
+    headers: { 'content-type': 'application/json', ...headers },
+    body: typeof body === 'object' ? JSON.stringify(body) : (body ?? null)
+  })
+  return {
+    status: response.status,
+    text: await response.text(),
+    cookie: response.headers.get('set-cookie')?.split(';')[0] ?? ''
+  }
+}
+
+/** Waits until the metric has a wanted value. */
+async function reaches(t: Test, name: string, isWanted: (value: number) => boolean): Promise<void> {
+  const read = async (): Promise<number> =>
+    JSON.parse((await ask('GET', `/actuator/metrics/${name}`)).text).measurements[0].value
+  const endMs = Date.now() + 20_000
+  let value = await read()
+  for (; !isWanted(value) && Date.now() < endMs; value = await read()) await sleep(20)
+  t.ok(isWanted(value), `${name} is ${value}`)
+}
+
+async function dial(t: Test, port: number): Promise<Socket> {
+  const socket = connectTcp(port, '127.0.0.1').on('error', () => {})
+  t.teardown(() => socket.destroy())
+  await once(socket, 'connect')
+  return socket.resume()
+}
+
+t.test('strangers that fill the ports leave descriptors for files, and keep nobody out', async t => {
+  const lastToken = (session = connect(t, server.grpcPort)) =>
+    exchange(session, `${EVENTS}/GetLastToken`, [Buffer.alloc(0)], APPLICATION)
+  const earlier = connect(t, server.grpcPort)
+  await lastToken(earlier)
+  for (const port of [server.grpcPort, server.httpPort])
+    for (let i = 0; i < DESCRIPTORS; i++) await dial(t, port)
+  t.equal((await ask('GET', '/actuator/health/liveness')).status, 200)
+  t.match(await lastToken(), { status: '0' }, 'a new client gets in')
+  t.match(await lastToken(earlier), { status: '0' }, 'a known client keeps its connection')
+  await client.append('first', 0, 20, 100_000)
+  await reaches(t, 'process.files.open', open => open < DESCRIPTORS * 0.6)
+  t.match(server.output, /WARN.*limit of open files/)
+})
+
+t.test('a flood of calls without a token is read slowly', async t => {
+  const head = literalFields([
+    [':method', 'POST'],
+    [':scheme', 'http'],
+    [':path', `${EVENTS}/GetLastToken`],
+    ['content-type', 'application/grpc']
+  ])
+  const calls = Array.from({ length: 5000 }, (_, i) => http2Frame(1, 5, 2 * i + 1, head))
+  const stranger = await dial(t, server.grpcPort)
+  stranger.write(Buffer.concat([preface, http2Frame(4, 0, 0, Buffer.alloc(0)), ...calls]))
+  await reaches(t, 'grpc.server.connections.slowed', count => count === 1)
+  t.equal(await client.lastToken(), 19)
+})
+
+t.test('a reader that takes nothing holds only a few large events', async t => {
+  const sizes = [600_000, 10, 300_000, 300_000, 3_000_000, 10, 3_000_000]
+  for (const [sequence, bytes] of sizes.entries()) await client.append('large', sequence, 1, bytes)
+  const [path, wanted] = [`${EVENTS}/ListAggregateEvents`, wrapMessage(1, Buffer.from('large'))]
+  const deaf = connect(t, server.grpcPort)
+  for (let i = 0; i < 300; i++) request(deaf, path, APPLICATION).end(frame(wanted))
+  await reaches(t, 'myelin.event.reads.waiting', count => count === 292)
+  await reaches(t, 'grpc.server.calls.memory', bytes => bytes < 8_000_000)
+  const { messages } = await exchange(connect(t, server.grpcPort), path, [wanted], APPLICATION)
+  t.same(
+    messages.map(({ length }) => Math.floor(length / 1000)),
+    sizes.map(bytes => Math.floor(bytes / 1000)),
+    'another reader gets all'
+  )
+  deaf.destroy()
+  await reaches(t, 'myelin.event.reads.waiting', count => count === 0)
+})
+
+t.test('what a client registers on its streams is counted until they end', async t => {
+  const session = connect(t, server.grpcPort)
+  const named = wrapMessage(1, Buffer.alloc(100_000, 'x'))
+  const methods = ['command.CommandService', 'query.QueryService', 'control.PlatformService']
+  for (const method of methods)
+    request(session, `/io.axoniq.axonserver.grpc.${method}/OpenStream`, APPLICATION).write(
+      frame(wrapMessage(1, named))
+    )
+  request(session, `${EVENTS}/ListEvents`, APPLICATION).write(frame(wrapMessage(6, named)))
+  await reaches(t, 'grpc.server.calls.memory', bytes => bytes > 2_000_000)
+  await reaches(t, 'myelin.event.blacklists', bytes => bytes > 100_000)
+  session.destroy()
+  await reaches(t, 'grpc.server.calls.memory', bytes => bytes === 0)
+  await reaches(t, 'myelin.event.blacklists', bytes => bytes === 0)
+})
+
+t.test('a stranger can send neither a large body nor many requests ahead of their answers', async t => {
+  const sender = await dial(t, server.httpPort)
+  sender.write(
+    `POST /login HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n${'1\r\na\r\n'.repeat(50_000)}`
+  )
+  t.match(String(await once(sender, 'data')), /^HTTP\/1.1 413 .*Without a login/s)
+  t.equal((await ask('POST', '/login', {}, 'x'.repeat(20_000))).status, 413)
+  const hasty = await dial(t, server.httpPort)
+  hasty.write('GET /actuator/prometheus HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(100))
+  await new Promise(resolve => hasty.once('close', resolve))
+  t.equal(hasty.bytesRead, 0)
+})
+
+t.test('refusals of a known application are logged a few times, and briefly', async t => {
+  for (let i = 0; i < 30; i++) await ask('DELETE', `/v1/users/${'y'.repeat(1900)}`, APPLICATION)
+  await ask('DELETE', '/v1/users/nobody', ADMINISTRATOR)
+  await server.waitFor(/users\/nobody/, 10_000)
+  const lines = server.output.split('\n').filter(line => line.includes('/v1/users/y'))
+  t.ok(lines.length >= 10 && lines.length <= 20, 'ten in each of at most two periods')
+  t.ok(lines.every(({ length }) => length < 500))
+})
+
+t.test('the last administrator stays, and stays logged in', async t => {
+  const asTool = { 'axoniq-access-token': 'token-of-the-tool-0123456789' }
+  const tool = {
+    name: 'tool',
+    token: asTool['axoniq-access-token'],
+    roles: [{ context: '_admin', roles: ['ADMIN'] }]
+  }
+  await ask('POST', '/v1/applications', ADMINISTRATOR, tool)
+  const refused = { text: /last administrator/ }
+  t.match(await ask('DELETE', '/v1/applications/tool', asTool), refused)
+  t.match(await ask('POST', '/v1/applications', asTool, { ...tool, roles: [] }), refused)
+  for (const method of ['DeleteApplication', 'CreateOrUpdateApplication'])
+    t.match(
+      await exchange(
+        connect(t, server.grpcPort),
+        `/io.axoniq.axonserver.grpc.admin.ApplicationAdminService/${method}`,
+        [wrapMessage(1, Buffer.from('tool'))],
+        asTool
+      ),
+      refused
+    )
+  for (const [userName, role] of [
+    ['ann', 'ADMIN'],
+    ['guest', 'MONITOR']
+  ])
+    await ask('POST', '/v1/users', asTool, { userName, password: 'secret', roles: [role] })
+  t.equal((await ask('DELETE', '/v1/applications/tool', asTool)).status, 200)
+
+  const logIn = async (name: string) => ({
+    cookie: (await ask('POST', '/login', {}, `username=${name}&password=secret`)).cookie
+  })
+  const [ann, guest] = [await logIn('ann'), await logIn('guest')]
+  t.match(await ask('DELETE', '/v1/users/ann', ann), { status: 403, text: /own account/ })
+  for (let i = 0; i < 100; i++) await logIn('guest')
+  t.equal((await ask('GET', '/v1/public/user', ann)).status, 200)
+  t.equal(
+    (await ask('GET', '/v1/public/user', guest)).status,
+    401,
+    'logins end only sessions of the same user'
+  )
+})
+
+t.test('other users of the machine can read nothing that the node has written', async t => {
+  const data = join(server.directory, 'data')
+  const names = readdirSync(data, { recursive: true, encoding: 'utf8' })
+  t.ok(names.length > 5)
+  t.same(
+    ['', ...names].filter(name => (statSync(join(data, name), { throwIfNoEntry: false })?.mode ?? 0) & 0o007),
+    []
+  )
+  let warnings = 0
+  const log = { ...silentLogger, warn: () => void warnings++ }
+  warnOfReadableData(data, log)
+  t.equal(warnings, 0)
+  for (const path of [data, join(data, 'state')]) chmodSync(path, 0o755)
+  warnOfReadableData(data, log)
+  t.equal(warnings, 1, 'data that was left open is reported')
+})
