@@ -85,7 +85,7 @@ t.test('an operator forms a cluster of three nodes by command, and can follow it
     return status === 'WARN' && (details as Record<string, string>)['node-3.connection'] === 'not connected'
   })
   const page = await call(first.url, 'GET', { headers: { Accept: 'text/html' } })
-  t.match(page.text, 'No connection to node-3.')
+  t.match(page.text, 'node-3 does not answer.')
   await eventually('another node leads', async () =>
     (await contexts(first)).every(({ leader }) => leader !== null && leader !== 'node-3')
   )
