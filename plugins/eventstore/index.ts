@@ -23,6 +23,7 @@ import { interceptionOf } from '../../src/wire/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
 import { eventStoreMetrics } from './metrics.js'
+import { ReadLimits } from './read-limits.js'
 import { schedulerService } from './scheduler-service.js'
 
 const PREFIX = 'axoniq.axonserver'
@@ -41,12 +42,14 @@ export default definePlugin({
   extends: [GrpcService, HealthCheck, MetricsSource],
   register: ({ services, settings }) => {
     const budget = new SharedBytes(RECEIVE_BYTES_MAX)
+    const readLimits = new ReadLimits()
     services.bind(EventStoreToken, bound => new EventStore(optionsOf(settings), portsOf(bound)))
     services.add(GrpcService, bound =>
       eventService(bound.get(EventStoreToken), {
         clock: bound.get(Clock),
         stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
         budget,
+        readLimits,
         limits: limitsOf(settings),
         interception: interceptionOf(bound, settings),
         messageBytesMax: messageBytesMax(settings)
@@ -59,6 +62,7 @@ export default definePlugin({
       })
     )
     services.add(HealthCheck, bound => eventStoreHealth(bound.get(EventStoreToken)))
+    services.add(MetricsSource, () => readLimits)
     services.add(MetricsSource, bound =>
       eventStoreMetrics(
         bound.get(EventStoreToken),

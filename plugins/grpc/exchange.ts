@@ -5,6 +5,7 @@ import {
   type GrpcMethod,
   refusalOf,
   type ServerCall,
+  type SharedBytes,
   statusOf
 } from '../../src/wire/grpc/index.js'
 import { CallFault, type CallListener, type TransportCall } from '../../src/wire/http2/index.js'
@@ -17,6 +18,7 @@ import {
   MalformedMessageError,
   ServerError
 } from '../../src/wire/index.js'
+import type { Callers } from './callers.js'
 import type { MethodCounters } from './method-counters.js'
 
 export interface ExchangeOptions {
@@ -24,11 +26,17 @@ export interface ExchangeOptions {
   readonly gate?: ContextGate | undefined
   /** Absent: access control is off, and every caller may do everything. */
   readonly access?: AccessGate | undefined
-  /** The application that the client certificate of a connection names. */
-  readonly clientAt?: ((peer: string) => string | undefined) | undefined
+  readonly callers: Callers
+  /** Limits the calls of methods that need no token. */
+  readonly openCalls: SharedBytes
   readonly messageBytesMax: number
   readonly streamBufferBytes: number
 }
+
+/** The largest message to a method that needs no token, also after it is decompressed. */
+const OPEN_MESSAGE_BYTES_MAX = 12 * 1024
+/** What such a call is counted as, with its headers and its message. */
+const OPEN_CALL_BYTES = 16 * 1024
 
 export type ExchangeSubject = Pick<GrpcMethod, 'path' | 'kind' | 'anyContext' | 'place' | 'operation'>
 
@@ -75,6 +83,7 @@ export abstract class Exchange implements ServerCall, CallListener {
 
   /** Checks caller and context before any message is read, and then gives the call to the service. */
   open(): void {
+    if (this.subject.operation === 'OPEN' && !this.#admitAnybody()) return
     try {
       const identity = this.#identify()
       if (identity instanceof Promise) this.#admitLater(identity)
@@ -148,15 +157,26 @@ export abstract class Exchange implements ServerCall, CallListener {
     }
   }
 
+  #admitAnybody(): boolean {
+    const { openCalls } = this.options
+    if (!openCalls.take(this.peer, OPEN_CALL_BYTES)) {
+      this.finish(GrpcStatus.RESOURCE_EXHAUSTED, 'Too many calls without a token are open; end some of them')
+      return false
+    }
+    this.#letGo = () => openCalls.give(this.peer, OPEN_CALL_BYTES)
+    this.call.limitMessages(OPEN_MESSAGE_BYTES_MAX)
+    return true
+  }
+
   /** Undefined: access control is off, or the method is open to everyone. */
   #identify(): Identity | Promise<Identity> | undefined {
-    const { access, clientAt } = this.options
+    const { access, callers } = this.options
     if (access === undefined || this.subject.operation === 'OPEN') return undefined
     const { metadata, peer } = this.call
     return access.identify({
       token: metadata.get('axoniq-access-token') ?? metadata.get('access-token'),
       authorization: metadata.get('authorization'),
-      certificate: clientAt?.(peer),
+      certificate: callers.certificateOf(peer),
       from: peer.slice(0, peer.lastIndexOf(':'))
     })
   }
@@ -184,6 +204,7 @@ export abstract class Exchange implements ServerCall, CallListener {
     const context = anyContext ? undefined : this.context
     this.rights = new CallRights(this.options.access!, identity, operation)
     this.rights.check(context)
+    this.options.callers.recognise(this.peer)
     if (kind !== 'unary') this.#letGo = this.rights.hold(context, error => this.abort(() => this.fail(error)))
   }
 

@@ -6,6 +6,7 @@ import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grp
 import { decodeMessage, type Interception } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
 import { interceptedCommand } from './intercepted-methods.js'
+import { KeptInstructions } from './kept-instructions.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.command.CommandService'
 /** command.proto, `CommandProviderOutbound`: what a handler sends; `outboundAck` is `CommandProviderInbound.ack`. */
@@ -51,7 +52,8 @@ export function commandService(
 /** The stream of one command handler. */
 function openStream(call: StreamCall, { commands, node }: Messaging, log: Logger): StreamListener {
   const stream = commands.openHandlerStream(call.context, call)
-  const process = (field: number, request: Buffer) => receive(stream, field, request)
+  const kept = new KeptInstructions(call)
+  const process = (field: number, request: Buffer) => receive(stream, kept, field, request)
   return new InstructionStream({
     call,
     stream,
@@ -64,22 +66,34 @@ function openStream(call: StreamCall, { commands, node }: Messaging, log: Logger
 }
 
 /** False: this server does not know the instruction. */
-function receive(stream: CommandHandlerStream, field: number, request: Buffer): boolean {
+function receive(
+  stream: CommandHandlerStream,
+  kept: KeptInstructions,
+  field: number,
+  request: Buffer
+): boolean {
   switch (field) {
     case FIELDS.commandResponse:
       stream.respond(request)
       return true
     case FIELDS.flowControl: {
       const { clientId, permits } = decodeMessage(FlowControl, request)
+      kept.identify(request)
       stream.addPermits(clientId, permits)
       return true
     }
-    case FIELDS.subscribe:
-      stream.subscribe(decodeMessage(CommandSubscription, request))
+    case FIELDS.subscribe: {
+      const subscription = decodeMessage(CommandSubscription, request)
+      stream.subscribe(subscription)
+      kept.replace(subscription.command, request)
       return true
-    case FIELDS.unsubscribe:
-      stream.unsubscribe(decodeMessage(CommandSubscription, request).command)
+    }
+    case FIELDS.unsubscribe: {
+      const { command } = decodeMessage(CommandSubscription, request)
+      stream.unsubscribe(command)
+      kept.remove(command)
       return true
+    }
     default:
       return field === FIELDS.ack
   }

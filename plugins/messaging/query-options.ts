@@ -10,6 +10,7 @@ export function queryOptions(settings: Settings): QueryOptions {
     ...DEFAULT_QUERY_OPTIONS,
     activeMax: inProgressMax(settings.number(`${PREFIX}.query-cache-capacity`)),
     activePerContextMax: contextLimit(settings),
+    heldBytesMax: settings.number('myelin.messaging.held-bytes-max'),
     waitingMax: settings.number(`${PREFIX}.query-queue-capacity-per-client`),
     timeoutMs: settings.number(`${PREFIX}.default-query-timeout`),
     scanIntervalMs: settings.number(`${PREFIX}.cache-close-rate`),

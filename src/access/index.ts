@@ -18,5 +18,6 @@ export {
   seesContext
 } from './grants.js'
 export { networkOf } from './network-of.js'
+export { keepLastAdministrator, refuseOwnAccount } from './own-account.js'
 export { Passwords } from './passwords.js'
 export { RefusalLines } from './refusal-lines.js'

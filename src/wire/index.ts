@@ -15,9 +15,11 @@ export { CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwar
 export { OPERATIONS, type Operation } from './access/operation.js'
 export { isRole, ROLES, type Role } from './access/role.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
+export { ConnectionLimit } from './connection-limit.js'
 export { Connections, type ConnectionsOptions } from './connections.js'
 export { ERROR_CODES, type ErrorCode, isErrorCode } from './error-codes.js'
 export type { ErrorDescription } from './errors/error-description.js'
+export { affordableConnections, descriptorsMax } from './file-descriptors.js'
 export { GrpcStatus } from './grpc-status.js'
 export {
   BadRequest,

@@ -44,6 +44,11 @@ export class GreetedSocket {
     )
   }
 
+  /** Address and port of the caller. */
+  get peer(): string {
+    return this.#frames.peer
+  }
+
   /** The caller as it has introduced itself; undefined before its greeting. */
   get caller(): Pick<Hello, 'node' | 'cluster'> | undefined {
     return this.#caller
@@ -78,7 +83,9 @@ export class GreetedSocket {
 
   /** Closes the connection after everything that was written has been sent. */
   finish(): void {
-    this.#frames.finish()
+    const farewell = this.#inbound?.farewell?.()
+    if (farewell === undefined) this.#frames.finish()
+    else this.endWith(farewell)
   }
 
   endWith(frame: Buffer): void {

@@ -43,13 +43,13 @@ export class Admission {
   }
 
   /** Gives a member with a new journal new ids in its old roles. A node that was removed does not get back in this way. */
-  async readmit({ node, member }: RejoinCall): Promise<RejoinAnswer> {
+  async readmit({ node, member, rulesMax = 1 }: RejoinCall): Promise<RejoinAnswer> {
     const { catalogue, isJournalLost } = this.options.admin
     if (isJournalLost) throw new ServerError('AXONIQ-2100', 'it has lost its journal, too')
     if (catalogue.hasRemoved(node.name, member)) return { member: null }
     if (!catalogue.nodes.some(({ name, leaving }) => name === node.name && leaving === undefined))
       throw new ServerError('AXONIQ-2307', `it does not know ${node.name} as a member`)
-    const answer = await admit({ protocol: CLUSTER_PROTOCOL, node, contexts: [] }, this.options)
+    const answer = await admit({ protocol: CLUSTER_PROTOCOL, rulesMax, node, contexts: [] }, this.options)
     return { member: answer.member }
   }
 }

@@ -91,7 +91,11 @@ export class Rejoining {
   async #ask(node: string, position: GroupPosition): Promise<void> {
     const { admin, calls, consensus, describe, leave, log } = this.options
     const before = position.membership!.self
-    const { member } = await calls.rejoin(node, { node: describe(), member: before })
+    const { member } = await calls.rejoin(node, {
+      node: describe(),
+      member: before,
+      rulesMax: admin.rulesMax
+    })
     if (this.#isStopped) return
     if (member === null) return leave()
     const renewed = asSuccessor(position, member)

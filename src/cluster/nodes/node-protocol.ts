@@ -33,8 +33,7 @@ export interface JoinAnswer {
 }
 
 /** A member that has lost its journal asks for a new id. */
-export interface RejoinCall {
-  readonly node: NodeDescription
+export interface RejoinCall extends Pick<JoinCall, 'node' | 'rulesMax'> {
   /** Its former id in the group of `_admin`. */
   readonly member: number
 }

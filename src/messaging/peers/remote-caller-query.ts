@@ -30,7 +30,7 @@ export class RemoteCallerQuery implements RunningQuery, TargetQuery {
 
   constructor(
     readonly head: QueryRequestHead,
-    private readonly request: Buffer,
+    readonly request: Buffer,
     readonly caller: RemoteQueryCaller
   ) {
     this.receivedAtMs = caller.now()

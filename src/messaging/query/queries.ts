@@ -49,6 +49,11 @@ export class Queries implements HandlerDirectory {
     return this.#shared.active
   }
 
+  /** Bytes of the queries and subscription queries in progress. */
+  get heldBytes(): number {
+    return this.#shared.heldByQueries.bytes + this.#shared.heldBySubscriptions.bytes
+  }
+
   /** Counts of all subscription queries. */
   get subscriptions(): Readonly<SubscriptionCounts> {
     return this.#shared.subscriptions

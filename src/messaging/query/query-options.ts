@@ -5,6 +5,8 @@ export interface QueryOptions {
   readonly activeMax: number
   /** Queries in progress in one context. */
   readonly activePerContextMax: number
+  /** Bytes of the queries in progress on this node. Subscription queries may take as many. */
+  readonly heldBytesMax: number
   /** Messages that wait for one handler stream, see PermitQueue. */
   readonly waitingMax: number
   /** Age at which a query that is not streaming fails; checked at every scan. */
@@ -26,6 +28,7 @@ export interface QueryOptions {
 export const DEFAULT_QUERY_OPTIONS: QueryOptions = {
   activeMax: 25_000,
   activePerContextMax: Number.POSITIVE_INFINITY,
+  heldBytesMax: defaultNumber('myelin.messaging.held-bytes-max'),
   waitingMax: defaultNumber('axoniq.axonserver.query-queue-capacity-per-client'),
   timeoutMs: defaultNumber('axoniq.axonserver.default-query-timeout'),
   scanIntervalMs: defaultNumber('axoniq.axonserver.cache-close-rate'),

@@ -37,13 +37,21 @@ export class MessageCutter {
   #hasEnded = false
   #isDone = false
   #isDelivering = false
+  #messageBytesMax: number
 
   constructor(
     private readonly sink: MessageSink,
     private readonly options: CutterOptions,
     /** Header `grpc-encoding`. */
     private readonly encoding: string
-  ) {}
+  ) {
+    this.#messageBytesMax = options.messageBytesMax
+  }
+
+  /** Lowers the size that a message may have. */
+  limit(bytesMax: number): void {
+    this.#messageBytesMax = Math.min(this.#messageBytesMax, bytesMax)
+  }
 
   /** Bytes that wait because of a pause. */
   get heldBytes(): number {
@@ -182,8 +190,8 @@ export class MessageCutter {
     this.#neededBytes = PREFIX_BYTES
     while (!this.#isPaused && !this.#isDone && to - offset >= PREFIX_BYTES) {
       const length = bytes.readUInt32BE(offset + 1)
-      if (length > this.options.messageBytesMax) {
-        this.#fail(tooLarge(length, this.options.messageBytesMax))
+      if (length > this.#messageBytesMax) {
+        this.#fail(this.#tooLarge(length))
         return offset
       }
       const end = offset + PREFIX_BYTES + length
@@ -200,7 +208,7 @@ export class MessageCutter {
   #pass(flag: number, body: Buffer): void {
     let message = body
     try {
-      if (flag === COMPRESSED_FLAG) message = decompress(body, this.encoding, this.options.messageBytesMax)
+      if (flag === COMPRESSED_FLAG) message = decompress(body, this.encoding, this.#messageBytesMax)
       else if (flag !== 0)
         throw new CallFault(GrpcStatus.INTERNAL, `A message has the flag ${flag}, which gRPC does not know`)
     } catch (error) {
@@ -216,6 +224,17 @@ export class MessageCutter {
     this.close()
     if (isWhole) this.sink.onWhole()
     else this.sink.onFault(new CallFault(GrpcStatus.INTERNAL, 'The stream ended in the middle of a message'))
+  }
+
+  #tooLarge(length: number): CallFault {
+    const advice =
+      this.#messageBytesMax < this.options.messageBytesMax
+        ? ' for this method'
+        : '; raise axoniq.axonserver.max-message-size to allow it'
+    return new CallFault(
+      GrpcStatus.RESOURCE_EXHAUSTED,
+      `A message has ${length} bytes, more than the ${this.#messageBytesMax} that are allowed${advice}`
+    )
   }
 
   #fail(fault: CallFault): void {
@@ -241,12 +260,5 @@ export function tooManyAwaited({ allBytes }: AwaitedBytes): CallFault {
   return new CallFault(
     GrpcStatus.RESOURCE_EXHAUSTED,
     `The server holds ${allBytes} bytes of unfinished messages, which is its limit; send the message again later`
-  )
-}
-
-function tooLarge(length: number, bytesMax: number): CallFault {
-  return new CallFault(
-    GrpcStatus.RESOURCE_EXHAUSTED,
-    `A message has ${length} bytes, more than the ${bytesMax} that are allowed; raise axoniq.axonserver.max-message-size to allow it`
   )
 }
