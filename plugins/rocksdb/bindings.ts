@@ -1,10 +1,12 @@
 import type { Engine } from './engine.js'
 import { type AbstractLevelClass, BUFFER_ENCODINGS } from './engines/abstract-level-engine.js'
 import { type ClassicLevel, ClassicLevelEngine } from './engines/classic-level-engine.js'
+import type { HarperfastLibrary } from './engines/harperfast-database.js'
+import { HarperfastEngine } from './engines/harperfast-engine.js'
 import { type Leveldown, LeveldownEngine } from './engines/leveldown-engine.js'
 import { NxteditionEngine, type RocksLevel } from './engines/nxtedition-engine.js'
 
-export type BindingName = 'rocksdb' | 'nxtedition' | 'classic-level'
+export type BindingName = 'rocksdb' | 'harperfast' | 'nxtedition' | 'classic-level'
 
 /** Which engine the files belong to. The files of RocksDB and LevelDB look alike, and each engine destroys those of the other. */
 export type EngineFamily = 'rocksdb' | 'leveldb'
@@ -15,8 +17,8 @@ export interface Binding {
   readonly packageName: string
   readonly family: EngineFamily
   readonly engineName: string
-  /** The C++ header in the package that has the engine's version, and the pattern that finds its numbers. */
-  readonly versionHeader: string
+  /** The file in the package that has the engine's version, and the pattern that finds its numbers. */
+  readonly versionFile: string
   readonly versionNumbers: RegExp
   /** `library` is what the package exports. */
   create(library: unknown, location: string): Engine
@@ -26,7 +28,8 @@ const ROCKSDB_HEADER = 'deps/rocksdb/rocksdb/include/rocksdb/version.h'
 const ROCKSDB_NUMBERS = /#define ROCKSDB_(?:MAJOR|MINOR|PATCH) (\d+)/g
 
 /**
- * In the order in which they are tried. The last one blocks the event loop during a sync: it is meant for directories that `rocksdb` wrote.
+ * In the order in which they are tried. The last one blocks the event loop during a sync: it is installed only in a checkout,
+ * and is meant for directories that it wrote earlier.
  */
 export const bindings: readonly Binding[] = [
   {
@@ -34,16 +37,25 @@ export const bindings: readonly Binding[] = [
     packageName: 'rocksdb',
     family: 'rocksdb',
     engineName: 'RocksDB',
-    versionHeader: ROCKSDB_HEADER,
+    versionFile: ROCKSDB_HEADER,
     versionNumbers: ROCKSDB_NUMBERS,
     create: (library, location) => new LeveldownEngine((library as (location: string) => Leveldown)(location))
+  },
+  {
+    name: 'harperfast',
+    packageName: '@harperfast/rocksdb-js',
+    family: 'rocksdb',
+    engineName: 'RocksDB',
+    versionFile: 'package.json',
+    versionNumbers: /"rocksdb":\s*\{\s*"version":\s*"([\d.]+)/g,
+    create: (library, location) => new HarperfastEngine(library as HarperfastLibrary, location)
   },
   {
     name: 'classic-level',
     packageName: 'classic-level',
     family: 'leveldb',
     engineName: 'LevelDB',
-    versionHeader: 'deps/leveldb/leveldb-1.20/include/leveldb/db.h',
+    versionFile: 'deps/leveldb/leveldb-1.20/include/leveldb/db.h',
     versionNumbers: /k(?:Major|Minor)Version = (\d+)/g,
     create: (library, location) => {
       const { ClassicLevel } = library as { readonly ClassicLevel: AbstractLevelClass<ClassicLevel> }
@@ -55,7 +67,7 @@ export const bindings: readonly Binding[] = [
     packageName: '@nxtedition/rocksdb',
     family: 'rocksdb',
     engineName: 'RocksDB',
-    versionHeader: ROCKSDB_HEADER,
+    versionFile: ROCKSDB_HEADER,
     versionNumbers: ROCKSDB_NUMBERS,
     create: (library, location) => {
       const { RocksLevel } = library as { readonly RocksLevel: AbstractLevelClass<RocksLevel> }

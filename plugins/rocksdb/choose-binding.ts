@@ -82,7 +82,7 @@ function refusal(
 ): string {
   const reasons = passedOver.join('; ')
   if (marker !== undefined) {
-    return `No storage engine may open ${directory}, which ${marker.binding} ${marker.bindingVersion} wrote, with ${here} (${reasons}). Run a Node version for which ${marker.binding} works with myelin.storage.engine=auto. ${REPLACE_ADVICE}`
+    return `No storage engine may open ${directory}, which ${marker.binding} ${marker.bindingVersion} wrote, with ${here} (${reasons}). If Node has changed since Myelin was installed, install Myelin again: with Node 22.18 or later it opens the directories of all earlier engines. Run a Node version for which ${marker.binding} works with myelin.storage.engine=auto. ${REPLACE_ADVICE}`
   }
   if (setting !== 'auto') {
     return `myelin.storage.engine=${setting} does not work with ${here} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that it supports`

@@ -3,13 +3,13 @@ import { REPLACE_ADVICE, StorageDamagedError, StorageFullError } from '../../src
 type FailureKind = 'damaged' | 'locked' | 'full'
 
 /**
- * `rocksdb` 5 gives no error codes, and no binding has a code for a full disk. Only the beginning of the engine's message tells these
+ * `rocksdb` 5 gives no error codes, and no binding has a code for a full disk. Only the status in the engine's message tells these
  * errors apart. No other code depends on message texts.
  */
 const STATUS_TEXTS: readonly (readonly [RegExp, FailureKind])[] = [
-  [/^IO error: .*(No space left on device|Disk quota exceeded)/s, 'full'],
-  [/^IO error: (lock |While lock file|LockFile )/, 'locked'],
-  [/^Corruption: /, 'damaged']
+  [/(^|: )IO error: .*(No space left on device|Disk quota exceeded)/s, 'full'],
+  [/(^|: )IO error: (lock |While lock file|LockFile |Failed to create lock file)/, 'locked'],
+  [/(^|: )Corruption: /, 'damaged']
 ]
 
 const CODES: Readonly<Record<string, FailureKind>> = {

@@ -22,6 +22,7 @@ export interface EngineOpenOptions {
 }
 
 export interface EngineBatch {
+  /** The batch may keep `value`, but must copy `key`. */
   put(key: Buffer, value: Buffer): void
   delete(key: Buffer): void
   write(sync: boolean): Promise<void>

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
+import { readProduct } from '../../src/kernel/index.js'
 import type { Binding } from './bindings.js'
 import type { Engine } from './engine.js'
 
@@ -19,20 +20,23 @@ export interface InstalledBinding {
 
 const require = createRequire(import.meta.url)
 
-/** Reads only manifests and headers, and loads no native code. */
+/**
+ * Looks among the engines that Myelin carries (`scripts/packaging/carry-engines.mjs`), then among the installed packages. Reads only
+ * manifests and headers, and loads no native code.
+ */
 export function findInstalled(binding: Binding): InstalledBinding | undefined {
-  let manifest: string
-  try {
-    manifest = require.resolve(`${binding.packageName}/package.json`)
-  } catch {
-    return undefined
-  }
-  const directory = dirname(manifest)
+  const { packageName } = binding
+  const carried = join(readProduct().directory, 'dist', 'engines', packageName)
+  // `require.resolve` can't find the manifest of a package that does not export it.
+  const installed = (require.resolve.paths(packageName) ?? []).map(modules => join(modules, packageName))
+  const directory = [carried, ...installed].find(place => existsSync(join(place, 'package.json')))
+  if (directory === undefined) return undefined
+  const { version } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as { version: string }
   return {
     binding,
-    version: (JSON.parse(readFileSync(manifest, 'utf8')) as { version: string }).version,
+    version,
     engineVersion: engineVersion(binding, directory),
-    entry: require.resolve(binding.packageName),
+    entry: require.resolve(directory === carried ? carried : packageName),
     isPrebuilt: !existsSync(join(directory, 'build', 'Release'))
   }
 }
@@ -59,10 +63,10 @@ export function createEngine(installed: InstalledBinding, location: string): Eng
   return installed.binding.create(require(installed.entry), location)
 }
 
-function engineVersion({ versionHeader, versionNumbers }: Binding, directory: string): string | undefined {
+function engineVersion({ versionFile, versionNumbers }: Binding, directory: string): string | undefined {
   let header: string
   try {
-    header = readFileSync(join(directory, versionHeader), 'utf8')
+    header = readFileSync(join(directory, versionFile), 'utf8')
   } catch {
     return undefined
   }

@@ -20,6 +20,8 @@ export interface StateStoreOptions {
   readonly createdBy: string
   readonly fs: FileSystem
   readonly log: Logger
+  /** Default: `process.platform`. */
+  readonly platform?: NodeJS.Platform
 }
 
 /** The state store of a node. Nothing is read, chosen or loaded before it is opened. */
@@ -36,7 +38,7 @@ export function stateStore(options: StateStoreOptions): EngineStore {
 /** The marker is read before an engine is loaded, and is on disk before an engine first opens the directory. */
 async function openEngine(options: StateStoreOptions): Promise<OpenedEngine> {
   const { directory, fs, log } = options
-  await refuseUnsynced(fs, directory)
+  await refuseUnsynced(options)
   const marker = await readMarker(fs, directory)
   const installed = await choose(options, marker)
   const next = markerFor(installed, options, marker)
@@ -55,11 +57,15 @@ async function openEngine(options: StateStoreOptions): Promise<OpenedEngine> {
 
 /**
  * Engines need directory syncs. Without this check the engine would fail with an unclear error, and would be treated as one that does not
- * work.
+ * work. Windows never syncs directories, and the engines do not try it there.
  */
-async function refuseUnsynced(fs: FileSystem, directory: string): Promise<void> {
+async function refuseUnsynced({
+  fs,
+  directory,
+  platform = process.platform
+}: StateStoreOptions): Promise<void> {
   await fs.createDirectory(directory)
-  if (await fs.syncDirectory(directory)) return
+  if (platform === 'win32' || (await fs.syncDirectory(directory))) return
   throw new Error(
     `The file system of ${directory} cannot sync directories, which the state store needs: move it to another file system (axoniq.axonserver.controldb-path). Event segments and journal can stay`
   )

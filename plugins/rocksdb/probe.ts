@@ -54,8 +54,18 @@ async function abstractLevel() {
     await db.close()
   }
 }
+async function harperfast() {
+  for (let round = 0; round < 2; round++) {
+    const db = library.RocksDatabase.open(location, { keyEncoding: 'binary', encoding: 'binary' })
+    await db.transaction(batch => { for (let i = 0; i < 100; i++) batch.putSync(key(i), key(i)) })
+    await db.syncWal()
+    check(await db.getManyBinary([key(7)]))
+    Array.from(db.getRange({ limit: 10 }))
+    db.close()
+  }
+}
 function check([value]) { if (String(value) !== 'key7') throw new Error('it does not give back what it was given') }
-const run = packageName === 'rocksdb' ? leveldown : abstractLevel
+const run = { rocksdb: leveldown, '@harperfast/rocksdb-js': harperfast }[packageName] || abstractLevel
 run().then(() => process.exit(0), error => { console.error((error.cause || error).message); process.exit(1) })
 `
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { FileSystem } from '../../src/storage/index.js'
-import type { BindingName, EngineFamily } from './bindings.js'
+import { type BindingName, bindingNamed, type EngineFamily } from './bindings.js'
 import { damagedStore } from './engine-errors.js'
 
 /** Says which engine a directory belongs to; read before any engine is loaded. */
@@ -72,7 +72,7 @@ function checked(
   }
   const isComplete =
     (family === 'rocksdb' || family === 'leveldb') &&
-    (binding === 'rocksdb' || binding === 'nxtedition' || binding === 'classic-level') &&
+    bindingNamed(binding ?? '') !== undefined &&
     typeof bindingVersion === 'string' &&
     typeof isInitialized === 'boolean'
   if (!isComplete) throw unreadable(directory)

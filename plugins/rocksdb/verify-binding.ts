@@ -1,3 +1,4 @@
+import semver from 'semver'
 import type { InstalledBinding } from './installed-binding.js'
 import type { Verdict } from './probe.js'
 import { nodeMajor, type Runtime } from './runtime.js'
@@ -29,6 +30,8 @@ function knownVerdict(
   { binding, version, isPrebuilt }: InstalledBinding,
   runtime: Runtime
 ): Verdict | undefined {
+  if (binding.name === 'harperfast' && semver.lt(runtime.nodeVersion, '22.18.0'))
+    return { works: false, why: 'it needs Node 22.18 or later', isFinal: true }
   const isKnownBuild = binding.name === 'rocksdb' && version === '5.2.1' && isPrebuilt
   const isKnownPlace = runtime.platform === 'linux' && runtime.arch === 'x64' && runtime.libc === 'glibc'
   if (!isKnownBuild || !isKnownPlace) return undefined

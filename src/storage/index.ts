@@ -5,6 +5,7 @@ export { journalDirectory } from './journal-directory.js'
 export {
   checkKey,
   isEmptyRange,
+  KEY_BYTES_MAX,
   type KeyRange,
   type KeyValueBatch,
   KeyValueStore,

@@ -22,6 +22,7 @@ const NODE_24: Runtime = { ...NODE_20, nodeVersion: '24.21.0' }
 
 const VERSIONS: Readonly<Record<string, readonly [version: string, engineVersion: string]>> = {
   rocksdb: ['5.2.1', '6.17.3'],
+  harperfast: ['2.15.0', '11.13.2'],
   nxtedition: ['12.2.12', '9.7.4'],
   'classic-level': ['3.0.0', '1.20']
 }
@@ -83,11 +84,16 @@ t.test('one of the installed bindings is chosen', async t => {
     'the first binding that works is chosen, and the reasons against the others are reported',
     async t => {
       t.equal(await chosen({}), 'rocksdb')
-      t.equal(await chosen({ broken: { rocksdb: 'it aborts' } }), 'classic-level')
-      const choice = await choose({ broken: { rocksdb: 'it aborts' }, missing: ['classic-level'] })
+      t.equal(await chosen({ broken: { rocksdb: 'it aborts' } }), 'harperfast')
+      t.equal(await chosen({ broken: { rocksdb: 'it aborts' }, missing: ['harperfast'] }), 'classic-level')
+      const choice = await choose({
+        broken: { rocksdb: 'it aborts' },
+        missing: ['harperfast', 'classic-level']
+      })
       t.equal(choice.installed.binding.name, 'nxtedition')
       t.strictSame(choice.passedOver, [
         'rocksdb: it aborts',
+        'harperfast: the package @harperfast/rocksdb-js is not installed',
         'classic-level: the package classic-level is not installed'
       ])
     }
@@ -100,8 +106,10 @@ t.test('one of the installed bindings is chosen', async t => {
   await t.test(
     'a newer engine of the same family may open the store, but not an older one or another family',
     async t => {
-      t.equal(await chosen({ marker: markerOf('rocksdb'), broken: { rocksdb: 'it aborts' } }), 'nxtedition')
-      await t.rejects(choose({ marker: markerOf('nxtedition'), missing: ['nxtedition'] }), {
+      t.equal(await chosen({ marker: markerOf('rocksdb'), broken: { rocksdb: 'it aborts' } }), 'harperfast')
+      t.equal(await chosen({ marker: markerOf('rocksdb'), missing: ['rocksdb', 'harperfast'] }), 'nxtedition')
+      t.equal(await chosen({ marker: markerOf('nxtedition'), missing: ['nxtedition'] }), 'harperfast')
+      await t.rejects(choose({ marker: markerOf('nxtedition'), missing: ['nxtedition', 'harperfast'] }), {
         message:
           /^No storage engine may open \/data\/state, which nxtedition 12\.2\.12 wrote, with Node 24.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 9\.7\.4 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) destroys what nxtedition/
       })
@@ -116,9 +124,12 @@ t.test('one of the installed bindings is chosen', async t => {
 
   await t.test('an older release of the same binding is refused', async t => {
     const older = installed('nxtedition', { version: '12.0.0', engineVersion: '9.6.0' })
-    await t.rejects(choose({ marker: markerOf('nxtedition'), found: [older], missing: ['rocksdb'] }), {
-      message: /@nxtedition\/rocksdb 12\.0\.0 \(RocksDB 9\.6\.0\) is older than/
-    })
+    await t.rejects(
+      choose({ marker: markerOf('nxtedition'), found: [older], missing: ['rocksdb', 'harperfast'] }),
+      {
+        message: /@nxtedition\/rocksdb 12\.0\.0 \(RocksDB 9\.6\.0\) is older than/
+      }
+    )
   })
 
   await t.test(
@@ -145,14 +156,15 @@ t.test('one of the installed bindings is chosen', async t => {
       message: /is not installed/
     })
     await t.rejects(choose({ setting: 'lmdb' }), {
-      message: 'myelin.storage.engine=lmdb is not known: set auto, rocksdb, classic-level, nxtedition'
+      message:
+        'myelin.storage.engine=lmdb is not known: set auto, rocksdb, harperfast, classic-level, nxtedition'
     })
   })
 
   await t.test('when no binding works, the error has each reason and what to install', async t => {
-    await t.rejects(choose({ missing: ['rocksdb', 'nxtedition', 'classic-level'] }), {
+    await t.rejects(choose({ missing: ['rocksdb', 'harperfast', 'nxtedition', 'classic-level'] }), {
       message:
-        /^No storage engine works with Node 24.*Install one of the packages rocksdb, classic-level, @nxtedition/
+        /^No storage engine works with Node 24.*Install one of the packages rocksdb, @harperfast\/rocksdb-js, classic-level, @nxtedition/
     })
   })
 })
@@ -180,6 +192,11 @@ t.test('bindings are verified before use', async t => {
       }
     }
   )
+
+  await t.test('harperfast is tried out only on the Node versions that it supports', async t => {
+    t.strictSame(await verify('harperfast', { ...NODE_20, nodeVersion: '22.17.1' }), [false, 0])
+    t.strictSame(await verify('harperfast', NODE_24), [true, 1])
+  })
 
   await t.test('all other bindings are tried out', async t => {
     t.strictSame(await verify('rocksdb', NODE_24, { isPrebuilt: false }), [true, 1])

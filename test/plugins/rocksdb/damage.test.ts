@@ -17,7 +17,8 @@ const DAMAGES: Readonly<Record<string, Damage>> = {
   'a zeroed page': (bytes, position) => void bytes.fill(0, position & ~4095, (position & ~4095) + 4096)
 }
 
-for (const { name } of bindings) {
+// An argument selects one binding.
+for (const { name } of bindings.filter(({ name }) => name === (process.argv[2] ?? name))) {
   t.test(name, async t => {
     const reason = await whyNot(t, name)
     if (reason !== undefined) return t.pass(reason, { skip: reason })

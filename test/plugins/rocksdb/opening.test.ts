@@ -84,13 +84,31 @@ t.test('engine files directly in the directory are refused, too', { skip }, asyn
   await t.rejects(storeIn(other, 'auto').open(), { message: /but no store\.json/ })
 })
 
+class WithoutDirectorySync extends NodeFileSystem {
+  override async syncDirectory(): Promise<boolean> {
+    return false
+  }
+}
+
+t.test('on Windows the store opens without syncing directories', { skip }, async t => {
+  const directory = await temporaryDirectory(t)
+  const fs = new WithoutDirectorySync()
+  const store = stateStore({
+    directory,
+    engine: ENGINE,
+    createdBy: 'a test',
+    fs,
+    log: silentLogger,
+    platform: 'win32'
+  })
+  await store.open()
+  await put(store, 'a')
+  await store.close()
+  t.ok(await hasA(directory))
+})
+
 t.test('a file system that can not sync directories is refused before an engine is tried', async t => {
   const directory = await temporaryDirectory(t)
-  class WithoutDirectorySync extends NodeFileSystem {
-    override async syncDirectory(): Promise<boolean> {
-      return false
-    }
-  }
   const fs = new WithoutDirectorySync()
   const store = stateStore({ directory, engine: 'auto', createdBy: 'a test', fs, log: silentLogger })
   await t.rejects(store.open(), {

@@ -194,7 +194,7 @@ export const ownProperties = group('Myelin', 'myelin', [
   ),
   choice(
     '.storage.engine',
-    ['auto', 'rocksdb', 'nxtedition', 'classic-level'],
+    ['auto', 'rocksdb', 'harperfast', 'nxtedition', 'classic-level'],
     'auto',
     'Database library of the state store; auto: the first one that works on this machine.'
   ),

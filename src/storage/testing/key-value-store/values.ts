@@ -1,3 +1,4 @@
+import { KEY_BYTES_MAX } from '../../key-value-store.js'
 import {
   beginning,
   type CreateStore,
@@ -30,6 +31,23 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
       batch.put(key('large'), large)
       await batch.write({ sync: true })
       t.equal((await store.get(key('large')))?.equals(large), true)
+    }
+  ])
+
+  claim(t, create, [
+    'the longest keys can be read, bound a range, and be deleted',
+    async (t, store) => {
+      const [a, b] = ['a'.padStart(KEY_BYTES_MAX, 'k'), 'b'.padStart(KEY_BYTES_MAX, 'k')]
+      await put(store, a, 'one')
+      await put(store, b, 'two')
+      await store.compact(beginning('k'))
+      t.same((await store.getMany([key(b), key('k'), key(a)])).map(String), ['two', 'undefined', 'one'])
+      for (const reverse of [false, true])
+        t.equal((await keysOf(store, { gte: key(a), lt: key(b), reverse })).join() === a, true)
+      const batch = store.batch()
+      batch.delete(key(a))
+      await batch.write({ sync: false })
+      t.same([await read(store, a), await read(store, b)], [undefined, 'two'])
     }
   ])
 

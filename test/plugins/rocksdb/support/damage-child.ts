@@ -2,7 +2,7 @@ import { fileURLToPath } from 'node:url'
 import { CheckpointChain, type KeyValueStore, StorageDamagedError } from '../../../../src/storage/index.js'
 import { storeIn } from './state-stores.js'
 
-/** Path of this script, for `node <damageChild> write-batches|write-tables|read <directory> <engine>`. */
+/** Path of this script, for `node <damageChild> write-batches|write-logs|write-tables|read <directory> <engine>`. */
 export const damageChild = fileURLToPath(import.meta.url)
 
 /** What a child found in a store that was damaged. */
@@ -29,6 +29,7 @@ if (script === damageChild) await run()
 async function run(): Promise<void> {
   const store = storeIn(directory, engine)
   if (command === 'write-batches') await writeBatches(store)
+  if (command === 'write-logs') await writeLogs(store)
   if (command === 'write-tables') await writeTables(store)
   if (command === 'read') process.stdout.write(JSON.stringify(await readEverything(store)))
 }
@@ -44,6 +45,17 @@ async function writeBatches(store: KeyValueStore): Promise<void> {
     chain.append(batch, Buffer.from(`checkpoint of row ${row}`))
     await batch.write({ sync: true })
     chain.written()
+  }
+  process.kill(process.pid, 'SIGKILL')
+}
+
+/** Writes more than a write buffer holds, syncs only the last batch, then kills the process. */
+async function writeLogs(store: KeyValueStore): Promise<void> {
+  await store.open()
+  for (let row = 0; row <= 9; row++) {
+    const batch = store.batch()
+    batch.put(keyOf(row), Buffer.alloc(1024 * 1024, noiseOf(row)))
+    await batch.write({ sync: row === 9 })
   }
   process.kill(process.pid, 'SIGKILL')
 }

@@ -19,7 +19,10 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
   }
   t.test('the binding passes the tests for every key-value store', async t => {
     const parent = await temporaryDirectory(t)
-    let count = 0
+    const first = storeIn(join(parent, '0'), name)
+    await first.open()
+    await first.close()
+    let count = 1
     testKeyValueStore(t as SuiteTest & Test, async () => {
       const directory = join(parent, `${count++}`)
       await cp(join(parent, '0', VERDICTS), join(directory, VERDICTS), { force: true }).catch(() => {})
@@ -38,7 +41,7 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
     t.equal(store.info.engine, 'not open')
     await store.open()
     t.match(store.info, {
-      engine: /(rocksdb|classic-level) \d.*\((RocksDB|LevelDB) \d+\.\d+/,
+      engine: /(rocksdb|rocksdb-js|classic-level) \d.*\((RocksDB|LevelDB) \d+\.\d+/,
       persistent: true
     })
     await store.close()

@@ -1,0 +1,135 @@
+import { realpathSync } from 'node:fs'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { KeyRange } from '../../../src/storage/index.js'
+import { type Engine, type EngineBatch, type EngineIterator, type Entry, PAGE_BYTES } from '../engine.js'
+import {
+  type HarperfastDatabase,
+  type HarperfastLibrary,
+  openDatabase,
+  SHORT_KEY_BYTES_MAX
+} from './harperfast-database.js'
+
+/** A change without a value deletes its key. */
+type Change = readonly [key: Buffer, value?: Buffer]
+
+/** A transaction is filled on the event loop, in slices of a few milliseconds. */
+const SLICE_CHANGES_MAX = 500
+const SLICE_BYTES_MAX = 1024 * 1024
+
+/** The library shares a database that one process opens twice; the other engines refuse that. */
+const openLocations = new Set<string>()
+
+/** `@harperfast/rocksdb-js` commits, syncs and reads keys from disk in other threads. It iterates on the event loop, a page at a time. */
+export class HarperfastEngine implements Engine {
+  readonly #location: string
+  #database!: HarperfastDatabase
+
+  constructor(
+    private readonly library: HarperfastLibrary,
+    location: string
+  ) {
+    this.#location = realpathSync(location)
+  }
+
+  /** Always creates a missing database. `readMarker` has refused a store whose files are gone. */
+  async open(): Promise<void> {
+    if (openLocations.has(this.#location))
+      throw Object.assign(new Error(`${this.#location} is open already`), { code: 'LEVEL_LOCKED' })
+    this.#database = openDatabase(this.library, this.#location)
+    openLocations.add(this.#location)
+  }
+
+  /** Closing flushes the write buffer. After a failed write, RocksDB refuses to flush until it is told to resume. */
+  async close(): Promise<void> {
+    openLocations.delete(this.#location)
+    try {
+      if (this.#database.getLastError() !== null) this.#database.resume()
+    } finally {
+      this.#database.close()
+    }
+  }
+
+  /** The library can read a long key only by itself. */
+  async getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
+    if (keys.every(key => key.length <= SHORT_KEY_BYTES_MAX)) return this.#database.getManyBinary(keys)
+    const values: (Buffer | undefined)[] = []
+    for (const key of keys) values.push(...(await this.#database.getManyBinary([key])))
+    return values
+  }
+
+  /** The transaction begins only at `write`, which runs alone. Two open transactions with a common key would conflict. */
+  batch(): EngineBatch {
+    const changes: Change[] = []
+    return {
+      put: (key, value) => void changes.push([Buffer.from(key), value]),
+      delete: key => void changes.push([Buffer.from(key)]),
+      write: async sync => {
+        await this.#commit(changes)
+        if (sync) await this.#database.syncWal()
+      },
+      discard: () => void changes.splice(0)
+    }
+  }
+
+  iterator({ gte, lt, reverse = false, limit }: KeyRange): EngineIterator {
+    const [start, end] = reverse ? [lt, lowerBound(gte)] : [lowerBound(gte), lt]
+    // In both directions, `exclusiveStart` is about the lower bound and `inclusiveEnd` about the upper one.
+    const range = { start, end, reverse, limit, exclusiveStart: false, inclusiveEnd: false }
+    const entries = this.#database.getRange(range)[Symbol.iterator]()
+    let isFirstPage = true
+    let isDone = false
+    return {
+      next: async entriesMax => {
+        if (!isFirstPage && !isDone) await nextTurn()
+        isFirstPage = false
+        const page: Entry[] = []
+        for (let bytes = 0; !isDone && page.length < entriesMax && bytes < PAGE_BYTES; ) {
+          const { done, value: entry } = entries.next()
+          isDone = done === true
+          if (done) break
+          page.push([entry.key, entry.value])
+          bytes += entry.key.length + entry.value.length
+        }
+        return page
+      },
+      close: async () => void entries.return?.()
+    }
+  }
+
+  /** The library estimates only numbers of keys, so the range gets its share of the whole size. */
+  async approximateSize({ gte, lt }: KeyRange): Promise<number> {
+    const { count } = this.#database.estimateCount({ start: lowerBound(gte), end: lt })
+    const keys = this.#database.getDBIntProperty('rocksdb.estimate-num-keys') ?? 0
+    const bytes = this.#database.getDBIntProperty('rocksdb.estimate-live-data-size') ?? 0
+    return Math.round((bytes * count) / Math.max(keys, count, 1))
+  }
+
+  compact({ gte, lt }: KeyRange): Promise<void> {
+    return this.#database.compact({ start: lowerBound(gte), end: lt })
+  }
+
+  /**
+   * Empties `changes` while it fills the transaction, so that a large batch is not in memory twice. A failed transaction can't be aborted;
+   * it ends with the database, which the store closes before it writes again.
+   */
+  async #commit(changes: Change[]): Promise<void> {
+    const transaction = new this.library.Transaction(this.#database.store, { disableSnapshot: true })
+    changes.reverse()
+    while (changes.length > 0) {
+      let bytes = 0
+      for (let i = 0; i < SLICE_CHANGES_MAX && bytes < SLICE_BYTES_MAX && changes.length > 0; i++) {
+        const [key, value] = changes.pop()!
+        if (value === undefined) transaction.removeSync(key)
+        else transaction.putSync(key, value)
+        bytes += key.length + (value?.length ?? 0)
+      }
+      if (changes.length > 0) await nextTurn()
+    }
+    await transaction.commit()
+  }
+}
+
+/** The library refuses an empty bound. No key is empty, so the smallest key gives the same range. */
+function lowerBound(gte: Buffer): Buffer {
+  return gte.length === 0 ? Buffer.of(0) : gte
+}

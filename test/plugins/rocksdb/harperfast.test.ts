@@ -1,0 +1,79 @@
+import { spawnSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { StorageFullError } from '../../../src/storage/index.js'
+import { damageChild } from './support/damage-child.js'
+import { eventually } from './support/engine-store-fixture.js'
+import { testEngine } from './support/engine-tests.js'
+import { storeIn, temporaryDirectory, whyNot } from './support/state-stores.js'
+
+await testEngine(t, 'harperfast')
+
+const skip = (await whyNot(t, 'harperfast')) ?? false
+
+t.test(
+  'a synced batch syncs every log that has earlier batches, and not on the event loop',
+  { skip },
+  async t => {
+    const trace = join(await temporaryDirectory(t), 'trace')
+    const directory = await temporaryDirectory(t)
+    const options = [
+      '-f',
+      '-y',
+      '--seccomp-bpf',
+      '-o',
+      trace,
+      '-e',
+      'trace=execve,write,fsync,fdatasync,unlink,kill'
+    ]
+    const { error } = spawnSync('strace', [
+      ...options,
+      process.execPath,
+      damageChild,
+      'write-logs',
+      directory,
+      'harperfast'
+    ])
+    if (error !== undefined) return t.pass('not run', { skip: 'strace is not installed' })
+    const calls = readFileSync(trace, 'utf8')
+    const mainThread = /^\d+/.exec(calls)![0]
+    const lastCalls = new Map<string, string>()
+    for (const [, thread, call, log] of calls.matchAll(/^(\d+) +(\w+)\((?:\d+<|")[^>"]*\/db\/(\d+\.log)/gm))
+      lastCalls.set(log!, thread === mainThread ? `${call} on the event loop` : call!)
+    t.ok(lastCalls.size > 1, 'the engine began a second log')
+    // A log is deleted when its content is in a synced table.
+    for (const [log, call] of lastCalls) t.match(call, /^(fsync|fdatasync|unlink)$/, log)
+  }
+)
+
+t.test('after a really full disk, the store takes changes again and has lost nothing', { skip }, async t => {
+  const disk = await temporaryDirectory(t)
+  if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=4m', 'tmpfs', disk]).status !== 0)
+    return t.pass('not run', { skip: 'mounting a small disk needs root' })
+  const store = storeIn(disk, 'harperfast')
+  const keys: Buffer[] = []
+  const write = async (): Promise<void> => {
+    const [batch, key] = [store.batch(), randomBytes(8)]
+    batch.put(key, randomBytes(256 * 1024))
+    await batch.write({ sync: true })
+    keys.push(key)
+  }
+  try {
+    await store.open()
+    await t.rejects(async () => {
+      while (keys.length < 100) await write()
+    }, StorageFullError)
+    spawnSync('mount', ['-o', 'remount,size=200m', disk])
+    await t.rejects(write(), StorageFullError, 'this call starts the reopening')
+    await eventually(() => store.writeFailure === undefined)
+    await write()
+    await store.close()
+    await store.open()
+    t.ok(keys.length > 1 && (await store.getMany(keys)).every(value => value !== undefined))
+  } finally {
+    await store.close()
+    spawnSync('umount', ['-l', disk])
+  }
+})
