@@ -1,16 +1,19 @@
 #!/usr/bin/env node
 // Joins the compiled server and its libraries into a few files, which Node loads in half the time. `bin/myelin.cjs` uses them if they
 // are newer than the last compilation. `bundle.mjs FOLDER` writes them to another folder.
-import { readdirSync, rmSync, statSync } from 'node:fs'
+import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
+import { carryEngines } from './packaging/carry-engines.mjs'
+import { librariesOf, licenceTexts } from './packaging/libraries.mjs'
 
 const root = fileURLToPath(new URL('../', import.meta.url))
 const compiled = join(root, 'dist')
 const target = process.argv[2] ?? join(compiled, 'bundle')
 
-// The same rule as in `bin/myelin.cjs`.
+await carryEngines(root)
+
 const changedMs = path => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
 const madeOf = [join(compiled, '.tsbuildinfo'), join(root, 'node_modules/.package-lock.json')]
 if (madeOf.some(path => changedMs(path) >= changedMs(join(target, 'src/main.js')))) await bundle()
@@ -26,7 +29,9 @@ async function bundle() {
     ...plugins.map(({ name }) => `plugins/${name}/index`)
   ]
   rmSync(target, { recursive: true, force: true })
-  await build({
+  const { metafile } = await build({
+    absWorkingDir: root,
+    metafile: true,
     entryPoints: Object.fromEntries(entries.map(entry => [entry, join(compiled, `${entry}.js`)])),
     outdir: target,
     bundle: true,
@@ -38,10 +43,13 @@ async function bundle() {
     platform: 'node',
     target: 'node20',
     minifyWhitespace: true,
-    external: ['rocksdb', '@nxtedition/rocksdb', 'classic-level'],
     banner: {
       js: "import{createRequire as requireOf}from'node:module';const require=requireOf(import.meta.url);"
     },
     logLevel: 'warning'
   })
+  const libraries = librariesOf(metafile, root)
+  const versions = Object.fromEntries(libraries.map(({ path, manifest }) => [path, manifest.version]))
+  writeFileSync(join(target, 'libraries.json'), JSON.stringify(versions, undefined, 2))
+  writeFileSync(join(target, 'THIRD-PARTY-LICENSES.txt'), licenceTexts(libraries))
 }

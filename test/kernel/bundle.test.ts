@@ -55,6 +55,7 @@ t.test(
     const unbundled = await ServerProcess.start({ checkout: directory })
     t.teardown(() => unbundled.remove())
     t.notMatch(unbundled.output, MARK)
+    t.match(unbundled.output, /runs unbundled.*because the code was compiled after.*npm run build/)
     t.equal(await unbundled.stop(), 0)
   }
 )

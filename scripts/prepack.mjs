@@ -1,0 +1,21 @@
+#!/usr/bin/env node
+// Builds the server before `npm pack` and `npm publish`. In a fresh clone it installs the build tools first.
+import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const root = fileURLToPath(new URL('../', import.meta.url))
+
+if (!existsSync(join(root, 'node_modules/typescript'))) run('npm ci --include=dev --no-dry-run')
+run('tsc -b')
+run('node scripts/remove-stale.mjs')
+run('node scripts/bundle.mjs')
+
+/** Prints to standard error, because scripts read the name of the package from standard output. */
+function run(command) {
+  const { status } = spawnSync(command, { cwd: root, shell: true, stdio: ['ignore', 2, 2] })
+  if (status === 0) return
+  console.error(`No package was made, because "${command}" failed.`)
+  process.exit(1)
+}
