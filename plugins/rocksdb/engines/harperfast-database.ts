@@ -8,6 +8,7 @@ export interface HarperfastLibrary {
     open(location: string, options: object): HarperfastDatabase
   }
   readonly Transaction: new (store: HarperfastStore, options: object) => HarperfastTransaction
+  shutdown(): void
 }
 
 export interface HarperfastDatabase {
@@ -20,8 +21,6 @@ export interface HarperfastDatabase {
   compact(range: object): Promise<void>
   estimateCount(range: object): { readonly count: number }
   getDBIntProperty(name: string): number | undefined
-  getLastError(): Error | null
-  resume(): void
 }
 
 interface HarperfastTransaction {

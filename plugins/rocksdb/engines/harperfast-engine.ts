@@ -1,5 +1,5 @@
 import { realpathSync } from 'node:fs'
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type { KeyRange } from '../../../src/storage/index.js'
 import { type Engine, type EngineBatch, type EngineIterator, type Entry, PAGE_BYTES } from '../engine.js'
 import {
@@ -18,6 +18,11 @@ const SLICE_BYTES_MAX = 1024 * 1024
 
 /** The library shares a database that one process opens twice; the other engines refuse that. */
 const openLocations = new Set<string>()
+const halfClosedLocations = new Set<string>()
+
+/** After a full disk, RocksDB looks for free space every 5 s, and refuses to flush until it has found some. */
+const CLOSE_ATTEMPTS_MAX = 100
+const CLOSE_RETRY_MS = 100
 
 /** `@harperfast/rocksdb-js` commits, syncs and reads keys from disk in other threads. It iterates on the event loop, a page at a time. */
 export class HarperfastEngine implements Engine {
@@ -33,20 +38,19 @@ export class HarperfastEngine implements Engine {
 
   /** Always creates a missing database. `readMarker` has refused a store whose files are gone. */
   async open(): Promise<void> {
+    if (halfClosedLocations.has(this.#location)) await this.#finishClose()
     if (openLocations.has(this.#location))
       throw Object.assign(new Error(`${this.#location} is open already`), { code: 'LEVEL_LOCKED' })
     this.#database = openDatabase(this.library, this.#location)
     openLocations.add(this.#location)
   }
 
-  /** Closing flushes the write buffer. After a failed write, RocksDB refuses to flush until it is told to resume. */
+  /** Closing flushes the write buffer, which fails after a full disk. The library keeps the database then, and `open` finishes the close. */
   async close(): Promise<void> {
     openLocations.delete(this.#location)
-    try {
-      if (this.#database.getLastError() !== null) this.#database.resume()
-    } finally {
-      this.#database.close()
-    }
+    halfClosedLocations.add(this.#location)
+    this.#database.close()
+    halfClosedLocations.delete(this.#location)
   }
 
   /** The library can read a long key only by itself. */
@@ -106,6 +110,20 @@ export class HarperfastEngine implements Engine {
 
   compact({ gte, lt }: KeyRange): Promise<void> {
     return this.#database.compact({ start: lowerBound(gte), end: lt })
+  }
+
+  /** `shutdown` is the only way to repeat a close. It closes all databases of the process, and a node has only this one. */
+  async #finishClose(): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        this.library.shutdown()
+        halfClosedLocations.clear()
+        return
+      } catch (error) {
+        if (attempt === CLOSE_ATTEMPTS_MAX) throw error
+        await sleep(CLOSE_RETRY_MS)
+      }
+    }
   }
 
   /**

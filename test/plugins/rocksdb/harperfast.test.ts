@@ -9,9 +9,9 @@ import { eventually } from './support/engine-store-fixture.js'
 import { testEngine } from './support/engine-tests.js'
 import { storeIn, temporaryDirectory, whyNot } from './support/state-stores.js'
 
-await testEngine(t, 'harperfast')
-
 const skip = (await whyNot(t, 'harperfast')) ?? false
+
+await testEngine(t, 'harperfast')
 
 t.test(
   'a synced batch syncs every log that has earlier batches, and not on the event loop',
@@ -67,7 +67,8 @@ t.test('after a really full disk, the store takes changes again and has lost not
     }, StorageFullError)
     spawnSync('mount', ['-o', 'remount,size=200m', disk])
     await t.rejects(write(), StorageFullError, 'this call starts the reopening')
-    await eventually(() => store.writeFailure === undefined)
+    await eventually(() => store.info.engine === 'not open' || store.writeFailure === undefined)
+    t.ok(await store.get(keys[0]!), 'a read waits for the reopening')
     await write()
     await store.close()
     await store.open()

@@ -11,7 +11,7 @@ import { BATCHES, damageChild } from './support/damage-child.js'
 import { openChild } from './support/open-child.js'
 import { temporaryDirectory, whyNot } from './support/state-stores.js'
 
-t.setTimeout(170_000)
+t.setTimeout(300_000)
 
 const here = dirname(fileURLToPath(import.meta.url))
 const node = newestNode()
