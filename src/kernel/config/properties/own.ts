@@ -214,7 +214,7 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
   ),
   choice(
     '.storage.engine',
-    ['auto', 'rocksdb', 'nxtedition', 'classic-level'],
+    ['auto', 'rocksdb', 'harperfast', 'nxtedition', 'classic-level'],
     'auto',
     'Database library of the state store; auto: the first one that works on this machine.'
   ),
