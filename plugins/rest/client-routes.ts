@@ -1,36 +1,28 @@
-import type { ConnectedClient, Messaging } from '../../src/messaging/index.js'
+import type { ListedClient, ListedStream, Messaging } from '../../src/messaging/index.js'
+import { visibleRows } from './cluster-rows.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
-import { contextFilter, pathParameter, requiredQuery, visible } from './parameters.js'
+import { contextFilter, pathParameter, requiredQuery } from './parameters.js'
 
-/** Connected applications. */
+/** The applications that are connected to any node. */
 export function clientRoutes(messaging: Messaging): Routes {
-  const { clients, commands, queries, node } = messaging
-  const instance = (client: ConnectedClient) => ({
-    name: client.clientId,
-    componentName: client.componentName,
-    context: client.context,
-    axonServerNode: node.name,
-    tags: Object.fromEntries(client.tags)
-  })
+  const { activity } = messaging
   return app => {
-    app.get('/v1/components/clients', needs('AUTHENTICATED'), async request => {
-      const isVisible = visible(request)
-      return [...clients.all()].filter(({ context }) => isVisible(context)).map(instance)
+    app.get('/v1/components/clients', needs('AUTHENTICATED'), async (_request, reply) =>
+      (await visibleRows(reply, activity.list('clients'))).map(instance)
+    )
+
+    app.get('/v1/components/clientIds', needs('AUTHENTICATED'), async (_request, reply) => {
+      const lists = ['clients', 'commandHandlers', 'queryHandlers'] as const
+      const [platform, command, query] = await Promise.all(
+        lists.map(list => visibleRows(reply, activity.list(list)).then(streamIds))
+      )
+      return { PLATFORM: platform, COMMAND: command, QUERY: query }
     })
 
-    app.get('/v1/components/clientIds', needs('AUTHENTICATED'), async request => {
-      const isVisible = visible(request)
-      return {
-        PLATFORM: streamIds(clients.all(), isVisible),
-        COMMAND: streamIds(commands.handlers(), isVisible),
-        QUERY: streamIds(queries.handlers(), isVisible)
-      }
-    })
-
-    app.get('/v1/components/:component/instances', needs('AUTHENTICATED'), async request => {
+    app.get('/v1/components/:component/instances', needs('AUTHENTICATED'), async (request, reply) => {
       const isWanted = contextFilter(request)
-      return [...clients.all()]
+      return (await visibleRows(reply, activity.list('clients')))
         .filter(client => client.componentName === pathParameter(request, 'component'))
         .filter(({ context }) => isWanted(context))
         .map(instance)
@@ -49,19 +41,12 @@ export function clientRoutes(messaging: Messaging): Routes {
   }
 }
 
-interface OpenStream {
-  readonly streamId: string
-  readonly clientId: string
-  readonly context: string
+function instance({ clientId, componentName, context, node, tags }: ListedClient & { node: string }): object {
+  return { name: clientId, componentName, context, axonServerNode: node, tags }
 }
 
-function streamIds(
-  streams: Iterable<OpenStream>,
-  isVisible: (context: string) => boolean
-): Record<string, string> {
+function streamIds(streams: readonly ListedStream[]): Record<string, string> {
   return Object.fromEntries(
-    [...streams]
-      .filter(({ context }) => isVisible(context))
-      .map(({ streamId, clientId, context }) => [streamId, `${clientId}.${context}`])
+    streams.map(({ streamId, clientId, context }) => [streamId, `${clientId}.${context}`])
   )
 }

@@ -1,112 +1,102 @@
-import type { Messaging, SubscriptionCounts } from '../../src/messaging/index.js'
+import type { FastifyReply } from 'fastify'
+import type { HandledCount, Messaging } from '../../src/messaging/index.js'
+import { visibleRows } from './cluster-rows.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
-import { contextFilter, pathParameter, visible } from './parameters.js'
+import { contextFilter, pathParameter } from './parameters.js'
 
-/** The commands and queries that connected applications handle, with counts. */
-export function handlerRoutes(
-  { commands, queries }: Messaging,
-  contextNames: () => readonly string[]
-): Routes {
+/** The commands and queries that the applications of all nodes handle, with counts. */
+export function handlerRoutes({ activity }: Messaging): Routes {
+  const handlersOfComponent = async <List extends 'commandHandlers' | 'queryHandlers'>(
+    reply: FastifyReply,
+    list: List
+  ) => {
+    const component = pathParameter(reply.request, 'component')
+    const isWanted = contextFilter(reply.request)
+    const handlers = await visibleRows(reply, activity.list(list))
+    return handlers.filter(({ componentName, context }) => componentName === component && isWanted(context))
+  }
+  const subscriptionMetric = async (
+    reply: FastifyReply,
+    list: 'subscriptionsByQuery' | 'subscriptionsByComponent',
+    wanted: string
+  ) => {
+    const isWanted = contextFilter(reply.request)
+    const metric = { totalSubscriptions: 0, activeSubscriptions: 0, updates: 0 }
+    for (const { context, name, total, active, updates } of await visibleRows(reply, activity.list(list))) {
+      if (name !== wanted || !isWanted(context)) continue
+      metric.totalSubscriptions += total
+      metric.activeSubscriptions += active
+      metric.updates += updates
+    }
+    return metric
+  }
   return app => {
-    app.get('/v1/components/:component/commands', needs('AUTHENTICATED'), async request => {
-      const component = pathParameter(request, 'component')
-      const names = contextNames()
-        .filter(contextFilter(request))
-        .flatMap(context => [...commands.registrations(context)])
-        .filter(({ componentName }) => componentName === component)
-        .map(({ name }) => name)
-      return [...new Set(names)].sort().map(name => ({ name }))
+    app.get('/v1/components/:component/commands', needs('AUTHENTICATED'), async (_request, reply) => {
+      const handlers = await handlersOfComponent(reply, 'commandHandlers')
+      return [...new Set(handlers.flatMap(({ commands }) => commands))].sort().map(name => ({ name }))
     })
 
-    app.get('/v1/components/:component/queries', needs('AUTHENTICATED'), async request => {
-      const component = pathParameter(request, 'component')
-      const isWanted = contextFilter(request)
+    app.get('/v1/components/:component/queries', needs('AUTHENTICATED'), async (_request, reply) => {
+      const handlers = await handlersOfComponent(reply, 'queryHandlers')
       const responseTypes = new Map<string, Set<string>>()
-      for (const { query, stream, resultNames } of queries.handledQueries()) {
-        if (stream.componentName !== component || !isWanted(stream.context)) continue
-        const types = responseTypes.get(query) ?? new Set()
-        responseTypes.set(query, types)
-        for (const resultName of resultNames) types.add(resultName)
-      }
+      for (const { name, resultNames } of handlers.flatMap(({ queries }) => queries))
+        responseTypes.set(name, new Set([...(responseTypes.get(name) ?? []), ...resultNames]))
       return [...responseTypes]
         .sort(([one], [other]) => (one < other ? -1 : 1))
         .map(([name, types]) => ({ name, responseTypes: [...types].sort() }))
     })
 
-    app.get('/v1/components/:component/subscription-query-metric', needs('AUTHENTICATED'), async request => {
-      const component = pathParameter(request, 'component')
-      const contexts = contextNames().filter(contextFilter(request))
-      return subscriptionMetric(contexts.map(context => queries.subscriptionsOfComponent(context, component)))
-    })
+    app.get('/v1/components/:component/subscription-query-metric', needs('AUTHENTICATED'), (request, reply) =>
+      subscriptionMetric(reply, 'subscriptionsByComponent', pathParameter(request, 'component'))
+    )
 
     app.get(
       '/v1/components/:component/subscription-query-metric/query/:query',
       needs('AUTHENTICATED'),
-      async request => {
-        const query = pathParameter(request, 'query')
-        const contexts = contextNames().filter(contextFilter(request))
-        return subscriptionMetric(contexts.map(context => queries.subscriptionsOfQuery(context, query)))
-      }
+      (request, reply) => subscriptionMetric(reply, 'subscriptionsByQuery', pathParameter(request, 'query'))
     )
 
-    app.get('/v1/public/command-metrics', needs('AUTHENTICATED'), async request => {
-      const isVisible = visible(request)
-      const counts = handledCounts(commands.stats.timers.values())
-      const handlers = [...commands.allHandlers()].filter(({ context }) => isVisible(context))
-      return handlers.flatMap(({ clientId, context, componentName, registrations }) =>
-        [...registrations].map(({ name }) => ({
-          command: name,
+    app.get('/v1/public/command-metrics', needs('AUTHENTICATED'), async (_request, reply) => {
+      const [handlers, countOf] = await Promise.all([
+        visibleRows(reply, activity.list('commandHandlers')),
+        visibleRows(reply, activity.list('handledCommands')).then(addedUp)
+      ])
+      return handlers.flatMap(({ clientId, context, componentName, commands }) =>
+        commands.map(command => ({
+          command,
           clientId,
           context,
           componentName,
-          count: counts.get(handledKey(context, name, clientId)) ?? 0
+          count: countOf(context, command, clientId)
         }))
       )
     })
 
-    app.get('/v1/public/query-metrics', needs('AUTHENTICATED'), async request => {
-      const isVisible = visible(request)
-      const counts = handledCounts(queries.stats.timers.values())
-      const handled = [...queries.handledQueries()].filter(({ stream }) => isVisible(stream.context))
-      return handled.map(({ query, stream: { clientId, context, componentName } }) => ({
-        queryDefinition: { queryName: query, context },
-        clientId,
-        context,
-        componentName,
-        count: counts.get(handledKey(context, query, clientId)) ?? 0
-      }))
+    app.get('/v1/public/query-metrics', needs('AUTHENTICATED'), async (_request, reply) => {
+      const [handlers, countOf] = await Promise.all([
+        visibleRows(reply, activity.list('queryHandlers')),
+        visibleRows(reply, activity.list('handledQueries')).then(addedUp)
+      ])
+      return handlers.flatMap(({ clientId, context, componentName, queries }) =>
+        queries.map(({ name }) => ({
+          queryDefinition: { queryName: name, context },
+          clientId,
+          context,
+          componentName,
+          count: countOf(context, name, clientId)
+        }))
+      )
     })
   }
 }
 
-function subscriptionMetric(counts: readonly (Readonly<SubscriptionCounts> | undefined)[]): object {
-  const metric = { totalSubscriptions: 0, activeSubscriptions: 0, updates: 0 }
-  for (const { total, active, updates } of counts.filter(count => count !== undefined)) {
-    metric.totalSubscriptions += total
-    metric.activeSubscriptions += active
-    metric.updates += updates
-  }
-  return metric
-}
-
-interface HandledMessages {
-  readonly context: string
-  readonly request: string
-  readonly target: string
-  readonly count: number
-}
-
-/** Number of messages by handler, added up over all senders. */
-function handledCounts(timers: Iterable<HandledMessages>): ReadonlyMap<string, number> {
+/** Looks up the number of messages of a handler, added up over the nodes of all senders. */
+function addedUp(rows: readonly HandledCount[]): (context: string, name: string, clientId: string) => number {
   const counts = new Map<string, number>()
-  for (const { context, request, target, count } of timers) {
-    const key = handledKey(context, request, target)
+  for (const { context, name, clientId, count } of rows) {
+    const key = [context, name, clientId].join('\n')
     counts.set(key, (counts.get(key) ?? 0) + count)
   }
-  return counts
-}
-
-function handledKey(context: string, name: string, clientId: string): string {
-  return `${context}\n${name}\n${clientId}`
+  return (...key) => counts.get(key.join('\n')) ?? 0
 }

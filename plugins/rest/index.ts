@@ -16,6 +16,7 @@ import {
   type Settings
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
+import { NodeService } from '../../src/peers/index.js'
 import { journalDirectory } from '../../src/storage/index.js'
 import {
   AccessGate,
@@ -35,6 +36,7 @@ import { auditProtection } from './audit.js'
 import { clientRoutes } from './client-routes.js'
 import { clusterRoutes } from './cluster-routes.js'
 import { contextRoutes } from './context-routes.js'
+import { statusService } from './context-status.js'
 import { contributedRoutes } from './contributed-routes.js'
 import { groupRoutes } from './group-routes.js'
 import { handlerRoutes } from './handler-routes.js'
@@ -74,6 +76,11 @@ export default definePlugin({
   ],
   optional: [Tls, AccessGate, ClusterWait],
   collects: [Interceptor, HttpRoutes, HealthCheck, MetricsSource],
+  extends: [NodeService],
+  register: ({ services }) =>
+    services.add(NodeService, bound =>
+      statusService({ messaging: bound.get(MessagingToken), eventStore: bound.get(EventStoreToken) })
+    ),
   start: async ({ services, settings, log }) => {
     const options = restOptions(settings)
     const { hosts, port, contextPath, trustProxy, connectionsMax, actuatorPort } = options
@@ -207,7 +214,7 @@ function apiRoutes(services: Services, settings: Settings, port: () => number): 
     groupRoutes(administration),
     accountRoutes(services.get(AccessAdministration)),
     clientRoutes(messaging),
-    handlerRoutes(messaging, contextNames),
+    handlerRoutes(messaging),
     messageRoutes(messaging),
     processorRoutes(messaging)
   ]

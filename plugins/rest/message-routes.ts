@@ -1,46 +1,44 @@
 import type { Messaging } from '../../src/messaging/index.js'
+import { nameMissingNodes, visibleRows } from './cluster-rows.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
-import { visible } from './parameters.js'
 
-/** Handlers of commands and queries, and the number of waiting messages. */
-export function messageRoutes({ commands, queries }: Messaging): Routes {
+/** Handlers of commands and queries on all nodes, and the number of waiting messages. */
+export function messageRoutes({ activity, node: self }: Messaging): Routes {
   return app => {
-    app.get('/v1/commands', needs('LIST_COMMANDS'), async () =>
-      [...commands.allHandlers()].map(({ streamId, context, componentName, node, registrations }) => ({
+    app.get('/v1/commands', needs('LIST_COMMANDS'), async (_request, reply) => {
+      const handlers = await activity.list('commandHandlers')
+      nameMissingNodes(reply, handlers)
+      return handlers.rows.map(({ streamId, context, componentName, node, commands }) => ({
         client: `${streamId}.${context}`,
         component: componentName,
-        proxy: node ?? null,
-        commands: [...registrations].map(({ name }) => name).sort()
+        proxy: node === self.name ? null : node,
+        commands: commands.toSorted()
       }))
+    })
+
+    app.get('/v1/commands/queues', needs('GET_COMMANDS_QUEUE'), async (_request, reply) =>
+      (await visibleRows(reply, activity.list('commandHandlers')))
+        .filter(({ waiting }) => waiting !== undefined)
+        .map(({ streamId, context, waiting }) => ({ client: `${streamId}.${context}`, count: waiting }))
     )
 
-    app.get('/v1/commands/queues', needs('GET_COMMANDS_QUEUE'), async request => {
-      const isVisible = visible(request)
-      const handlers = [...commands.handlers()].filter(({ context }) => isVisible(context))
-      return handlers.map(({ streamId, context, queue }) => ({
-        client: `${streamId}.${context}`,
-        count: queue.waiting
-      }))
+    app.get('/v1/commands/count', needs('GET_COMMANDS_COUNT'), async (_request, reply) => {
+      const pending = await visibleRows(reply, activity.list('pendingCommands'))
+      const total = pending.reduce((sum, { count }) => sum + count, 0)
+      return reply.type('application/json; charset=utf-8').send(`${total}`)
     })
 
-    app.get('/v1/commands/count', needs('GET_COMMANDS_COUNT'), async (request, reply) => {
-      const isVisible = visible(request)
-      const visibleContexts = [...commands.contexts()].filter(({ name }) => isVisible(name))
-      const count = visibleContexts.reduce((sum, { pending }) => sum + pending.size, 0)
-      return reply.type('application/json; charset=utf-8').send(`${count}`)
-    })
-
-    app.get('/v1/queries', needs('LIST_QUERIES'), async request => {
-      const isVisible = visible(request)
+    app.get('/v1/queries', needs('LIST_QUERIES'), async (_request, reply) => {
       const handled = new Map<string, { resultNames: Set<string>; components: Map<string, string[]> }>()
-      for (const { query, resultNames, stream } of queries.handledQueries()) {
-        if (!isVisible(stream.context)) continue
-        const entry = handled.get(query) ?? { resultNames: new Set(), components: new Map() }
-        handled.set(query, entry)
-        for (const name of resultNames) entry.resultNames.add(name)
-        const clients = entry.components.get(stream.componentName) ?? []
-        entry.components.set(stream.componentName, [...clients, `${stream.streamId}.${stream.context}`])
+      for (const stream of await visibleRows(reply, activity.list('queryHandlers'))) {
+        for (const { name: query, resultNames } of stream.queries) {
+          const entry = handled.get(query) ?? { resultNames: new Set(), components: new Map() }
+          handled.set(query, entry)
+          for (const name of resultNames) entry.resultNames.add(name)
+          const clients = entry.components.get(stream.componentName) ?? []
+          entry.components.set(stream.componentName, [...clients, `${stream.streamId}.${stream.context}`])
+        }
       }
       return [...handled]
         .sort(([one], [other]) => (one < other ? -1 : 1))

@@ -1,11 +1,12 @@
 import { ADMIN_CONTEXT, type Administration } from '../../src/cluster/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
+import { visibleRows } from './cluster-rows.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
 import { query, visible } from './parameters.js'
 
 /** The first requests of dashboards and scripts: license, user, visible contexts and connected applications. */
-export function overviewRoutes({ clients, node }: Messaging, administration: Administration): Routes {
+export function overviewRoutes({ activity }: Messaging, administration: Administration): Routes {
   const names = () => administration.contexts().map(({ context }) => context)
   return app => {
     // This server needs no license. Dashboards read these values to decide which features they offer.
@@ -28,25 +29,31 @@ export function overviewRoutes({ clients, node }: Messaging, administration: Adm
         .filter(name => withAdmin || name !== ADMIN_CONTEXT)
     })
 
-    app.get('/v1/public/overview-list', needs('AUTHENTICATED'), async request => {
+    app.get('/v1/public/overview-list', needs('AUTHENTICATED'), async (request, reply) => {
       const wanted = query(request, 'for-context')
-      const isVisible = visible(request)
-      const components = new Map<string, { instances: number; contexts: Set<string> }>()
-      for (const { componentName, context } of clients.all()) {
-        if ((wanted !== undefined && context !== wanted) || !isVisible(context)) continue
-        const component = components.get(componentName) ?? { instances: 0, contexts: new Set() }
+      const components = new Map<string, { instances: number; contexts: Set<string>; nodes: Set<string> }>()
+      for (const { componentName, context, node } of await visibleRows(reply, activity.list('clients'))) {
+        if (wanted && context !== wanted) continue
+        const component = components.get(componentName) ?? {
+          instances: 0,
+          contexts: new Set(),
+          nodes: new Set()
+        }
         components.set(componentName, component)
         component.instances++
         component.contexts.add(context)
+        component.nodes.add(node)
       }
       return [...components]
-        .sort(([one], [other]) => (one < other ? -1 : 1))
-        .map(([name, { instances, contexts }]) => ({
+        .map(([name, { instances, contexts, nodes }]) => ({
           name,
           instances,
           contexts: [...contexts].sort(),
-          connectedTo: [node.name]
+          connectedTo: [...nodes]
         }))
+        .sort((one, other) =>
+          `${one.connectedTo[0]}\n${one.name}` < `${other.connectedTo[0]}\n${other.name}` ? -1 : 1
+        )
     })
   }
 }

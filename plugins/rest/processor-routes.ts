@@ -8,22 +8,34 @@ import {
   processorOverview
 } from '../../src/messaging/index.js'
 import { ERROR_CODES, type Operation, ServerError } from '../../src/wire/index.js'
+import { nameMissingNodes } from './cluster-rows.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
-import { BadRequest, contextFilter, pathParameter, requiredQuery } from './parameters.js'
+import { BadRequest, contextFilter, pathParameter, requiredQuery, visible } from './parameters.js'
 
 const PROCESSOR = '/v1/components/:component/processors/:processor'
 /** The protocol's segment numbers are int32. */
 const SEGMENT_MAX = 2 ** 31 - 1
 
 /** Lists and controls the event processors of connected applications. */
-export function processorRoutes({ processors }: Messaging): Routes {
+export function processorRoutes({ processors, served }: Messaging): Routes {
+  const listed = async (reply: FastifyReply, isWanted: (context: string) => boolean) => {
+    const { statuses, silent } = await processors.gather()
+    nameMissingNodes(reply, { silent: [...silent, ...served.disconnectedNodes] })
+    return statuses.filter(({ context }) => isWanted(context))
+  }
   return app => {
-    app.get('/v1/components/:component/processors', needs('GET_EVENT_PROCESSORS'), async request => {
-      const isWanted = contextFilter(request)
-      const ofComponent = await processors.ofComponent(pathParameter(request, 'component'))
-      return ofComponent.filter(({ context }) => isWanted(context)).map(processorJson)
-    })
+    app.get('/v1/processors', needs('GET_EVENT_PROCESSORS'), async (request, reply) =>
+      (await listed(reply, visible(request))).map(status => ({
+        ...processorJson(status),
+        components: componentsOf(status)
+      }))
+    )
+    app.get('/v1/components/:component/processors', needs('GET_EVENT_PROCESSORS'), async (request, reply) =>
+      (await listed(reply, contextFilter(request)))
+        .filter(status => componentsOf(status).includes(pathParameter(request, 'component')))
+        .map(processorJson)
+    )
     app.get('/v1/processors/:processor/clients', needs('GET_EVENT_PROCESSORS'), async request => {
       const status = await processors.find(identityOf(request))
       return (status?.instances ?? []).map(({ client }) => client.clientId)
@@ -76,6 +88,10 @@ export function processorRoutes({ processors }: Messaging): Routes {
       }
     )
   }
+}
+
+function componentsOf({ instances }: ProcessorStatus): string[] {
+  return [...new Set(instances.map(({ client }) => client.componentName))].sort()
 }
 
 function identityOf(request: FastifyRequest): ProcessorIdentity {

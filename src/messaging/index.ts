@@ -1,3 +1,5 @@
+export type { ClusterRows, MissingNodes } from './activity/cluster-activity.js'
+export type { HandledCount, ListedClient, ListedStream } from './activity/node-activity.js'
 export { Admission } from './admission.js'
 export {
   type ClientDescription,
@@ -26,6 +28,7 @@ export {
 } from './messaging.js'
 export type { ClientNode, MessagingPeers } from './peers/messaging-peers.js'
 export { DEFAULT_PEER_OPTIONS, type PeerOptions } from './peers/peer-options.js'
+export { questionMethod } from './peers/peer-questions.js'
 export type { ClientSession } from './platform/client-session.js'
 export type { HeartbeatOptions } from './platform/heartbeat-monitor.js'
 export type { InstructionOutcome, InstructionsOptions } from './platform/instructions.js'

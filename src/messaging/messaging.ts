@@ -1,5 +1,6 @@
 import { type Clock, type Logger, type Timer, token } from '../kernel/index.js'
 import type { NodeCalls } from '../peers/index.js'
+import { ClusterActivity } from './activity/cluster-activity.js'
 import { Admission } from './admission.js'
 import { ClientRegistry, type ConnectedClient } from './clients/client-registry.js'
 import { CommandRouter, type CommandRouterOptions } from './command/command-router.js'
@@ -67,6 +68,7 @@ export class Messaging {
   readonly processors: EventProcessors
   /** Undefined on a node that cannot call others. */
   readonly peers: PeerMessaging | undefined
+  readonly activity: ClusterActivity
   readonly placement: ClientPlacement
   readonly balancer: ClientBalancer
   readonly #moves: ClientMoves
@@ -122,6 +124,7 @@ export class Messaging {
     if (calls !== undefined)
       this.peers = new PeerMessaging(peerOptions, { ...parts, calls, processors: processorInfos, instructMs })
     this.processors = new EventProcessors(processorInfos, this.platform, this.peers?.clients)
+    this.activity = new ClusterActivity({ ...parts, node: node.name, peers: this.peers })
     this.placement = new ClientPlacement({ ...parts, node: node.name, loads: this.peers?.loads })
     this.#moves = new ClientMoves(parts)
     this.balancer = new ClientBalancer(peerOptions.balancing, {

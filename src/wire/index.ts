@@ -28,6 +28,7 @@ export {
   type HttpRoute,
   HttpRoutes
 } from './http/http-routes.js'
+export { MISSING_NODE_HEADERS } from './http/missing-nodes.js'
 export type {
   BodyDescription,
   ContentDescription,

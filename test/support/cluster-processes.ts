@@ -81,7 +81,8 @@ export class ClusterProcesses {
   async clients(node: string): Promise<string[]> {
     const { http } = await this.ports(node)
     const response = await fetch(`http://localhost:${http}/v1/components/clients`)
-    return ((await response.json()) as { name: string }[]).map(({ name }) => name)
+    const clients = (await response.json()) as { name: string; axonServerNode: string }[]
+    return clients.filter(({ axonServerNode }) => axonServerNode === node).map(({ name }) => name)
   }
 
   /** Waits until the node reports no pending change, and a leader for every context. */

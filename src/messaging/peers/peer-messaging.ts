@@ -1,5 +1,6 @@
 import type { Clock } from '../../kernel/index.js'
 import type { NodeCalls, NodeService } from '../../peers/index.js'
+import { activityMethods } from '../activity/cluster-activity.js'
 import type { Admission } from '../admission.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import type { CommandRouter } from '../command/command-router.js'
@@ -30,6 +31,7 @@ export interface PeerMessagingPorts {
 
 /** The part of messaging that works with other nodes, and the methods that they call. */
 export class PeerMessaging implements NodeService {
+  readonly questions: PeerQuestions
   readonly links: HandlerLinks
   readonly loads: NodeLoads
   readonly clients: RemoteClients
@@ -39,6 +41,7 @@ export class PeerMessaging implements NodeService {
     private readonly ports: PeerMessagingPorts
   ) {
     const questions = new PeerQuestions(ports.calls, ports.clock)
+    this.questions = questions
     this.links = new HandlerLinks({ ...ports, options, leaves: node => this.loads.leaves(node) })
     this.loads = new NodeLoads({ ...ports, questions }, options.loadIntervalMs, options.loadDelayMs)
     this.clients = new RemoteClients({ ...ports, questions })
@@ -50,6 +53,7 @@ export class PeerMessaging implements NodeService {
     return [
       { path: USE_HANDLERS, kind: 'bidiStream', anyContext: true, open: call => this.links.offer(call) },
       questionMethod(LOAD_PATH, load),
+      ...activityMethods(this.ports),
       ...this.clients.methods()
     ]
   }

@@ -1,6 +1,7 @@
 import type { Clock } from '../../kernel/index.js'
 import { callNode, type NodeCalls } from '../../peers/index.js'
 import { type UnaryMethod, unaryMethod } from '../../wire/grpc/index.js'
+import { GrpcStatus, ServerError } from '../../wire/index.js'
 
 /** What the nodes of a cluster have answered. */
 export interface Answers<T> {
@@ -8,6 +9,8 @@ export interface Answers<T> {
   readonly answers: ReadonlyMap<string, T>
   /** Names of the nodes that did not answer in time. */
   readonly silent: readonly string[]
+  /** Those of the silent nodes that run a release without this question. */
+  readonly older: readonly string[]
 }
 
 /** Questions to other nodes that have one answer, both as JSON. */
@@ -32,15 +35,19 @@ export class PeerQuestions {
   ): Promise<Answers<T>> {
     const answers = new Map<string, T>()
     const silent: string[] = []
+    const older: string[] = []
     await Promise.all(
       nodes.map(node =>
         this.ask<T>(node, path, question, timeoutMs).then(
           answer => answers.set(node, answer),
-          () => silent.push(node)
+          error => {
+            silent.push(node)
+            if (error instanceof ServerError && error.status === GrpcStatus.UNIMPLEMENTED) older.push(node)
+          }
         )
       )
     )
-    return { answers, silent }
+    return { answers, silent, older }
   }
 }
 

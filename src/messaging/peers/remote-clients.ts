@@ -50,9 +50,10 @@ export interface RemoteClientsPorts {
 export class RemoteClients implements OtherProcessors {
   constructor(private readonly ports: RemoteClientsPorts) {}
 
-  async reports(): Promise<{ reports: ReportedProcessor[]; silent: readonly string[] }> {
-    const { questions, served } = this.ports
-    const nodes = served.otherNodes
+  async reports(
+    nodes = this.ports.served.otherNodes
+  ): Promise<{ reports: ReportedProcessor[]; silent: readonly string[] }> {
+    const { questions } = this.ports
     const { answers, silent } = await questions.askAll<readonly ReportText[]>(
       nodes,
       PATHS.processors,

@@ -50,8 +50,12 @@ export class ServedContexts {
 
   /** Connected other nodes that serve clients of any context. */
   get otherNodes(): readonly string[] {
-    const nodes = [...this.#contexts.values()].flat().filter(({ connected }) => connected)
-    return [...new Set(nodes.map(({ name }) => name))].filter(name => name !== this.node)
+    return this.#others(true)
+  }
+
+  /** The other nodes that serve clients of any context, and are not connected. */
+  get disconnectedNodes(): readonly string[] {
+    return this.#others(false)
   }
 
   /** Clients of this node can move to another node. */
@@ -72,6 +76,11 @@ export class ServedContexts {
         ? 'No node that serves them is connected: try again later.'
         : `Connect to ${other.name} (${formatAddress(other.hostName, other.grpcPort)}).`
     throw new ServerError('AXONIQ-1400', `${this.node} does not serve clients of ${context}. ${advice}`)
+  }
+
+  #others(isConnected: boolean): string[] {
+    const nodes = [...this.#contexts.values()].flat().filter(({ connected }) => connected === isConnected)
+    return [...new Set(nodes.map(({ name }) => name))].filter(name => name !== this.node)
   }
 
   #look(contexts: ReadonlyMap<string, readonly ClientNode[]>): void {

@@ -49,7 +49,13 @@ export class EventProcessors {
 
   /** All processors in all contexts, on all nodes. */
   async list(): Promise<ProcessorStatus[]> {
-    return (await this.#ask()).statuses
+    return (await this.gather()).statuses
+  }
+
+  /** The same, with the names of the connected nodes that did not answer. */
+  async gather(): Promise<{ statuses: ProcessorStatus[]; silent: readonly string[] }> {
+    const { reports, silent } = (await this.others?.reports()) ?? { reports: [], silent: [] }
+    return { statuses: processorStatuses([...this.infos.all(), ...reports], silent), silent }
   }
 
   /** The processors that this component runs, with all clients that run them. */
@@ -162,14 +168,9 @@ export class EventProcessors {
     return (await Promise.all(told)).includes('accepted') ? 'accepted' : 'success'
   }
 
-  async #ask(): Promise<{ statuses: ProcessorStatus[]; silent: readonly string[] }> {
-    const { reports, silent } = (await this.others?.reports()) ?? { reports: [], silent: [] }
-    return { statuses: processorStatuses([...this.infos.all(), ...reports], silent), silent }
-  }
-
   /** Throws if a node did not answer, because its clients may run a part of the processor. */
   async #get(processor: ProcessorIdentity): Promise<ProcessorStatus> {
-    const { statuses, silent } = await this.#ask()
+    const { statuses, silent } = await this.gather()
     if (silent.length > 0) {
       const message = `${silent.join(', ')} did not answer, and may have clients that run ${describe(processor)}. Nothing was changed; try again.`
       throw new ServerError('AXONIQ-1500', message)

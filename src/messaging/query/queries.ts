@@ -115,16 +115,6 @@ export class Queries implements HandlerDirectory {
     return this.#contexts.get(context)?.subscriptions.size ?? 0
   }
 
-  /** Counts of the subscription queries for one query name, of all subscribers. */
-  subscriptionsOfQuery(context: string, query: string): Readonly<SubscriptionCounts> | undefined {
-    return this.#contexts.get(context)?.subscriptions.byQuery.read(query)
-  }
-
-  /** Counts of the subscription queries that one component has started. */
-  subscriptionsOfComponent(context: string, component: string): Readonly<SubscriptionCounts> | undefined {
-    return this.#contexts.get(context)?.subscriptions.byComponent.read(component)
-  }
-
   contexts(): IterableIterator<[string, QueryContext]> {
     return this.#contexts.entries()
   }

@@ -335,10 +335,11 @@ t.test('figures of subscription queries', async t => {
     handler.update('s1')
     handler.update('s2')
     handler.update('s2')
-    t.same(queries.subscriptionsOfQuery('default', 'find'), { total: 2, active: 2, updates: 3 })
-    t.same(queries.subscriptionsOfComponent('default', 'reports'), { total: 1, active: 1, updates: 2 })
-    t.same(queries.subscriptionsOfComponent('default', 'nobody'), { total: 0, active: 0, updates: 0 })
-    t.equal(queries.subscriptionsOfQuery('nowhere', 'find'), undefined)
+    const { byQuery, byComponent } = queries.context('default').subscriptions
+    t.same(byQuery.read('find'), { total: 2, active: 2, updates: 3 })
+    t.same(byComponent.read('reports'), { total: 1, active: 1, updates: 2 })
+    t.same(byComponent.read('nobody'), { total: 0, active: 0, updates: 0 })
+    t.equal(queries.context('nowhere').subscriptions.byQuery.read('find').total, 0)
   })
 
   t.test(

@@ -13,11 +13,7 @@ import { ask, ErrorLog, serve } from './fixtures.js'
 async function serveMessaging(t: Test) {
   const { messaging } = messagingWith()
   t.teardown(() => messaging.stop())
-  const app = await serve(t, [
-    clientRoutes(messaging),
-    handlerRoutes(messaging, () => ['default', 'other']),
-    messageRoutes(messaging)
-  ])
+  const app = await serve(t, [clientRoutes(messaging), handlerRoutes(messaging), messageRoutes(messaging)])
   const commandHandler = (context: string, clientId: string, componentName: string, commands: string[]) => {
     const out = new FakeStream()
     const stream = messaging.commands.openHandlerStream(context, out)

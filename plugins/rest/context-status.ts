@@ -1,0 +1,85 @@
+import type { EventStore } from '../../src/eventstore/index.js'
+import type { RateMeter } from '../../src/kernel/index.js'
+import { type Messaging, questionMethod } from '../../src/messaging/index.js'
+import type { NodeService } from '../../src/peers/index.js'
+
+export interface StatusSources {
+  readonly messaging: Pick<Messaging, 'commands' | 'queries' | 'activity'>
+  readonly eventStore: Pick<EventStore, 'stores'>
+}
+
+type Rate = ReturnType<typeof rate>
+type NodeStatus = ReturnType<typeof nodeStatus>
+
+const PATH = '/myelin.Activity/status'
+
+/** What each node has counted in a context. */
+export function gatherStatus(sources: StatusSources, context: string) {
+  return sources.messaging.activity.gather({
+    path: PATH,
+    question: { context },
+    own: [nodeStatus(sources, context)]
+  })
+}
+
+/** Answers `gatherStatus` of other nodes. */
+export function statusService(sources: StatusSources): NodeService {
+  return {
+    methods: [questionMethod<{ context: string }>(PATH, ({ context }) => [nodeStatus(sources, context)])]
+  }
+}
+
+/** The body of `/v1/public/status`. Each message is counted by one node only, so the rates add up. */
+export function clusterStatus(nodes: readonly NodeStatus[]) {
+  const stores = nodes.flatMap(({ store }) => store ?? [])
+  const isStored = stores.length > 0
+  const trackers = new Map<string, number[]>()
+  for (const { name, token } of stores.flatMap(store => store.trackers))
+    trackers.set(name, [...(trackers.get(name) ?? []), token])
+  return {
+    commandRate: total(nodes.map(node => node.commandRate)),
+    queryRate: total(nodes.map(node => node.queryRate)),
+    eventRate: isStored ? total(stores.map(store => store.eventRate)) : null,
+    snapshotRate: isStored ? total(stores.map(store => store.snapshotRate)) : null,
+    nrOfEvents: isStored ? Math.max(...stores.map(store => store.lastToken)) : 0,
+    nrOfSnapshots: 0,
+    nrOfSubscriptionQueries: 0,
+    nrOfActiveSubscriptionQueries: nodes.reduce((sum, node) => sum + node.activeSubscriptions, 0),
+    nrOfSubscriptionQueriesUpdates: 0,
+    eventTrackers: isStored ? Object.fromEntries(trackers) : null
+  }
+}
+
+function nodeStatus({ messaging: { commands, queries }, eventStore }: StatusSources, context: string) {
+  const store = [...eventStore.stores()].find(({ name }) => name === context)
+  return {
+    context,
+    commandRate: rate(commands.stats.rates.get(context)),
+    queryRate: rate(queries.stats.rates.get(context)),
+    activeSubscriptions: queries.activeSubscriptions(context),
+    store: store && {
+      eventRate: rate(store.stats.appends.rate),
+      snapshotRate: rate(store.stats.snapshotAppends.rate),
+      lastToken: store.lastToken(),
+      trackers: [...store.trackers].map(({ clientId, nextToken }) => ({
+        name: `${clientId}.${context}`,
+        token: nextToken - 1
+      }))
+    }
+  }
+}
+
+function rate(meter: RateMeter | undefined) {
+  return {
+    count: meter?.count ?? 0,
+    oneMinuteRate: meter?.rate(1) ?? 0,
+    fiveMinuteRate: meter?.rate(5) ?? 0,
+    fifteenMinuteRate: meter?.rate(15) ?? 0
+  }
+}
+
+function total(rates: readonly Rate[]): Rate {
+  const sum = rate(undefined)
+  for (const one of rates) for (const key of Object.keys(sum) as (keyof Rate)[]) sum[key] += one[key]
+  return sum
+}

@@ -1,0 +1,137 @@
+import type { ClientRegistry } from '../clients/client-registry.js'
+import type { CommandRouter } from '../command/command-router.js'
+import type { TimerTable } from '../flow/timer-table.js'
+import type { Queries } from '../query/queries.js'
+import type { QueryHandler } from '../query/query-handler.js'
+import type { SubscriptionCounts } from '../subscription/subscription-stats.js'
+
+/** An open stream of a client. */
+export interface ListedStream {
+  readonly context: string
+  readonly clientId: string
+  readonly streamId: string
+  readonly componentName: string
+}
+
+export interface ListedClient extends ListedStream {
+  readonly tags: Readonly<Record<string, string>>
+  /** Of the client library; may be empty. */
+  readonly version: string
+}
+
+interface ListedHandler extends ListedStream {
+  /** Messages that wait for permits of the handler. Absent: not known. */
+  readonly waiting?: number
+}
+
+/** The messages of one name that one handler has answered. */
+export interface HandledCount {
+  readonly context: string
+  readonly name: string
+  readonly clientId: string
+  count: number
+  totalMs: number
+}
+
+/**
+ * The rows of each list that a node reports. Nodes exchange them as JSON, so add members and never rename them. A stream is listed by
+ * the node that it is connected to, and a message is counted by the node of its caller: the rows of all nodes contain nothing twice.
+ */
+export interface ActivityRows {
+  clients: ListedClient
+  commandHandlers: ListedHandler & { readonly commands: readonly string[] }
+  queryHandlers: ListedHandler & { readonly queries: { name: string; resultNames: string[] }[] }
+  handledCommands: HandledCount
+  handledQueries: HandledCount
+  pendingCommands: { readonly context: string; readonly count: number }
+  subscriptionsByQuery: SubscriptionCounts & { readonly context: string; readonly name: string }
+  subscriptionsByComponent: ActivityRows['subscriptionsByQuery']
+}
+
+export type ActivityList = keyof ActivityRows
+
+export interface ActivitySources {
+  readonly clients: ClientRegistry
+  readonly commands: CommandRouter
+  readonly queries: Queries
+}
+
+/** Reads each list of this node. */
+export const NODE_ACTIVITY: { [List in ActivityList]: (sources: ActivitySources) => ActivityRows[List][] } = {
+  clients: ({ clients }) => [...clients.all()].map(listedClient),
+  commandHandlers: sources => commandHandlersOf(sources, undefined),
+  queryHandlers: sources => queryHandlersOf(sources, undefined),
+  handledCommands: ({ commands }) => handledCounts(commands.stats.timers),
+  handledQueries: ({ queries }) => handledCounts(queries.stats.timers),
+  pendingCommands: ({ commands }) =>
+    [...commands.contexts()].map(({ name, pending }) => ({
+      context: name,
+      count: pending.where(({ caller }) => typeof caller === 'function').length
+    })),
+  subscriptionsByQuery: ({ queries }) => subscriptionCounts(queries, 'byQuery'),
+  subscriptionsByComponent: ({ queries }) => subscriptionCounts(queries, 'byComponent')
+}
+
+/** The handlers that are connected to `node`; undefined: to this one. */
+export function commandHandlersOf(
+  { commands }: ActivitySources,
+  node: string | undefined
+): ActivityRows['commandHandlers'][] {
+  return [...commands.allHandlers()]
+    .filter(handler => handler.node === node)
+    .map(handler => ({
+      ...listedHandler(handler),
+      commands: [...handler.registrations].map(({ name }) => name)
+    }))
+}
+
+/** The handlers that are connected to `node`; undefined: to this one. */
+export function queryHandlersOf(
+  { queries }: ActivitySources,
+  node: string | undefined
+): ActivityRows['queryHandlers'][] {
+  const handled = new Map<QueryHandler, ActivityRows['queryHandlers']['queries']>()
+  for (const stream of queries.handlers()) handled.set(stream, [])
+  for (const { query, resultNames, stream } of queries.handledQueries()) {
+    if (!handled.has(stream)) handled.set(stream, [])
+    handled.get(stream)!.push({ name: query, resultNames: [...resultNames] })
+  }
+  return [...handled]
+    .filter(([stream]) => stream.node === node)
+    .map(([stream, queries]) => ({ ...listedHandler(stream), queries }))
+}
+
+export function listedClient(
+  client: ListedStream & { tags: ReadonlyMap<string, string>; version?: string }
+): ListedClient {
+  return { ...listedStream(client), tags: Object.fromEntries(client.tags), version: client.version ?? '' }
+}
+
+function listedHandler(
+  handler: ListedStream & { node: string | undefined; queue: { waiting: number } }
+): ListedHandler {
+  return { ...listedStream(handler), ...(handler.node === undefined && { waiting: handler.queue.waiting }) }
+}
+
+function listedStream({ context, clientId, streamId, componentName }: ListedStream): ListedStream {
+  return { context, clientId, streamId, componentName }
+}
+
+/** Adds up the timers of all senders. */
+function handledCounts(timers: TimerTable): HandledCount[] {
+  const counts = new Map<string, HandledCount>()
+  for (const { context, request: name, target: clientId, count, totalMs } of timers.values()) {
+    const key = `${context}\n${name}\n${clientId}`
+    const sum = counts.get(key) ?? { context, name, clientId, count: 0, totalMs: 0 }
+    counts.set(key, sum)
+    sum.count += count
+    sum.totalMs += totalMs
+  }
+  return [...counts.values()]
+}
+
+function subscriptionCounts(queries: Queries, table: 'byQuery' | 'byComponent') {
+  return [...queries.contexts()].flatMap(([context, { subscriptions }]) =>
+    [...subscriptions[table].entries()].map(([name, counts]) => ({ context, name, ...counts }))
+  )
+}

@@ -1,0 +1,90 @@
+import t, { type Test } from 'tap'
+import { clientRoutes } from '../../../plugins/rest/client-routes.js'
+import { handlerRoutes } from '../../../plugins/rest/handler-routes.js'
+import { messageRoutes } from '../../../plugins/rest/message-routes.js'
+import { DEFAULT_PEER_OPTIONS, questionMethod } from '../../../src/messaging/index.js'
+import { GrpcStatus, ServerError } from '../../../src/wire/index.js'
+import { handler } from '../../messaging/command-fixtures.js'
+import { command, commandResponse } from '../../messaging/fixtures.js'
+import { TestCluster } from '../../messaging/peers/cluster.js'
+import { connectProcessor } from '../../messaging/processor-fixtures.js'
+import { ask, serve } from './fixtures.js'
+
+function threeNodes(t: Test) {
+  const cluster = new TestCluster(['a', 'b', 'c'])
+  const get = async (node: string, url: string) => {
+    const app = await serve(
+      t,
+      [clientRoutes, handlerRoutes, messageRoutes].map(routes => routes(cluster.get(node)))
+    )
+    return cluster.finish(ask(app, url))
+  }
+  const connect = (node: string, clientId: string) =>
+    cluster
+      .get(node)
+      .clients.connect('default', { clientId, componentName: 'shop', tags: new Map(), version: '' })
+  return { cluster, get, connect }
+}
+
+t.test('every node lists the same clients, and counts each command once', async t => {
+  const { cluster, get, connect } = threeNodes(t)
+  connect('b', 'on b')
+  connect('a', 'on a')
+  const { stream } = handler(cluster.get('a').commands, { clientId: 'on a' })
+  cluster.network.settle()
+  for (const node of ['a', 'b', 'c'])
+    cluster.get(node).commands.dispatch('default', command({ id: node }), () => {})
+  cluster.network.settle()
+  for (const id of ['a', 'b']) stream.respond(commandResponse(id))
+  cluster.network.settle()
+  for (const node of ['a', 'b', 'c']) {
+    const { body, headers } = await get(node, '/v1/components/clients')
+    t.match(body, [
+      { name: 'on a', axonServerNode: 'a' },
+      { name: 'on b', axonServerNode: 'b' }
+    ])
+    t.notOk(headers['myelin-silent-nodes'])
+    t.equal((await get(node, '/v1/commands/count')).body, 1)
+    t.match((await get(node, '/v1/public/command-metrics')).body, { length: 1, 0: { count: 2 } })
+    t.match((await get(node, '/v1/commands')).body, [{ proxy: node === 'a' ? null : 'a' }])
+  }
+})
+
+t.test('a list does not wait for nodes that hang, and names them', async t => {
+  const { cluster, connect } = threeNodes(t)
+  connect('a', 'on a')
+  const listing = cluster.get('a').activity.list('clients')
+  cluster.clock.advance(1500)
+  t.match(await listing, { rows: [{ clientId: 'on a' }], silent: ['b', 'c'] })
+})
+
+t.test('the clients of a node with release 0.2.0 are listed from what it does report', async t => {
+  const { cluster, get, connect } = threeNodes(t)
+  const unknown = () => {
+    throw new ServerError('AXONIQ-0001', 'unknown path', { status: GrpcStatus.UNIMPLEMENTED })
+  }
+  cluster.network.serve(
+    'b',
+    cluster
+      .get('b')
+      .peers!.methods.map(method =>
+        method.path.startsWith('/myelin.Activity/') ? questionMethod(method.path, unknown) : method
+      )
+  )
+  handler(cluster.get('b').commands, { clientId: 'handles' })
+  connectProcessor(cluster.get('b'), 'processes')
+  connect('b', 'only sends')
+  cluster.clock.advance(DEFAULT_PEER_OPTIONS.loadDelayMs)
+  cluster.network.settle()
+  cluster.network.serve('c', [])
+  t.match(await get('a', '/v1/components/clients'), {
+    body: {
+      length: 3,
+      0: { name: 'handles' },
+      1: { name: 'processes' },
+      2: { name: /unnamed/, componentName: 'shop' }
+    },
+    headers: { 'myelin-older-nodes': /^b$/, 'myelin-silent-nodes': /^c$/ }
+  })
+  t.same((await get('a', '/v1/commands/queues')).body, [], 'what is not known is not zero')
+})
