@@ -1,21 +1,18 @@
 export { AccessAdministration, type SaveApplication, type SaveUser } from './access-administration.js'
 export { type AccessChange, changeAccess, withoutContext } from './access-change.js'
-export { AccessControl, type AccessControlOptions, type RefusalReason } from './access-control.js'
+export type { RefusalReason } from './access-control.js'
+export { AccessControl, type AccessControlOptions } from './access-control.js'
 export {
   type AccessState,
   type ApplicationRecord,
-  NOBODY,
-  type UserRecord
+  NOBODY
 } from './access-records.js'
 export { hashToken, keptOf, newToken } from './access-token.js'
 export { type AuthenticationRequest, Authenticator, type Principal } from './authenticator.js'
 export {
   formatGrants,
-  type Grant,
-  type Grants,
   joinGrants,
-  parseGrants,
-  seesContext
+  parseGrants
 } from './grants.js'
 export { networkOf } from './network-of.js'
 export { keepLastAdministrator, refuseOwnAccount } from './own-account.js'

@@ -17,7 +17,8 @@ export type {
   StartRequest,
   Surroundings
 } from './verb.js'
-export { ADMIN_COMMANDS, type AdminCommand, type AdminOption, COMMON_OPTIONS } from './verbs/admin/index.js'
+/** @public Read by scripts/generators/command-line.mjs, where knip does not see it. */
+export { ADMIN_COMMANDS, COMMON_OPTIONS } from './verbs/admin/commands.js'
 
 const VERBS: readonly Verb[] = [start, config, admin]
 

@@ -11,9 +11,9 @@ export {
 } from './driver/errors.js'
 export type { GroupStatus, PeerStatus } from './driver/group/status.js'
 export type { MemberChange } from './driver/members/membership-plan.js'
-export type { ObservedGroup } from './driver/messages/observed-groups.js'
+
 export { ConsensusMetrics } from './driver/metrics.js'
-export type { ConsensusEvents, ConsensusOptions, Limits, Runtime } from './driver/options.js'
+export type { ConsensusOptions, Limits } from './driver/options.js'
 export type { Timing } from './driver/timing.js'
 export type * from './ports.js'
 export * from './wire/index.js'

@@ -1,11 +1,9 @@
-export {
-  CALL_LIMITS,
-  type CallChannelOptions,
-  type CallCounters,
-  type CallLimits,
-  type CallLink
+export type {
+  CallChannelOptions,
+  CallCounters,
+  CallLimits
 } from './calls/call-channel.js'
-export { type CallNodeOptions, callNode, NodeCallError } from './calls/call-node.js'
+export { callNode, NodeCallError } from './calls/call-node.js'
 export { InboundCalls, type InboundCallsOptions } from './calls/inbound-calls.js'
 export { OutboundCalls } from './calls/outbound-calls.js'
 export { RefusedCall } from './calls/refused-call.js'

@@ -1,4 +1,4 @@
-export { CheckpointChain, type CheckpointChainOptions, type StoredCheckpoint } from './checkpoint-chain.js'
+export { CheckpointChain, type CheckpointChainOptions } from './checkpoint-chain.js'
 export { FileSystem, type OpenFile } from './file-system.js'
 export { Journal, type JournalOptions } from './journal/journal.js'
 export { journalDirectory } from './journal-directory.js'
@@ -30,19 +30,15 @@ export { isDiskFull, NodeFileSystem } from './node-file-system.js'
 export { REPLACE_ADVICE } from './replace-advice.js'
 export type { EventCursor } from './segments/event-cursor.js'
 export {
-  EVENT_CRC_SEED,
   encodeEventFrames,
-  FRAME_HEADER_BYTES,
-  frameCount,
   iterateEvents
 } from './segments/event-frames.js'
 export {
   EventSegments,
-  type EventSegmentsOptions,
-  type EventSegmentsStats
+  type EventSegmentsOptions
 } from './segments/event-segments.js'
 export { findLaterTransactions, type LaterTransactions } from './segments/later-transactions.js'
-export { ReadCache, type ReadCacheOptions, type ReadCacheStats } from './segments/read-cache.js'
+export { ReadCache } from './segments/read-cache.js'
 export { RECORD_HEADER_BYTES } from './segments/record-header.js'
 export { parseSegmentFileName, segmentFileName } from './segments/segment.js'
 export { decodePart, encodePart, PART_BYTES, type SegmentPart } from './segments/segment-part.js'
@@ -51,9 +47,7 @@ export { sameSegment, verifySegment } from './segments/segment-summary.js'
 export type {
   EventRun,
   RecordLocation,
-  SealedSegment,
   SegmentCheckpoint,
   SegmentSummary,
-  TransactionRecord,
-  TransactionVisitor
+  TransactionRecord
 } from './segments/types.js'

@@ -28,8 +28,4 @@ export class EventHub implements Required<ConsensusEvents> {
   failed(group: number, error: Error): void {
     for (const listener of this.#listeners) listener.failed?.(group, error)
   }
-
-  checkpointNeeded(group: number): void {
-    for (const listener of this.#listeners) listener.checkpointNeeded?.(group)
-  }
 }

@@ -53,8 +53,6 @@ export interface ConsensusEvents {
   /** This node is no member of the group any more. */
   removed?(group: number): void
   failed?(group: number, error: Error): void
-  /** A peer needs a checkpoint that is newer than the existing ones. */
-  checkpointNeeded?(group: number): void
 }
 
 export interface ConsensusOptions {

@@ -55,10 +55,6 @@ export class SegmentIndex {
     return this.#timestampMaxMs
   }
 
-  get aggregateCount(): number {
-    return this.#runs.size
-  }
-
   get timePoints(): readonly TimePoint[] {
     return this.#timePoints
   }

@@ -1,5 +1,4 @@
 export type { LogStream } from './console-output.js'
 export { createLogger } from './create-logger.js'
-export { LEVELS, type Level, parseLevel } from './level.js'
-export type { LoggerLevel } from './level-table.js'
+
 export { LoggerControl } from './logger-control.js'

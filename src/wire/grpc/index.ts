@@ -9,11 +9,11 @@ export {
   type UnaryCall,
   type UnaryMethod
 } from './boundary.js'
-export { type CallStatus, ERROR_CODE_TRAILER, statusOf } from './call-status.js'
+export { ERROR_CODE_TRAILER, statusOf } from './call-status.js'
 export { ContextGate, type ContextUse, refusalOf, unknownContext } from './context-gate.js'
 export { type CallPlace, ContextPlaces } from './context-places.js'
 export { GrpcEndpoint } from './grpc-endpoint.js'
 export { messageBytesMax } from './message-limit.js'
-export { listMethod, type MethodOptions, unaryMethod } from './methods.js'
+export { listMethod, unaryMethod } from './methods.js'
 export { SharedBytes } from './shared-bytes.js'
 export { waitForLeaderMs } from './wait-for-leader.js'

@@ -9,7 +9,7 @@ const VALUE_TAGS = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
 /** Metadata as text, for comparing with the tags of clients; a value that has no text (bytes) is undefined. */
 export type MetaDataText = ReadonlyMap<string, string | undefined>
 
-const none: MetaDataText = new Map()
+const NO_META_DATA: MetaDataText = new Map()
 
 /** Reads the field with the tag `metaDataTag`, a `map<string, MetaDataValue>`. The last entry of a key counts. */
 export function scanMetaData(message: Buffer, metaDataTag: number): MetaDataText {
@@ -23,7 +23,7 @@ export function scanMetaData(message: Buffer, metaDataTag: number): MetaDataText
     found ??= new Map()
     addEntry(reader.message(), found)
   }
-  return found ?? none
+  return found ?? NO_META_DATA
 }
 
 /** An entry without a value is ignored, as in the generated decoder. */

@@ -28,10 +28,7 @@ export interface EventStoreHostOptions {
 export async function bootEventStore(options: EventStoreHostOptions): Promise<Host> {
   const { process } = options
   const { world } = process
-  const consensus = createConsensus({
-    ...options,
-    checkpointNeeded: () => void host.eventStore.checkpointer.run().catch(() => {})
-  })
+  const consensus = createConsensus(options)
   const host = new EventStoreHost(consensus, options)
   const restored = await host.eventStore.open()
   const positions = new Map([...restored].map(([group, { position }]) => [group, position as GroupPosition]))

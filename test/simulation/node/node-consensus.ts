@@ -8,11 +8,10 @@ export interface NodeConsensusOptions {
   readonly process: SimulatedProcess
   readonly clock: ProcessClock
   readonly log: LogStorage
-  readonly checkpointNeeded: (group: number) => void
 }
 
 /** The driver of the product on simulated ports. */
-export function createConsensus({ process, clock, log, checkpointNeeded }: NodeConsensusOptions): Consensus {
+export function createConsensus({ process, clock, log }: NodeConsensusOptions): Consensus {
   const { world, life } = process
   const { config, nodeConfig } = world
   return new Consensus({
@@ -31,8 +30,7 @@ export function createConsensus({ process, clock, log, checkpointNeeded }: NodeC
     events: {
       failed: (group, error) => {
         if (process.life === life) world.losses.groupFailed(process, group, error)
-      },
-      checkpointNeeded
+      }
     }
   })
 }

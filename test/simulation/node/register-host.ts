@@ -20,10 +20,7 @@ export interface RegisterHostOptions {
 export async function bootRegisters(options: RegisterHostOptions): Promise<Host> {
   const { process, device } = options
   const { world } = process
-  const consensus = createConsensus({
-    ...options,
-    checkpointNeeded: group => void machines.get(group)?.checkpoint()
-  })
+  const consensus = createConsensus(options)
   const { life } = process
   const machines = new Map<number, RegisterMachine>()
   const stored = new Map<number, GroupPosition>()

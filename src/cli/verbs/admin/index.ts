@@ -7,9 +7,6 @@ import { type AdminOption, GivenOptions } from './admin-command.js'
 import { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands.js'
 import { tlsOptions } from './tls-options.js'
 
-export type { AdminCommand, AdminOption } from './admin-command.js'
-export { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands.js'
-
 const FAILED = 1
 
 /** The commands of built-in plugins, and those of `axonserver-cli`. */

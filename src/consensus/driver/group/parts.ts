@@ -92,7 +92,6 @@ export function createParts(
     log,
     transfers,
     transport,
-    events,
     stateOnJoin,
     metrics,
     now

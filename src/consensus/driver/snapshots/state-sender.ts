@@ -2,7 +2,6 @@ import type { LogStorage } from '../../../storage/index.js'
 import { type Index, isMember, type MemberId, type Message, type SnapshotMeta } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine, StateSource, Transport } from '../../ports.js'
 import type { StateTransfers, TransferHeader } from '../../transfer/index.js'
-import type { EventHub } from '../event-hub.js'
 import type { Replica } from '../group/replica.js'
 import { memberById, storesLog } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
@@ -15,7 +14,6 @@ export interface StateSenderNeeds {
   readonly log: Pick<LogStorage, 'term' | 'dropPrefix'>
   readonly transfers: Pick<StateTransfers, 'send' | 'pinnedIndex' | 'notOffered'>
   readonly transport: Pick<Transport, 'openStream'> | undefined
-  readonly events: Pick<EventHub, 'checkpointNeeded'>
   readonly stateOnJoin: boolean
   readonly metrics: ConsensusMetrics
   readonly now: () => number
@@ -162,12 +160,10 @@ export class StateSender {
    * the state must contain the entry that added the peer.
    */
   #atLeastFor(peer: MemberId): Index {
-    const { replica, events } = this.needs
+    const { replica } = this.needs
     const { membership, index } = this.#newest
     const isThere = membership !== undefined && isMember(membership.conf, peer)
-    if (isThere) return index
-    events.checkpointNeeded(replica.group)
-    return replica.core.raft.confIndex
+    return isThere ? index : replica.core.raft.confIndex
   }
 
   #sent(peer: MemberId, isInstalled: boolean): void {
