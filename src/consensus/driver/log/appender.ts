@@ -111,6 +111,7 @@ export class Appender implements WritingGroup {
   }
 
   #writeEnded(): void {
+    if (this.#later.length === 0) return
     const rounds = this.#later
     this.#later = []
     for (const round of rounds) this.needs.applier.add(round)

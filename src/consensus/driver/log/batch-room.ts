@@ -17,6 +17,7 @@ export class BatchRoom {
 
   /** The next batch is empty: wakes the waiting groups. */
   opened(): void {
+    if (this.#empty.size === 0 && this.#served.size === 0) return
     for (const groups of [this.#empty, this.#served]) {
       for (const group of groups) group.wake()
       groups.clear()

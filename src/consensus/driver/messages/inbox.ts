@@ -66,6 +66,7 @@ export class Inbox {
 
   /** Gives the core one slice of the messages. True: some are left. */
   stepMessages(untilMs: number): boolean {
+    if (this.#messages.length === 0) return false
     const { limits, now } = this.needs
     let count = 0
     while (count < this.#messages.length && count < limits.sliceMessagesMax) {
