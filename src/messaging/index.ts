@@ -1,10 +1,7 @@
 export type { ClusterRows, MissingNodes } from './activity/cluster-activity.js'
 export type { HandledCount, ListedClient, ListedStream } from './activity/node-activity.js'
 export { Admission } from './admission.js'
-export {
-  ClientRegistry,
-  type ConnectedClient
-} from './clients/client-registry.js'
+export { ClientRegistry } from './clients/client-registry.js'
 export type { HandlerRegistration } from './clients/handler-registration.js'
 export { commandError } from './command/command-error.js'
 export { CommandHandlerStream } from './command/command-handler-stream.js'

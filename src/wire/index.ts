@@ -16,9 +16,9 @@ export { OPERATIONS, type Operation } from './access/operation.js'
 export { isRole, ROLES, type Role } from './access/role.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
 export { ConnectionLimit } from './connection-limit.js'
-export { Connections, type ConnectionsOptions } from './connections.js'
+export { Connections } from './connections.js'
 export { ERROR_CODES, type ErrorCode, isErrorCode } from './error-codes.js'
-export type { ErrorDescription } from './errors/error-description.js'
+
 export { affordableConnections, descriptorsMax } from './file-descriptors.js'
 export { GrpcStatus } from './grpc-status.js'
 export {
@@ -29,29 +29,21 @@ export {
   HttpRoutes
 } from './http/http-routes.js'
 export { MISSING_NODE_HEADERS } from './http/missing-nodes.js'
-export type {
-  BodyDescription,
-  ContentDescription,
-  JsonSchema,
-  ParameterDescription,
-  RouteDescription
-} from './http/route-description.js'
+export type { RouteDescription } from './http/route-description.js'
 export { type Intercept, type Interception, interceptionOf } from './intercept/interception.js'
 export { type InterceptedMessage, Interceptor } from './intercept/interceptor.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export {
   type CommandHead,
-  type CommandResponseHead,
   scanCommand,
   scanCommandMetaData,
   scanCommandResponse
 } from './scan/command-scan.js'
 export { embeddedMessage } from './scan/embedded-message.js'
-export { type Envelope, scanEnvelope } from './scan/envelope-scan.js'
+export { scanEnvelope } from './scan/envelope-scan.js'
 export {
   checkEvents,
   type EventHead,
-  type EventPayloadType,
   EventScanner,
   scanEvent,
   scanEventPayloadType,
@@ -59,8 +51,6 @@ export {
 } from './scan/event-scan.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'
 export {
-  type QueryResponseHead,
-  type SubscriptionQueryResponseHead,
   type SubscriptionQueryResponseKind,
   scanQueryResponse,
   scanSubscriptionQueryResponse
@@ -68,9 +58,7 @@ export {
 export { type QueryRequestHead, scanQueryMetaData, scanQueryRequest } from './scan/query-scan.js'
 export {
   eventWithToken,
-  type InstructionId,
   markSnapshot,
-  type QueryInstructionChanges,
   withProcessingInstructions,
   withTimestamp,
   wrapMessage
