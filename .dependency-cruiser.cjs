@@ -39,6 +39,11 @@ module.exports = {
       ['cluster', 'cli', ...middle, 'peers', 'storage'],
       'who may do what is decided without disks and sockets'
     ),
+    mayNot(
+      'search',
+      [...upper, ...middle, 'peers', 'storage'],
+      'the query language is given events, and reads none'
+    ),
     mayNot('cluster', ['cli'], 'the cluster does not know its command line'),
     {
       name: 'src-not-plugins',

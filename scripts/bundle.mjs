@@ -26,6 +26,8 @@ async function bundle() {
     'src/main',
     // Node loads this file by its URL, so it must stay a file of its own.
     'src/kernel/loader/own-package-hooks',
+    // Searches run this program in processes of their own.
+    'plugins/search/evaluator-main',
     ...plugins.map(({ name }) => `plugins/${name}/index`)
   ]
   rmSync(target, { recursive: true, force: true })

@@ -6,6 +6,7 @@ import {
   keepFilesPrivate,
   listenForStop,
   PidFile,
+  printPieces,
   runCommandLine,
   type StartRequest,
   type StopRequest,
@@ -25,6 +26,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   process.exitCode = await runCommandLine(argv, {
     version,
     print,
+    printPieces: pieces => printPieces(pieces, process.stdout),
     printError,
     startServer,
     checkServer,

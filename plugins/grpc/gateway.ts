@@ -8,11 +8,21 @@ import {
   withDeadline
 } from '../../src/kernel/index.js'
 import type { Forwarding } from '../../src/peers/index.js'
-import type { ContextGate, GrpcEndpoint, GrpcMethod, GrpcService } from '../../src/wire/grpc/index.js'
-import type { AccessGate } from '../../src/wire/index.js'
+import {
+  type ContextGate,
+  type GrpcEndpoint,
+  type GrpcMethod,
+  type GrpcService,
+  type LocalCaller,
+  type LocalCalls,
+  refusalOf
+} from '../../src/wire/grpc/index.js'
+import { type AccessGate, ServerError } from '../../src/wire/index.js'
 import { grpcMetrics } from './grpc-metrics.js'
 import { GrpcServer, type GrpcServerOptions } from './grpc-server.js'
 import { HealthService } from './health-service.js'
+import { LocalExchange } from './local-exchange.js'
+import { withNamedContext } from './named-context.js'
 import { ReflectionService } from './reflection-service.js'
 
 export interface GatewayOptions extends Omit<GrpcServerOptions, 'services' | 'gate' | 'access'> {
@@ -33,9 +43,10 @@ export interface GatewayParts {
 const CLOSING_MS = 500
 
 /** The gRPC port of a node: the services of all plugins, health and reflection. */
-export class Gateway implements GrpcEndpoint, MetricsSource {
+export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
   #server: GrpcServer | undefined
   #services: readonly GrpcService[] = []
+  #gate: ContextGate | undefined
   #health: HealthService | undefined
   #forwarding: Forwarding | undefined
 
@@ -54,16 +65,44 @@ export class Gateway implements GrpcEndpoint, MetricsSource {
     const { access, gate, forwarding } = parts
     for (const { methods } of services) methods.forEach(refuseUndeclared)
     const placed = forwarding === undefined ? services : services.map(service => forwarding.apply(service))
-    const server = new GrpcServer({ ...this.options, services: placed, gate, access })
+    const named = placed.map(({ methods }) => ({
+      methods: methods.map(method => withNamedContext(method, gate))
+    }))
+    const server = new GrpcServer({ ...this.options, services: named, gate, access })
     await server.start()
     this.#server = server
     this.#services = services
+    this.#gate = gate
     this.#health = health
     this.#forwarding = forwarding
     health.setServing(true)
     log.info(
       `Axon Server Gateway started on port: ${server.port} - ${this.options.tls === undefined ? 'no SSL' : 'SSL enabled'}`
     )
+  }
+
+  call(path: string, requests: readonly Buffer[], caller: LocalCaller): AsyncIterable<Buffer> {
+    const method = this.#server?.methods.paths.get(path)?.method
+    if (method === undefined)
+      throw new ServerError(
+        'AXONIQ-1500',
+        `This node does not serve ${path}. Add its plugin to myelin.plugins`
+      )
+    const { rights, context } = caller
+    if (!rights.may(method.anyContext ? undefined : context, method.operation))
+      throw new ServerError(
+        'AXONIQ-1001',
+        `${rights.identity.name} needs the right ${method.operation} in context ${context}`
+      )
+    const { messageBytesMax } = this.options
+    if (requests.some(({ length }) => length > messageBytesMax))
+      throw new ServerError(
+        'AXONIQ-2001',
+        `A message may have at most ${messageBytesMax} bytes (axoniq.axonserver.max-message-size)`
+      )
+    const refusal = refusalOf(method, context, this.#gate)
+    if (refusal !== undefined) throw refusal
+    return new LocalExchange(method, caller).run(requests)
   }
 
   async stop(): Promise<void> {

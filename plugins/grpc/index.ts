@@ -13,6 +13,7 @@ import {
   ContextPlaces,
   GrpcEndpoint,
   GrpcService,
+  LocalCalls,
   messageBytesMax,
   waitForLeaderMs
 } from '../../src/wire/grpc/index.js'
@@ -42,7 +43,7 @@ export default definePlugin({
   // The services run the interceptors, whose plugins must have started before the first call.
   collects: [Interceptor, GrpcService, HealthCheck],
   extends: [MetricsSource],
-  provides: [GatewayToken, GrpcEndpoint],
+  provides: [GatewayToken, GrpcEndpoint, LocalCalls],
   // Above the maximum of `myelin.grpc.drain-timeout`, so that the drain timeout takes effect first.
   stopDeadlineMs: 10 * 60_000,
   register: ({ services, settings }) => {
@@ -56,6 +57,7 @@ export default definePlugin({
       })
     })
     services.bind(GrpcEndpoint, bound => bound.get(GatewayToken))
+    services.bind(LocalCalls, bound => bound.get(GatewayToken))
     services.add(MetricsSource, bound => bound.get(GatewayToken))
   },
   start: async ({ services, settings, log }) => {

@@ -18,6 +18,7 @@ export interface CheckResult {
 export interface Surroundings {
   readonly version: string
   print(text: string): void
+  printPieces(pieces: AsyncIterable<string>): Promise<void>
   printError(text: string): void
   /** Runs the server until it is stopped, and gives the exit code. */
   startServer(request: StartRequest): Promise<number>

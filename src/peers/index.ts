@@ -7,6 +7,7 @@ export { callNode, NodeCallError } from './calls/call-node.js'
 export { InboundCalls, type InboundCallsOptions } from './calls/inbound-calls.js'
 export { OutboundCalls } from './calls/outbound-calls.js'
 export { RefusedCall } from './calls/refused-call.js'
+export { EndingStream } from './forwarding/ending-stream.js'
 export { Forwarding, type ForwardingOptions } from './forwarding/forwarding.js'
 export * from './frames/index.js'
 export {

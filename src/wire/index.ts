@@ -29,7 +29,12 @@ export {
   HttpRoutes
 } from './http/http-routes.js'
 export { MISSING_NODE_HEADERS } from './http/missing-nodes.js'
-export type { RouteDescription } from './http/route-description.js'
+export type {
+  ContentDescription,
+  JsonSchema,
+  ParameterDescription,
+  RouteDescription
+} from './http/route-description.js'
 export { type Intercept, type Interception, interceptionOf } from './intercept/interception.js'
 export { type InterceptedMessage, Interceptor } from './intercept/interceptor.js'
 export { MalformedMessageError } from './malformed-message-error.js'
@@ -63,5 +68,12 @@ export {
   withTimestamp,
   wrapMessage
 } from './scan/splice.js'
+export {
+  encodeTypedList,
+  encodeTypedMap,
+  readTypedList,
+  readTypedMap,
+  type TypedValue
+} from './scan/typed-values.js'
 export { ServerError } from './server-error.js'
 export { type PortTls, Tls, type TlsPort, tlsDemand, tlsOfPort } from './tls.js'

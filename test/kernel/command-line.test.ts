@@ -26,6 +26,7 @@ async function run(...argv: string[]): Promise<Outcome> {
     print: text => {
       outcome.printed += text
     },
+    printPieces: () => Promise.reject(new Error('no verb of these tests prints pieces')),
     printError: text => {
       outcome.complaint += text
     },

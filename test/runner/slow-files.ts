@@ -22,6 +22,7 @@ export const SLOW_FILES = [
   'test/plugins/tls/files.test.ts',
   'test/plugins/tls/nodes.test.ts',
   'test/plugins/tls/renewal.test.ts',
+  'test/search/two-nodes.test.ts',
   'test/simulation/simulation.test.ts',
   'test/storage/journal/crash.test.ts',
   'test/storage/journal/raft-traffic-damage.test.ts',

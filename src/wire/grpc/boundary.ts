@@ -79,6 +79,8 @@ export interface UnaryMethod extends MethodBase {
 /** Server-streaming calls get their request as the first and only message, followed by `onHalfClose`. */
 export interface StreamMethod extends MethodBase {
   readonly kind: 'clientStream' | 'serverStream' | 'bidiStream'
+  /** For methods whose first message may name the context. Unless empty, it replaces that of the headers, also for the rights. */
+  contextOf?(first: Buffer): string
   /** For methods whose first message decides the place. Takes precedence over `place`. */
   placeOf?(first: Buffer): CallPlace
   /** For client streams: the error if the stream is too large. Also asked by a node that collects the stream for another node. */

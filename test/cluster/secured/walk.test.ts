@@ -62,7 +62,7 @@ t.test('only open methods and routes work without access rights', { timeout: 120
     t.ok(rpcs.length > 40, `${rpcs.length} methods`)
     const open = new Set(['/grpc.health.v1.Health/Check', '/grpc.health.v1.Health/Watch'])
     /** Methods that the protocol describes, but this version does not serve. */
-    const absent = /\/(QueryEvents|GetConnectedApplicationsByContext)$/
+    const absent = /\/GetConnectedApplicationsByContext$/
     const forEverybodyKnown =
       /PlatformService|ServerReflection|ContextAdminService\/(GetContexts?|SubscribeContextUpdates)$/
     for (const { path } of rpcs) {

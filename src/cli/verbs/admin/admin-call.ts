@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { lookupHost } from '../../../kernel/index.js'
+import { type ServerEvent, serverEvents } from './server-events.js'
 import { type ClientTls, describeTlsError } from './tls-options.js'
 
 export interface AdminCallOptions {
@@ -14,9 +15,17 @@ export interface AdminCallOptions {
   readonly listMsMax?: number
 }
 
+interface Content {
+  readonly headers?: Record<string, string>
+  readonly body?: Buffer
+}
+
 const LIST_MS_MAX = 10_000
 /** A server refuses a change earlier than this if it waits too long for other nodes. */
 const CHANGE_MS_MAX = 120_000
+const EVENT_STREAM = 'text/event-stream'
+/** A server writes a comment into a quiet stream every 15 s. */
+const SILENCE_MS_MAX = 60_000
 const NO_TOKEN = "Give a token with -t, or run the command in the node's directory, on its machine"
 
 /** The server has answered with an error. Also used for failures that must have an HTTP status as their exit code. */
@@ -51,6 +60,22 @@ export class AdminCall {
     return JSON.parse(await this.#get(path)) as T
   }
 
+  /** Gets server-sent events, for as long as the server sends them. */
+  async *stream(path: string): AsyncGenerator<ServerEvent> {
+    const response = await this.#open('GET', path, {
+      headers: { Accept: `${EVENT_STREAM}, application/json` }
+    })
+    response.setTimeout(SILENCE_MS_MAX, () => response.destroy())
+    try {
+      yield* serverEvents(response.setEncoding('utf8'))
+    } catch (cause) {
+      throw new Error(
+        `the answer of ${this.options.server} broke off: see its log, or ask another node with -S`,
+        { cause }
+      )
+    }
+  }
+
   /** Requests a change, and resolves with the message of the server. */
   async change(method: 'POST' | 'PATCH' | 'DELETE', path: string, body?: unknown): Promise<string> {
     const headers = { 'Content-Type': 'application/json' }
@@ -75,11 +100,11 @@ export class AdminCall {
     return this.#send('GET', path, { headers: { Accept: 'application/json' } })
   }
 
-  async #send(
-    method: string,
-    path: string,
-    { headers = {}, body }: { headers?: Record<string, string>; body?: Buffer }
-  ): Promise<string> {
+  async #send(method: string, path: string, content: Content): Promise<string> {
+    return textOf(await this.#open(method, path, content))
+  }
+
+  async #open(method: string, path: string, { headers = {}, body }: Content): Promise<IncomingMessage> {
     const url = new URL(this.options.server.replace(/\/+$/, '') + path)
     const { token, tls, listMsMax = LIST_MS_MAX } = this.options
     const response = await request(url, body, method === 'GET' ? listMsMax : CHANGE_MS_MAX, {
@@ -92,9 +117,9 @@ export class AdminCall {
       },
       ...(url.protocol === 'https:' && tls)
     })
-    const text = await textOf(response)
     const { statusCode: status = 0, statusMessage: reason } = response
-    if (status >= 200 && status < 300) return text
+    if (status >= 200 && status < 300) return response
+    const text = await textOf(response)
     const advice = status === 401 && token === undefined ? `. ${NO_TOKEN}` : ''
     throw new AnswerError(`HTTP/1.1 ${status} ${reason} - ${messageOf(text)}${advice}`, status, url.href)
   }
@@ -116,6 +141,10 @@ async function request(
           : 'The change may still happen: list the contexts or nodes to see it'
       sent.destroy(new Error(`${url.origin} has not answered within ${timeoutMs / 1000} s. ${advice}`))
     }, timeoutMs)
+    sent.once(
+      'response',
+      ({ headers }) => headers['content-type']?.startsWith(EVENT_STREAM) && clearTimeout(timer)
+    )
     sent.once('close', () => clearTimeout(timer))
     sent.once('error', error => reject(new Error(describe(error, url))))
     sent.end(body)

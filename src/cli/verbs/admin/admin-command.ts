@@ -2,7 +2,14 @@ import type { NamedCommand } from '../../cli-command.js'
 
 /** A command for a running server. Name, options, output and exit codes are those of `axonserver-cli`. */
 export interface AdminCommand extends NamedCommand {
-  readonly group: 'Cluster' | 'Context' | 'Replication group' | 'Applications' | 'Users' | 'Metrics'
+  readonly group:
+    | 'Cluster'
+    | 'Context'
+    | 'Replication group'
+    | 'Events'
+    | 'Applications'
+    | 'Users'
+    | 'Metrics'
   readonly options: readonly AdminOption[]
   /** A working command line, without `myelin` at the beginning. */
   readonly example: string

@@ -10,6 +10,7 @@ import { deleteNodeFromContext } from './delete-node-from-context.js'
 import { deleteNodeFromReplicationGroup } from './delete-node-from-replication-group.js'
 import { deleteReplicationGroup } from './delete-replication-group.js'
 import { deleteUser } from './delete-user.js'
+import { events } from './events.js'
 import { initCluster } from './init-cluster.js'
 import { metrics } from './metrics.js'
 import { registerApplication } from './register-application.js'
@@ -43,6 +44,7 @@ export const ADMIN_COMMANDS: readonly AdminCommand[] = [
   addNodeToReplicationGroup,
   deleteNodeFromReplicationGroup,
   transferLeadership,
+  events,
   registerApplication,
   applications,
   deleteApplication,

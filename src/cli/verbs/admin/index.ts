@@ -58,7 +58,8 @@ export function addCommand(
       const text = await command.run(given, await callFor(given), text =>
         surroundings.printError(`${text}\n`)
       )
-      if (text) surroundings.print(text)
+      if (typeof text === 'object') await surroundings.printPieces(text)
+      else if (text) surroundings.print(text)
     } catch (error) {
       const { message } = error as Error
       const isAnswer = error instanceof AnswerError

@@ -27,6 +27,7 @@ const PRESENT = Buffer.alloc(0)
 export class SnapshotStore {
   /** Cache: whether an aggregate has any snapshot; oldest entry first. */
   readonly #known = new Map<string, boolean>()
+  readonly #watchers = new Set<(aggregateId: string, sequenceNumber: number) => void>()
 
   constructor(
     private readonly options: {
@@ -52,6 +53,20 @@ export class SnapshotStore {
     state.put(this.#presenceBucket(), Buffer.from(aggregateId, 'utf8'), PRESENT)
     this.stored++
     this.#remember(aggregateId, true)
+    for (const watcher of this.#watchers) watcher(aggregateId, sequenceNumber)
+  }
+
+  /** Reports each new snapshot until the returned function is called. `watcher` runs while an entry is applied, and must not throw. */
+  watch(watcher: (aggregateId: string, sequenceNumber: number) => void): () => void {
+    this.#watchers.add(watcher)
+    return () => this.#watchers.delete(watcher)
+  }
+
+  /** The ids of aggregates that have snapshots, in the order of their bytes, from the first one or from the one behind `after`. */
+  async aggregates(after: string | undefined, limit: number): Promise<string[]> {
+    const range = after === undefined ? { limit } : { gte: Buffer.from(`${after}\0`), limit }
+    const items = await this.options.state.range(this.#presenceBucket(), range)
+    return items.map(({ suffix }) => suffix.toString())
   }
 
   /** The snapshot with the highest sequence number of at most `to`. */

@@ -4,7 +4,6 @@ const INDEX_FORMATS = ['JUMP_SKIP_INDEX', 'BLOOM_FILTER_INDEX']
 const RETRIED = {
   accepted: 'Aggregates are read from the local disk, where a retry would give the same result.'
 }
-const SEARCHED = { accepted: 'Searches in the event store are not available.' }
 const LED = {
   accepted:
     'Requests that need a leader wait for one, see axoniq.axonserver.replication.wait-for-leader-timeout.'
@@ -12,11 +11,8 @@ const LED = {
 
 export const EVENT_STORE_PROPERTIES = group('Event store', 'axoniq.axonserver', [
   dataSize('.event.segment-size', '256MB', 'Size of a new event segment.', { min: 1, max: 2_147_483_647 }),
-  int('.query.limit', 200, 'Rows that a search returns when its query has no limit.', {
-    min: 0,
-    ...SEARCHED
-  }),
-  duration('.query.timeout', 300_000, 'How long a search may run.', SEARCHED),
+  int('.query.limit', 200, 'Rows that a search returns when its query has no limit.', { min: 0 }),
+  duration('.query.timeout', 300_000, 'How long a search may run.', { min: 1, max: 2_147_483_647 }),
   duration('.new-permits-timeout', 120_000, 'An event stream that has no permits for this long is closed.'),
   duration('.event-processor-permits-check', 2000, 'How often streams without permits are looked for.', {
     accepted: 'Each stream has a timer of its own.'

@@ -66,7 +66,9 @@ export const DEFAULT_PLUGINS: readonly string[] = [
   'raft',
   'rocksdb',
   'eventstore',
+  'search',
   'messaging',
+  'rest-messages',
   'cluster',
   'access-control',
   'rest'
@@ -128,6 +130,28 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
     '.event.take-over-unknown',
     false,
     'When neither the state store nor the journal knows the events in the directory of a context, the context takes them over (docs/recovery.md).'
+  ),
+  int('.search.concurrent-max', 8, 'Searches that a node runs at once, each in a process of its own.', {
+    min: 0
+  }),
+  dataSize('.search.memory-max', '256MB', 'Largest heap of the process of a search.', {
+    min: 32 * 1024 * 1024
+  }),
+  int('.search.rows-max', 100_000, 'Most groups of a search, and the highest limit that a query may name.', {
+    min: 1
+  }),
+  int(
+    '.search.waiting-rows-max',
+    10_000,
+    'A search pauses when more rows wait for its caller, and fails if the caller takes none.',
+    { min: 1 }
+  ),
+  dataSize('.search.row-size-max', '2MB', 'The longest texts of a larger row are cut.', { min: 1024 }),
+  duration(
+    '.search.step-timeout',
+    10_000,
+    'A search fails if it needs longer for 64 KB of events, or for one larger event.',
+    { min: 1, max: 2_147_483_647 }
   ),
   dataSize(
     '.event.unwritten-bytes-max',

@@ -1,0 +1,122 @@
+import type {
+  GrpcMethod,
+  LocalCaller,
+  StreamCall,
+  StreamListener,
+  UnaryCall
+} from '../../src/wire/grpc/index.js'
+import type { CallRights } from '../../src/wire/index.js'
+
+const UNSENT_BYTES_MAX = 64 * 1024
+
+/** One call from inside the node, as its service sees it. */
+export class LocalExchange implements StreamCall, UnaryCall {
+  readonly path: string
+  readonly context: string
+  readonly rights: CallRights
+  readonly peer: string
+  readonly metadata = { get: () => undefined }
+  cancelled = false
+  unsentBytes = 0
+  readonly #unsent: Buffer[] = []
+  #listener: Pick<StreamListener, 'onCancel' | 'onDrain'> | undefined
+  #failure: { readonly error: unknown } | undefined
+  #isOver = false
+  #isFull = false
+  #wake = () => {}
+
+  constructor(
+    private readonly method: GrpcMethod,
+    private readonly caller: LocalCaller
+  ) {
+    this.path = method.path
+    this.context = caller.context
+    this.rights = caller.rights
+    this.peer = caller.from
+  }
+
+  /** See `LocalCalls.call`. */
+  async *run(requests: readonly Buffer[]): AsyncGenerator<Buffer> {
+    const { signal } = this.caller
+    if (signal.aborted) return
+    signal.addEventListener('abort', this.#cancel)
+    try {
+      this.#send(requests)
+      while (!signal.aborted) {
+        const answer = this.#unsent.shift()
+        if (answer !== undefined) {
+          this.unsentBytes -= answer.length
+          yield answer
+        } else if (this.#failure !== undefined) throw this.#failure.error
+        else if (this.#isOver) return
+        else await this.#nextAnswer()
+      }
+    } finally {
+      signal.removeEventListener('abort', this.#cancel)
+      this.#cancel()
+    }
+  }
+
+  write(message: Buffer): boolean {
+    if (this.#isOver) return false
+    this.#unsent.push(message)
+    this.unsentBytes += message.length
+    this.#isFull ||= this.unsentBytes >= UNSENT_BYTES_MAX
+    this.#wake()
+    return !this.#isFull
+  }
+
+  reply(message: Buffer): void {
+    this.write(message)
+    this.end()
+  }
+
+  end(): void {
+    this.#isOver = true
+    this.#wake()
+  }
+
+  fail(error: unknown): void {
+    if (!this.#isOver) this.#failure = { error }
+    this.end()
+  }
+
+  onCancel(listener: () => void): void {
+    this.#listener = { onCancel: listener }
+  }
+
+  /** All requests are in memory already, so there is nothing to hold back. */
+  pause(): void {}
+
+  resume(): void {}
+
+  #send(requests: readonly Buffer[]): void {
+    const { method } = this
+    if (method.kind === 'unary') {
+      method.handle(requests[0] ?? Buffer.alloc(0), this)
+      return
+    }
+    const listener = method.open(this)
+    this.#listener = listener
+    for (const request of requests) if (!this.#isOver) listener.onMessage(request)
+    if (!this.#isOver && method.kind !== 'bidiStream') listener.onHalfClose()
+  }
+
+  async #nextAnswer(): Promise<void> {
+    if (!this.#isFull)
+      return new Promise(resolve => {
+        this.#wake = resolve
+      })
+    // Other work gets a turn, also if the service always has more and the caller never waits.
+    await new Promise(setImmediate)
+    this.#isFull = false
+    if (!this.#isOver) this.#listener?.onDrain?.()
+  }
+
+  readonly #cancel = (): void => {
+    if (this.#isOver) return
+    this.cancelled = true
+    this.end()
+    this.#listener?.onCancel()
+  }
+}

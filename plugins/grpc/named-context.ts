@@ -1,0 +1,71 @@
+import { EndingStream } from '../../src/peers/index.js'
+import {
+  type ContextGate,
+  type GrpcMethod,
+  refusalOf,
+  type StreamCall,
+  type StreamListener,
+  type StreamMethod
+} from '../../src/wire/grpc/index.js'
+
+/** A method with `contextOf` is checked, forwarded and opened only when its first message has named the context. */
+export function withNamedContext(method: GrpcMethod, gate: ContextGate | undefined): GrpcMethod {
+  if (method.kind === 'unary' || method.contextOf === undefined) return method
+  return { ...method, anyContext: true, open: call => new NamedContextStream(method, call, gate) }
+}
+
+class NamedContextStream implements StreamListener {
+  #target: StreamListener | undefined
+  #letGo = () => {}
+
+  constructor(
+    private readonly method: StreamMethod,
+    private readonly call: StreamCall,
+    private readonly gate: ContextGate | undefined
+  ) {}
+
+  onMessage(message: Buffer): void {
+    this.#target ??= this.#open(this.method.contextOf?.(message) || this.call.context)
+    this.#target.onMessage(message)
+  }
+
+  onHalfClose(): void {
+    if (this.#target === undefined) this.call.end()
+    else this.#target.onHalfClose()
+  }
+
+  onCancel(): void {
+    this.#letGo()
+    this.#target?.onCancel()
+  }
+
+  onDrain(): void {
+    this.#target?.onDrain?.()
+  }
+
+  #open(context: string): StreamListener {
+    const { call, method } = this
+    call.rights.check(context)
+    const refusal = refusalOf(method, context, this.gate)
+    if (refusal !== undefined) throw refusal
+    this.#letGo = call.rights.hold(context, error => {
+      call.fail(error)
+      this.onCancel()
+    })
+    return method.open(new CallInContext(call, context, this.#letGo))
+  }
+}
+
+class CallInContext extends EndingStream {
+  constructor(
+    call: StreamCall,
+    private readonly named: string,
+    onEnded: () => void
+  ) {
+    super(call, onEnded)
+  }
+
+  override get context(): string {
+    return this.named
+  }
+}

@@ -1,0 +1,45 @@
+import { type Clock, IS_LATE, withDeadline } from '../../src/kernel/index.js'
+import { statusOf } from '../../src/wire/grpc/index.js'
+import type { HttpAnswer } from '../../src/wire/index.js'
+
+/** Comments make the headers go out, and then keep proxies from closing a quiet stream. */
+const QUIET_MS = { first: 1000, later: 15_000 }
+
+/** An answer of server-sent events. An error decides the status while nothing is sent; later it becomes the event `error`. */
+export function eventStream(events: AsyncGenerator<string>, clock: Clock): HttpAnswer {
+  return {
+    type: 'text/event-stream',
+    headers: { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' },
+    body: keptAlive(events, clock)
+  }
+}
+
+export function serverEvent(data: string, name?: string): string {
+  return `${name === undefined ? '' : `event:${name}\n`}data:${data.replace(/\r\n?|\n/g, '\ndata:')}\n\n`
+}
+
+export function errorEvent(error: unknown): string {
+  return serverEvent(statusOf(error).description, 'error')
+}
+
+async function* keptAlive(events: AsyncGenerator<string>, clock: Clock): AsyncGenerator<string> {
+  let hasBegun = false
+  let next: Promise<IteratorResult<string>> | undefined
+  try {
+    for (; ; hasBegun = true) {
+      const deadlineMs = hasBegun ? QUIET_MS.later : QUIET_MS.first
+      const result = await withDeadline({ clock, deadlineMs }, () => (next ??= events.next()))
+      if (result === IS_LATE) yield ':\n\n'
+      else if (result.done) return
+      else {
+        next = undefined
+        yield result.value
+      }
+    }
+  } catch (error) {
+    if (!hasBegun) throw error
+    yield errorEvent(error)
+  } finally {
+    await events.return(undefined)
+  }
+}

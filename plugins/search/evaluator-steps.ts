@@ -1,0 +1,32 @@
+import type { Scope, SearchOptions } from '../../src/search/index.js'
+import type { ErrorCode } from '../../src/wire/index.js'
+
+/** What waits in an evaluator to be sent. */
+export interface Backlog {
+  readonly rows: number
+  readonly textLength: number
+}
+
+/** What the node asks of an evaluator, one step at a time. */
+export interface Steps {
+  /** Forgets the search before. */
+  start(options: SearchOptions): { readonly columns: readonly string[]; readonly scope: Scope }
+  /** `bytes` holds events with consecutive tokens, one after the other. */
+  add(events: {
+    readonly firstToken: number
+    readonly bytes: Buffer
+    readonly lengths: readonly number[]
+  }): Backlog
+  /** Each message is an encoded `QueryEventsResponse`. */
+  take(countMax: number): Backlog & { readonly messages: readonly Buffer[] }
+}
+
+export interface StepRequest {
+  readonly step: keyof Steps
+  readonly input: unknown
+  readonly timeoutMs: number
+}
+
+export type StepAnswer =
+  | { readonly result: unknown }
+  | { readonly code: ErrorCode; readonly message: string; readonly isInterrupted?: true }

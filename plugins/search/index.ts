@@ -1,0 +1,52 @@
+import { type EventStore, EventStoreToken } from '../../src/eventstore/index.js'
+import { Clock, definePlugin, MetricsSource, type Settings } from '../../src/kernel/index.js'
+import { QueryEventsRequest } from '../../src/wire/generated/event.js'
+import { GrpcService, messageBytesMax } from '../../src/wire/grpc/index.js'
+import { decodeMessage } from '../../src/wire/index.js'
+import { SearchCall } from './search-call.js'
+import { Searches, SearchesToken, type SearchLimits } from './searches.js'
+
+/** Searches in events and snapshots: EventStore.QueryEvents. */
+export default definePlugin({
+  name: 'search',
+  version: '1.0.0',
+  kernel: '^0.2.0',
+  provides: [SearchesToken],
+  requires: [EventStoreToken, Clock],
+  extends: [GrpcService, MetricsSource],
+  register: ({ services, settings }) => {
+    services.bind(SearchesToken, bound => new Searches(limitsOf(settings), bound.get(Clock)))
+    services.add(GrpcService, bound => searchService(bound.get(EventStoreToken), bound.get(SearchesToken)))
+    services.add(MetricsSource, bound => bound.get(SearchesToken))
+  }
+})
+
+function searchService(eventStore: EventStore, searches: Searches): GrpcService {
+  return {
+    methods: [
+      {
+        path: '/io.axoniq.axonserver.grpc.event.EventStore/QueryEvents',
+        operation: 'SEARCH_EVENTS',
+        kind: 'bidiStream',
+        place: 'store',
+        placeOf: first => (decodeMessage(QueryEventsRequest, first).forceReadFromLeader ? 'leader' : 'store'),
+        contextOf: first => decodeMessage(QueryEventsRequest, first).contextName,
+        open: call => new SearchCall(call, eventStore.get(call.context), searches)
+      }
+    ],
+    drain: () => searches.stop()
+  }
+}
+
+function limitsOf(settings: Settings): SearchLimits {
+  return {
+    defaultLimit: settings.number('axoniq.axonserver.query.limit'),
+    timeoutMs: settings.number('axoniq.axonserver.query.timeout'),
+    concurrentMax: settings.number('myelin.search.concurrent-max'),
+    waitingRowsMax: settings.number('myelin.search.waiting-rows-max'),
+    rowsMax: settings.number('myelin.search.rows-max'),
+    rowBytesMax: Math.min(settings.number('myelin.search.row-size-max'), messageBytesMax(settings)),
+    heapBytesMax: settings.number('myelin.search.memory-max'),
+    stepTimeoutMs: settings.number('myelin.search.step-timeout')
+  }
+}

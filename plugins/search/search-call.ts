@@ -1,0 +1,193 @@
+import type { ContextStore } from '../../src/eventstore/index.js'
+import type { Timer } from '../../src/kernel/index.js'
+import { QueryEventsRequest, QueryEventsResponse } from '../../src/wire/generated/event.js'
+import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import { decodeMessage, encodeMessage, ServerError } from '../../src/wire/index.js'
+import type { Evaluator } from './evaluator.js'
+import type { Backlog } from './evaluator-steps.js'
+import type { Searches } from './searches.js'
+import { type Batch, eventSource, type Source, snapshotSource } from './sources.js'
+
+const FLUSH_INTERVAL_MS = 100
+/** Few, so that other calls get their turn in between. */
+const ROWS_PER_STEP = 16
+const WAITING_TEXT_LENGTH_MAX = 16 * 1024 * 1024
+/** A search with too many waiting rows pauses, and fails if its caller takes none for this long. */
+const FULL_MS_MAX = 3000
+/** A search that has read more gets a lower priority. */
+const FOREGROUND_BYTES_MAX = 8 * 1024 * 1024
+
+/** EventStore.QueryEvents: passes events to an evaluator, and its rows to the caller as permits allow. */
+export class SearchCall implements StreamListener {
+  readonly #over = new AbortController()
+  #admitted: Evaluator | undefined
+  #deadline: Timer | undefined
+  #backlog: Backlog = { rows: 0, textLength: 0 }
+  #permits = 0
+  #isWritable = true
+  #readBytes = 0
+  #flushedAtMs = 0
+  #wake = () => {}
+
+  constructor(
+    private readonly call: StreamCall,
+    private readonly store: ContextStore,
+    private readonly searches: Searches
+  ) {}
+
+  get waitingRows(): number {
+    return this.#backlog.rows
+  }
+
+  onMessage(message: Buffer): void {
+    const request = decodeMessage(QueryEventsRequest, message)
+    this.#permits += Math.max(0, request.numberOfPermits)
+    this.#wake()
+    if (this.#admitted !== undefined) return
+    const { searches } = this
+    this.#admitted = searches.admit(this)
+    this.#deadline = searches.clock.after(searches.limits.timeoutMs, () => this.end())
+    this.#run(request).then(
+      () => this.end(),
+      (error: unknown) => this.#fail(error)
+    )
+  }
+
+  onDrain(): void {
+    this.#isWritable = true
+    this.#wake()
+  }
+
+  onHalfClose(): void {
+    this.end()
+  }
+
+  onCancel(): void {
+    this.#over.abort()
+    this.#deadline?.cancel()
+    this.searches.release(this)
+    this.#wake()
+  }
+
+  end(): void {
+    if (this.#over.signal.aborted) return
+    this.onCancel()
+    this.call.end()
+  }
+
+  #fail(error: unknown): void {
+    if (this.#over.signal.aborted) return
+    this.searches.counts.failed++
+    this.onCancel()
+    this.call.fail(error)
+  }
+
+  /** Throws once the call is over, because the evaluator may then serve another search. */
+  get #evaluator(): Evaluator {
+    this.#over.signal.throwIfAborted()
+    return this.#admitted!
+  }
+
+  async #run({ query, liveEvents, querySnapshots }: QueryEventsRequest): Promise<void> {
+    const { store } = this
+    const { limits, clock } = this.searches
+    const { columns, scope } = await this.#evaluator.ask('start', {
+      ...limits,
+      query,
+      nowMs: clock.now(),
+      hasTags: false
+    })
+    this.#send({ $case: 'columns', value: { column: [...columns] } })
+    this.#flushedAtMs = clock.monotonicMs()
+    await this.#read(querySnapshots ? snapshotSource(store, scope) : eventSource(store, scope), liveEvents)
+    await this.#sendAll()
+  }
+
+  async #read(source: Source, isLive: boolean): Promise<void> {
+    let isComplete = false
+    for await (const piece of source) {
+      if (piece !== 'caughtUp') await this.#add(piece)
+      else if (isComplete) {
+        await this.#flush()
+        await this.#wait()
+      } else {
+        await this.#sendAll()
+        while (this.#permits === 0) await this.#wait()
+        this.#permits--
+        this.#send({ $case: 'filesCompleted', value: { success: true } })
+        if (!isLive) return
+        isComplete = true
+      }
+    }
+  }
+
+  async #add({ firstToken, events }: Batch): Promise<void> {
+    const { clock, counts, limits } = this.searches
+    const bytes = Buffer.concat(events)
+    counts.events += events.length
+    this.#readBytes += bytes.length
+    if (this.#readBytes > FOREGROUND_BYTES_MAX) this.#evaluator.moveToBackground()
+    this.#backlog = await this.#evaluator.ask('add', {
+      firstToken,
+      bytes,
+      lengths: events.map(({ length }) => length)
+    })
+    if (clock.monotonicMs() - this.#flushedAtMs >= FLUSH_INTERVAL_MS) await this.#flush()
+    while (this.waitingRows > limits.waitingRowsMax || this.#backlog.textLength > WAITING_TEXT_LENGTH_MAX) {
+      const endMs = clock.monotonicMs() + FULL_MS_MAX
+      while (!this.#canSend && clock.monotonicMs() < endMs) await this.#wait()
+      if (!this.#canSend)
+        throw new ServerError(
+          'AXONIQ-2002',
+          `${this.waitingRows} rows wait, and the caller takes none. Read faster, or lower the limit of the query (myelin.search.waiting-rows-max)`
+        )
+      await this.#flush()
+    }
+  }
+
+  get #canSend(): boolean {
+    return this.#permits > 0 && this.#isWritable
+  }
+
+  async #sendAll(): Promise<void> {
+    while (this.waitingRows > 0) await (this.#canSend ? this.#flush() : this.#wait())
+  }
+
+  async #flush(): Promise<void> {
+    const { clock, counts } = this.searches
+    while (this.waitingRows > 0 && this.#canSend) {
+      const { messages, ...backlog } = await this.#evaluator.ask(
+        'take',
+        Math.min(this.#permits, ROWS_PER_STEP)
+      )
+      this.#backlog = backlog
+      this.#permits -= messages.length
+      counts.rows += messages.length
+      for (const message of messages) {
+        counts.largestRowBytes = Math.max(counts.largestRowBytes, message.length)
+        this.#write(message)
+      }
+    }
+    this.#flushedAtMs = clock.monotonicMs()
+  }
+
+  #send(data: QueryEventsResponse['data']): void {
+    this.#write(encodeMessage(QueryEventsResponse, { data }))
+  }
+
+  #write(message: Buffer): void {
+    this.#over.signal.throwIfAborted()
+    if (!this.call.write(message)) this.#isWritable = false
+  }
+
+  /** Waits for the caller, at most until the next flush is due. Throws if the call is over. */
+  async #wait(): Promise<void> {
+    const timer = this.searches.clock.after(FLUSH_INTERVAL_MS, () => this.#wake())
+    await new Promise<void>(resolve => {
+      this.#wake = resolve
+    })
+    timer.cancel()
+    if (this.store.streamsEnded.aborted) this.end()
+    this.#over.signal.throwIfAborted()
+  }
+}

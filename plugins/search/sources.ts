@@ -1,0 +1,129 @@
+import type { ContextStore } from '../../src/eventstore/index.js'
+import type { Scope } from '../../src/search/index.js'
+import { ServerError, scanEvent } from '../../src/wire/index.js'
+
+export interface Batch {
+  readonly firstToken: number
+  readonly events: readonly Buffer[]
+}
+
+/**
+ * What a search reads. The first `caughtUp` follows all that was stored when the search began, and each later one what has come since.
+ * It ends when nothing more can match.
+ */
+export type Source = AsyncGenerator<Batch | 'caughtUp'>
+
+/** Small, because the thread that orders reads and copies them. */
+const BATCH = { events: 256, bytes: 64 * 1024 }
+const SNAPSHOTS_PER_READ = 4
+const AGGREGATES_PER_READ = 256
+const NEW_SNAPSHOTS_MAX = 10_000
+
+export function eventSource(store: ContextStore, scope: Scope): Source {
+  return scope.aggregateId === undefined ? byToken(store, scope) : ofAggregate(store, scope.aggregateId)
+}
+
+async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newest }: Scope): Source {
+  const head = await store.currentLastToken()
+  let next = Math.max(
+    fromToken,
+    store.firstToken(),
+    newest === undefined ? 0 : head + 1 - newest,
+    sinceMs === undefined ? 0 : await store.tokenAt(sinceMs)
+  )
+  do {
+    const last = Math.min(toToken, store.lastToken())
+    const batches = store.readPieces(async function* ({ segments }) {
+      const cursor = segments.cursor(next)
+      while (cursor.token <= last) {
+        const run = await cursor.next(Math.min(BATCH.events, last + 1 - cursor.token), BATCH.bytes)
+        if (run.events.length === 0) return
+        yield run
+      }
+    })
+    for await (const batch of batches) {
+      next = batch.firstToken + batch.events.length
+      yield batch
+    }
+    yield 'caughtUp'
+  } while (next <= toToken)
+}
+
+async function* ofAggregate(store: ContextStore, aggregateId: string): Source {
+  for (let next = 0; ; ) {
+    const seenToken = store.lastToken()
+    const request = { aggregateId, initialSequence: next, maxSequence: 0, allowSnapshots: false }
+    for await (const events of store.parts.aggregates.events(request)) {
+      yield* batchesOf(events, next)
+      next += events.length
+    }
+    do yield 'caughtUp'
+    while (store.lastToken() === seenToken)
+  }
+}
+
+/** Snapshots have no tokens, so they are numbered as they are read. */
+export async function* snapshotSource(store: ContextStore, { aggregateId }: Scope): Source {
+  await store.caughtUp()
+  const watched = store.state.parts.snapshots.stored
+  const added = new Map<string, { id: string; sequence: number }>()
+  const unwatch = watched.watch((id, sequence) => {
+    if ((aggregateId ?? id) === id && added.size <= NEW_SNAPSHOTS_MAX)
+      added.set(`${sequence} ${id}`, { id, sequence })
+  })
+  let count = 0
+  try {
+    for await (const id of aggregateId === undefined ? aggregatesWithSnapshots(store) : [aggregateId]) {
+      for await (const snapshots of snapshotsOf(store, id, { from: 0, to: Number.MAX_SAFE_INTEGER })) {
+        for (const snapshot of snapshots) added.delete(`${scanEvent(snapshot).sequenceNumber} ${id}`)
+        yield* batchesOf(snapshots, count)
+        count += snapshots.length
+      }
+    }
+    do {
+      yield 'caughtUp'
+      if (added.size > NEW_SNAPSHOTS_MAX)
+        throw new ServerError(
+          'AXONIQ-2002',
+          'Snapshots are stored faster than the search reads them. Search one aggregate, or not live'
+        )
+      const news = [...added.values()]
+      added.clear()
+      for (const { id, sequence } of news)
+        for await (const events of snapshotsOf(store, id, { from: sequence, to: sequence }))
+          yield { firstToken: count++, events }
+    } while (watched === store.state.parts.snapshots.stored)
+  } finally {
+    unwatch()
+  }
+}
+
+async function* aggregatesWithSnapshots(store: ContextStore): AsyncGenerator<string> {
+  let ids: string[] = []
+  do {
+    const after = ids.at(-1)
+    ids = await store.read(state => state.parts.snapshots.stored.aggregates(after, AGGREGATES_PER_READ))
+    yield* ids
+  } while (ids.length === AGGREGATES_PER_READ)
+}
+
+async function* snapshotsOf(
+  store: ContextStore,
+  id: string,
+  { from, to }: { from: number; to: number }
+): AsyncGenerator<Buffer[]> {
+  for (;;) {
+    const range = { from, to, limit: SNAPSHOTS_PER_READ }
+    const found = await store.read(state => state.parts.snapshots.stored.range(id, range))
+    yield found.map(({ event }) => event)
+    if (found.length < range.limit) return
+    to = found.at(-1)!.sequenceNumber - 1
+  }
+}
+
+function* batchesOf(events: readonly Buffer[], firstToken: number): Generator<Batch> {
+  for (let start = 0, end = 0; start < events.length; start = end) {
+    for (let bytes = 0; end < events.length && bytes < BATCH.bytes; end++) bytes += events[end]!.length
+    yield { firstToken: firstToken + start, events: events.slice(start, end) }
+  }
+}

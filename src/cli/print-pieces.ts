@@ -1,0 +1,14 @@
+import type { Writable } from 'node:stream'
+
+/** Writes as fast as the output is read. Ends quietly when its reader has gone, as in `myelin events -f | head`. */
+export async function printPieces(pieces: AsyncIterable<string>, output: Writable): Promise<void> {
+  // The callback of `write` gets the error too.
+  output.on('error', () => {})
+  for await (const piece of pieces) {
+    const error = await new Promise<NodeJS.ErrnoException | null | undefined>(done =>
+      output.write(piece, done)
+    )
+    if (error?.code === 'EPIPE') return
+    if (error) throw error
+  }
+}

@@ -1,0 +1,40 @@
+import { add, average, type Numeric } from '../values/numbers.js'
+import { compare, numberOf, type Value } from '../values/value.js'
+
+/** Takes the next value, and gives the result for all values so far. */
+export type Total = (value: Value) => Value
+
+/** The functions over many rows. Each entry starts a new total. */
+export const AGGREGATES: ReadonlyMap<string, () => Total> = new Map([
+  ['count', counted],
+  ['min', () => extreme(-1)],
+  ['max', () => extreme(1)],
+  ['sum', () => summed(sum => sum)],
+  ['avg', () => summed(average)]
+])
+
+function counted(): Total {
+  let count = 0
+  return value => (value === null || value === false ? count : ++count)
+}
+
+function extreme(direction: number): Total {
+  let best: Value = null
+  return value => {
+    if (value !== null && (best === null || direction * compare(value, best) > 0)) best = value
+    return best
+  }
+}
+
+function summed(result: (sum: Numeric, count: number) => Value): Total {
+  let sum: Numeric = 0
+  let count = 0
+  return value => {
+    const number = numberOf(value)
+    if (number !== undefined) {
+      sum = add(sum, number)
+      count++
+    }
+    return count === 0 ? null : result(sum, count)
+  }
+}

@@ -1,0 +1,117 @@
+import type { Call, Term } from '../syntax/parser.js'
+import { QueryError } from '../syntax/query-error.js'
+import { isTrue, keyOf, textOf, type Value } from '../values/value.js'
+import { AGGREGATES, type Total } from './aggregates.js'
+import { type Cells, EVENT_COLUMNS } from './event-columns.js'
+import { FUNCTIONS, type QueryFunction } from './functions.js'
+
+/** `totals` is where aggregate functions keep their state: pass the same list, empty at first, for all rows of a group. */
+export type Evaluate = (cells: Cells, totals: Total[]) => Value
+
+/** Turns terms into closures. No text of a query ever runs as code. Both steps throw a `QueryError`. */
+export class Compiler {
+  #totals = 0
+
+  /** `columns` are those of the rows that will be evaluated. */
+  constructor(private readonly columns: readonly string[]) {}
+
+  compile(term: Term): Evaluate {
+    if (term.kind === 'literal') return () => term.value
+    if (term.kind === 'column') return this.#column(term.name, term.at)
+    const args = term.args.map(arg => this.compile(arg))
+    if (term.name === 'and') return (cells, totals) => args.every(arg => isTrue(arg(cells, totals)))
+    if (term.name === 'or') return (cells, totals) => args.some(arg => isTrue(arg(cells, totals)))
+    if (term.name === 'metadata') {
+      const metaData = this.#column('metaData', term.at)
+      return (cells, totals) =>
+        entryOf(
+          metaData(cells, totals),
+          args.map(arg => textOf(arg(cells, totals)))
+        )
+    }
+    const startTotal = AGGREGATES.get(term.name)
+    if (startTotal !== undefined) return this.#aggregate(term, startTotal, args[0])
+    const apply = functionOf(term)
+    return (cells, totals) => {
+      const values = args.map(arg => arg(cells, totals))
+      return atPlace(term, () => apply(...values))
+    }
+  }
+
+  #column(name: string, at: number): Evaluate {
+    const { columns } = this
+    if (columns.includes(name)) return cells => cells(name)
+    const [first, ...keys] = name.split('.') as [string, ...string[]]
+    if (columns === EVENT_COLUMNS && first !== 'metaData')
+      throw new QueryError(
+        at,
+        `expected a text in quotes or one of the columns ${columns.join(', ')}, but found ${name}`
+      )
+    return columns.includes(first) ? cells => entryOf(cells(first), keys) : () => null
+  }
+
+  #aggregate(call: Call, start: () => Total, input: Evaluate = () => true): Evaluate {
+    checkArity(call, [call.name === 'count' ? 0 : 1, 1])
+    const slot = this.#totals++
+    return (cells, totals) => {
+      totals[slot] ??= start()
+      return totals[slot](input(cells, totals))
+    }
+  }
+}
+
+/** The name of the column that a term makes. */
+export function aliasOf(term: Term): string {
+  if (term.alias !== undefined) return term.alias
+  if (term.kind === 'literal') return typeof term.value === 'string' ? term.value : 'value'
+  if (term.kind === 'column') return term.name
+  if (term.name === 'metadata') return ['metaData', ...term.args.map(aliasOf)].join('.')
+  return term.name === 'and' || term.name === 'or' ? 'value' : (FUNCTIONS.get(term.name)?.alias ?? term.name)
+}
+
+export function checkArity({ at, name, args }: Call, [least, most]: QueryFunction['arity']): void {
+  if (args.length >= least && args.length <= most) return
+  const [bound, count] = args.length < least ? ['least', least] : ['most', most]
+  throw new QueryError(
+    at,
+    `expected at ${bound} ${count} argument${count === 1 ? '' : 's'} for ${name}, but found ${args.length}`
+  )
+}
+
+function functionOf(call: Call): (...values: Value[]) => Value {
+  const found = FUNCTIONS.get(call.name)
+  if (found === undefined) {
+    const names = [...FUNCTIONS.keys(), ...AGGREGATES.keys(), 'metadata']
+      .filter(name => /\w/.test(name))
+      .sort()
+    throw new QueryError(call.at, `expected one of the functions ${names.join(', ')}, but found ${call.name}`)
+  }
+  checkArity(call, found.arity)
+  if ('apply' in found) return found.apply
+  const literals = call.args.slice(1).flatMap(arg => (arg.kind === 'literal' ? [textOf(arg.value)] : []))
+  if (literals.length === call.args.length - 1) {
+    const prepared = atPlace(call, () => found.prepare(...literals))
+    return subject => prepared(subject)
+  }
+  let last: { key: string; prepared: (subject: Value) => Value } | undefined
+  return (subject, ...options) => {
+    const key = keyOf(options)
+    if (last?.key !== key) last = { key, prepared: found.prepare(...options.map(textOf)) }
+    return last.prepared(subject)
+  }
+}
+
+function atPlace<T>({ at, name }: Call, work: () => T): T {
+  try {
+    return work()
+  } catch (error) {
+    throw new QueryError(at, `${name} failed: ${(error as Error).message.slice(0, 400)}`)
+  }
+}
+
+/** A key may have dots in it, and a map further maps. */
+function entryOf(value: Value, keys: readonly string[]): Value {
+  if (keys.length === 0) return value
+  if (!(value instanceof Map)) return null
+  return value.get(keys.join('.')) ?? entryOf(value.get(keys[0]!) ?? null, keys.slice(1))
+}

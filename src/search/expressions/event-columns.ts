@@ -1,0 +1,37 @@
+import type { TypedValue } from '../../wire/index.js'
+import { numeric, parseNumber } from '../values/numbers.js'
+import type { Value } from '../values/value.js'
+import type { EventContent } from './event-content.js'
+
+/** The value of each column of a row, by name. */
+export type Cells = (column: string) => Value
+
+const DATE_MS_MAX = 8.64e15
+
+const READERS: Readonly<Record<string, (content: EventContent, token: number) => Value>> = {
+  token: (_, token) => token,
+  eventIdentifier: ({ event }) => event.messageIdentifier,
+  aggregateIdentifier: ({ event }) => event.aggregateIdentifier,
+  aggregateSequenceNumber: ({ event }) => event.aggregateSequenceNumber,
+  aggregateType: ({ event }) => event.aggregateType,
+  payloadType: ({ event }) => event.payload?.type ?? '',
+  payloadRevision: ({ event }) => event.payload?.revision ?? '',
+  payloadData: ({ event }) => event.payload?.data.toString() ?? '',
+  timestamp: ({ event: { timestamp } }) =>
+    Math.abs(timestamp) > DATE_MS_MAX ? timestamp : new Date(timestamp),
+  metaData: content => new Map([...content.metaData()].map(([key, value]) => [key, fromTyped(value)])),
+  tags: ({ tags }) => [...tags]
+}
+
+/** In the order in which they are shown. */
+export const EVENT_COLUMNS: readonly string[] = Object.keys(READERS)
+
+export function eventCells(content: EventContent, token: number): Cells {
+  return column => READERS[column]!(content, token)
+}
+
+function fromTyped(value: TypedValue): Value {
+  if (typeof value === 'bigint') return numeric(value)
+  if (typeof value !== 'number') return value
+  return parseNumber(Number.isInteger(value) ? value.toFixed(1) : String(value)) ?? String(value)
+}

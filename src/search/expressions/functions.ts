@@ -1,0 +1,119 @@
+import { RE2JS } from 're2js'
+import { add, divide, modulo, multiply, type Numeric, subtract } from '../values/numbers.js'
+import { compare, isTrue, requireNumber, textOf, type Value, wholeNumber } from '../values/value.js'
+import { dateFormat } from './date-format.js'
+import { jsonPath } from './json-path.js'
+import { xmlPath } from './xml-path.js'
+
+/** A function or operator. The caller adds the place in the query to the errors that it throws. */
+export type QueryFunction = {
+  readonly arity: readonly [least: number, most: number]
+  /** Name of its column; the function's name, unless given. */
+  readonly alias?: string
+} & (
+  | { apply(...args: Value[]): Value }
+  /** For a function whose arguments after the first are costly to read, such as a pattern. */
+  | { prepare(...options: string[]): (subject: Value) => Value }
+)
+
+const plus = arithmetic('plus', add)
+const minus = arithmetic('subtract', subtract)
+
+/** All functions that depend on nothing but their arguments. */
+export const FUNCTIONS: ReadonlyMap<string, QueryFunction> = new Map(
+  Object.entries<QueryFunction>({
+    '=': comparison('eq', order => order === 0),
+    '!=': comparison('neq', order => order !== 0),
+    '<>': comparison('neq', order => order !== 0),
+    '<': comparison('lt', order => order < 0),
+    '<=': comparison('lteq', order => order <= 0),
+    '>': comparison('gt', order => order > 0),
+    '>=': comparison('gteq', order => order >= 0),
+    '+': {
+      ...plus,
+      arity: [1, 2],
+      apply: (a, b) => (typeof a === 'string' ? a + textOf(b ?? '') : plus.apply(a, b === undefined ? 0 : b))
+    },
+    '-': {
+      ...minus,
+      arity: [1, 2],
+      apply: (a, b) => (b === undefined ? minus.apply(0, a) : minus.apply(a, b))
+    },
+    '*': arithmetic('multiply', multiply),
+    '/': arithmetic('divide', divide),
+    '%': arithmetic('modulo', modulo),
+    not: { arity: [1, 1], alias: 'value', apply: value => !isTrue(value) },
+    list: { arity: [0, Number.POSITIVE_INFINITY], alias: 'value', apply: (...items) => items },
+    in: { arity: [2, 2], apply: (value, list) => itemsOf(list).some(item => compare(value, item) === 0) },
+    contains: { arity: [2, 2], apply: contains },
+    match: { arity: [2, 2], prepare: matcher },
+    jsonpath: { arity: [2, 2], prepare: path => ofText(jsonPath(path)) },
+    xpath: { arity: [2, 3], prepare: (path, type) => ofText(xmlPath(path, type)) },
+    upper: { arity: [1, 1], apply: ofText(text => text.toUpperCase()) },
+    lower: { arity: [1, 1], apply: ofText(text => text.toLowerCase()) },
+    length: { arity: [1, 1], apply: ofText(text => text.length) },
+    substring: { arity: [2, 3], apply: ofText((text, from, to) => text.slice(from, to)) },
+    left: { arity: [2, 2], apply: ofText((text, count) => text.slice(0, count)) },
+    right: { arity: [2, 2], apply: ofText((text, count) => text.substring(text.length - count)) },
+    concat: {
+      arity: [2, 2],
+      apply: (list, delimiter) => (list === null ? null : itemsOf(list).map(textOf).join(textOf(delimiter)))
+    },
+    formatdate: { arity: [1, 3], prepare: ofTime },
+    year: datePart('yyyy'),
+    month: datePart('MM'),
+    week: datePart('w'),
+    day: datePart('d'),
+    hour: datePart('HH'),
+    minute: datePart('mm')
+  })
+)
+
+function comparison(alias: string, holds: (order: number) => boolean): QueryFunction {
+  return { arity: [2, 2], alias, apply: (a, b) => holds(compare(a, b)) }
+}
+
+function arithmetic(alias: string, operate: (a: Numeric, b: Numeric) => Numeric) {
+  const apply = (a: Value, b: Value) =>
+    a === null || b === null ? null : operate(requireNumber(a), requireNumber(b))
+  return { arity: [2, 2] as const, alias, apply }
+}
+
+function itemsOf(value: Value): Value[] {
+  return Array.isArray(value) ? value : [value]
+}
+
+function contains(whole: Value, part: Value): boolean {
+  if (whole === null || part === null) return false
+  return (Array.isArray(whole) ? whole.map(textOf) : textOf(whole)).includes(textOf(part))
+}
+
+function matcher(pattern: string): (subject: Value) => boolean {
+  try {
+    const compiled = RE2JS.compile(pattern)
+    return subject => subject !== null && compiled.matches(textOf(subject))
+  } catch (cause) {
+    const advice =
+      'Patterns must run in linear time: write it without back references, lookaround and possessive quantifiers'
+    throw new Error(`${(cause as Error).message}. ${advice}`, { cause })
+  }
+}
+
+function ofText(operate: (text: string, ...positions: number[]) => Value) {
+  return (subject: Value, ...positions: Value[]) =>
+    subject === null || positions.includes(null)
+      ? null
+      : operate(textOf(subject), ...positions.map(position => Math.max(0, wholeNumber(position))))
+}
+
+function ofTime(pattern?: string, zone?: string): (subject: Value) => Value {
+  const format = dateFormat(pattern, zone)
+  return subject => {
+    const epochMs = subject === null ? Number.NaN : new Date(wholeNumber(subject)).getTime()
+    return Number.isNaN(epochMs) ? null : format(epochMs)
+  }
+}
+
+function datePart(pattern: string): QueryFunction {
+  return { arity: [1, 2], prepare: zone => ofTime(pattern, zone) }
+}

@@ -1,0 +1,58 @@
+import { type JsonValue, query } from 'jsonpath-rfc9535'
+import { isSafeNumber, LosslessNumber, parse } from 'lossless-json'
+import { parseNumber } from '../values/numbers.js'
+import type { Value } from '../values/value.js'
+
+/** `.name`, `[0]`, `['name']` or `["name"]` */
+const STEP = /\.([\p{L}\p{N}_@$-]+)|\[(-?\d+)\]|\['([^'\\]*)'\]|\["([^"\\]*)"\]/guy
+const QUOTED = /'(\\.|[^'\\])*'|"(\\.|[^"\\])*"/g
+
+/** A path of names and indexes gives one value, any other path of RFC 9535 a list. A text that is no JSON gives null. */
+export function jsonPath(text: string): (document: string) => Value {
+  const path = text.startsWith('$') ? text : `$.${text}`
+  if (path.slice(1).replace(STEP, '') === '') {
+    const steps = [...path.slice(1).matchAll(STEP)].map(
+      ([, name, index, single, double]) => name ?? single ?? double ?? Number(index)
+    )
+    return document => fromJson(steps.reduce(child, read(document, exactNumber)))
+  }
+  if (/(match|search)\s*\(|=~/.test(path.replace(QUOTED, '')))
+    throw new Error(
+      'a pattern inside a JSONPath may not run in linear time. Write match(jsonpath(…), pattern)'
+    )
+  // Throws now if the path is wrong.
+  query(null, path)
+  return document => {
+    const json = read(document, comparableNumber)
+    return json === undefined ? null : fromJson(query(json as JsonValue, path))
+  }
+}
+
+const exactNumber = (text: string) => new LosslessNumber(text)
+/** The filters of a path compare only plain numbers. */
+const comparableNumber = (text: string) => (isSafeNumber(text) ? Number(text) : exactNumber(text))
+
+function read(document: string, readNumber: (text: string) => unknown): unknown {
+  if (!/^\s*[[{"\dtf-]/.test(document)) return undefined
+  try {
+    return parse(document, null, { parseNumber: readNumber, onDuplicateKey: ({ newValue }) => newValue })
+  } catch {
+    // A context may hold payloads of several formats.
+    return undefined
+  }
+}
+
+function child(json: unknown, step: string | number): unknown {
+  if (Array.isArray(json)) return typeof step === 'number' ? json.at(step) : undefined
+  if (typeof json !== 'object' || json === null || json instanceof LosslessNumber) return undefined
+  return Object.getOwnPropertyDescriptor(json, step)?.value
+}
+
+function fromJson(json: unknown): Value {
+  if (json === undefined || json === null) return null
+  if (typeof json === 'string' || typeof json === 'boolean') return json
+  if (typeof json === 'number' || json instanceof LosslessNumber)
+    return parseNumber(String(json)) ?? String(json)
+  if (Array.isArray(json)) return json.map(fromJson)
+  return new Map(Object.entries(json).map(([key, item]) => [key, fromJson(item)]))
+}

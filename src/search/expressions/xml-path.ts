@@ -1,0 +1,53 @@
+import { createRequire } from 'node:module'
+import type { Document, Node } from '@xmldom/xmldom'
+import { parseNumber } from '../values/numbers.js'
+import type { Value } from '../values/value.js'
+
+/** What we use of `xpath`. Its own types would add those of a browser to the whole project. */
+interface ParsedPath {
+  select(on: Subject): Node[]
+  evaluateString(on: Subject): string
+  evaluateNumber(on: Subject): number
+}
+
+interface Subject {
+  readonly node: Document
+  readonly allowAnyNamespaceForNoPrefix: true
+}
+
+const require = createRequire(import.meta.url)
+
+const RESULTS = new Map<string, (path: ParsedPath, on: Subject) => Value>([
+  ['STRING', (path, on) => path.evaluateString(on)],
+  ['NUMBER', (path, on) => parseNumber(String(path.evaluateNumber(on))) ?? null],
+  ['NODE', (path, on) => path.select(on).slice(0, 1).map(nodeText)[0] ?? null],
+  ['NODESET', (path, on) => path.select(on).map(nodeText)]
+])
+
+/** XPath 1.0. A text that is no XML gives null. The parser loads nothing and expands no entities that a document declares. */
+export function xmlPath(text: string, type = 'STRING'): (document: string) => Value {
+  const result = RESULTS.get(type.toUpperCase())
+  if (result === undefined) throw new Error(`expected one of ${[...RESULTS.keys()].join(', ')} as the type`)
+  const path: ParsedPath = require('xpath').parse(text)
+  return document => {
+    const node = read(document)
+    return node === undefined ? null : result(path, { node, allowAnyNamespaceForNoPrefix: true })
+  }
+}
+
+function read(document: string): Document | undefined {
+  if (!/^\s*</.test(document)) return undefined
+  const { DOMParser, onErrorStopParsing }: typeof import('@xmldom/xmldom') = require('@xmldom/xmldom')
+  try {
+    return new DOMParser({ onError: onErrorStopParsing }).parseFromString(document.trimStart(), 'text/xml')
+  } catch {
+    // A context may hold payloads of several formats.
+    return undefined
+  }
+}
+
+/** An element that has other elements in it stays XML, so that another path can look into it. */
+function nodeText(node: Node): string {
+  const hasElements = Array.from(node.childNodes ?? []).some(({ nodeType }) => nodeType === node.ELEMENT_NODE)
+  return hasElements ? node.toString() : (node.nodeValue ?? node.textContent ?? '')
+}

@@ -1,0 +1,56 @@
+import { compare } from '../values/value.js'
+import type { Row, RowId, RowSink } from './row.js'
+
+/** Keeps the rows with the highest ids. */
+export class Limit implements RowSink {
+  /** Ascending from `#first`. Those before it have been dropped, and are cut off now and then. */
+  #ids: RowId[] = []
+  #first = 0
+  readonly #keys = new Set<RowId['key']>()
+
+  constructor(
+    private readonly count: number,
+    private readonly next: RowSink
+  ) {}
+
+  put(row: Row): void {
+    const { id } = row
+    if (!this.#keys.has(id.key)) {
+      const place = this.#placeOf(id)
+      if (this.#keys.size >= this.count && place === this.#first) return
+      this.#ids.splice(place, 0, id)
+      this.#keys.add(id.key)
+      if (this.#keys.size > this.count) this.#dropLowest()
+    }
+    this.next.put(row)
+  }
+
+  remove(id: RowId): void {
+    if (!this.#keys.delete(id.key)) return
+    this.#ids.splice(
+      this.#ids.findLastIndex(({ key }) => key === id.key),
+      1
+    )
+    this.next.remove(id)
+  }
+
+  #dropLowest(): void {
+    const lowest = this.#ids[this.#first++]!
+    this.#keys.delete(lowest.key)
+    this.next.remove(lowest)
+    if (this.#first < this.count) return
+    this.#ids = this.#ids.slice(this.#first)
+    this.#first = 0
+  }
+
+  #placeOf({ values }: RowId): number {
+    let low = this.#first
+    let high = this.#ids.length
+    // The search begins at the end, because events come in the order of their ids.
+    for (let probe = high - 1; low < high; probe = (low + high) >>> 1) {
+      if (compare(this.#ids[probe]!.values, values) < 0) low = probe + 1
+      else high = probe
+    }
+    return low
+  }
+}

@@ -1,0 +1,64 @@
+import { createHash } from 'node:crypto'
+import {
+  encodeTypedList,
+  encodeTypedMap,
+  ServerError,
+  type TypedValue,
+  wrapMessage
+} from '../../wire/index.js'
+import { Decimal } from '../values/numbers.js'
+import { textOf, type Value } from '../values/value.js'
+
+/** event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
+const FIELDS = { row: 2, id: 1, sort: 2, values: 3 }
+const KEY_LENGTH_MAX = 1024
+/** Room in a cut text for the note that says so. */
+const NOTE_BYTES = 48
+
+/** Without `cells`, it tells the caller to remove the row. */
+export interface RowChange {
+  readonly id: Value[]
+  readonly sort: Value[]
+  readonly cells: readonly (readonly [column: string, value: TypedValue])[]
+}
+
+/** An encoded `QueryEventsResponse` of at most `bytesMax`: the longest texts are cut. Throws AXONIQ-2002 if that is not enough. */
+export function rowMessage({ id, sort, cells }: RowChange, bytesMax: number): Buffer {
+  const keys = [encodeTypedList(FIELDS.id, keyValues(id)), encodeTypedList(FIELDS.sort, keyValues(sort))]
+  const values = new Map(cells)
+  const encode = () =>
+    wrapMessage(FIELDS.row, Buffer.concat([...keys, encodeTypedMap(FIELDS.values, values)]))
+  const whole = encode()
+  let excess = whole.length - bytesMax
+  if (excess <= 0) return whole
+  const texts = cells.map(([column, value]) => ({ column, text: Buffer.from(String(value)) }))
+  for (const { column, text } of texts.sort((a, b) => b.text.length - a.text.length)) {
+    const kept = Math.max(0, text.length - excess - NOTE_BYTES)
+    values.set(column, `${text.toString('utf8', 0, kept)}… (${text.length - kept} more bytes)`)
+    excess -= text.length - kept - NOTE_BYTES
+    if (excess <= 0) return encode()
+  }
+  throw new ServerError(
+    'AXONIQ-2002',
+    `A row has more than ${bytesMax} bytes. Select fewer columns, or raise myelin.search.row-size-max`
+  )
+}
+
+export function typedValue(value: Value): TypedValue {
+  if (value === null || typeof value === 'boolean') return value
+  if (typeof value === 'number') return BigInt(value)
+  if (!(value instanceof Decimal)) return textOf(value)
+  return value.scale === 0 && BigInt.asIntN(64, value.units) === value.units ? value.units : Number(value)
+}
+
+/** The protocol leaves nulls out. A long text ends with its hash, so that it stays unique. */
+function keyValues(values: Value[]): TypedValue[] {
+  return values
+    .filter(value => value !== null)
+    .map(typedValue)
+    .map(value =>
+      typeof value === 'string' && value.length > KEY_LENGTH_MAX
+        ? value.slice(0, KEY_LENGTH_MAX) + createHash('sha256').update(value).digest('hex')
+        : value
+    )
+}

@@ -1,0 +1,55 @@
+import type { Call, Query, Term } from '../syntax/parser.js'
+import { FILTERS } from './stages.js'
+
+/** The events that a query can match, so that the others need not be read. */
+export interface Scope {
+  fromToken: number
+  /** Inclusive; may be infinite. */
+  toToken: number
+  sinceMs: number | undefined
+  /** Only this aggregate is read. Its sequence numbers then stand in for tokens. */
+  aggregateId?: string
+  /** Only so many of the newest events are read. */
+  newest?: number
+}
+
+/** Looks at the conditions before the first stage that changes or counts rows. */
+export function scopeOf({ stages, sinceMs }: Query, defaultLimit: number): Scope {
+  const all: Scope = { fromToken: 0, toToken: Number.POSITIVE_INFINITY, sinceMs }
+  const newest = stages.length === 0 ? defaultLimit : soleLimit(stages)
+  if (typeof newest === 'number' && sinceMs === undefined) return { ...all, newest }
+  const scope = { ...all }
+  for (const stage of stages) {
+    if (stage.kind !== 'call' || !(FILTERS.has(stage.name) || stage.name === 'sortby')) break
+    const aggregateId = stage.name === '=' && comparedWith(stage, 'aggregateIdentifier')
+    if (typeof aggregateId === 'string' && aggregateId !== '') return { ...all, aggregateId }
+    narrow(scope, stage)
+  }
+  return scope
+}
+
+function soleLimit([first, ...others]: readonly Term[]): unknown {
+  const count =
+    others.length === 0 && first?.kind === 'call' && first.name === 'limit' ? first.args[0] : undefined
+  return count?.kind === 'literal' ? count.value : undefined
+}
+
+function narrow(scope: Scope, condition: Term): void {
+  if (condition.kind !== 'call') return
+  const { name, args } = condition
+  if (name === 'and') for (const arg of args) narrow(scope, arg)
+  const isLowerBound = ['=', '>=', '>'].includes(name)
+  const timeMs = comparedWith(condition, 'timestamp')
+  if (isLowerBound && typeof timeMs === 'number') scope.sinceMs = Math.max(scope.sinceMs ?? timeMs, timeMs)
+  const token = comparedWith(condition, 'token')
+  if (typeof token !== 'number') return
+  if (isLowerBound) scope.fromToken = Math.max(scope.fromToken, name === '>' ? token + 1 : token)
+  if (['=', '<=', '<'].includes(name))
+    scope.toToken = Math.min(scope.toToken, name === '<' ? token - 1 : token)
+}
+
+function comparedWith({ args: [left, right] }: Call, column: string): unknown {
+  return left?.kind === 'column' && left.name === column && right?.kind === 'literal'
+    ? right.value
+    : undefined
+}

@@ -1,0 +1,152 @@
+import { ServerError } from '../../wire/index.js'
+import { AGGREGATES, type Total } from '../expressions/aggregates.js'
+import { aliasOf, Compiler, checkArity } from '../expressions/compiler.js'
+import type { Cells } from '../expressions/event-columns.js'
+import type { Call, Term } from '../syntax/parser.js'
+import { QueryError } from '../syntax/query-error.js'
+import { isTrue, keyOf, type Value } from '../values/value.js'
+import { Limit } from './limit.js'
+import type { RowId, RowSink } from './row.js'
+
+/** What stands between two `|`. */
+export interface Stage {
+  /** Of the rows that it passes on. */
+  readonly columns: readonly string[]
+  connect(next: RowSink): RowSink
+}
+
+export const FILTERS: ReadonlySet<string> = new Set(
+  '= != <> < <= > >= in contains match and or not'.split(' ')
+)
+const PROJECTIONS = new Set('substring formatdate year month week day hour minute'.split(' '))
+const ONE_OR_MORE = [1, Number.POSITIVE_INFINITY] as const
+const BARE_LIMIT = 1000
+
+/** `columns` are those of the stage before. `rowsMax` bounds the groups and the limit. */
+export function compileStage(term: Term, columns: readonly string[], rowsMax: number): Stage {
+  if (term.kind === 'call') {
+    const { name, args } = term
+    if (['select', 'sortby', 'groupby'].includes(name)) checkArity(term, ONE_OR_MORE)
+    if (FILTERS.has(name)) return filter(term, columns)
+    if (PROJECTIONS.has(name)) return select([term], columns)
+    if (AGGREGATES.has(name)) return group({ keys: [], values: [term] }, columns, rowsMax)
+    if (name === 'select') return select(args, columns)
+    if (name === 'sortby') return sortBy(args, columns)
+    if (name === 'limit') return limit(countOf(term, rowsMax), columns)
+    if (name === 'groupby') {
+      const [key, ...values] = args as [Term, ...Term[]]
+      const keys = key.kind === 'call' && key.name === 'list' && key.args.length > 0 ? key.args : [key]
+      return group({ keys, values }, columns, rowsMax)
+    }
+  }
+  const stages = ['select', 'groupby', 'sortby', 'limit', ...AGGREGATES.keys(), 'last'].join(', ')
+  const found = term.kind === 'literal' ? 'a value' : term.name
+  throw new QueryError(
+    term.at,
+    `expected a condition (${[...FILTERS].join(' ')}) or one of ${stages}, but found ${found}`
+  )
+}
+
+export function limit(count: number, columns: readonly string[]): Stage {
+  return { columns, connect: next => new Limit(count, next) }
+}
+
+function countOf(call: Call, rowsMax: number): number {
+  checkArity(call, [0, 1])
+  const [count] = call.args
+  if (count === undefined) return BARE_LIMIT
+  if (count.kind === 'literal' && typeof count.value === 'number' && count.value <= rowsMax)
+    return count.value
+  throw new QueryError(count.at, `expected a whole number from 0 to ${rowsMax} (myelin.search.rows-max)`)
+}
+
+function filter(condition: Term, columns: readonly string[]): Stage {
+  const evaluate = new Compiler(columns).compile(condition)
+  const totals: Total[] = []
+  return {
+    columns,
+    connect: next => ({
+      // The row of a group may have passed before. Sinks ignore the removal of a row that they do not have.
+      put: row => (isTrue(evaluate(row.cells, totals)) ? next.put(row) : next.remove(row.id)),
+      remove: id => next.remove(id)
+    })
+  }
+}
+
+function select(terms: readonly Term[], before: readonly string[]): Stage {
+  const evaluate = compileAll(terms, before)
+  const columns = columnsOf(terms)
+  return {
+    columns,
+    connect: next => ({
+      put: row => next.put({ ...row, cells: cellsOf(columns, evaluate(row.cells)) }),
+      remove: id => next.remove(id)
+    })
+  }
+}
+
+function sortBy(terms: readonly Term[], columns: readonly string[]): Stage {
+  const evaluate = compileAll(terms, columns)
+  return {
+    columns,
+    connect: next => ({
+      put: row => next.put({ ...row, sort: evaluate(row.cells) }),
+      remove: id => next.remove(id)
+    })
+  }
+}
+
+/** Without keys all rows form one group, whose id is the name of its column. */
+function group(
+  { keys, values }: Record<'keys' | 'values', readonly Term[]>,
+  before: readonly string[],
+  groupsMax: number
+): Stage {
+  const keysOf = compileAll(keys, before)
+  const valuesOf = compileAll(values, before)
+  const columns = columnsOf([...keys, ...values])
+  const groups = new Map<string, { id: RowId; totals: Total[] }>()
+  const groupOf = (keyValues: Value[]) => {
+    const key = keyOf(keyValues)
+    if (!groups.has(key))
+      groups.set(key, { id: { key, values: keys.length === 0 ? columns : keyValues }, totals: [] })
+    if (groups.size <= groupsMax) return groups.get(key)!
+    throw new ServerError(
+      'AXONIQ-2002',
+      `The search has more than ${groupsMax} groups. Filter before groupby, or raise myelin.search.rows-max`
+    )
+  }
+  return {
+    columns,
+    connect: next => ({
+      put: ({ cells }) => {
+        const keyValues = keysOf(cells)
+        const { id, totals } = groupOf(keyValues)
+        next.put({ id, sort: keyValues, cells: cellsOf(columns, [...keyValues, ...valuesOf(cells, totals)]) })
+      },
+      remove: () => {}
+    })
+  }
+}
+
+function compileAll(terms: readonly Term[], columns: readonly string[]) {
+  const compiler = new Compiler(columns)
+  const compiled = terms.map(term => compiler.compile(term))
+  const ofAllRows: Total[] = []
+  return (cells: Cells, totals = ofAllRows) => compiled.map(evaluate => evaluate(cells, totals))
+}
+
+/** Equal names get a number, because a row is sent as a map. */
+function columnsOf(terms: readonly Term[]): string[] {
+  const names = new Set<string>()
+  for (const alias of terms.map(aliasOf)) {
+    let name = alias
+    for (let number = 2; names.has(name); number++) name = `${alias}_${number}`
+    names.add(name)
+  }
+  return [...names]
+}
+
+function cellsOf(columns: readonly string[], values: readonly Value[]): Cells {
+  return column => values[columns.indexOf(column)] ?? null
+}

@@ -1,0 +1,65 @@
+import { ServerError } from '../wire/index.js'
+import { EVENT_COLUMNS, eventCells } from './expressions/event-columns.js'
+import { readEventContent } from './expressions/event-content.js'
+import type { RowSink } from './pipeline/row.js'
+import { type Scope, scopeOf } from './pipeline/scope.js'
+import { compileStage, limit } from './pipeline/stages.js'
+import { WaitingRows } from './pipeline/waiting-rows.js'
+import { Parser } from './syntax/parser.js'
+import { QueryError } from './syntax/query-error.js'
+
+export interface SearchOptions {
+  readonly query: string
+  readonly nowMs: number
+  /** True: whole events are shown with the column `tags`. */
+  readonly hasTags: boolean
+  /** axoniq.axonserver.query.limit */
+  readonly defaultLimit: number
+  /** myelin.search.rows-max */
+  readonly rowsMax: number
+  /** myelin.search.row-size-max */
+  readonly rowBytesMax: number
+}
+
+/** One query: events go in, and changes of its table come out. Throws AXONIQ-2511 for a faulty query, and AXONIQ-2002 at a bound. */
+export class Search {
+  readonly columns: readonly string[]
+  readonly scope: Scope
+  readonly waiting: WaitingRows
+  readonly #first: RowSink
+
+  constructor(options: SearchOptions) {
+    const query = new Parser(options.query).query(options.nowMs)
+    let columns = EVENT_COLUMNS
+    const stages = query.stages.map(term => {
+      const stage = compileStage(term, columns, options.rowsMax)
+      columns = stage.columns
+      return stage
+    })
+    if (!query.stages.some(term => term.kind === 'call' && term.name === 'limit'))
+      stages.push(limit(options.defaultLimit, columns))
+    this.scope = scopeOf(query, options.defaultLimit)
+    const isShown = (column: string) =>
+      column === 'token' ? this.scope.aggregateId === undefined : column !== 'tags' || options.hasTags
+    this.columns = columns === EVENT_COLUMNS ? columns.filter(isShown) : columns
+    this.waiting = new WaitingRows(this.columns, options.rowBytesMax)
+    this.#first = stages.reduceRight<RowSink>((next, stage) => stage.connect(next), this.waiting)
+  }
+
+  /** Takes an event or snapshot in the bytes in which it is stored. */
+  add(stored: Buffer, token: number): void {
+    const content = readEventContent(stored)
+    const { event } = content
+    const { sinceMs, aggregateId } = this.scope
+    if (sinceMs !== undefined && event.timestamp < sinceMs) return
+    const key = aggregateId === undefined ? token : event.aggregateSequenceNumber
+    try {
+      this.#first.put({ id: { key, values: [key] }, sort: [key], cells: eventCells(content, key) })
+    } catch (error) {
+      if (!(error instanceof QueryError)) throw error
+      throw new ServerError(error.code, `${error.message} (event ${event.messageIdentifier.slice(0, 100)})`, {
+        cause: error
+      })
+    }
+  }
+}

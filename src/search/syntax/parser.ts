@@ -1,0 +1,176 @@
+import { type Numeric, parseNumber } from '../values/numbers.js'
+import { QueryError } from './query-error.js'
+import { timeUnit } from './time-window.js'
+import { type Token, tokenize, unquote } from './tokens.js'
+
+/** A part of an expression. Operators and lists are calls too; the name of a call is in lower case. */
+export type Term = { readonly at: number; readonly alias?: string } & (
+  | { readonly kind: 'literal'; readonly value: string | Numeric }
+  | { readonly kind: 'column'; readonly name: string }
+  | { readonly kind: 'call'; readonly name: string; readonly args: readonly Term[] }
+)
+export type Call = Extract<Term, { kind: 'call' }>
+
+export interface Query {
+  readonly stages: readonly Term[]
+  /** The latest start of the time windows; undefined without one. */
+  readonly sinceMs: number | undefined
+}
+
+const LENGTH_MAX = 16_384
+const DEPTH_MAX = 100
+/** How strongly operators bind. */
+const STRENGTHS = new Map(
+  Object.entries({
+    or: 1,
+    and: 2,
+    '=': 4,
+    '!=': 4,
+    '<>': 4,
+    '<': 5,
+    '<=': 5,
+    '>': 5,
+    '>=': 5,
+    '+': 7,
+    '-': 7,
+    '*': 8,
+    '/': 8,
+    '%': 8
+  })
+)
+const STRENGTH_OF = { not: 3, infixFunction: 6, sign: 9 }
+
+/** Reads a query or an expression by precedence climbing. Throws a `QueryError` that says what could stand at the place. */
+export class Parser {
+  readonly #tokens: readonly Token[]
+  #position = 0
+  #depth = 0
+
+  constructor(text: string) {
+    if (text.length > LENGTH_MAX)
+      throw new QueryError(
+        LENGTH_MAX,
+        `expected the end, because a query has at most ${LENGTH_MAX} characters`
+      )
+    this.#tokens = tokenize(text)
+  }
+
+  query(nowMs: number): Query {
+    const stages: Term[] = []
+    const starts: number[] = []
+    if (this.#next.kind !== 'end') {
+      do {
+        if (this.#take('last')) starts.push(this.#windowStart(nowMs))
+        else stages.push(this.#named())
+      } while (this.#take('|'))
+    }
+    this.#expect('', 'an operator, | or the end')
+    return { stages, sinceMs: starts.length === 0 ? undefined : Math.max(...starts) }
+  }
+
+  expression(): Term {
+    const term = this.#term()
+    this.#expect('', 'an operator or the end')
+    return term
+  }
+
+  #windowStart(nowMs: number): number {
+    const sign = !this.#take('+') && this.#take('-') ? -1 : 1
+    const amount = this.#next.kind === 'number' ? Number(this.#advance().text) : 1
+    const before = timeUnit(this.#next.text) ?? this.#fail('second, minute, hour, day, week, month or year')
+    this.#advance()
+    return before(nowMs, sign * amount)
+  }
+
+  #named(): Term {
+    const term = this.#term()
+    if (!this.#take('as')) return term
+    return { ...term, alias: this.#next.kind === 'text' ? unquote(this.#advance()) : this.#word() }
+  }
+
+  /** Reads on while the operators bind more strongly than `outer`. */
+  #term(outer = 0): Term {
+    if (++this.#depth > DEPTH_MAX) this.#fail(`at most ${DEPTH_MAX} levels of nesting`)
+    let term = this.#operand()
+    while (strengthOf(this.#next) > outer) {
+      const operator = this.#advance()
+      term = call(operator, [term, this.#term(strengthOf(operator))])
+    }
+    this.#depth--
+    return term
+  }
+
+  #operand(): Term {
+    const token = this.#next
+    const { at, kind } = token
+    if (kind === 'text') return { at, kind: 'literal', value: unquote(this.#advance()) }
+    if (kind === 'number') {
+      const value = parseNumber(token.text) ?? this.#fail('a number with fewer digits')
+      this.#advance()
+      return { at, kind: 'literal', value }
+    }
+    if (this.#take('[')) return { at, kind: 'call', name: 'list', args: this.#arguments(']') }
+    if (this.#take('not')) return call(token, [this.#term(STRENGTH_OF.not)])
+    if (this.#take('(')) {
+      const term = this.#term()
+      this.#expect(')', 'an operator or )')
+      return term
+    }
+    if (strengthOf(token) > 0 && this.#tokens[this.#position + 1]?.text === '(') {
+      this.#position += 2
+      return call(token, this.#arguments(')'))
+    }
+    if (this.#take('-') || this.#take('+')) return call(token, [this.#term(STRENGTH_OF.sign)])
+    if (strengthOf(token) !== STRENGTH_OF.infixFunction)
+      this.#fail('a column, a function, a number, a text in quotes, ( or [')
+    let name = this.#word()
+    while (this.#take('.')) name += `.${this.#word()}`
+    return { at, kind: 'column', name }
+  }
+
+  #arguments(closing: string): Term[] {
+    if (this.#take(closing)) return []
+    const terms = [this.#named()]
+    while (this.#take(',')) terms.push(this.#named())
+    this.#expect(closing, `an operator, a comma or ${closing}`)
+    return terms
+  }
+
+  #word(): string {
+    return this.#next.kind === 'word' ? this.#advance().text : this.#fail('a name')
+  }
+
+  get #next(): Token {
+    return this.#tokens[this.#position]!
+  }
+
+  #advance(): Token {
+    return this.#tokens[this.#position++]!
+  }
+
+  #take(text: string): boolean {
+    const isNext = this.#next.text.toLowerCase() === text
+    if (isNext) this.#position++
+    return isNext
+  }
+
+  #expect(text: string, expected: string): void {
+    if (!this.#take(text)) this.#fail(expected)
+  }
+
+  #fail(expected: string): never {
+    const { at, text } = this.#next
+    throw new QueryError(at, `expected ${expected}, but found ${text.slice(0, 40) || 'the end'}`)
+  }
+}
+
+function call({ at, text }: Token, args: Term[]): Call {
+  return { at, kind: 'call', name: text.toLowerCase(), args }
+}
+
+/** 0 for a token that cannot stand between two values. */
+function strengthOf({ kind, text }: Token): number {
+  const name = text.toLowerCase()
+  const isFunction = kind === 'word' && name !== 'as' && name !== 'not'
+  return STRENGTHS.get(name) ?? (isFunction ? STRENGTH_OF.infixFunction : 0)
+}

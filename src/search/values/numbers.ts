@@ -1,0 +1,94 @@
+/** The exact number `units` × 10^−`scale`. The scale is kept, because it decides how a division rounds. */
+export class Decimal {
+  constructor(
+    readonly units: bigint,
+    readonly scale: number
+  ) {}
+
+  toString(): string {
+    if (this.scale === 0) return String(this.units)
+    const digits = String(absolute(this.units)).padStart(this.scale + 1, '0')
+    return `${this.units < 0n ? '-' : ''}${digits.slice(0, -this.scale)}.${digits.slice(-this.scale)}`
+  }
+}
+
+/** A `number` is always a safe integer. */
+export type Numeric = number | Decimal
+
+/** Enough for every double. */
+const DIGITS_MAX = 400
+const AVERAGE_SCALE = 8
+
+/** Undefined if the text is no decimal number, or one of too many digits. */
+export function parseNumber(text: string): Numeric | undefined {
+  const match =
+    text.length > DIGITS_MAX ? null : /^([+-]?(?=\.?\d)\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i.exec(text)
+  if (match === null) return undefined
+  const [, whole, fraction = '', exponent = '0'] = match
+  const scale = fraction.length - Number(exponent)
+  if (Math.abs(scale) > DIGITS_MAX) return undefined
+  return numeric(BigInt(whole + fraction) * powerOfTen(Math.max(0, -scale)), Math.max(0, scale))
+}
+
+export function numeric(units: bigint, scale = 0): Numeric {
+  return scale === 0 && Number.isSafeInteger(Number(units)) ? Number(units) : new Decimal(units, scale)
+}
+
+export function compareNumbers(left: Numeric, right: Numeric): number {
+  if (typeof left === 'number' && typeof right === 'number') return left - right
+  const [a, b] = aligned(left, right)
+  return Number(a - b)
+}
+
+export function add(left: Numeric, right: Numeric): Numeric {
+  const [a, b, scale] = aligned(left, right)
+  return numeric(a + b, scale)
+}
+
+export function subtract(left: Numeric, right: Numeric): Numeric {
+  return add(left, multiply(right, -1))
+}
+
+export function multiply(left: Numeric, right: Numeric): Numeric {
+  const [a, b] = [decimal(left), decimal(right)]
+  return numeric(a.units * b.units, a.scale + b.scale)
+}
+
+/** Rounds half up to the scale of the dividend: 7 / 2 is 4, and 7.0 / 2 is 3.5. */
+export function divide(left: Numeric, right: Numeric): Numeric {
+  const [a, b] = [decimal(left), decimal(right)]
+  return numeric(quotient(a.units * powerOfTen(b.scale), b.units, 'up'), a.scale)
+}
+
+/** The remainder of the whole parts. */
+export function modulo(left: Numeric, right: Numeric): Numeric {
+  const [a, b, scale] = aligned(left, right)
+  return numeric((a / powerOfTen(scale)) % (b / powerOfTen(scale)))
+}
+
+/** Rounded half down to eight places. */
+export function average(sum: Numeric, count: number): Numeric {
+  const [a, b] = aligned(sum, count)
+  return withoutTrailingZeros(new Decimal(quotient(a * powerOfTen(AVERAGE_SCALE), b, 'down'), AVERAGE_SCALE))
+}
+
+export function withoutTrailingZeros({ units, scale }: Decimal): Numeric {
+  for (; scale > 0 && units % 10n === 0n; scale--) units /= 10n
+  return numeric(units, scale)
+}
+
+function quotient(dividend: bigint, divisor: bigint, half: 'up' | 'down'): bigint {
+  const size =
+    (2n * absolute(dividend) + absolute(divisor) - (half === 'up' ? 0n : 1n)) / (2n * absolute(divisor))
+  return dividend * divisor < 0n ? -size : size
+}
+
+function aligned(left: Numeric, right: Numeric): [left: bigint, right: bigint, scale: number] {
+  const [a, b] = [decimal(left), decimal(right)]
+  const scale = Math.max(a.scale, b.scale)
+  return [a.units * powerOfTen(scale - a.scale), b.units * powerOfTen(scale - b.scale), scale]
+}
+
+const decimal = (value: Numeric) => (typeof value === 'number' ? new Decimal(BigInt(value), 0) : value)
+const powerOfTen = (exponent: number) => 10n ** BigInt(exponent)
+const absolute = (value: bigint) => (value < 0n ? -value : value)

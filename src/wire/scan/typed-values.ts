@@ -1,0 +1,86 @@
+import { BinaryWriter } from '@bufbuild/protobuf/wire'
+import { embeddedMessage } from './embedded-message.js'
+import { FieldReader, WireType } from './field-reader.js'
+
+/**
+ * A `MetaDataValue` or a `QueryValue`, which have the same fields. An integer is a `bigint` and a double a `number`; the generated codecs
+ * cannot keep integers beyond 2^53.
+ */
+export type TypedValue = string | bigint | number | boolean | null
+
+const VALUE_TAGS = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
+const ENTRY = { key: 1, value: 2 }
+/** common.proto, `SerializedObject.data` */
+const DATA = 3
+const EMPTY = Buffer.alloc(0)
+
+/** The values of a repeated field. Bytes are read as UTF-8. */
+export function readTypedList(message: Buffer, field: number): TypedValue[] {
+  return occurrences(message, field).map(readValue)
+}
+
+/** The entries of a map field whose keys are texts. Bytes are read as UTF-8. */
+export function readTypedMap(message: Buffer, field: number): Map<string, TypedValue> {
+  return new Map(
+    occurrences(message, field).map(entry => [
+      embeddedMessage(entry, ENTRY.key)?.toString() ?? '',
+      readValue(embeddedMessage(entry, ENTRY.value) ?? EMPTY)
+    ])
+  )
+}
+
+/** A repeated field, to be joined with the other fields of its message. */
+export function encodeTypedList(field: number, values: Iterable<TypedValue>): Uint8Array {
+  const writer = new BinaryWriter()
+  for (const value of values) writeValue(writer, field, value)
+  return writer.finish()
+}
+
+/** A map field, to be joined with the other fields of its message. */
+export function encodeTypedMap(field: number, entries: Iterable<readonly [string, TypedValue]>): Uint8Array {
+  const writer = new BinaryWriter()
+  for (const [key, value] of entries) {
+    writer.uint32(tagOf(field)).fork().uint32(tagOf(ENTRY.key)).string(key)
+    writeValue(writer, ENTRY.value, value)
+    writer.join()
+  }
+  return writer.finish()
+}
+
+function tagOf(field: number): number {
+  return (field << 3) | WireType.lengthDelimited
+}
+
+function occurrences(message: Buffer, field: number): Buffer[] {
+  const reader = new FieldReader(message)
+  const found: Buffer[] = []
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === tagOf(field)) found.push(message.subarray(reader.bytes(), reader.position))
+    else reader.skip(tag)
+  }
+  return found
+}
+
+function readValue(bytes: Buffer): TypedValue {
+  const reader = new FieldReader(bytes)
+  let value: TypedValue = null
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === VALUE_TAGS.text) value = reader.string()
+    else if (tag === VALUE_TAGS.number) value = BigInt(reader.sint64Text())
+    else if (tag === VALUE_TAGS.boolean) value = reader.bool()
+    else if (tag === VALUE_TAGS.double) value = reader.double()
+    else if (tag === VALUE_TAGS.bytes)
+      value = embeddedMessage(bytes.subarray(reader.bytes(), reader.position), DATA)?.toString() ?? ''
+    else reader.skip(tag)
+  }
+  return value
+}
+
+function writeValue(writer: BinaryWriter, field: number, value: TypedValue): void {
+  writer.uint32(tagOf(field)).fork()
+  if (typeof value === 'string') writer.uint32(VALUE_TAGS.text).string(value)
+  else if (typeof value === 'bigint') writer.uint32(VALUE_TAGS.number).sint64(value)
+  else if (typeof value === 'boolean') writer.uint32(VALUE_TAGS.boolean).bool(value)
+  else if (typeof value === 'number') writer.uint32(VALUE_TAGS.double).double(value)
+  writer.join()
+}

@@ -1,0 +1,174 @@
+import t from 'tap'
+import { eventExpression, Search, type SearchOptions, textOf } from '../../src/search/index.js'
+import { TaggedEvent } from '../../src/wire/generated/dcb.js'
+import { Event } from '../../src/wire/generated/event.js'
+import {
+  embeddedMessage,
+  encodeMessage,
+  encodeTypedMap,
+  readTypedList,
+  readTypedMap
+} from '../../src/wire/index.js'
+
+const NOW_MS = Date.UTC(2027, 0, 1, 10, 5, 7, 123)
+const ORDER = '{"id":9007199254740993,"paid":true,"total":10.0,"lines":[{"n":1},{"n":5}],"a b":{"c":null}}'
+
+/** An event of `hours` ago. */
+function event(data: string, type = 'Paid', hours = 0): Buffer {
+  const head = {
+    messageIdentifier: 'e',
+    aggregateIdentifier: 'order',
+    aggregateSequenceNumber: hours,
+    aggregateType: 'Order'
+  }
+  const payload = { type, revision: '', data: Buffer.from(data) }
+  return Buffer.concat([
+    encodeMessage(Event, {
+      ...head,
+      timestamp: NOW_MS - hours * 3_600_000,
+      payload,
+      metaData: {},
+      snapshot: false
+    }),
+    encodeTypedMap(7, Object.entries({ big: 9007199254740993n, ratio: 7, flag: true, 'a.b': 'x' }))
+  ])
+}
+
+function start(query: string, options: Partial<SearchOptions> = {}): Search {
+  return new Search({
+    query,
+    nowMs: NOW_MS,
+    hasTags: false,
+    defaultLimit: 4,
+    rowsMax: 5,
+    rowBytesMax: 4096,
+    ...options
+  })
+}
+
+/** The table of a caller who takes the changes after every `step` events. */
+function tableOf(query: string, step = 1): string {
+  const search = start(query)
+  const rows = new Map<string, string>()
+  for (const [token, type] of [...'BABCAB'].entries()) {
+    search.add(event(`{"n":${token}}`, type, 5 - token), token)
+    for (const message of (token + 1) % step === 0 ? search.waiting.take(100, 1e6) : []) {
+      const row = embeddedMessage(message, 2)!
+      const [id, values] = [readTypedList(row, 1).join(), [...readTypedMap(row, 3).values()]]
+      if (values.length > 0) rows.set(id, values.join())
+      else if (!rows.delete(id)) throw new Error(`row ${id} was never sent`)
+    }
+  }
+  return [...rows.values()].sort().join(' ')
+}
+
+t.test('expressions give their values', async t => {
+  const xml = `'<o xmlns="urn:x" id="7"><l>1</l><l>2.5</l></o>'`
+  for (const [expression, expected] of Object.entries({
+    '[1 + 2 * 3 - 4 - 1, -token * 2, 7 % 4, -(5, 2), 1e2, .1 + .2]': '[2,-6,3,3,100,0.3]',
+    '[7 / 2, -7 / 2, 7.0 / 2, 1 / 0.3, metaData.ratio / 2]': '[4,-4,3.5,3,3.5]',
+    '[1 = 1.0, 1 <> 2, "10" < 9, metaData.none < -5, metaData.none = ""]': '[true,true,true,true,false]',
+    '[NOT 1 = 2 and 1 = 2, 1 = 1 or 1 / 0 = 1 and 1 = 2, and("true", metaData.flag)]': '[false,true,true]',
+    '[token in [1, 3], token in 4, ["ab"] contains "a", "a" + 1 contains "a1"]': '[true,false,false,true]',
+    '[payloadType match "P\\w+", match(payloadType, "ai"), match("a", lower("A"))]': '[true,false,true]',
+    '[metaData.big + 2, metaData.a.b, metadata("a.b"), metaData.constructor]':
+      '[9007199254740995,"x","x",null]',
+    '[substring("abc", 1, 2), substring("abc", 9), left("abc", 9), right("abc", 0), right("abc", 4)]':
+      '["b","","abc","","abc"]',
+    'concat([upper("a\\"b"), length("abc")], "-")': 'A"B-3',
+    'jsonpath(payloadData, "$")': ORDER,
+    '[jsonpath(payloadData, "$.total") / 4, jsonpath(payloadData, "lines[-1].n")]': '[2.5,5]',
+    '[jsonpath(payloadData, "$.lines[?(@.n > 2)].n"), jsonpath(payloadData, "$..id")]':
+      '[[5],[9007199254740993]]',
+    '[jsonpath("{", "$.a"), jsonpath(payloadData, "$.__proto__"), xpath("<a", "/a")]': '[null,null,null]',
+    [`[xpath(${xml}, "/o/@id"), xpath(${xml}, "sum(//l)", "NUMBER"), xpath(${xml}, "//l", "NODESET")]`]:
+      '["7",3.5,["1","2.5"]]',
+    'xpath(\'<!DOCTYPE a [<!ENTITY x SYSTEM "file:///etc/passwd">]><a>&x;</a>\', "/a")': 'null',
+    'formatDate(timestamp, "EEE d MMM yy \'at\' h:mm:ss.SSS a XXX, YYYY-ww", "Asia/Kolkata")':
+      'Fri 1 Jan 27 at 3:35:07.123 PM +05:30, 2026-53',
+    '[day(timestamp, "GMT-11"), minute(timestamp, "UTC"), timestamp > "2027", timestamp % 1000]':
+      '["31","05",true,123]'
+  }))
+    t.equal(textOf(eventExpression(expression)(event(ORDER), 3)), expected, expression)
+})
+
+t.test('the table is the same, however often its changes are taken', async t => {
+  for (const [query, expected] of Object.entries({
+    'select(token)': '2 3 4 5',
+    'payloadType = "B" | limit(2) | select(token as t) | select(t, token)': '2, 5,',
+    'limit(0)': '',
+    'select(token) | last day | LAST 1.5 hrs': '4 5',
+    'count(payloadType = "A")': '2',
+    'groupby(payloadType, count(), min(token), max(token), avg(token), sum(token))':
+      'A,2,1,4,2.5,5 B,3,0,5,2.33333333,7 C,1,3,3,3,3',
+    'groupby([payloadType, token > 2], count()) | limit(2)': 'B,true,1 C,true,1',
+    'groupby(payloadType, count() as n) | n < 3': 'A,2 C,1'
+  }))
+    for (const step of [1, 3, 6]) t.equal(tableOf(query, step), expected, query)
+})
+
+t.test('columns have their default names, each once', async t => {
+  const { columns } = start(
+    'select(1, "a", 1 + 1, 1 >= 1, metadata("k"), upper("a"), upper("b"), token as "my token")'
+  )
+  t.equal(columns.join(), 'value,a,plus,gteq,metaData.k,upper,upper_2,my token')
+})
+
+t.test('only conditions that every row must meet narrow what is read', async t => {
+  t.has(start('token > 4 and token < 9 | token <= 7').scope, { fromToken: 5, toToken: 7 })
+  for (const query of ['token > 4 or token < 2', 'not token > 4', 'select(9 as token) | token > 4'])
+    t.equal(start(query).scope.fromToken, 0, query)
+  t.equal(start('aggregateIdentifier = "a"').columns[0], 'eventIdentifier')
+  const nowMs = new Date(2027, 2, 31).getTime()
+  t.equal(start('last month', { nowMs }).scope.sinceMs, new Date(2027, 1, 28).getTime())
+})
+
+t.test('an error gives its place, and what could stand there', async t => {
+  for (const [query, message] of Object.entries({
+    'token = ': /character 9 .*expected a column.*found the end/,
+    'select(token': /character 13 .*a comma or \)/,
+    'token = "a': /character 9 .*closing "/,
+    'payloadtype = 1': /character 1 .*payloadType.*found payloadtype/,
+    'select(constructor(1))': /character 8 .*functions avg/,
+    'upper(token)': /expected a condition/,
+    'select(left("a"))': /at least 2 arguments/,
+    'last 2 moons': /character 8 .*second, minute/,
+    'limit(6)': /0 to 5/,
+    'token = 1e999999': /fewer digits/,
+    ['('.repeat(200)]: /100 levels/,
+    [' '.repeat(20_000)]: /at most 16384/,
+    'match(token, "(a)\\1")': /linear time/,
+    'select(jsonpath(token, "$[?match(@, \'(a+)+b\')]"))': /linear time/,
+    'select(jsonpath(token, "$[(process.exit())]"))': /character 8 .*jsonpath failed/,
+    'select(1 / token)': /character 10 .*zero \(event e\)/
+  }))
+    t.throws(() => tableOf(query), { code: 'AXONIQ-2511', message }, query.slice(0, 50))
+})
+
+t.test('groups and rows are bounded', async t => {
+  t.throws(() => tableOf('groupby(token)'), { code: 'AXONIQ-2002' })
+  const search = start('groupby(payloadData, max(payloadData), count())')
+  search.add(event('é'.repeat(9000)), 0)
+  t.throws(() => search.waiting.take(1, 1), { code: 'AXONIQ-2002' }, 'the keys alone are too large')
+  const plain = start('select(payloadData, payloadData, payloadType)')
+  plain.add(event('é'.repeat(9000)), 0)
+  const [row] = plain.waiting.take(1, 1)
+  t.ok(row!.length <= 4096)
+  t.match(row!.toString(), /… \(\d+ more bytes\).*Paid/s)
+})
+
+t.test('an event with tags has the same columns', async t => {
+  const tagged = encodeMessage(TaggedEvent, {
+    event: {
+      identifier: 'e',
+      timestamp: 0,
+      name: 'Joined',
+      version: '2',
+      payload: Buffer.from('p'),
+      metadata: { k: 'v' }
+    },
+    tag: [{ key: Buffer.from('course'), value: Buffer.from('17') }]
+  })
+  const evaluate = eventExpression('[payloadType, payloadRevision, payloadData, metaData.k, tags]')
+  t.equal(textOf(evaluate(Buffer.concat([Buffer.of(0), tagged]), 0)), '["Joined","2","p","v",["course=17"]]')
+})

@@ -1,0 +1,49 @@
+import type { ClientDuplexStream } from '@grpc/grpc-js'
+import type { BytesClient } from '../../bench/client.js'
+import { QueryEventsRequest, QueryEventsResponse } from '../../src/wire/generated/event.js'
+import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
+import { until } from '../support/cluster-processes.js'
+
+const DEFAULTS: QueryEventsRequest = {
+  query: '',
+  numberOfPermits: 1000,
+  liveEvents: false,
+  forceReadFromLeader: false,
+  querySnapshots: false,
+  contextName: ''
+}
+
+/** One call of QueryEvents. */
+export class SearchClient {
+  /** `columns`, `filesCompleted`, or the values of a row joined by commas. */
+  readonly received: string[] = []
+  /** `OK`, or the description of the error. */
+  readonly ended: Promise<string>
+  readonly call: ClientDuplexStream<Buffer, Buffer>
+
+  constructor(client: BytesClient, request: Partial<QueryEventsRequest>) {
+    this.call = client.duplex('/io.axoniq.axonserver.grpc.event.EventStore/QueryEvents')
+    this.call.on('data', (message: Buffer) => {
+      const data = decodeMessage(QueryEventsResponse, message).data!
+      this.received.push(
+        data.$case === 'row'
+          ? Object.values(data.value.values)
+              .map(cell => cell.data?.value)
+              .join()
+          : data.$case
+      )
+    })
+    this.ended = new Promise(resolve =>
+      this.call.on('error', ({ message }) => resolve(message)).on('end', () => resolve('OK'))
+    )
+    this.send(request)
+  }
+
+  send(request: Partial<QueryEventsRequest>): void {
+    this.call.write(encodeMessage(QueryEventsRequest, { ...DEFAULTS, ...request }))
+  }
+
+  gets(expected: string): Promise<void> {
+    return until(`the search gets ${expected}`, () => this.received.includes(expected))
+  }
+}
