@@ -1,5 +1,6 @@
 import t from 'tap'
 import { EventTracker } from '../../src/eventstore/read/event-tracker.js'
+import { RoundQueue } from '../../src/eventstore/read/round-queue.js'
 import { TailNotifier } from '../../src/eventstore/read/tail-notifier.js'
 import { ManualClock } from '../../src/kernel/index.js'
 import type { EventRun } from '../../src/storage/index.js'
@@ -213,4 +214,20 @@ t.test('a closed context ends the stream with OK', async t => {
   tracker.close()
   tracker.close()
   t.same(fixture.ended, [undefined])
+})
+
+t.test('streams of large events send in turn, and leave the event loop free in between', async t => {
+  const rounds = new RoundQueue()
+  let order = ''
+  const plan = (name: string) =>
+    rounds.add(() => {
+      if (!order.includes(name)) plan(name)
+      order += name
+      rounds.sent(1024 * 1024)
+    })
+  for (const name of 'abc') plan(name)
+  for (const expected of ['ab', 'abca', 'abcabc']) {
+    await new Promise(setImmediate)
+    t.equal(order, expected)
+  }
 })

@@ -140,11 +140,11 @@ export class EventTracker {
     this.onClosed()
   }
 
-  /** Starts a round at the end of this turn of the event loop, unless one is already planned or nothing can be sent. */
+  /** Plans a round, unless one is already planned or nothing can be sent. */
   #schedule(): void {
     if (this.#running || this.#closed || this.#held || this.#blocked || this.#permits <= 0) return
     this.#running = true
-    setImmediate(() => void this.#round())
+    this.source.tail.rounds.add(() => void this.#round())
   }
 
   async #round(): Promise<void> {
@@ -162,7 +162,7 @@ export class EventTracker {
         if (this.#closed) return
         this.#running = false
         if (next instanceof Promise) {
-          // Many streams may have waited for the same block. In rounds of their own, the transport can end those that take too much memory.
+          // Many streams may have waited for the same block. They must not all send it in one turn of the event loop.
           this.#unsent = run
           this.#schedule()
         } else this.#deliver(run)
@@ -190,6 +190,7 @@ export class EventTracker {
       this.#nextToken = run.firstToken + i + 1
       if (this.#blacklist.size > 0 && this.#skip(event)) continue
       this.#permits--
+      this.source.tail.rounds.sent(event.length)
       if (!this.sink.send(eventWithToken(run.firstToken + i, event))) this.#blocked = true
       if (this.#closed) return
     }

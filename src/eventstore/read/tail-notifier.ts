@@ -1,5 +1,9 @@
+import { RoundQueue } from './round-queue.js'
+
 /** Wakes the event streams that wait for the next event of a context. */
 export class TailNotifier {
+  /** Where the streams that have something to send take turns. */
+  readonly rounds = new RoundQueue()
   #waiting = new Set<() => void>()
 
   get size(): number {
