@@ -1,0 +1,26 @@
+# Built from the packed package: see ../README.md.
+ARG BASE=node:24-bookworm-slim
+
+FROM ${BASE} AS install
+COPY myelin-*.tgz /tmp/package/
+RUN set -- /tmp/package/*.tgz \
+ && if [ $# -ne 1 ] || [ ! -f "$1" ]; then echo "Put exactly one myelin-VERSION.tgz beside the Dockerfile (npm pack)" >&2; exit 1; fi \
+ && npm install --global --prefix /opt/myelin --ignore-scripts --no-audit --no-fund "$1"
+
+FROM ${BASE}
+COPY --from=install /opt/myelin /opt/myelin
+COPY health-check.mjs /opt/myelin/
+COPY axonserver.properties /axonserver/
+RUN ln -s /opt/myelin/bin/myelin /usr/local/bin/myelin \
+ && useradd --uid 1001 --user-group --no-create-home --home-dir /axonserver myelin \
+ && install -d -o 1001 -g 0 -m 770 /axonserver/data \
+ && ln -s data/_security /axonserver/security
+
+USER 1001
+WORKDIR /axonserver
+VOLUME /axonserver/data
+EXPOSE 8024 8124 8224
+STOPSIGNAL SIGTERM
+HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["node", "/opt/myelin/health-check.mjs"]
+ENTRYPOINT ["myelin"]
+CMD ["start"]
