@@ -1,3 +1,4 @@
+import { backupCommands } from '../plugins/backup/commands/index.js'
 import { certsCommand } from '../plugins/tls/certs-command.js'
 import {
   type CheckResult,
@@ -30,7 +31,7 @@ export async function main(argv: readonly string[]): Promise<void> {
     printError,
     startServer,
     checkServer,
-    commands: [certsCommand],
+    commands: [certsCommand, ...backupCommands(prepareQuietKernel)],
     findCommands
   })
 }
@@ -38,6 +39,13 @@ export async function main(argv: readonly string[]): Promise<void> {
 async function checkServer(argv: readonly string[], file: string | undefined): Promise<CheckResult> {
   const { checkServer } = await import('./kernel/check-server.js')
   return checkServer({ argv, ...surroundings(), ...(file !== undefined && { file }) })
+}
+
+/** For a verb that writes the data of a node which does not run. */
+async function prepareQuietKernel(argv: readonly string[]): Promise<Kernel> {
+  keepFilesPrivate()
+  const { Kernel } = await import('./kernel/kernel.js')
+  return Kernel.prepare({ argv, ...surroundings(), output: { write: () => true } })
 }
 
 async function findCommands(): Promise<readonly CommandFile[]> {

@@ -13,6 +13,8 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
         details[`${store.name}.lastSnapshot`] = store.state.parts.snapshots.stored.count - 1
         details[`${store.name}.waitingEventTransactions`] = store.stats.appends.active
         details[`${store.name}.waitingSnapshotTransactions`] = store.stats.snapshotAppends.active
+        const ahead = store.readersAhead.list()
+        if (ahead.length > 0) details[`${store.name}.readersBeyondEnd`] = ahead
         if (store.damage !== undefined) damages.set(store.name, store.damage)
       }
       for (const [name, reason] of damages) details[`${name}.damage`] = reason

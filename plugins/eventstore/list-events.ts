@@ -5,6 +5,8 @@ import { decodeMessage } from '../../src/wire/index.js'
 
 /** Memory of an excluded payload type beyond its characters. */
 const ENTRY_BYTES = 64
+/** Longer names are not kept, so that a stream holds little memory. */
+const NAME_LENGTH_MAX = 256
 
 /** EventStore.ListEvents: the first request opens the tracker. Every request may add permits and payload types to exclude. */
 export class ListEventsCall implements StreamListener {
@@ -22,6 +24,9 @@ export class ListEventsCall implements StreamListener {
     const isFirst = this.#tracker === undefined
     this.#tracker ??= this.store.track(request.trackingToken, {
       clientId: request.clientId,
+      purpose: [request.processor, request.componentName]
+        .filter(name => name !== '' && name.length <= NAME_LENGTH_MAX)
+        .join(' of '),
       send: event => this.call.write(event),
       end: error => {
         this.#release()

@@ -25,6 +25,7 @@ const introduction = `# Command line
 <!-- Generated from src/cli/verbs/admin; change the commands and run npm run fix. -->
 
 \`myelin start\` runs the server, \`myelin config check\` checks its configuration, and \`myelin certs\` creates [certificates](security.md).
+\`myelin backup\` creates, verifies and restores [backups](operations.md#back-up).
 \`myelin help start\`, for example, shows how to use them. All other commands send requests to a running server, over HTTP. They have the names,
 options, output and exit codes of \`axonserver-cli\`, so that scripts work with either of the two programs.
 

@@ -11,6 +11,7 @@ export { hashToken, keptOf, newToken } from './access-token.js'
 export { type AuthenticationRequest, Authenticator, type Principal } from './authenticator.js'
 export {
   formatGrants,
+  type Grants,
   joinGrants,
   parseGrants
 } from './grants.js'

@@ -23,7 +23,10 @@ export interface CliCommand {
 }
 
 export interface NamedCommand extends CliCommand {
+  /** Two words make a verb below another one, such as `backup create`. */
   readonly name: string
+  /** True: properties (`--name=value`) and other unknown arguments are passed on among the operands. */
+  readonly takesProperties?: boolean
   /** Its heading in the list of verbs. */
   readonly group: string
 }

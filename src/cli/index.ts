@@ -18,6 +18,7 @@ export type {
   StartRequest,
   Surroundings
 } from './verb.js'
+export type { GivenOptions } from './verbs/admin/admin-command.js'
 /** @public Read by scripts/generators/command-line.mjs, where knip does not see it. */
 export { ADMIN_COMMANDS, COMMON_OPTIONS } from './verbs/admin/commands.js'
 

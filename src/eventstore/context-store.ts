@@ -7,6 +7,7 @@ import type { EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
 import { PARTS, type PartCalls } from './parts/all-parts.js'
 import { EventTracker, type TrackerSink } from './read/event-tracker.js'
+import { ReadersAhead } from './read/readers-ahead.js'
 import { searchToken } from './read/token-search.js'
 import { ReplaceableState } from './state/replaceable-state.js'
 import { readError, throwIfRefused, writeError } from './storage-error.js'
@@ -20,6 +21,7 @@ export class ContextStore {
   readonly options: ContextOptions
   readonly stats: ContextStats
   readonly parts: PartCalls
+  readonly readersAhead: ReadersAhead = new ReadersAhead(this)
   readonly #trackers = new Set<EventTracker>()
   readonly #streams = new AbortController()
   readonly #state: ReplaceableState
@@ -91,6 +93,7 @@ export class ContextStore {
     const start = Math.max(fromToken, this.state.segments.firstToken)
     const toCaller: TrackerSink = {
       clientId: sink.clientId,
+      purpose: sink.purpose,
       send: message => sink.send(message),
       end: error => sink.end(error === undefined ? undefined : this.#readFailed(error))
     }
@@ -98,6 +101,7 @@ export class ContextStore {
       this.#trackers.delete(tracker)
     )
     this.#trackers.add(tracker)
+    void this.readersAhead.check(tracker)
     if (this.#state.isBeingReplaced) tracker.hold()
     // The call was opened before `endStreams`, but its first request arrives only now.
     if (this.streamsEnded.aborted) tracker.close()

@@ -2,6 +2,7 @@ import type { OpenedGroup } from '../consensus/index.js'
 import { token } from '../kernel/index.js'
 import { CheckpointChain, ReadCache, removeSegments, StorageDamagedError } from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
+import { PinnedState } from './backup/pinned-state.js'
 import { Checkpointer, type GroupCheckpoint } from './checkpoint/checkpointer.js'
 import { ContextDirectories } from './context-directories.js'
 import type { ContextStore } from './context-store.js'
@@ -120,6 +121,19 @@ export class EventStore {
   /** Equal on two nodes whose event files are equal up to this token. A transaction must begin at the token, or the store end there. */
   digest(name: string, upToToken: number): Promise<string> {
     return this.get(name).state.segments.digest(upToToken)
+  }
+
+  /** Keeps the newest checkpoint of these contexts readable. Must run between two checkpoints. Throws unless all of them work here. */
+  pin(definitions: readonly ContextDefinition[]): PinnedState {
+    const contexts = definitions.map(definition => {
+      const open = this.#running(definition)
+      if (open !== undefined) return open.transfer.pin()
+      throw new ServerError(
+        'AXONIQ-7000',
+        `Context ${definition.name} is damaged on this node, or is being added or removed: see /actuator/health, or use another node`
+      )
+    })
+    return new PinnedState(this.ports.store, contexts)
   }
 
   has(name: string): boolean {

@@ -106,7 +106,7 @@ export class Kernel {
     const cancel = this.options.cancel ?? new AbortController().signal
     const { plugins } = this.selection
     try {
-      await this.timing.phase('register', () => this.#register())
+      await this.timing.phase('register', () => this.register())
       await this.timing.phase('start', () => this.#runner.start(plugins, cancel))
       if (cancel.aborted)
         throw new KernelError('KERNEL_START_CANCELLED', { plugin: plugins.at(-1)?.name ?? 'none' })
@@ -150,7 +150,8 @@ export class Kernel {
     } else this.log.error({ error }, 'the start has failed')
   }
 
-  #register(): void {
+  /** Binds the services of the plugins. A tool that works on the data of a stopped node calls this instead of `start`. */
+  register(): void {
     registerPlugins(this.selection.plugins, {
       container: this.#container,
       settings: this.settings,

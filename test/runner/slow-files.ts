@@ -14,6 +14,7 @@ export const SLOW_FILES = [
   'test/eventstore/transfer-crash.test.ts',
   'test/eventstore/transfer-stream.test.ts',
   'test/hostile/',
+  'test/plugins/backup/',
   'test/kernel/examples.test.ts',
   'test/plugins/grpc/over-grpc-js.test.ts',
   'test/plugins/rocksdb/classic-level.test.ts',

@@ -248,7 +248,7 @@ export class Checkpointer {
   async #writeBatch(batch: KeyValueBatch, groups: ReadonlyMap<number, GroupCheckpoint>): Promise<void> {
     const { chain } = this.options
     try {
-      chain.append(batch, Buffer.from(JSON.stringify(Object.fromEntries(groups)), 'utf8'))
+      chain.append(batch, encodeCheckpoints(groups))
       await batch.write({ sync: true })
       chain.written()
     } catch (error) {
@@ -274,4 +274,9 @@ export class Checkpointer {
     }
     return changes
   }
+}
+
+/** The payload of a node's checkpoint in the `CheckpointChain`. */
+export function encodeCheckpoints(groups: ReadonlyMap<number, GroupCheckpoint>): Buffer {
+  return Buffer.from(JSON.stringify(Object.fromEntries(groups)), 'utf8')
 }

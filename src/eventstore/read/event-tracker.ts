@@ -6,6 +6,8 @@ import type { TailNotifier } from './tail-notifier.js'
 export interface TrackerSink {
   /** Id of the client that reads; shown to operators. */
   readonly clientId?: string | undefined
+  /** Processor and application that read, as far as the client names them; shown to operators. */
+  readonly purpose?: string | undefined
   /** Sends one encoded EventWithToken. Returns false when the tracker must wait for `resume`. */
   send(message: Buffer): boolean
   /** Ends the stream with an error, or with OK when it is undefined. */
@@ -27,6 +29,7 @@ export interface TrackerSource {
   readonly clock: Clock
 }
 
+const READER_LENGTH_MAX = 200
 const EVENTS_PER_ROUND = 500
 const BYTES_PER_ROUND = 512 * 1024
 /**
@@ -73,6 +76,12 @@ export class EventTracker {
 
   get clientId(): string {
     return this.sink.clientId ?? ''
+  }
+
+  /** Who reads, short and safe to print. */
+  get reader(): string {
+    const text = `${this.sink.purpose || 'an application'} (${this.clientId})`
+    return text.slice(0, READER_LENGTH_MAX).replace(/\p{Cc}/gu, '_')
   }
 
   get permits(): number {

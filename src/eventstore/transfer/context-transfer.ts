@@ -1,8 +1,9 @@
 import { join } from 'node:path'
 import type { GroupPosition, StateSink, StateSource, StateTransfer } from '../../consensus/index.js'
 import type { Clock, Logger, Timer } from '../../kernel/index.js'
-import type { KeyValueStore, SegmentSummary } from '../../storage/index.js'
+import { type KeyValueStore, type SegmentSummary, segmentFileName } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
+import type { PinnedContext } from '../backup/pinned-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint, ContextState } from '../context-state.js'
 import { savedParts } from '../parts/all-parts.js'
@@ -79,11 +80,34 @@ export class ContextTransfer implements StateTransfer {
     this.stats.openSources++
     try {
       await checkpointer.reach(this.context.group, atLeast)
-      return await checkpointer.between(() => this.#pin(atLeast))
+      return await checkpointer.between(() => this.#source(this.pin(atLeast)))
     } catch (error) {
       this.stats.openSources--
       throw error
     }
+  }
+
+  /** Describes the newest checkpoint, which must contain the log index `atLeast`. Must run between two checkpoints. */
+  pin(atLeast = 1): PinnedContext {
+    this.#assertReady()
+    const { state, group } = this.context
+    const newest = this.options.checkpointer.newest(group)
+    if (newest === undefined || newest.position.index < Math.max(atLeast, 1))
+      throw new ServerError(
+        'AXONIQ-7000',
+        `${this.#name} has no checkpoint yet that contains log index ${atLeast}`
+      )
+    const { contextId, directory, suffix } = state.options
+    const {
+      keySpace = firstKeySpace(contextId),
+      installed: _,
+      ...checkpoint
+    } = newest.payload as ContextCheckpoint
+    const segments = this.#segmentsAt(checkpoint.segments).map(summary => ({
+      path: join(directory, segmentFileName(summary.segment, suffix)),
+      summary
+    }))
+    return { group, position: newest.position, checkpoint, keySpace, segments }
   }
 
   async openSink(): Promise<StateSink> {
@@ -125,25 +149,16 @@ export class ContextTransfer implements StateTransfer {
       throw new ServerError('AXONIQ-1900', `${this.#name} already receives the state of a peer`)
   }
 
-  #pin(atLeast: number): StateSource {
-    this.#assertReady()
-    const { state, group } = this.context
-    const newest = this.options.checkpointer.newest(group)
-    if (newest === undefined || newest.position.index < Math.max(atLeast, 1))
-      throw new ServerError(
-        'AXONIQ-7000',
-        `${this.#name} has no checkpoint yet that contains log index ${atLeast}`
-      )
-    const checkpoint = newest.payload as ContextCheckpoint
-    const contextId = state.options.contextId
-    const keySpace = checkpoint.keySpace ?? firstKeySpace(contextId)
+  #source({ position, checkpoint, keySpace, segments }: PinnedContext): StateSource {
+    const { state } = this.context
+    const { contextId } = state.options
     return new ContextSource({
       ...state.options,
-      position: newest.position,
+      position,
       manifest: {
         format: MANIFEST_FORMAT,
         contextId,
-        segments: this.#segmentsAt(checkpoint.segments),
+        segments: segments.map(({ summary }) => summary),
         ...savedParts(checkpoint)
       },
       walk: new StateWalk(this.options.store, keySpace),
@@ -160,7 +175,7 @@ export class ContextTransfer implements StateTransfer {
     if (!isWhole || begins !== segments.firstToken || at.recordsCrc === undefined)
       throw new ServerError(
         'AXONIQ-9000',
-        `An event segment of ${this.#name} is damaged: this node cannot send its state to a peer`
+        `An event segment of ${this.#name} is damaged: this node cannot send its state to a peer, or back it up`
       )
     const { segment, length, nextToken, recordsCrc } = at
     return [...full, { segment, nextToken, dataLength: length, fileLength: length, recordsCrc }]

@@ -25,14 +25,19 @@ export function sameSegment(a: SegmentSummary, b: SegmentSummary): boolean {
   )
 }
 
+export interface SegmentCheck extends SegmentSummary {
+  /** Awaited before each piece of the records is read, to slow the check down. */
+  readonly beforeRead?: () => Promise<void>
+}
+
 /** Reads a whole file and verifies every event, every record and the footer. Throws when it is not the expected segment. */
-export async function verifySegment(fs: FileSystem, path: string, expected: SegmentSummary): Promise<void> {
+export async function verifySegment(fs: FileSystem, path: string, expected: SegmentCheck): Promise<void> {
   const file = await fs.open(path, 'read')
   try {
     const size = await file.size()
     if (size !== expected.fileLength)
       throw damaged({ path, position: size }, `the file should have ${expected.fileLength} bytes`)
-    const found = await scanFile(file, expected.segment, expected.dataLength)
+    const found = await scanFile(file, expected)
     const isWhole = found.nextToken === expected.nextToken && found.recordsCrc === expected.recordsCrc
     const hasFooter = size === expected.dataLength || (await footerFits(file, expected))
     if (!isWhole || !hasFooter)
@@ -104,8 +109,12 @@ async function footerFits(file: OpenFile, expected: SegmentSummary): Promise<boo
   )
 }
 
-function scanFile(file: OpenFile, firstToken: number, length: number): Promise<ScanResult> {
-  return scanRecords({ path: file.path, firstToken, length, read: reader(file) }, () => {})
+function scanFile(file: OpenFile, { segment, dataLength, beforeRead }: SegmentCheck): Promise<ScanResult> {
+  const read = async (target: Buffer, position: number) => {
+    await beforeRead?.()
+    await reader(file)(target, position)
+  }
+  return scanRecords({ path: file.path, firstToken: segment, length: dataLength, read }, () => {})
 }
 
 function reader(file: OpenFile): (target: Buffer, position: number) => Promise<void> {

@@ -30,12 +30,12 @@ export function addCommand(
   const { name, summary, description, operands, isLocal } = command
   const failed = (message: string) =>
     isLocal ? `myelin ${name}${message}\n` : `Error processing command '${name}'${message}\n`
-  const verb = program
-    .command(name)
+  const verb = createVerb(program, command)
     .helpGroup(`${command.group}:`)
     .summary(summary)
     .description(`${sentence(summary)}${description === undefined ? '' : ` ${description}`}`)
   if (operands !== undefined) verb.argument(operands.usage, operands.description)
+  if (command.takesProperties) verb.allowUnknownOption().allowExcessArguments()
   if (!isLocal)
     verb
       // Not -h, which is a host in register-node.
@@ -67,6 +67,16 @@ export function addCommand(
       finish(command.failureCode ?? (isAnswer ? error.status : FAILED))
     }
   })
+}
+
+function createVerb(program: Command, { name, group }: NamedCommand): Command {
+  const [first, second] = name.split(' ') as [string, string?]
+  if (second === undefined) return program.command(first)
+  const parent =
+    program.commands.find(verb => verb.name() === first) ?? program.command(first).helpGroup(`${group}:`)
+  const verb = parent.command(second)
+  parent.summary(parent.commands.map(child => child.name()).join(', '))
+  return verb
 }
 
 async function callFor(given: GivenOptions): Promise<AdminCall> {

@@ -16,7 +16,7 @@ export const LOCATION_PROPERTIES = group('File locations', 'axoniq.axonserver', 
     './data',
     'Directory of the state store: indexes, snapshots, configuration of the cluster.'
   ),
-  path('.controldb-backup-location', '.', 'Directory for backups of the configuration.'),
+  path('.controldb-backup-location', '.', 'The node writes backups only below this directory.'),
   path('.pid-file-location', '.', 'Directory of the process id file AxonIQ.pid.'),
   path('.replication.log-storage-folder', './log', 'Directory of the replication log.', {
     defaultText:

@@ -70,6 +70,7 @@ export const DEFAULT_PLUGINS: readonly string[] = [
   'messaging',
   'rest-messages',
   'cluster',
+  'backup',
   'access-control',
   'rest'
 ]
@@ -235,6 +236,12 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
     {
       min: 0
     }
+  ),
+  int(
+    '.backup.time-percent',
+    6,
+    'Share of the time in which a backup works while the node is busy. On an idle node it hardly pauses.',
+    { min: 1, max: 100 }
   ),
   choice(
     '.storage.engine',

@@ -1,0 +1,75 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import type { BackupStatus } from '../plugins/backup/backup-status.js'
+import { ServerProcess } from '../test/support/server-process.js'
+import { BytesClient } from './client.js'
+import { median } from './raft/figures.js'
+import { Appender, fill } from './scenarios/append.js'
+
+const RATIO_MIN = 0.9
+const POLL_MS = 250
+
+const { values } = parseArgs({
+  options: {
+    events: { type: 'string', default: '300000' },
+    rounds: { type: 'string', default: '5' },
+    seconds: { type: 'string', default: '5' },
+    'in-flight': { type: 'string', default: '64' }
+  }
+})
+const server = await ServerProcess.start()
+const client = new BytesClient(server.address)
+try {
+  await fill([client], Number(values.events))
+  await appendsPerSecond(() => true)
+  const ratios: number[] = []
+  for (let round = 1; round <= Number(values.rounds); round++) ratios.push(await compare(round))
+  console.log(
+    `appends during a backup: ${median(ratios).toFixed(2)} times their rate (at least ${RATIO_MIN})`
+  )
+  if (median(ratios) < RATIO_MIN) process.exitCode = 1
+} finally {
+  client.close()
+  await server.stop()
+  server.remove()
+}
+
+/** Each round has its own parent folder, so that the backup shares nothing and copies everything. */
+async function compare(round: number): Promise<number> {
+  const without = await appendsPerSecond(() => true)
+  const body = JSON.stringify({ folder: `round-${round}/backup` })
+  const begun = await fetch(`${server.url}/v1/backups`, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body
+  })
+  if (!begun.ok) throw new Error(await begun.text())
+  const during = await appendsPerSecond(({ running }) => running !== undefined)
+  while ((await status()).running !== undefined) await delay(POLL_MS)
+  const { last, failed } = await status()
+  if (failed !== undefined) throw new Error(failed.reason)
+  const backup = `${(last!.writtenBytes / 1e6).toFixed(0)} MB in ${((Date.now() - last!.takenAtMs) / 1000).toFixed(1)} s`
+  console.log(
+    `round ${round}: ${without.toFixed(0)} appends/s without a backup, ${during.toFixed(0)} during one (${backup})`
+  )
+  return during / without
+}
+
+/** Appends while `goesOn` holds, for `--seconds` at most. */
+async function appendsPerSecond(goesOn: (status: BackupStatus) => boolean): Promise<number> {
+  const startedMs = performance.now()
+  const seconds = () => (performance.now() - startedMs) / 1000
+  let count = 0
+  let isOver = false
+  const workers = Array.from({ length: Number(values['in-flight']) }, async () => {
+    for (const appender = new Appender(client, 1); !isOver; count++) await appender.append()
+  })
+  while (seconds() < Number(values.seconds) && goesOn(await status())) await delay(POLL_MS)
+  isOver = true
+  await Promise.all(workers)
+  return count / seconds()
+}
+
+async function status(): Promise<BackupStatus> {
+  return (await fetch(`${server.url}/v1/backups`)).json() as Promise<BackupStatus>
+}

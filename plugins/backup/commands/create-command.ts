@@ -1,0 +1,41 @@
+import { setTimeout } from 'node:timers/promises'
+import type { NamedCommand } from '../../../src/cli/index.js'
+import type { BackupProgress, BackupReport, BackupStatus } from '../backup-status.js'
+import { describeContext, lines } from './texts.js'
+
+const POLL_MS = 250
+const POLLS_PER_LINE = 40
+const ADVICE = 'The same command continues the backup'
+
+/** Begins a backup on the node, and waits for its end. */
+export const createCommand: NamedCommand['run'] = async (given, server, warn) => {
+  const keep = given.text('keep')
+  const request = { folder: given.operands[0], ...(keep !== undefined && { keep: Number(keep) }) }
+  const { folder } = JSON.parse(await server.change('POST', '/v1/backups', request)) as { folder: string }
+  for (let polls = 1; ; polls++) {
+    await setTimeout(POLL_MS)
+    const { running, last, failed } = await server.get<BackupStatus>('/v1/backups').catch((error: Error) => {
+      throw new Error(`${error.message}. ${ADVICE}`, { cause: error })
+    })
+    if (running?.folder === folder) {
+      if (polls % POLLS_PER_LINE === 0) warn(`${describeBytes(running)} so far`)
+      continue
+    }
+    if (failed?.folder === folder) throw new Error(`${failed.reason}. ${ADVICE}`)
+    if (last?.folder !== folder) throw new Error(`The node does not work on ${folder} any more. ${ADVICE}`)
+    for (const warning of last.warnings) warn(warning)
+    return lines(server.isJson ? [JSON.stringify(last)] : describeReport(last))
+  }
+}
+
+function describeReport(report: BackupReport): string[] {
+  return [
+    `The backup in ${report.folder} is complete: ${describeBytes(report)}`,
+    ...report.contexts.map(({ name, lastToken }) => describeContext(name, lastToken)),
+    ...report.removed.map(folder => `Removed the older backup ${folder}`)
+  ]
+}
+
+function describeBytes({ writtenBytes, reusedBytes }: BackupProgress): string {
+  return `${(writtenBytes / 1e6).toFixed(1)} MB written, ${(reusedBytes / 1e6).toFixed(1)} MB reused`
+}

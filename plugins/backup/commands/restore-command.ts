@@ -1,0 +1,76 @@
+import type { GivenOptions } from '../../../src/cli/index.js'
+import { SavedCluster } from '../../../src/cluster/index.js'
+import type { Kernel } from '../../../src/kernel/index.js'
+import { KeyValueStore } from '../../../src/storage/index.js'
+import type { Manifest } from '../manifest.js'
+import { damagedBackup, Restore } from '../restore.js'
+import { openBackup } from '../verify.js'
+import { describeBackup, describeContext, lines } from './texts.js'
+
+/** Reads the configuration of the node in the working directory, with these properties, and loads its plugins without starting them. */
+export type PrepareKernel = (properties: readonly string[]) => Promise<Kernel>
+
+const PROPERTY = /^(--|-D)[^=]+\./
+
+export async function restoreCommand(given: GivenOptions, prepareKernel: PrepareKernel): Promise<string> {
+  const [folder, stray] = given.operands.filter(operand => !PROPERTY.test(operand))
+  if (folder === undefined || stray !== undefined)
+    throw new Error(
+      `${stray ?? 'A property'} is not expected here: name one folder, and write properties as --name=value`
+    )
+  const { manifest, problems } = await openBackup(folder)
+  if (problems.length > 0 && given.list('context').length === 0) throw damagedBackup(folder, problems[0]!)
+  const names = chooseContexts(manifest, given)
+  const kernel = await prepareKernel(given.operands.filter(operand => PROPERTY.test(operand)))
+  try {
+    kernel.register()
+    await new Restore({
+      folder,
+      manifest,
+      names,
+      settings: kernel.settings,
+      store: kernel.services.get(KeyValueStore)
+    }).run()
+  } finally {
+    await kernel.stop()
+  }
+  return lines([...describeRestored(manifest, names), ...nextSteps(manifest)])
+}
+
+/** New names by the names in the backup. */
+function chooseContexts(manifest: Manifest, given: GivenOptions): ReadonlyMap<string, string> {
+  const saved = manifest.contexts.map(({ name }) => name)
+  const wanted = given.list('context')
+  const newName = given.text('as')
+  const unknown = wanted.find(name => !saved.includes(name))
+  if (unknown !== undefined)
+    throw new Error(`The backup has no context ${unknown}: choose from ${saved.join(', ')}`)
+  if (newName !== undefined && wanted.length !== 1)
+    throw new Error('--as renames one context: name it with --context')
+  return new Map((wanted.length > 0 ? wanted : saved).map(name => [name, newName ?? name]))
+}
+
+function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>): string[] {
+  return [
+    describeBackup(manifest),
+    ...manifest.contexts
+      .filter(({ name }) => names.has(name))
+      .flatMap(({ name, checkpoint, readers }) => [
+        describeContext(names.get(name)!, checkpoint.segments.nextToken - 1),
+        ...readers.map(reader => `    was being read by ${reader}`)
+      ]),
+    ...manifest.warnings,
+    'Reset every projection that has read beyond these tokens. Log and health of the node name those that connect.'
+  ]
+}
+
+function nextSteps(manifest: Manifest): string[] {
+  const { nodes, groups } = new SavedCluster(manifest.admin).state
+  if (nodes.length === 1) return ['The node is restored. Start it.']
+  return [
+    'The node is restored. Start it, then let empty nodes join it. The replication groups had these members:',
+    ...groups.map(
+      ({ name, members }) => `  ${name}: ${members.map(({ node, role }) => `${node}[${role}]`).join(',')}`
+    )
+  ]
+}

@@ -1,0 +1,56 @@
+import { existsSync } from 'node:fs'
+import { Administration } from '../../src/cluster/index.js'
+import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
+import { Clock, definePlugin, HealthCheck, MetricsSource, token } from '../../src/kernel/index.js'
+import { HttpRoutes } from '../../src/wire/index.js'
+import { backupRoutes } from './backup-routes.js'
+import { Backups } from './backups.js'
+import { backupHealth, backupMetrics } from './health.js'
+import { nodeDirectories } from './node-directories.js'
+import { ScriptBackups } from './script-backups.js'
+import { scriptRoutes } from './script-routes.js'
+
+const BackupsToken = token<Backups>('backup/Backups@1')
+
+/** Backups of the running node. `commands/` has the verbs of `myelin backup`. */
+export default definePlugin({
+  name: 'backup',
+  version: '1.0.0',
+  kernel: '^0.2.0',
+  provides: [BackupsToken],
+  requires: [Administration, EventStoreToken, Sequencer, Clock],
+  extends: [HttpRoutes, HealthCheck, MetricsSource],
+  register: ({ services, settings, log }) => {
+    const directories = nodeDirectories(settings)
+    // In `start` this would come too late: the node would have begun a new cluster on half of the data.
+    if (existsSync(directories.restoringFile))
+      throw new Error(
+        `A restore into this node has not ended. If it was interrupted, move ${directories.restoringFile}, ${directories.state} and the events in ${directories.events} aside, and restore again`
+      )
+    services.bind(
+      BackupsToken,
+      bound =>
+        new Backups({
+          node: bound.get(Administration).node,
+          location: settings.string('axoniq.axonserver.controldb-backup-location')!,
+          directories,
+          timePercent: settings.number('myelin.backup.time-percent'),
+          // The backup may share its disk with the node, and must fail before appends do.
+          freeBytesMin: 2 * settings.number('myelin.storage.free-bytes-min'),
+          eventStore: bound.get(EventStoreToken),
+          sequencer: bound.get(Sequencer),
+          clock: bound.get(Clock),
+          log
+        })
+    )
+    services.add(HttpRoutes, bound => {
+      const backups = bound.get(BackupsToken)
+      const forScripts = new ScriptBackups(backups, bound.get(EventStoreToken), bound.get(Clock))
+      return { routes: [...backupRoutes(backups), ...scriptRoutes(forScripts)] }
+    })
+    services.add(HealthCheck, bound => backupHealth(bound.get(BackupsToken), bound.get(Clock)))
+    services.add(MetricsSource, bound => backupMetrics(bound.get(BackupsToken), bound.get(Clock)))
+  },
+  start: ({ services }) => services.get(BackupsToken).open(),
+  stop: ({ services }) => services.get(BackupsToken).stop()
+})

@@ -1,0 +1,125 @@
+import { join } from 'node:path'
+import { BadRequest, type HttpRoute, type RouteDescription } from '../../src/wire/index.js'
+import { MANIFEST_FILES } from './manifest.js'
+import type { ScriptBackups } from './script-backups.js'
+
+/** Names of the parameters, which differ between the two routes that list the files of a context. */
+interface ListParameters {
+  readonly context: string
+  readonly after: string
+}
+
+const OLDER: ListParameters = { context: 'context', after: 'lastSegmentBackedUp' }
+const NEWER: ListParameters = { context: 'targetContext', after: 'lastClosedSegmentBackedUp' }
+const PATHS = { type: 'array', items: { type: 'string' } }
+const PATHS_ANSWER = { 200: { description: 'Absolute paths on the node.', schema: PATHS } }
+const SAME_BACKUP =
+  'The files are those of the backup that one of these routes has made in the last 30 minutes. Without one, a backup is made first.'
+
+/** The backup routes of Axon Server. Each of them may make a backup, so all need the right for that. */
+export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
+  const operation = 'CREATE_CONTROLDB_BACKUP'
+  const create = (path: string): HttpRoute => ({
+    method: 'POST',
+    path,
+    operation,
+    description: {
+      group: 'Backups',
+      summary: 'Make a whole backup of this node, and wait for it',
+      details: 'It is written to `controldb-backups` in the backup location, where the last two stay.',
+      answers: {
+        200: {
+          description: 'The absolute path of its folder.',
+          type: 'text/plain',
+          schema: { type: 'string' }
+        }
+      },
+      errors: ['AXONIQ-7000']
+    },
+    handle: async () => ({ body: await backups.create() })
+  })
+  return [
+    create('/createControlDbBackup'),
+    create('/v1/backup/createControlDbBackup'),
+    {
+      method: 'GET',
+      path: '/v1/backup/filenames',
+      operation,
+      description: describeList(OLDER, PATHS_ANSWER),
+      handle: async ({ query }) => ({ json: (await list(backups, query, OLDER)).filenames })
+    },
+    {
+      method: 'GET',
+      path: '/v1/backup/eventstore',
+      operation,
+      description: describeList(NEWER, {
+        200: {
+          description: 'Absolute paths on the node, and the first token of the last full segment, or -1.',
+          schema: { type: 'object', properties: { lastClosedSegment: { type: 'integer' }, filenames: PATHS } }
+        }
+      }),
+      handle: async ({ query }) => ({ json: await list(backups, query, NEWER) })
+    },
+    {
+      method: 'GET',
+      path: '/v1/backup/log/filenames',
+      operation,
+      description: {
+        group: 'Backups',
+        summary: 'List the manifests of a backup, which take the place of log files',
+        details: SAME_BACKUP,
+        answers: PATHS_ANSWER,
+        errors: ['AXONIQ-7000']
+      },
+      handle: async () => {
+        const folder = await backups.current()
+        return { json: MANIFEST_FILES.map(name => join(folder, name)) }
+      }
+    }
+  ]
+}
+
+async function list(backups: ScriptBackups, query: URLSearchParams, names: ListParameters) {
+  const type = query.get('type') ?? 'EVENT'
+  const after = Number(query.get(names.after) || -1)
+  if (type !== 'EVENT' && type !== 'SNAPSHOT') throw new BadRequest('type must be EVENT or SNAPSHOT')
+  if (!Number.isInteger(after)) throw new BadRequest(`${names.after} must be a whole number`)
+  const { folder, saved } = await backups.context(query.get(names.context) || 'default')
+  const { segments = [], keys = [] } = saved ?? {}
+  // The active segment has grown since the script saw it, so it is always listed.
+  const newer = segments.filter(file => file.summary.segment > after || file === segments.at(-1))
+  return {
+    lastClosedSegment: type === 'EVENT' ? (segments.at(-2)?.summary.segment ?? -1) : -1,
+    filenames: (type === 'EVENT' ? newer : keys).map(({ path }) => join(folder, path))
+  }
+}
+
+function describeList(names: ListParameters, answers: RouteDescription['answers']): RouteDescription {
+  return {
+    group: 'Backups',
+    summary: 'List the files of a context in a backup',
+    details: SAME_BACKUP,
+    parameters: [
+      {
+        name: names.context,
+        in: 'query',
+        description: 'The context.',
+        schema: { type: 'string', default: 'default' }
+      },
+      {
+        name: 'type',
+        in: 'query',
+        description: 'EVENT: its events. SNAPSHOT: all its other data. A restore needs both.',
+        schema: { type: 'string', enum: ['EVENT', 'SNAPSHOT'], default: 'EVENT' }
+      },
+      {
+        name: names.after,
+        in: 'query',
+        description: 'Leaves out full segments up to this one.',
+        schema: { type: 'integer', default: -1 }
+      }
+    ],
+    answers,
+    errors: ['AXONIQ-6000', 'AXONIQ-7000']
+  }
+}

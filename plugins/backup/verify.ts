@@ -1,0 +1,85 @@
+import { stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import semver from 'semver'
+import { readProduct, reasonOf } from '../../src/kernel/index.js'
+import { disk, type Pause, piecesOf, sha256OfPieces } from './files.js'
+import {
+  type BackupFile,
+  FORMAT,
+  filesOf,
+  INCOMPLETE_FILE,
+  MANIFEST_FILES,
+  type Manifest,
+  readManifest,
+  type SavedContext
+} from './manifest.js'
+
+export interface OpenedBackup {
+  readonly manifest: Manifest
+  /** What is wrong with one of the two manifests. */
+  readonly problems: readonly string[]
+}
+
+/** Reads the manifest. Throws if this version can use nothing in the folder. */
+export async function openBackup(folder: string): Promise<OpenedBackup> {
+  if (await disk.exists(join(folder, INCOMPLETE_FILE)))
+    throw new Error(
+      `The backup in ${folder} is not complete. Repeat myelin backup create to continue it, or use another one`
+    )
+  const intact: Manifest[] = []
+  const problems: string[] = []
+  for (const name of MANIFEST_FILES) {
+    const read = (await readManifest(join(folder, name)).catch(unreadable)) ?? 'does not match its checksum'
+    if (typeof read === 'string') problems.push(`${name} ${read}`)
+    else intact.push(read)
+  }
+  const [manifest, copy = manifest] = intact
+  if (manifest === undefined)
+    throw new Error(
+      `${folder} is no backup that can be used: ${problems.join(', and ')}. Name another folder`
+    )
+  if (!isDeepStrictEqual(manifest, copy))
+    throw new Error(
+      `${MANIFEST_FILES.join(' and ')} in ${folder} come from different backups. Move one of them away, and verify again`
+    )
+  const { version } = readProduct()
+  if (manifest.format > FORMAT || semver.gt(manifest.version, version))
+    throw new Error(
+      `Myelin ${manifest.version} wrote the backup in ${folder}, and this is ${version}: use that version or a later one`
+    )
+  return { manifest, problems }
+}
+
+/** Reads all files of a context. Returns a sentence for each one that is not as it was written. */
+export async function contextProblems(folder: string, context: SavedContext): Promise<string[]> {
+  const problems: string[] = []
+  for (const file of filesOf(context)) {
+    const problem = await fileProblem(folder, file)
+    if (problem !== undefined) problems.push(`${file.path} ${problem}`)
+  }
+  return problems
+}
+
+/** Undefined: the file is as it was written. */
+export async function fileProblem(
+  folder: string,
+  file: BackupFile,
+  pause?: Pause
+): Promise<string | undefined> {
+  const path = join(folder, file.path)
+  try {
+    const { size } = await stat(path)
+    if (size !== file.bytes) return `has ${size} bytes instead of ${file.bytes}`
+    const sha256 = await sha256OfPieces(piecesOf(path, size, pause))
+    return sha256 === file.sha256 ? undefined : 'does not match its checksum: it was changed or exchanged'
+  } catch (error) {
+    return unreadable(error)
+  }
+}
+
+function unreadable(error: unknown): string {
+  return (error as NodeJS.ErrnoException).code === 'ENOENT'
+    ? 'is missing'
+    : `cannot be read (${reasonOf(error)})`
+}

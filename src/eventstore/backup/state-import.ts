@@ -1,0 +1,34 @@
+import { CheckpointChain, type KeyValueStore } from '../../storage/index.js'
+import { encodeCheckpoints, type GroupCheckpoint } from '../checkpoint/checkpointer.js'
+import { firstKeySpace, KeyKind } from '../state/keys.js'
+import { decodeItems } from '../transfer/pieces.js'
+import { absoluteKey } from '../transfer/state-walk.js'
+
+/** Fills the empty state store of a node that does not run. */
+export class StateImport {
+  readonly #chain = new CheckpointChain(Buffer.of(KeyKind.checkpoint))
+
+  constructor(private readonly store: KeyValueStore) {}
+
+  /** Opens the store, which the caller closes. Throws if it has a state already. */
+  async open(): Promise<void> {
+    await this.store.open()
+    if ((await this.#chain.open(this.store)) !== undefined)
+      throw new Error(`The state store (${this.store.info.engine}) holds data already: use an empty one`)
+  }
+
+  /** `items`: those of a `KeyChunk`. */
+  addKeys(contextId: number, items: Buffer): Promise<void> {
+    const batch = this.store.batch()
+    for (const [key, value] of decodeItems(items))
+      batch.put(absoluteKey(key, firstKeySpace(contextId)), value)
+    return batch.write({ sync: true })
+  }
+
+  /** Writes the first checkpoint, by group. The event files that it names must be synced. */
+  finish(groups: ReadonlyMap<number, GroupCheckpoint>): Promise<void> {
+    const batch = this.store.batch()
+    this.#chain.append(batch, encodeCheckpoints(groups))
+    return batch.write({ sync: true })
+  }
+}

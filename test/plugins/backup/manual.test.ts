@@ -1,0 +1,124 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { ClusterProcesses, runMyelin, until } from '../../support/cluster-processes.js'
+import { EventClient } from '../../support/event-client.js'
+import { repository } from '../../support/repository.js'
+
+const OLD = ['node-1', 'node-2', 'node-3']
+const NEW = ['new-1', 'new-2', 'new-3']
+const EVENTS_PER_APPEND = 3
+const SMALL_SEGMENTS = { 'axoniq.axonserver.event.segment-size': '64KB' }
+
+t.test('the commands of the manual bring a wiped cluster back on other hosts', async t => {
+  const root = t.testdir({ 'new-1': {}, single: {} })
+  const old = new ClusterProcesses({
+    ...SMALL_SEGMENTS,
+    'axoniq.axonserver.controldb-backup-location': join(root, 'backups')
+  })
+  const fresh = new ClusterProcesses({ ...SMALL_SEGMENTS, 'axoniq.axonserver.hostname': '127.0.0.1' })
+  t.teardown(() => Promise.all([old.remove(), fresh.remove()]))
+  const steps = stepsOfManual()
+  const runNext = async (directory = root) => {
+    const { command, printed } = steps.shift()!
+    const local = command
+      .replace(/http:\/\/(.+):8024/, (_, name) => (OLD.includes(name) ? old : fresh).server(name).url)
+      .replace('-h new-1 -p 8224', `-h 127.0.0.1 -p ${(await fresh.ports('new-1')).internal}`)
+      .replace(' /backups', directory === root ? ' backups' : ' ../backups')
+    const { exitCode, output, errors } = await runMyelin(local.split(' '), directory)
+    if (exitCode !== 0) throw new Error(`${command}: ${errors}`)
+    if (printed !== '') t.equal(withoutNumbers(output.replace(root, '')), withoutNumbers(printed), command)
+  }
+  const clientOf = (nodes: ClusterProcesses, name: string, context?: string) => {
+    const client = new EventClient(nodes.server(name).address, context)
+    t.teardown(() => client.close())
+    return client
+  }
+
+  const properties = {
+    'axoniq.axonserver.autocluster.first': `localhost:${(await old.ports('node-1')).internal}`,
+    'axoniq.axonserver.autocluster.contexts': '_admin,default'
+  }
+  await Promise.all(OLD.map(name => old.start(name, { properties })))
+  await until('all nodes have joined', async () => (await old.contexts('node-1'))[1]?.roles.length === 3)
+  await old.settled('node-1')
+
+  const confirmed = new Map(OLD.map(name => [name, 0]))
+  let isOver = false
+  const writers = OLD.map(async name => {
+    const client = clientOf(old, name)
+    while (!isOver) {
+      await client.append(name, confirmed.get(name)!, EVENTS_PER_APPEND)
+      confirmed.set(name, confirmed.get(name)! + EVENTS_PER_APPEND)
+    }
+  })
+  await until('several segments are full', () => Math.min(...confirmed.values()) >= 300)
+  const beforeBackup = new Map(confirmed)
+  await runNext().finally(() => {
+    isOver = true
+  })
+  await Promise.all(writers)
+  const witness = clientOf(old, 'node-1')
+  const history = await witness.read((await witness.lastToken()) + 1)
+  await old.remove()
+
+  await runNext()
+  await runNext(join(root, 'new-1'))
+  await Promise.all(
+    NEW.map(name => fresh.start(name, name === 'new-1' ? { directory: join(root, name) } : {}))
+  )
+  await runNext()
+  await runNext()
+  await fresh.settled('new-1')
+  const count = (await clientOf(fresh, 'new-1').lastToken()) + 1
+  const restored = history.slice(0, count)
+  t.ok(count < history.length, 'appends went on during the backup')
+  for (const name of NEW)
+    t.equal(
+      JSON.stringify(await clientOf(fresh, name).read(count)),
+      JSON.stringify(restored),
+      `${name} has the history`
+    )
+
+  await fresh.kill('new-1')
+  await until('another node leads', async () =>
+    (await fresh.contexts('new-2')).every(({ leader }) => leader !== null && leader !== 'new-1')
+  )
+  const writer = clientOf(fresh, 'new-2')
+  for (const [name, wanted] of beforeBackup) {
+    const own = restored.filter(({ aggregate }) => aggregate === name)
+    t.ok(
+      own.length >= wanted && own.length % EVENTS_PER_APPEND === 0,
+      'every confirmed transaction is there, whole'
+    )
+    t.ok(
+      own.every(({ sequence }, i) => sequence === i),
+      'once, and in order'
+    )
+    await t.rejects(writer.append(name, 0, 1), /AXONIQ-2000/)
+    await writer.append(name, own.length, 1)
+  }
+
+  await runNext(join(root, 'single'))
+  await fresh.start('single', { directory: join(root, 'single') })
+  t.same(
+    (await fresh.contexts('single')).map(({ context }) => context),
+    ['_admin', 'monday']
+  )
+  t.equal(await clientOf(fresh, 'single', 'monday').lastToken(), count - 1)
+  t.same(steps, [], 'every command was run')
+})
+
+/** The commands in the sections on backups, each with the lines below it. */
+function stepsOfManual(): { command: string; printed: string }[] {
+  const sections = readFileSync(join(repository, 'docs', 'operations.md'), 'utf8').split(/^## /m)
+  const text = sections.filter(section => /^(Back up|Restore)\n/.test(section)).join('')
+  return [...text.matchAll(/^ {4}\$ myelin (.*)\n((?: {4}[^$].*\n)*)/gm)].map(([, command, printed]) => ({
+    command: command!,
+    printed: printed!.replace(/^ {4}/gm, '')
+  }))
+}
+
+function withoutNumbers(text: string): string {
+  return text.replace(/\d+/g, '0')
+}

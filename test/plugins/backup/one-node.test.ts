@@ -1,0 +1,249 @@
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync
+} from 'node:fs'
+import { join, relative } from 'node:path'
+import { Client, credentials, Metadata } from '@grpc/grpc-js'
+import t from 'tap'
+import type { BackupStatus } from '../../../plugins/backup/backup-status.js'
+import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
+import { writeManifest } from '../../../plugins/backup/manifest.js'
+import { openBackup } from '../../../plugins/backup/verify.js'
+import { GetEventsRequest } from '../../../src/wire/generated/event.js'
+import { encodeMessage } from '../../../src/wire/index.js'
+import { runMyelin, until } from '../../support/cluster-processes.js'
+import { EventClient, testEvent } from '../../support/event-client.js'
+import { ServerProcess } from '../../support/server-process.js'
+
+const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
+const TOKEN = 'a-token-that-is-long-enough'
+const FIRST = 'contexts/default/00000000000000000000.events'
+const EVENTS = 100
+const PROPERTIES = {
+  'axoniq.axonserver.accesscontrol.enabled': 'true',
+  'axoniq.axonserver.event.segment-size': '16KB'
+}
+
+t.test('backups of one node', async t => {
+  const root = t.testdir({ node: {}, restored: {} })
+  const at = (...path: string[]) => join(root, 'node', ...path)
+  const start = (directory = at(), properties = {}) =>
+    ServerProcess.start({ directory, properties: { ...PROPERTIES, ...properties } })
+  let server = await start()
+  t.teardown(() => server.stop('SIGKILL'))
+  const ask = (
+    path: string,
+    body?: object,
+    token = readFileSync(join(server.directory, 'security/.token'), 'utf8').trim()
+  ) =>
+    fetch(server.url + path, {
+      headers: { 'AxonIQ-Access-Token': token, 'Content-Type': 'application/json' },
+      ...(body && { method: 'POST', body: JSON.stringify(body) })
+    })
+  const get = async <T>(path: string) => (await (await ask(path)).json()) as T
+  const backUp = async (folder: string, keep?: number) => {
+    t.equal((await ask('/v1/backups', { folder, keep })).status, 202)
+    await until('the backup ends', async () => (await get<BackupStatus>('/v1/backups')).running === undefined)
+    return get<BackupStatus>('/v1/backups')
+  }
+  const copyOf = (folder: string) => {
+    rmSync(join(root, 'copy'), { recursive: true, force: true })
+    cpSync(at(folder), join(root, 'copy'), { recursive: true })
+    return join(root, 'copy')
+  }
+  const restore = (...args: string[]) => runMyelin(['backup', 'restore', ...args], join(root, 'restored'))
+
+  await ask('/v1/applications', {
+    name: 'shop',
+    token: TOKEN,
+    roles: [{ context: 'default', roles: ['USE_CONTEXT'] }]
+  })
+  await ask('/v1/context', { context: 'empty', replicationGroup: 'default' })
+  const client = new EventClient(server.address, 'default', TOKEN)
+  for (let i = 0; i < EVENTS; i++) await client.append(`order-${i}`, 0, 1, 10_000)
+  await client.unary(`${SERVICE}/AppendSnapshot`, testEvent('order-0', 0))
+  client.close()
+
+  await t.test('a backup continues after the node was killed, and keeps the files that it has', async t => {
+    t.match(await get('/actuator/health/backup'), { status: 'UP', details: { lastBackup: 'never' } })
+    await server.stop()
+    server = await start(at(), { 'myelin.backup.time-percent': '1' })
+    await ask('/v1/backups', { folder: 'b/1' })
+    t.equal((await ask('/v1/backups', { folder: 'b/other' })).status, 503, 'one backup runs at a time')
+    // Waits without yielding, because the backup is short.
+    for (const endMs = Date.now() + 60_000; Date.now() < endMs; )
+      if (statSync(at('b/1', FIRST), { throwIfNoEntry: false })?.size) break
+    await server.stop('SIGKILL')
+    await t.rejects(verifyCommand(at('b/1')), /is not complete/)
+    server = await start()
+    t.ok((await backUp('b/1')).last!.reusedBytes > 0)
+    t.match(
+      await verifyCommand(at('b/1')),
+      /default: events up to token 99\n {2}empty: no events\nAll files are intact/
+    )
+  })
+
+  await t.test('only a free folder below the location can be named', async t => {
+    symlinkSync(join(root, 'restored'), at('link'))
+    for (const folder of ['', '..', '../x', join(root, 'x'), 'link/x', 'data/x', 'b/1/contexts/x', 'a\0b', 7])
+      t.equal((await ask('/v1/backups', { folder })).status, 400, JSON.stringify(folder))
+    for (const folder of ['b/1', 'security', 'security/.token'])
+      t.equal((await ask('/v1/backups', { folder })).status, 409, folder)
+    t.equal((await ask('/v1/backups', { folder: 'x', keep: 0 })).status, 400)
+  })
+
+  await t.test('backups share intact files with each other only, and older ones are removed', async t => {
+    await backUp('b/2')
+    t.equal(statSync(at('b/2', FIRST)).ino, statSync(at('b/1', FIRST)).ino)
+    t.equal(statSync(at('b/2', FIRST)).nlink, 2)
+    flipBit(at('b/2', FIRST))
+    mkdirSync(at('b/foreign'))
+    await writeManifest(at('b/foreign'), { ...(await openBackup(at('b/1'))).manifest, owner: 'another node' })
+    await backUp('b/3', 2)
+    t.same(readdirSync(at('b')), ['2', '3', 'foreign'])
+    await t.resolves(verifyCommand(at('b/3')), 'the damage is not passed on')
+  })
+
+  await t.test('damage on the node fails the backup, and no older one is removed', async t => {
+    const own = at(FIRST.replace('contexts', 'data'))
+    flipBit(own)
+    const outcome = await runMyelin(['backup', 'create', 'c/1', '--keep', '1', '-S', server.url], at())
+    t.match(outcome, { exitCode: 1, errors: /data.default.0+\.events is probably damaged/ })
+    flipBit(at('b/3', FIRST))
+    t.ok((await backUp('b/4', 1)).failed)
+    t.same(readdirSync(at('b')), ['2', '3', '4', 'foreign'])
+    t.match(await get('/actuator/health/backup'), { status: 'WARN', details: { ageSeconds: Number } })
+    flipBit(own)
+    await backUp('b/good', 1)
+    t.same(readdirSync(at('b')), ['foreign', 'good'])
+  })
+
+  await t.test('verify finds every kind of damage, and says what can be used', async t => {
+    const other = at('b/good', (await openBackup(at('b/good'))).manifest.contexts[0]!.segments[1]!.path)
+    const damages = [
+      flipBit,
+      rmSync,
+      (path: string) => truncateSync(path, 10),
+      (path: string) => cpSync(other, path)
+    ]
+    const copy = copyOf('b/good')
+    for (const file of [FIRST, 'contexts/default/0.keys', 'manifest', 'manifest.copy'])
+      for (const damage of damages) {
+        damage(join(copy, file))
+        const usable = file.startsWith('manifest') ? 'default,empty' : 'empty'
+        await t.rejects(verifyCommand(copy), new RegExp(` ${file} .*--context ${usable}\n`, 's'))
+        cpSync(at('b/good', file), join(copy, file))
+      }
+    cpSync(at('b/foreign/manifest'), join(copy, 'manifest'))
+    await t.rejects(verifyCommand(copy), /come from different backups/)
+  })
+
+  await t.test('the routes of Axon Server list a whole backup, for administrators only', async t => {
+    const folder = await (await ask('/v1/backup/createControlDbBackup', {})).text()
+    const events = await get<{ lastClosedSegment: number; filenames: string[] }>(
+      '/v1/backup/eventstore?type=EVENT'
+    )
+    const lists = ['filenames?type=SNAPSHOT', 'filenames?context=empty', 'log/filenames?context=default'].map(
+      path => `/v1/backup/${path}`
+    )
+    for (const file of events.filenames.concat(...(await Promise.all(lists.map(get<string[]>)))))
+      cpSync(file, join(root, 'by-script', relative(folder, file)))
+    await t.resolves(verifyCommand(join(root, 'by-script')))
+    t.same(
+      await get(`/v1/backup/filenames?lastSegmentBackedUp=${events.lastClosedSegment}`),
+      events.filenames.slice(-1)
+    )
+    for (const path of [...lists, '/v1/backup/eventstore', '/v1/backups'])
+      t.equal((await ask(path, undefined, TOKEN)).status, 403, path)
+    for (const path of ['/createControlDbBackup', '/v1/backup/createControlDbBackup', '/v1/backups'])
+      t.equal((await ask(path, {}, TOKEN)).status, 403, path)
+  })
+
+  await t.test('a node remembers its last backup, and leaves space on the disk', async t => {
+    await server.stop()
+    server = await start(at(), { 'myelin.storage.free-bytes-min': '1000TB' })
+    t.match(await get('/actuator/health/backup'), { status: 'UP', details: { ageSeconds: Number } })
+    t.match((await backUp('full')).failed?.reason, /must stay free/)
+    await server.stop()
+  })
+
+  await t.test('restore refuses before it writes anything', async t => {
+    t.match(await runMyelin(['backup', 'restore', 'b/good'], at()), {
+      exitCode: 1,
+      errors: /has data already/
+    })
+    const copy = copyOf('b/good')
+    flipBit(join(copy, FIRST))
+    t.match(await restore(copy), { exitCode: 1, errors: /is damaged/ })
+    t.match(await restore(copy, '-c', 'empty', '--as', '../x'), { exitCode: 1, errors: /is no name/ })
+    await writeManifest(copy, { ...(await openBackup(copy)).manifest, version: '999.0.0' })
+    t.match(await restore(copy), { exitCode: 1, errors: /Myelin 999.0.0 wrote/ })
+    t.same(readdirSync(join(root, 'restored')), [])
+  })
+
+  await t.test(
+    'a context comes back under a new name on another engine, with snapshots, index and rights',
+    async t => {
+      const copy = copyOf('b/good')
+      rmSync(join(copy, 'contexts/empty'), { recursive: true })
+      t.equal(
+        (await restore(copy, '-c', 'default', '--as', 'state', '--myelin.storage.engine=classic-level'))
+          .errors,
+        ''
+      )
+      const mark = join(root, 'restored/data/_restoring')
+      t.notOk(existsSync(mark))
+      writeFileSync(mark, '')
+      await t.rejects(start(join(root, 'restored')), /A restore into this node has not ended/)
+      rmSync(mark)
+      server = await start(join(root, 'restored'))
+      t.match(server.output, /classic-level/)
+      const client = new EventClient(server.address, 'state', TOKEN)
+      t.teardown(() => client.close())
+      t.same(await client.snapshots('order-0'), [0])
+      await t.rejects(client.append('order-1', 0, 1), /AXONIQ-2000/)
+      await client.append('order-1', 1, 1)
+      await server.stop('SIGKILL')
+      server = await start(join(root, 'restored'))
+      t.match(await get('/actuator/health/localEventStore'), { details: { 'state.lastEvent': EVENTS } })
+    }
+  )
+
+  await t.test('a projection beyond the end is named, and one at the end is not', async t => {
+    const grpc = new Client(server.address, credentials.createInsecure())
+    t.teardown(() => grpc.close())
+    const metadata = Metadata.fromHttp2Headers({ 'axoniq-context': 'state', 'axoniq-access-token': TOKEN })
+    for (const [processor, trackingToken] of Object.entries({ current: EVENTS + 1, ahead: EVENTS + 2 })) {
+      const call = grpc.makeBidiStreamRequest(
+        `${SERVICE}/ListEvents`,
+        (bytes: Buffer) => bytes,
+        bytes => bytes,
+        metadata
+      )
+      const request = { processor, trackingToken, componentName: 'shop', clientId: '1@a', numberOfPermits: 1 }
+      call
+        .on('error', () => {})
+        .write(encodeMessage(GetEventsRequest, { ...request, blacklist: [], forceReadFromLeader: false }))
+    }
+    await server.waitFor(/waits beyond the last event.*ahead of shop/, 30_000)
+    const { details } = await get<{ details: Record<string, unknown> }>('/actuator/health/localEventStore')
+    t.same(details['state.readersBeyondEnd'], [
+      { reader: 'ahead of shop (1@a)', fromToken: EVENTS + 2, lastToken: EVENTS }
+    ])
+  })
+})
+
+/** Changes the file in place, as a failing disk does. A second call repairs it. */
+function flipBit(path: string): void {
+  const bytes = readFileSync(path)
+  bytes[bytes.length >> 1]! ^= 1
+  writeFileSync(path, bytes)
+}
