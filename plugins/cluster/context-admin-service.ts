@@ -26,13 +26,11 @@ export function contextAdminService(administration: Administration): GrpcService
           CreateContextRequest,
           request
         )
-        if (dcbContext) {
-          throw new ServerError('AXONIQ-2311', 'DCB contexts are not supported: create it without dcbContext')
-        }
         await administration.createContext({
           context: name,
           replicationGroup: replicationGroupName || undefined,
-          metaData
+          metaData,
+          ...(dcbContext && { dcbContext })
         })
       }),
       change('UpdateContextProperties', 'UPDATE_CONTEXT_PROPERTIES', request => {
@@ -83,6 +81,6 @@ function contextMessage(administration: Administration, context: ContextDescript
     metaData: { ...context.metaData },
     pendingSince: context.pendingSince,
     changePending: context.changePending,
-    dcbContext: false
+    dcbContext: context.dcbContext ?? false
   })
 }

@@ -29,10 +29,11 @@ export async function startFormation(
   { settings, link, clock, log, own, hasLeft, wait }: FormationOptions
 ): Promise<void> {
   const first = settings.string(`${PREFIX}.autocluster.first`) || undefined
-  const isAlone = settings.boolean(`${PREFIX}.standalone`)
+  const isDcb = settings.boolean(`${PREFIX}.standalone-dcb`)
+  const isAlone = isDcb || settings.boolean(`${PREFIX}.standalone`)
   if (first !== undefined && isAlone)
     throw new Error(
-      `${PREFIX}.standalone and ${PREFIX}.autocluster.first are both set: one makes a cluster of this node alone, the other joins it to others. Remove one of them`
+      `${PREFIX}.standalone${isDcb ? '-dcb' : ''} and ${PREFIX}.autocluster.first are both set: one makes a cluster of this node alone, the other joins it to others. Remove one of them`
     )
   if (administration.isInitialised) return
   if (hasLeft) {
@@ -41,12 +42,13 @@ export async function startFormation(
   }
   wait.unusedTemplate = templateNotice(settings)
   if (wait.unusedTemplate !== undefined) log.warn(wait.unusedTemplate)
-  if (isAlone) await administration.initialise([DEFAULT_CONTEXT])
+  if (isAlone) await administration.initialise([DEFAULT_CONTEXT], isDcb ? [DEFAULT_CONTEXT] : [])
   if (first === undefined) return
   wait.reason = 'The first attempt is not over yet'
   const options = {
     first: addressOf(first),
     contexts: settings.list(`${PREFIX}.autocluster.contexts`),
+    dcbContexts: dcbContextsOf(settings),
     own: { host: own.internalHost, port: own.internalPort },
     administration,
     link,
@@ -72,4 +74,17 @@ function templateNotice(settings: Settings): string | undefined {
   const file = settings.string(property)!
   if (!settings.isSet(property) && !existsSync(file)) return undefined
   return `The cluster template ${file} is not applied, because this version reads no templates. Form the cluster with ${PREFIX}.autocluster.first, or with myelin init-cluster and register-node; then register the contexts, applications and users of the template (docs/operations.md)`
+}
+
+/** `autocluster.dcb` is true for all contexts, false for none, or a list of some. */
+function dcbContextsOf(settings: Settings): readonly string[] {
+  const contexts = settings.list(`${PREFIX}.autocluster.contexts`)
+  const given = settings.list(`${PREFIX}.autocluster.dcb`)
+  const flag = given.join().toLowerCase()
+  if (flag === 'true' || flag === 'false') return flag === 'true' ? contexts : []
+  const unknown = given.find(name => !contexts.includes(name))
+  if (unknown === undefined) return given
+  throw new Error(
+    `${PREFIX}.autocluster.dcb names ${unknown}, which is not in ${PREFIX}.autocluster.contexts. Give it true, false, or some of those contexts`
+  )
 }

@@ -123,7 +123,9 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     resolve: addressesOf,
     waitForLeaderMs: waitForLeaderMs(settings),
     formsByItself:
-      Boolean(settings.string(`${PREFIX}.autocluster.first`)) || settings.boolean(`${PREFIX}.standalone`),
+      Boolean(settings.string(`${PREFIX}.autocluster.first`)) ||
+      settings.boolean(`${PREFIX}.standalone`) ||
+      settings.boolean(`${PREFIX}.standalone-dcb`),
     continueAlone: settings.string('myelin.cluster.continue-alone') || undefined,
     backupsTakeMessages: !settings.boolean(`${PREFIX}.force-connection-to-primary-or-messaging-node`)
   })

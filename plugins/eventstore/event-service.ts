@@ -28,11 +28,12 @@ import {
   scanEvent,
   scanReadFromLeader
 } from '../../src/wire/index.js'
-import { AppendEventCall, CONFIRMED } from './append-event.js'
+import { AggregateTransaction, CONFIRMED } from './append-event.js'
 import { checkReadable } from './event-size.js'
 import { ListEventsCall } from './list-events.js'
 import { PacedStream } from './paced-stream.js'
 import type { ReadLimits } from './read-limits.js'
+import { TransactionCall } from './transaction-call.js'
 
 export interface EventServiceOptions {
   readonly clock: Clock
@@ -61,7 +62,8 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       kind: 'clientStream',
       place: 'leader',
       refuseSize: (events, bytes) => checkSize(events, bytes, options.limits),
-      open: call => new AppendEventCall(call, store(call), options)
+      open: call =>
+        new TransactionCall(call, new AggregateTransaction(store(call), call, options), options.budget)
     },
     unaryMethod(
       `${SERVICE}/AppendSnapshot`,

@@ -20,6 +20,7 @@ import {
 import { FileSystem, journalDirectory, KeyValueStore } from '../../src/storage/index.js'
 import { GrpcService, messageBytesMax, SharedBytes } from '../../src/wire/grpc/index.js'
 import { interceptionOf } from '../../src/wire/index.js'
+import { dcbService } from './dcb/dcb-service.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
 import { eventStoreMetrics } from './metrics.js'
@@ -44,17 +45,18 @@ export default definePlugin({
     const budget = new SharedBytes(RECEIVE_BYTES_MAX)
     const readLimits = new ReadLimits()
     services.bind(EventStoreToken, bound => new EventStore(optionsOf(settings), portsOf(bound)))
-    services.add(GrpcService, bound =>
-      eventService(bound.get(EventStoreToken), {
-        clock: bound.get(Clock),
-        stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
-        budget,
-        readLimits,
-        limits: limitsOf(settings),
-        interception: interceptionOf(bound, settings),
-        messageBytesMax: messageBytesMax(settings)
-      })
-    )
+    for (const service of [eventService, dcbService])
+      services.add(GrpcService, bound =>
+        service(bound.get(EventStoreToken), {
+          clock: bound.get(Clock),
+          stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
+          budget,
+          readLimits,
+          limits: limitsOf(settings),
+          interception: interceptionOf(bound, settings),
+          messageBytesMax: messageBytesMax(settings)
+        })
+      )
     services.add(GrpcService, bound =>
       schedulerService(bound.get(EventStoreToken), {
         interception: interceptionOf(bound, settings),
@@ -87,6 +89,12 @@ function optionsOf(settings: Settings): EventStoreOptions {
     },
     unwrittenBytesMax: settings.number('myelin.event.unwritten-bytes-max'),
     limits: limitsOf(settings),
+    tags: {
+      eventTagsMax: settings.number('myelin.dcb.max-tags-per-event'),
+      transactionTagsMax: settings.number('myelin.dcb.max-tags-per-transaction'),
+      tagBytesMax: settings.number('myelin.dcb.max-tag-size'),
+      criteriaTermsMax: settings.number('myelin.dcb.max-criteria-terms')
+    },
     tracker: {
       newPermitsTimeoutMs: settings.number(`${PREFIX}.new-permits-timeout`),
       blacklistedSendAfter: settings.number(`${PREFIX}.blacklisted-send-after`)

@@ -9,6 +9,7 @@ import {
   timer
 } from '../../src/kernel/index.js'
 import type { SharedBytes } from '../../src/wire/grpc/index.js'
+import { dcbMetrics } from './dcb/dcb-metrics.js'
 
 /** Metrics of each context, and of the parts that all contexts share. */
 export function eventStoreMetrics(
@@ -23,6 +24,7 @@ export function eventStoreMetrics(
         yield* operations(store, tags)
         if (withOldNames) yield* oldNames(store, tags)
         yield* storage(store, tags)
+        if (store.options.dcb) yield* dcbMetrics(store, tags)
       }
       yield gauge('myelin.event.receiving', 'Transactions being received', budget.usedBytes, {}, 'bytes')
       yield* indexes(eventStore)

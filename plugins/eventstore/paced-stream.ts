@@ -9,9 +9,15 @@ export interface PacedStreamOptions {
   readonly clock: Clock
   readonly stallTimeoutMs: number
   readonly readLimits: ReadLimits
+  /** The memory that a request takes until its answer ends. Absent: too little to count. */
+  readonly heldBytes?: (request: Buffer) => number
+  /** True: the client may pause for any time. So its large events take no turn, which would keep other calls waiting. */
+  readonly isEndless?: boolean
 }
 
-type Pieces = AsyncIterator<readonly Buffer[]>
+/** Messages, or a wait for further ones, during which the answer holds no turn. */
+type Piece = readonly Buffer[] | { readonly until: Promise<void> }
+type Pieces = AsyncIterator<Piece>
 type Outcome = 'sent' | 'largeFollows' | 'over'
 
 /**
@@ -28,7 +34,7 @@ export class PacedStream implements StreamListener {
   constructor(
     private readonly call: StreamCall,
     private readonly options: PacedStreamOptions,
-    private readonly answer: (request: Buffer) => AsyncIterable<readonly Buffer[]>
+    private readonly answer: (request: Buffer) => AsyncIterable<Piece>
   ) {
     this.#task = { caller: call.peer, begin: () => this.#resume?.() }
   }
@@ -55,11 +61,19 @@ export class PacedStream implements StreamListener {
 
   async #send(request: Buffer): Promise<void> {
     const pieces = this.answer(request)[Symbol.asyncIterator]()
+    const { requests } = this.options.readLimits
+    const heldBytes = this.options.heldBytes?.(request)
+    if (heldBytes !== undefined && !requests.take(this.call.peer, heldBytes))
+      throw new ServerError(
+        'AXONIQ-1900',
+        `The criteria of open reads take ${requests.usedBytes} bytes already: close some reads, or try again later`
+      )
     try {
       let outcome: Outcome = 'sent'
       while (outcome !== 'over')
         outcome = await (outcome === 'sent' ? this.#sendPiece(pieces) : this.#sendLarge(pieces))
     } finally {
+      if (heldBytes !== undefined) requests.give(this.call.peer, heldBytes)
       await pieces.return?.()
     }
   }
@@ -77,16 +91,19 @@ export class PacedStream implements StreamListener {
   async #sendPiece(pieces: Pieces): Promise<Outcome> {
     const { reads } = this.options.readLimits
     if (!reads.take(this.call.context, this.#task)) await this.#awaitTurn()
+    let idle: Promise<void> | undefined
     try {
       if (this.#cancelled) return 'over'
       const piece = await pieces.next()
       if (piece.done || this.#cancelled) return 'over'
-      if (piece.value.length === 0) return 'largeFollows'
+      if ('until' in piece.value) idle = piece.value.until
+      else if (piece.value.length === 0 && !this.options.isEndless) return 'largeFollows'
       // The whole piece is written, because the transport counts what waits there. Nothing would count it here.
-      for (const message of piece.value) this.#isBehind = !this.call.write(message) || this.#isBehind
+      else for (const message of piece.value) this.#isBehind = !this.call.write(message) || this.#isBehind
     } finally {
       reads.give(this.call.context, this.#task)
     }
+    if (idle !== undefined) await idle
     if (this.#isBehind && !this.#cancelled) await this.#awaitClient()
     return 'sent'
   }
@@ -100,8 +117,10 @@ export class PacedStream implements StreamListener {
   }
 
   #awaitClient(): Promise<void> {
-    const { clock, stallTimeoutMs } = this.options
+    const { clock, stallTimeoutMs, isEndless } = this.options
     return new Promise((resolve, reject) => {
+      this.#resume = resolve
+      if (isEndless) return
       const timer = clock.after(stallTimeoutMs, () =>
         reject(
           new ServerError(

@@ -5,6 +5,7 @@ import { Turns } from './turns.js'
 const READS_PER_CONTEXT = 128
 const LARGE_EVENTS_PER_CONNECTION = 8
 const BLACKLIST_BYTES_MAX = 64 * 1024 * 1024
+const REQUEST_BYTES_MAX = 128 * 1024 * 1024
 
 /** Bounds the memory that readers of events take before the transport counts it as an unsent answer. */
 export class ReadLimits implements MetricsSource {
@@ -12,12 +13,21 @@ export class ReadLimits implements MetricsSource {
   readonly reads = new Turns(READS_PER_CONTEXT)
   /** Large events from their read until the client has taken them, by connection. */
   readonly largeEvents = new Turns(LARGE_EVENTS_PER_CONNECTION)
+  /** The criteria and keys of open DCB reads. */
+  readonly requests = new SharedBytes(REQUEST_BYTES_MAX)
   /** The payload types that event streams exclude. */
   readonly blacklists = new SharedBytes(BLACKLIST_BYTES_MAX);
 
   *measurements(): Iterable<Measurement> {
     const waiting = this.reads.waiting + this.largeEvents.waiting
     yield gauge('myelin.event.reads.waiting', 'Reads of aggregates that wait for their turn', waiting)
+    yield gauge(
+      'myelin.dcb.criteria',
+      'Memory of the criteria of open reads',
+      this.requests.usedBytes,
+      {},
+      'bytes'
+    )
     yield gauge(
       'myelin.event.blacklists',
       'Memory of the payload types that streams exclude',

@@ -1,63 +1,76 @@
-import type { ContextStore, EventStore } from '../../src/eventstore/index.js'
+import type { EventStore } from '../../src/eventstore/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
-import {
-  CancelScheduledEventRequest,
-  RescheduleEventRequest,
-  ScheduleEventRequest,
-  ScheduleToken
-} from '../../src/wire/generated/event.js'
+import { CancelScheduledEventRequest, ScheduleToken } from '../../src/wire/generated/event.js'
 import { type GrpcMethod, type GrpcService, type ServerCall, unaryMethod } from '../../src/wire/grpc/index.js'
 import {
   decodeMessage,
   embeddedMessage,
   encodeMessage,
+  FieldReader,
   type Interception,
   type Operation,
   ServerError
 } from '../../src/wire/index.js'
 import { checkReadable } from './event-size.js'
 
-const SERVICE = '/io.axoniq.axonserver.grpc.event.EventScheduler'
-/** Number of the field `event` in ScheduleEventRequest and in RescheduleEventRequest. */
-const EventField = { schedule: 2, reschedule: 3 } as const
+const PACKAGE = '/io.axoniq.axonserver.grpc.event'
+/** Protobuf tags of `ScheduleEventRequest` and `RescheduleEventRequest`. */
+const ScheduleField = { instant: 8, event: 18 } as const
+const RescheduleField = { token: 10, instant: 16, event: 26 } as const
 
-/** io.axoniq.axonserver.grpc.event.EventScheduler */
+interface SchedulerOptions {
+  readonly messageBytesMax: number
+  readonly interception?: Interception
+}
+
+/** `event` has its original bytes, so that readers also get fields that this version does not know. */
+interface ScheduleRequest {
+  readonly dueMs: number
+  readonly event: Buffer | undefined
+  readonly replaces: string
+}
+
+/** The services EventScheduler and DcbEventScheduler. Their messages differ only in the kind of event. */
 export function schedulerService(
   eventStore: EventStore,
-  {
-    messageBytesMax,
-    interception
-  }: { readonly messageBytesMax: number; readonly interception?: Interception }
+  { messageBytesMax, interception }: SchedulerOptions
 ): GrpcService {
-  const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
-  const eventOf = (request: Buffer, field: number, call: ServerCall): Buffer => {
-    const received = eventIn(request, field)
-    const event = interception?.event?.(received, call) ?? received
+  const schedules = (call: ServerCall) => eventStore.get(call.context).parts.schedules
+  const accepted = (received: Buffer | undefined, kind: 'event' | 'dcbEvent', call: ServerCall): Buffer => {
+    if (received === undefined)
+      throw new ServerError(
+        'AXONIQ-0001',
+        'A request to schedule an event has no event in it: set its field "event"'
+      )
+    const event = interception?.[kind]?.(received, call) ?? received
     checkReadable(event, messageBytesMax)
     return event
   }
+  const methodsOf = (
+    service: string,
+    schedule: (request: ScheduleRequest, call: ServerCall) => Promise<string>
+  ) => [
+    leaderMethod(`${service}/ScheduleEvent`, 'SCHEDULE_EVENT', async (request, call) =>
+      scheduleToken(await schedule(readRequest(request, ScheduleField), call))
+    ),
+    leaderMethod(`${service}/RescheduleEvent`, 'RESCHEDULE_EVENT', async (request, call) =>
+      scheduleToken(await schedule(readRequest(request, RescheduleField), call))
+    ),
+    leaderMethod(`${service}/CancelScheduledEvent`, 'CANCEL_SCHEDULED_EVENT', async (request, call) => {
+      await schedules(call).cancel(decodeMessage(CancelScheduledEventRequest, request).token)
+      return encodeMessage(InstructionAck, { instructionId: '', success: true, error: undefined })
+    })
+  ]
   return {
     methods: [
-      leaderMethod('ScheduleEvent', 'SCHEDULE_EVENT', async (request, call) => {
-        const { instant } = decodeMessage(ScheduleEventRequest, request)
-        return scheduleToken(
-          await store(call).parts.schedules.schedule(instant, eventOf(request, EventField.schedule, call))
-        )
-      }),
-      leaderMethod('RescheduleEvent', 'RESCHEDULE_EVENT', async (request, call) => {
-        const { instant, token } = decodeMessage(RescheduleEventRequest, request)
-        return scheduleToken(
-          await store(call).parts.schedules.schedule(
-            instant,
-            eventOf(request, EventField.reschedule, call),
-            token
-          )
-        )
-      }),
-      leaderMethod('CancelScheduledEvent', 'CANCEL_SCHEDULED_EVENT', async (request, call) => {
-        await store(call).parts.schedules.cancel(decodeMessage(CancelScheduledEventRequest, request).token)
-        return encodeMessage(InstructionAck, { instructionId: '', success: true, error: undefined })
-      })
+      ...methodsOf('EventScheduler', ({ dueMs, event, replaces }, call) =>
+        schedules(call).schedule(dueMs, accepted(event, 'event', call), replaces)
+      ),
+      ...methodsOf('dcb.DcbEventScheduler', ({ dueMs, event, replaces }, call) =>
+        event === undefined && replaces !== ''
+          ? schedules(call).move(dueMs, replaces)
+          : schedules(call).scheduleTagless(dueMs, accepted(event, 'dcbEvent', call), replaces)
+      )
     ]
   }
 }
@@ -67,19 +80,22 @@ function leaderMethod(
   operation: Operation,
   handler: (request: Buffer, call: ServerCall) => Promise<Buffer>
 ): GrpcMethod {
-  return unaryMethod(`${SERVICE}/${name}`, handler, { place: 'leader', operation })
+  return unaryMethod(`${PACKAGE}.${name}`, handler, { place: 'leader', operation })
 }
 
-/** The event in its original bytes, so that readers also get fields that this version does not know. */
-function eventIn(request: Buffer, field: number): Buffer {
-  const event = embeddedMessage(request, field)
-  if (event === undefined) {
-    throw new ServerError(
-      'AXONIQ-0001',
-      'A request to schedule an event has no event in it: set its field "event"'
-    )
+function readRequest(
+  request: Buffer,
+  fields: { token?: number; instant: number; event: number }
+): ScheduleRequest {
+  const reader = new FieldReader(request)
+  let dueMs = 0
+  let replaces = ''
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === fields.instant) dueMs = reader.int64()
+    else if (tag === fields.token) replaces = reader.string()
+    else reader.skip(tag)
   }
-  return event
+  return { dueMs, replaces, event: embeddedMessage(request, fields.event >>> 3) }
 }
 
 function scheduleToken(token: string): Buffer {

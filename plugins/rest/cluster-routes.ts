@@ -19,10 +19,8 @@ export function clusterRoutes(administration: Administration, nodes: NodeList): 
     })
 
     app.post('/v2/cluster/init', needs('INIT_CLUSTER'), async (request, reply) => {
-      refuseDcb(query(request, 'dcb') || 'false')
-      await administration.initialise([
-        query(request, 'initialContext') || query(request, 'context') || 'default'
-      ])
+      const contexts = [query(request, 'initialContext') || query(request, 'context') || 'default']
+      await administration.initialise(contexts, isDcb(query(request, 'dcb') || 'false') ? contexts : [])
       // Scripts repeat the request until they find this text.
       return reply.code(202).send(success('Accepted init cluster request'))
     })
@@ -64,11 +62,9 @@ export function clusterRoutes(administration: Administration, nodes: NodeList): 
   }
 }
 
-function refuseDcb(dcb: string): void {
-  if (dcb.toLowerCase() === 'false') return
-  throw new BadRequest(
-    `This version has no dynamic consistency boundaries (dcb=${dcb}), so nothing was changed. Send dcb=false for a context that stores events by aggregate`
-  )
+function isDcb(dcb: string): boolean {
+  if (/^(true|false)$/i.test(dcb)) return dcb.toLowerCase() === 'true'
+  throw new BadRequest(`dcb must be true or false, and is ${dcb}. Nothing was changed`)
 }
 
 /** Ignores all other members: clients send a complete description of a node, mostly without values. */

@@ -12,7 +12,11 @@ export async function clusterTemplate(administration: Administration): Promise<s
     replicationGroups: administration.groups().map(group => ({
       name: group.name,
       roles: group.roles.map(({ node, role }) => ({ node, role })),
-      contexts: group.contexts.map(name => ({ name, metaData: contexts.get(name)?.metaData ?? {} }))
+      contexts: group.contexts.map(name => ({
+        name,
+        metaData: contexts.get(name)?.metaData ?? {},
+        dcbContext: contexts.get(name)?.dcbContext
+      }))
     }))
   }
   // Loaded only here, so that the start does not need the library. In the bundle, a library that is loaded late has only a default export.

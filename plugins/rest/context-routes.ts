@@ -84,15 +84,13 @@ function readCreateRequest(body: Readonly<Record<string, unknown>>): CreateConte
   if (replicationGroup != null && typeof replicationGroup !== 'string') {
     throw new BadRequest("'replicationGroup' must be a text")
   }
-  if (dcbContext === true) {
-    throw new BadRequest(
-      'DCB contexts are not supported by this version: create the context without dcbContext'
-    )
-  }
+  if (dcbContext != null && typeof dcbContext !== 'boolean')
+    throw new BadRequest("'dcbContext' must be true, for a DCB context, or false")
   return {
     context,
     replicationGroup: replicationGroup ?? undefined,
     roles: roles == null ? undefined : readRoles(roles),
-    metaData: metaData == null ? undefined : readMetaData(metaData)
+    metaData: metaData == null ? undefined : readMetaData(metaData),
+    ...(dcbContext && { dcbContext })
   }
 }

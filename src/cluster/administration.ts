@@ -53,6 +53,8 @@ export interface ContextDescription extends PendingChange {
   readonly context: string
   readonly replicationGroup: string
   readonly metaData: Readonly<Record<string, string>>
+  /** Present for a DCB context. */
+  readonly dcbContext?: true
   readonly leader: string | null
   readonly roles: readonly NodeAndRole[]
 }
@@ -90,6 +92,7 @@ export interface CreateContext {
   /** Members of a new group. Absent: the primaries of `_admin`, as primaries. */
   readonly roles?: readonly NodeAndRole[] | undefined
   readonly metaData?: Readonly<Record<string, string>> | undefined
+  readonly dcbContext?: boolean
 }
 
 export interface JoinRequest {
@@ -116,8 +119,8 @@ export interface Administration {
   /** This node was started without its journal, and does not have all its roles again yet. */
   readonly isRejoining: boolean
 
-  /** Founds a cluster with these contexts; this node leads them. Repeating it changes nothing. */
-  initialise(contexts: readonly string[]): Promise<void>
+  /** Founds a cluster with these contexts, of which `dcbContexts` are DCB contexts; this node leads them. Repeating it changes nothing. */
+  initialise(contexts: readonly string[], dcbContexts?: readonly string[]): Promise<void>
   /** Lets this node join a cluster. Resolves when it is admitted. */
   join(request: JoinRequest): Promise<void>
   /** Removes a node from every group, and then from the cluster. */

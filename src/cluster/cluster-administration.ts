@@ -61,7 +61,7 @@ export class ClusterAdministration implements Administration {
     return this.options.cluster.rejoining.isUnderWay
   }
 
-  initialise(contexts: readonly string[]): Promise<void> {
+  initialise(contexts: readonly string[], dcbContexts: readonly string[] = []): Promise<void> {
     return this.#oneAtATime(async () => {
       for (const name of contexts) checkName(name)
       const { admin } = this.options.cluster
@@ -74,7 +74,13 @@ export class ClusterAdministration implements Administration {
       }
       await admin.found()
       const cluster = this.options.randomId()
-      await this.#change({ kind: 'initialise', cluster, node: this.options.describe(), contexts })
+      await this.#change({
+        kind: 'initialise',
+        cluster,
+        node: this.options.describe(),
+        contexts,
+        ...(dcbContexts.length > 0 && { dcbContexts })
+      })
     })
   }
 
@@ -102,12 +108,19 @@ export class ClusterAdministration implements Administration {
     return this.#ask({ kind: 'removeMember', group, node, atMs: this.#now() })
   }
 
-  createContext({ context, replicationGroup, roles = [], metaData = {} }: CreateContext): Promise<void> {
+  createContext({
+    context,
+    replicationGroup,
+    roles = [],
+    metaData = {},
+    dcbContext
+  }: CreateContext): Promise<void> {
     return this.#ask({
       kind: 'createContext',
       name: context,
       replicationGroup: replicationGroup ?? context,
       metaData,
+      ...(dcbContext && { dcb: true }),
       roles,
       atMs: this.#now()
     })
@@ -160,6 +173,7 @@ export class ClusterAdministration implements Administration {
         context: context.name,
         replicationGroup: context.replicationGroup,
         metaData: context.metaData,
+        ...(context.dcb && { dcbContext: true }),
         leader: this.#leaderOf(context),
         roles: rolesOf(group),
         ...this.#pending(group, [context])

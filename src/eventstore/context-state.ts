@@ -142,7 +142,7 @@ export class ContextState {
 
   /** Called when a result of `save` is durable. */
   checkpointed(checkpoint: ContextCheckpoint): void {
-    for (const { name, state } of this.#opened) state.checkpointed?.(checkpoint[name])
+    for (const { state } of this.#opened) state.checkpointed?.(checkpoint)
   }
 
   /** Writes applied transactions to the segment files. */

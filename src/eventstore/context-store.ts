@@ -1,6 +1,7 @@
 import { StorageDamagedError } from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
 import type { AppendLimits } from './append/append-limits.js'
+import { requireClassic } from './context-kind.js'
 import type { ContextState } from './context-state.js'
 import { ContextStats } from './context-stats.js'
 import type { EntryHeader } from './entry.js'
@@ -84,6 +85,7 @@ export class ContextStore {
 
   /** EventStore.ListEvents: a token before the first stored event means the first stored event. */
   track(fromToken: number, sink: TrackerSink): EventTracker {
+    requireClassic(this.options)
     const source = {
       nextToken: () => this.state.segments.nextToken,
       cursor: (from: number) => this.state.segments.cursor(from),

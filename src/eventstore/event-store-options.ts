@@ -3,6 +3,7 @@ import type { Clock, Logger } from '../kernel/index.js'
 import type { FileSystem, KeyValueStore, ReadCache } from '../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
+import type { DcbOptions } from './parts/dcb/dcb-options.js'
 import type { Sequencer } from './ports.js'
 import type { TrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'
@@ -20,6 +21,7 @@ export interface EventStoreOptions {
   readonly index?: IndexMemoryOptions
   readonly unwrittenBytesMax: number
   readonly limits: AppendLimits
+  readonly tags: DcbOptions
   readonly tracker: TrackerOptions
   readonly checkSnapshotSequence: boolean
   /** axoniq.axonserver.metrics-interval */
@@ -56,6 +58,8 @@ export interface ContextDefinition {
   readonly contextId: number
   readonly group: number
   readonly directory: string
+  /** True: its events have tags instead of aggregates (dynamic consistency boundary). */
+  readonly dcb?: boolean
   /** Members of its group. Needed when this node has neither a log nor a checkpoint of the group yet. */
   readonly membership?: Membership
   /** Replaces the position of the last checkpoint, for a new member. Later events are cut off, so other members must have them. */

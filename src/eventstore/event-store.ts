@@ -149,6 +149,11 @@ export class EventStore {
     throw new ServerError('AXONIQ-6000', `Context ${name} has no event store on this node`)
   }
 
+  /** A token that the context has certainly reached: the next one of this node's copy, or 0 without a copy. */
+  knownHead(name: string): number {
+    return this.#open.get(name)?.state.segments.nextToken ?? 0
+  }
+
   /** Open contexts by name. */
   stores(): ContextStore[] {
     return [...this.#open.values()].map(open => open.store).sort((a, b) => (a.name < b.name ? -1 : 1))

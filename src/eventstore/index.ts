@@ -1,4 +1,5 @@
 export { type AppendLimits, checkSize } from './append/append-limits.js'
+export { withEvent, withoutTags } from './append/stored-event.js'
 export type { PinnedContext, PinnedState, PortableCheckpoint } from './backup/pinned-state.js'
 export { StateImport } from './backup/state-import.js'
 export type {
@@ -6,11 +7,16 @@ export type {
   GroupCheckpoint
 } from './checkpoint/checkpointer.js'
 export { ContextDirectories } from './context-directories.js'
+export type { AppendResult } from './context-state.js'
 export type { OperationStats } from './context-stats.js'
 export type { ContextStore } from './context-store.js'
 export { EventStore, EventStoreToken } from './event-store.js'
 export type { ContextDefinition, EventStoreOptions } from './event-store-options.js'
+export { type AppendRequest, repeatMark } from './parts/dcb/append-request.js'
+export { isConflict } from './parts/dcb/conflicts.js'
+export { selectionBytesMax } from './parts/dcb/criteria.js'
+export type { FoundEvent } from './parts/dcb/match-reader.js'
+export type { KeyedSnapshot } from './parts/keyed-snapshots/keyed-snapshot-state.js'
 export { Sequencer } from './ports.js'
 export type { EventTracker } from './read/event-tracker.js'
-
 export { PayloadTransfer } from './transfer/payload-transfer.js'

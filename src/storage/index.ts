@@ -31,6 +31,7 @@ export { REPLACE_ADVICE } from './replace-advice.js'
 export type { EventCursor } from './segments/event-cursor.js'
 export {
   encodeEventFrames,
+  FRAME_HEADER_BYTES,
   iterateEvents
 } from './segments/event-frames.js'
 export {
@@ -38,7 +39,7 @@ export {
   type EventSegmentsOptions
 } from './segments/event-segments.js'
 export { findLaterTransactions, type LaterTransactions } from './segments/later-transactions.js'
-export { ReadCache } from './segments/read-cache.js'
+export { partKey, ReadCache } from './segments/read-cache.js'
 export { RECORD_HEADER_BYTES } from './segments/record-header.js'
 export { parseSegmentFileName, segmentFileName } from './segments/segment.js'
 export { decodePart, encodePart, PART_BYTES, type SegmentPart } from './segments/segment-part.js'

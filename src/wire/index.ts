@@ -54,6 +54,7 @@ export {
   scanEventPayloadType,
   scanReadFromLeader
 } from './scan/event-scan.js'
+export { FieldReader } from './scan/field-reader.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'
 export {
   type SubscriptionQueryResponseKind,
@@ -61,9 +62,13 @@ export {
   scanSubscriptionQueryResponse
 } from './scan/query-response-scan.js'
 export { type QueryRequestHead, scanQueryMetaData, scanQueryRequest } from './scan/query-scan.js'
+export { checkMessage, DCB_EVENT, DCB_SNAPSHOT } from './scan/shape.js'
 export {
   eventWithToken,
+  int64Fields,
   markSnapshot,
+  withEmbeddedMessage,
+  withInt64,
   withProcessingInstructions,
   withTimestamp,
   wrapMessage

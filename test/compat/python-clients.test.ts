@@ -16,3 +16,19 @@ t.test(
     reportChecks(t, await run(command, { deadlineMs: 90_000 }), 6)
   }
 )
+
+t.test(
+  'the DCB calls of axonclient work without a header for the context',
+  { skip: missingProgram('python3') ?? false, timeout: 300_000 },
+  async t => {
+    const python = await pythonWithClients()
+    const server = await ServerProcess.start({ properties: { 'axoniq.axonserver.standalone-dcb': 'true' } })
+    t.teardown(() => server.remove())
+    t.teardown(() => server.stop())
+    reportChecks(
+      t,
+      await run([python, join(pythonPrograms, 'dcb.py'), server.address], { deadlineMs: 90_000 }),
+      4
+    )
+  }
+)

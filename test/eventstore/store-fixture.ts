@@ -6,6 +6,7 @@ import { type FileSystem, Journal, type KeyValueStore } from '../../src/storage/
 import { Event } from '../../src/wire/generated/event.js'
 import { encodeMessage } from '../../src/wire/index.js'
 import { loneCluster } from '../support/lone-cluster.js'
+import { TAG_LIMITS } from '../support/tag-limits.js'
 
 export interface StoreFixtureOptions {
   readonly fs: FileSystem
@@ -58,6 +59,7 @@ export class StoreFixture {
         readCacheBytesMax: 1024 * 1024,
         unwrittenBytesMax: 4 * 1024 * 1024,
         limits: { eventsMax: 32_767, transactionBytesMax: 16 * 1024 * 1024 },
+        tags: TAG_LIMITS,
         tracker: { newPermitsTimeoutMs: 120_000, blacklistedSendAfter: 1000 },
         checkSnapshotSequence: true,
         checkpointIntervalMs: 5000,

@@ -8,6 +8,7 @@ import {
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
+import { TAG_LIMITS } from '../support/tag-limits.js'
 import { event } from './store-fixture.js'
 
 export const GROUP = 7
@@ -107,6 +108,7 @@ export interface MemberOptions {
   readonly known?: number
   /** Default: true. */
   readonly isLeader?: boolean
+  readonly dcb?: boolean
   readonly event?: Partial<EventStoreOptions>
   readonly onFatal?: (error: unknown) => void
 }
@@ -129,6 +131,7 @@ export class Member {
         readCacheBytesMax: 1024 * 1024,
         unwrittenBytesMax: 4 * 1024 * 1024,
         limits: { eventsMax: 32_767, transactionBytesMax: 16 * 1024 * 1024 },
+        tags: TAG_LIMITS,
         tracker: { newPermitsTimeoutMs: 120_000, blacklistedSendAfter: 1000 },
         checkSnapshotSequence: true,
         checkpointIntervalMs: 5000,
@@ -152,7 +155,7 @@ export class Member {
   static async open(options: MemberOptions): Promise<Member> {
     const member = new Member(options)
     await member.eventStore.open()
-    await member.eventStore.openContext(DEFINITION)
+    await member.eventStore.openContext({ ...DEFINITION, dcb: options.dcb ?? false })
     return member
   }
 

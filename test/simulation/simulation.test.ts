@@ -9,6 +9,7 @@ const IS_FULL = process.env.CI_FULL === '1'
 /** Limited by seeds and not by time, so that the runs can be repeated. */
 const CORE_SEEDS = IS_FULL ? 1500 : 240
 const NODE_SEEDS = IS_FULL ? 240 : 40
+const DCB_SEEDS = IS_FULL ? 200 : 12
 const CORE_STEPS = 600
 const NODE_STEPS = 300
 /** Share of new random seeds. */
@@ -32,6 +33,13 @@ t.test('whole nodes keep every rule during faults, and become stable after them'
   runMany(t, { level: 'node', seeds: NODE_SEEDS, steps: NODE_STEPS })
 )
 
+t.test('conditional appends get the verdicts of a plain scan during faults', async t => {
+  for (let seed = 1; seed <= DCB_SEEDS; seed++) {
+    const request: SeedRequest = { level: 'node', seed, steps: NODE_STEPS, storage: 'dcb' }
+    t.equal((await runSeed(request)).failure, undefined, commandOf(request))
+  }
+})
+
 t.test('two runs with the same seed are identical in every step', async t => {
   const requests: SeedRequest[] = [
     { level: 'core', seed: 11, steps: 300 },
@@ -39,7 +47,8 @@ t.test('two runs with the same seed are identical in every step', async t => {
     { level: 'core', seed: 13, steps: 300 },
     { level: 'node', seed: 21, steps: 150, storage: 'memory' },
     { level: 'node', seed: 22, steps: 150, storage: 'journal' },
-    { level: 'node', seed: 23, steps: 150, storage: 'store' }
+    { level: 'node', seed: 23, steps: 150, storage: 'store' },
+    { level: 'node', seed: 24, steps: 150, storage: 'dcb' }
   ]
   for (const request of requests) {
     const first = await runSeed(request)

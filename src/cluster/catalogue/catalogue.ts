@@ -143,7 +143,7 @@ function tryChange(state: CatalogueState, change: CatalogueChange): CatalogueSta
 function changed(state: CatalogueState, change: CatalogueChange): CatalogueState {
   switch (change.kind) {
     case 'initialise':
-      return state.initialised ? state : withFirstContexts(initialise(state, change), change.contexts ?? [])
+      return state.initialised ? state : withFirstContexts(initialise(state, change), change)
     case 'adoptNode':
       return adoptNode(state, change)
     case 'registerNode':
@@ -186,10 +186,19 @@ function changed(state: CatalogueState, change: CatalogueChange): CatalogueState
   }
 }
 
-function withFirstContexts(state: CatalogueState, names: readonly string[]): CatalogueState {
-  return names.reduce(
+function withFirstContexts(
+  state: CatalogueState,
+  { contexts = [], dcbContexts = [] }: Extract<CatalogueChange, { kind: 'initialise' }>
+): CatalogueState {
+  return contexts.reduce(
     (before, name) =>
-      createContext(before, { kind: 'createContext', name, replicationGroup: name, metaData: {} }),
+      createContext(before, {
+        kind: 'createContext',
+        name,
+        replicationGroup: name,
+        metaData: {},
+        dcb: dcbContexts.includes(name)
+      }),
     state
   )
 }

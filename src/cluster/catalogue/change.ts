@@ -10,6 +10,8 @@ export type CatalogueChange =
       readonly node?: NodeDescription
       /** Created in the same step, so that a crash leaves no cluster without them. */
       readonly contexts?: readonly string[]
+      /** Those of `contexts` that are DCB contexts. */
+      readonly dcbContexts?: readonly string[]
     }
   /** Adds the record of a standalone node whose cluster began in a version without records. */
   | { readonly kind: 'adoptNode'; readonly cluster: string; readonly node: NodeDescription }
@@ -42,6 +44,7 @@ export type CatalogueChange =
       readonly name: string
       readonly replicationGroup: string
       readonly metaData: Readonly<Record<string, string>>
+      readonly dcb?: boolean
       /** Members of a new group. Absent or empty: the primaries of `_admin`. */
       readonly roles?: readonly NodeAndRole[]
       readonly atMs?: number

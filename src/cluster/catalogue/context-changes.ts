@@ -9,7 +9,7 @@ import type { CatalogueState, ContextRecord } from './records.js'
 type Change<K extends CatalogueChange['kind']> = Extract<CatalogueChange, { kind: K }>
 
 export function createContext(state: CatalogueState, change: Change<'createContext'>): CatalogueState {
-  const { name, replicationGroup, metaData } = change
+  const { name, replicationGroup } = change
   if (!state.initialised)
     throw new ServerError(
       'AXONIQ-1400',
@@ -19,7 +19,7 @@ export function createContext(state: CatalogueState, change: Change<'createConte
   checkName(replicationGroup)
   if (state.contexts.some(context => context.name === name))
     throw new ServerError('AXONIQ-1304', `Context ${name} exists already`)
-  return addContext(withGroupFor(state, change), { name, replicationGroup, metaData })
+  return addContext(withGroupFor(state, change), change)
 }
 
 /** Properties that the change does not name stay as they are. */
@@ -75,7 +75,12 @@ function withGroupFor(
 
 function addContext(
   state: CatalogueState,
-  { name, replicationGroup, metaData }: Pick<ContextRecord, 'name' | 'replicationGroup' | 'metaData'>
+  {
+    name,
+    replicationGroup,
+    metaData,
+    dcb
+  }: Pick<ContextRecord, 'name' | 'replicationGroup' | 'metaData' | 'dcb'>
 ): CatalogueState {
   const { nextId, generations, contexts } = state
   const { members, revision } = state.groups.find(group => group.name === replicationGroup)!
@@ -87,6 +92,7 @@ function addContext(
     directory: directoryName(name, generation),
     replicationGroup,
     metaData,
+    ...(dcb && { dcb }),
     settled: revision,
     ...(members.length === 0 ? {} : { founders: members })
   }

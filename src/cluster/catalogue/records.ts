@@ -51,6 +51,8 @@ export interface ContextRecord {
   readonly directory: string
   readonly replicationGroup: string
   readonly metaData: Readonly<Record<string, string>>
+  /** True: its events have tags instead of aggregates (dynamic consistency boundary). */
+  readonly dcb?: boolean
   /** The members with which its log begins. Absent: only `FOUNDER`, on the only node of that time. */
   readonly founders?: readonly Member[]
   /** Revision of the group's members that is known to be in force in this context. */

@@ -37,7 +37,7 @@ const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
  * the last release, and leave a new field out of a change where it has its default: then only its use has to wait for the other nodes.
  */
 export const VOCABULARY: Since<CatalogueChange> = {
-  initialise: { kind: 1, cluster: 1, node: NODE, contexts: 1 },
+  initialise: { kind: 1, cluster: 1, node: NODE, contexts: 1, dcbContexts: 2 },
   adoptNode: { kind: 1, cluster: 1, node: NODE },
   registerNode: { kind: 1, node: NODE, contexts: 1, atMs: 1 },
   describeNode: { kind: 1, name: 1, node: NODE },
@@ -46,7 +46,7 @@ export const VOCABULARY: Since<CatalogueChange> = {
   deleteGroup: { kind: 1, name: 1 },
   setMember: { kind: 1, group: 1, node: 1, role: 1, atMs: 1 },
   removeMember: { kind: 1, group: 1, node: 1, atMs: 1 },
-  createContext: { kind: 1, name: 1, replicationGroup: 1, metaData: 1, roles: ROLE, atMs: 1 },
+  createContext: { kind: 1, name: 1, replicationGroup: 1, metaData: 1, dcb: 2, roles: ROLE, atMs: 1 },
   updateContext: { kind: 1, name: 1, metaData: 1 },
   deleteContext: { kind: 1, name: 1 },
   purgeContext: { kind: 1, name: 1 },

@@ -8,6 +8,8 @@ export interface AutoclusterOptions {
   readonly first: PeerAddress
   /** `autocluster.contexts`: the contexts that the first node creates, and the others join. */
   readonly contexts: readonly string[]
+  /** `autocluster.dcb`: those that it creates as DCB contexts. */
+  readonly dcbContexts?: readonly string[]
   /** Where other nodes reach this one. */
   readonly own: PeerAddress
   readonly administration: Pick<Administration, 'node' | 'isInitialised' | 'initialise' | 'join'>
@@ -37,7 +39,7 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
     if (caller === undefined) {
       const names = contexts.filter(name => name !== ADMIN_CONTEXT)
       // All others wait for this node, so it tries again after a failure: its disk may be full for a while.
-      return untilInside(options, first, 'warn', () => administration.initialise(names))
+      return untilInside(options, first, 'warn', () => administration.initialise(names, options.dcbContexts))
     }
     options.log.warn(
       { through: caller.node },

@@ -1,4 +1,5 @@
 import { type EventHead, EventScanner } from '../../wire/index.js'
+import { isTagged, scanTagged } from './stored-event.js'
 
 export interface SequenceRange {
   readonly first: number
@@ -36,7 +37,7 @@ export function scanFrames(frames: Buffer, count: number): TransactionScan {
   for (let i = 0; i < count; i++) {
     const start = offset + FRAME_HEADER_BYTES
     const end = start + frames.readUInt32BE(offset)
-    scan.add(events.read(start, end), offset)
+    scan.add(isTagged(frames, start, end) ? scanTagged(frames, start, end) : events.read(start, end), offset)
     offset = end
   }
   return scan

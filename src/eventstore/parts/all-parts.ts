@@ -1,6 +1,8 @@
 import assert from 'node:assert'
 import { KeyKind } from '../state/keys.js'
 import { aggregatePart } from './aggregates/aggregate-part.js'
+import { dcbPart } from './dcb/dcb-part.js'
+import { keyedSnapshotPart } from './keyed-snapshots/keyed-snapshot-part.js'
 import type { Part, PartState } from './part.js'
 import { schedulePart } from './schedules/schedule-part.js'
 import { snapshotPart } from './snapshots/snapshot-part.js'
@@ -9,7 +11,9 @@ import { snapshotPart } from './snapshots/snapshot-part.js'
 const PARTS_BY_NAME = {
   aggregates: aggregatePart,
   snapshots: snapshotPart,
-  schedules: schedulePart
+  schedules: schedulePart,
+  dcb: dcbPart,
+  keyedSnapshots: keyedSnapshotPart
 }
 
 type Parts = typeof PARTS_BY_NAME

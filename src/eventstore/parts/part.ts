@@ -1,6 +1,6 @@
 import type { CommittedEntry } from '../../consensus/index.js'
 import type { RecordLocation, TransactionRecord } from '../../storage/index.js'
-import type { ContextState } from '../context-state.js'
+import type { ContextCheckpoint, ContextState } from '../context-state.js'
 import type { ContextStore } from '../context-store.js'
 import type { EntryHeader } from '../entry.js'
 import type { StateOverlay } from '../state/state-overlay.js'
@@ -41,8 +41,8 @@ export interface PartState<Saved = undefined> {
   eventsStored?(record: TransactionRecord, at: RecordLocation): void
   /** Its value for a checkpoint that is taken now, between two entries. */
   save?(): Saved
-  /** The checkpoint with this value is durable: files that only earlier states need may be deleted. */
-  checkpointed?(saved: Saved): void
+  /** This checkpoint is durable: files that only earlier states need may be deleted. */
+  checkpointed?(checkpoint: ContextCheckpoint): void
   /** Called before the event files are closed. */
   close?(): Promise<void>
 }

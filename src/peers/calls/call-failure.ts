@@ -16,14 +16,17 @@ const HEAD_BYTES = 32 + CODE_BYTES_MAX
 
 /** Without a failure, the frame cancels the call. */
 export function writeFailure(batch: FrameBatch, id: number, failure: CallFailure | undefined): void {
-  const { code = '', message = '', status } = failure?.error ?? {}
+  const { code = '', message = '', status, description = '' } = failure?.error ?? {}
   const words = message.slice(0, WORDS_CHARACTERS_MAX)
-  const writer = batch.begin(FrameKind.callFail, HEAD_BYTES + words.length * 3)
+  const exact = description.slice(0, WORDS_CHARACTERS_MAX)
+  const writer = batch.begin(FrameKind.callFail, HEAD_BYTES + (words.length + exact.length) * 3)
   writer.varint(id)
   writer.u8(failure?.isCertain ? 1 : 0)
   writer.text(code)
   writer.varint(status ?? 0)
   writer.text(words)
+  // Version 0.2 does not know this field, and ignores it.
+  if (exact !== '') writer.text(exact)
   batch.end()
 }
 
@@ -32,10 +35,11 @@ export function readFailure(body: ByteReader): CallFailure {
   const code = body.text(CODE_BYTES_MAX, 'a code')
   const status = body.integer(0, 16, 'status of gRPC')
   const words = body.text(WORDS_CHARACTERS_MAX * 3, 'a message')
+  const exact = body.remaining > 0 && { description: body.text(WORDS_CHARACTERS_MAX * 3, 'a description') }
   // A later version may have codes that this one does not know.
   const known: ErrorCode = isErrorCode(code) ? code : 'AXONIQ-0001'
   return {
-    error: new ServerError(known, words, status === 0 ? {} : { status: status as GrpcStatus }),
+    error: new ServerError(known, words, { ...(status !== 0 && { status: status as GrpcStatus }), ...exact }),
     isCertain
   }
 }

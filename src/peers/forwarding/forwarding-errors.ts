@@ -28,6 +28,11 @@ export function hasWaited(error: unknown): boolean {
   return hasCode(error, 'AXONIQ-2100')
 }
 
+/** The call may or may not have been executed. */
+export function isUnknown(error: unknown): boolean {
+  return hasCode(error, 'AXONIQ-10003')
+}
+
 export function noNode(context: string, place: CallPlace): ServerError {
   return place === 'leader'
     ? new ServerError(
@@ -48,6 +53,13 @@ export function streamLost(node: string, { message }: Error): ServerError {
   return new ServerError(
     'AXONIQ-1500',
     `Node ${node}, which served this stream, was lost (${message}). Open it again from where it ended`
+  )
+}
+
+export function streamMoved(context: string): ServerError {
+  return new ServerError(
+    'AXONIQ-1400',
+    `Another node serves the streams of context ${context} now. Open this one again from where it ended`
   )
 }
 

@@ -3,7 +3,15 @@ import { encodeCaller, ServerError } from '../../wire/index.js'
 import type { OutgoingCall } from '../node-calls.js'
 import { CallView } from './call-view.js'
 import type { ForwardingContext } from './forwarding.js'
-import { hasWaited, isBroken, isUndone, isUndoneThere, noNode, outcomeUnknown } from './forwarding-errors.js'
+import {
+  hasWaited,
+  isBroken,
+  isUndone,
+  isUndoneThere,
+  isUnknown,
+  noNode,
+  outcomeUnknown
+} from './forwarding-errors.js'
 import type { NodeSearch } from './node-search.js'
 
 /** Larger calls use the connection for data, so that they do not delay messages. */
@@ -35,10 +43,15 @@ export abstract class KeptCall<Call extends ServerCall> extends CallView<Call> {
   protected abstract serve(): void
   protected abstract answer(message: Buffer): void
 
+  /** Called when the outcome is unknown. True: the call may be sent again all the same. */
+  protected prepareRepeat(_unknown: unknown): boolean {
+    return false
+  }
+
   /** The service of this node has refused or failed the call. */
   fail(error: unknown): void {
     if (isUndone(error)) this.#refused(this.forwarding.places.node, error)
-    else this.finish(error)
+    else this.#repeatOrFinish(this.forwarding.places.node, error)
   }
 
   /** Sends the call, which is complete, to the node that serves it now. */
@@ -127,7 +140,12 @@ export abstract class KeptCall<Call extends ServerCall> extends CallView<Call> {
     // Calls that any node with a copy may serve change nothing, so they can be repeated.
     const isHarmless = isBroken(error) && this.search.place === 'store'
     if (isHarmless || isUndoneThere(error, isCertain)) this.#refused(node, error)
-    else this.finish(isBroken(error) ? outcomeUnknown(node, error) : error)
+    else this.#repeatOrFinish(node, isBroken(error) ? outcomeUnknown(node, error) : error)
+  }
+
+  #repeatOrFinish(node: string, error: unknown): void {
+    if (isUnknown(error) && this.prepareRepeat(error)) this.#lookAgain(node, error)
+    else this.finish(error)
   }
 
   /** The node has certainly not executed the call, so the next leader may. */

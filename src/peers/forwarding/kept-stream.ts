@@ -1,4 +1,10 @@
-import type { CallPlace, StreamCall, StreamListener, StreamMethod } from '../../wire/grpc/index.js'
+import type {
+  CallPlace,
+  Repeatable,
+  StreamCall,
+  StreamListener,
+  StreamMethod
+} from '../../wire/grpc/index.js'
 import type { ForwardingContext } from './forwarding.js'
 import { KeptCall } from './kept-call.js'
 import { NodeSearch } from './node-search.js'
@@ -25,6 +31,9 @@ class KeptStream extends KeptCall<StreamCall> implements StreamCall, StreamListe
   #bytes = 0
   #isComplete = false
   #service: StreamListener | undefined
+  readonly #repeatable: Repeatable | undefined
+  /** The error of the first attempt whose outcome is unknown. */
+  #unknown: unknown
 
   constructor(
     private readonly method: StreamMethod,
@@ -32,6 +41,7 @@ class KeptStream extends KeptCall<StreamCall> implements StreamCall, StreamListe
     { place, forwarding }: KeptStreamOptions
   ) {
     super(call, new NodeSearch(call.context, place, forwarding), forwarding)
+    this.#repeatable = method.repeatable?.(call)
     if (this.search.isHere) this.#service = method.open(this)
   }
 
@@ -84,6 +94,18 @@ class KeptStream extends KeptCall<StreamCall> implements StreamCall, StreamListe
 
   resume(): void {
     this.call.resume()
+  }
+
+  protected override prepareRepeat(unknown: unknown): boolean {
+    if (this.#repeatable === undefined) return false
+    if (this.#unknown === undefined) this.messages.push(this.#repeatable.mark())
+    this.#unknown ??= unknown
+    return true
+  }
+
+  /** An error of a repeat, such as "no leader", would promise the client that nothing was stored. */
+  protected override finish(error: unknown): void {
+    super.finish(this.#unknown === undefined || this.#repeatable?.isVerdict(error) ? error : this.#unknown)
   }
 
   protected serve(): void {

@@ -2,7 +2,7 @@ import type { CallPlace, StreamCall, StreamListener, StreamMethod } from '../../
 import { encodeCaller, type ServerError } from '../../wire/index.js'
 import { EndingStream } from './ending-stream.js'
 import type { ForwardingContext } from './forwarding.js'
-import { isBroken, isUndoneThere, noNode, streamLost } from './forwarding-errors.js'
+import { isBroken, isUndoneThere, noNode, streamLost, streamMoved } from './forwarding-errors.js'
 import { NodeSearch } from './node-search.js'
 import { Pipe } from './pipe.js'
 
@@ -15,7 +15,7 @@ export function routedStream(
     ...method,
     open(call) {
       const search = new NodeSearch(call.context, place, forwarding)
-      if (method.placeOf === undefined && search.isHere) return method.open(call)
+      if (method.placeOf === undefined && !method.isEndless && search.isHere) return method.open(call)
       return new RoutedStream(method, call, { search, forwarding })
     }
   }
@@ -84,8 +84,8 @@ class RoutedStream implements StreamListener {
 
   #open(node: string): void {
     const isHere = node === this.#forwarding.places.node
-    // Only bidirectional streams are watched; the others end soon by themselves.
-    const call = this.method.kind === 'bidiStream' ? this.#watched(node) : this.call
+    // Only bidirectional and endless streams are watched; the others end soon by themselves.
+    const call = this.method.kind === 'bidiStream' || this.method.isEndless ? this.#watched(node) : this.call
     const target = isHere ? this.method.open(call) : this.#pipe(node, call)
     this.#target = target
     const early = this.#early
@@ -146,7 +146,10 @@ class RoutedStream implements StreamListener {
     const end = () => {
       if (this.#isOver) return
       this.#isOver = true
-      this.#guarded(() => this.#target?.onHalfClose())
+      if (this.method.isEndless) {
+        this.onCancel()
+        this.call.fail(streamMoved(this.call.context))
+      } else this.#guarded(() => this.#target?.onHalfClose())
     }
     const isHere = node === places.node
     const unwatch =

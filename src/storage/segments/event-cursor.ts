@@ -41,20 +41,21 @@ export class EventCursor {
 
   /**
    * The next events: at least one unless the cursor has caught up, and at most `countMax`. Together they have at most `bytesMax` bytes,
-   * unless the first one alone is larger. One call at a time. After `close` there are no more events.
+   * unless the first one alone is larger. One call at a time. After `close` there are no more events. `positions` receives the byte of
+   * its segment file at which the frame of each event begins.
    */
-  next(countMax: number, bytesMax: number): EventRun | Promise<EventRun> {
+  next(countMax: number, bytesMax: number, positions?: number[]): EventRun | Promise<EventRun> {
     assert(countMax >= 1 && !this.#reading, 'a cursor reads one run at a time, of at least one event')
     const { tail } = this.source
     const { token } = this.#place
     if (token >= tail.nextToken || this.#closed) return { firstToken: token, events: [] }
-    if (token >= tail.firstToken) return tail.run(this.#place, countMax, bytesMax)
+    if (token >= tail.firstToken) return tail.run(this.#place, countMax, bytesMax, positions)
     const segment = this.source.segments.ofToken(token)
     const index = this.source.blocks.index(segment)
-    if (index instanceof Promise) return this.#wait(segment, index, countMax, bytesMax)
+    if (index instanceof Promise) return this.#wait(segment, index, countMax, bytesMax, positions)
     const block = this.#block(segment, index)
-    if (block instanceof Promise) return this.#wait(segment, block, countMax, bytesMax)
-    return this.#take(block, countMax, bytesMax)
+    if (block instanceof Promise) return this.#wait(segment, block, countMax, bytesMax, positions)
+    return this.#take(block, countMax, bytesMax, positions)
   }
 
   close(): void {
@@ -64,7 +65,7 @@ export class EventCursor {
   async #wait(
     segment: Segment,
     waiting: Promise<BlockIndex | SegmentBlock>,
-    ...bounds: [countMax: number, bytesMax: number]
+    ...bounds: [countMax: number, bytesMax: number, positions: number[] | undefined]
   ): Promise<EventRun> {
     this.#reading = true
     try {
@@ -96,8 +97,8 @@ export class EventCursor {
     }
   }
 
-  #take(block: SegmentBlock, countMax: number, bytesMax: number): EventRun {
-    const run = block.run(this.#place.token, countMax, bytesMax)
+  #take(block: SegmentBlock, countMax: number, bytesMax: number, positions?: number[]): EventRun {
+    const run = block.run(this.#place.token, countMax, bytesMax, positions)
     this.#place.token += run.events.length
     this.#place.record = -1
     this.#sequentialAt = this.#place.token

@@ -141,6 +141,11 @@ export class EventSegments {
     }))
   }
 
+  /** The tokens of the segment in which this token is or would be. */
+  segmentOf(token: number): { readonly firstToken: number; readonly nextToken: number } {
+    return this.#list.ofToken(token)
+  }
+
   /** Appends the next transaction. Readers see it at once; the next flush writes it to the file. */
   append(record: TransactionRecord): RecordLocation {
     assert(

@@ -61,7 +61,7 @@ export class EventTail {
   }
 
   /** Events from `place.token` on, which must be in the tail: at least one, and as many as both limits allow. Advances `place`. */
-  run(place: TailPlace, countMax: number, bytesMax: number): EventRun {
+  run(place: TailPlace, countMax: number, bytesMax: number, positions?: number[]): EventRun {
     if (place.record < this.#removed + this.#head) this.#locate(place)
     const firstToken = place.token
     const events: Buffer[] = []
@@ -78,6 +78,7 @@ export class EventTail {
       const length = readU32(frames, offset)
       bytes += length
       if (bytes > bytesMax && events.length > 0) break
+      positions?.push(this.#positions[record]! + RECORD_HEADER_BYTES + offset)
       const start = offset + FRAME_HEADER_BYTES
       offset = start + length
       events.push(frames.subarray(start, offset))

@@ -36,7 +36,7 @@ export class SegmentBlock {
   }
 
   /** Events from `token` on, which must be in the block: at least one, and as many as both limits allow. */
-  run(token: number, countMax: number, bytesMax: number): EventRun {
+  run(token: number, countMax: number, bytesMax: number, positions?: number[]): EventRun {
     const events: Buffer[] = []
     const end = Math.min(this.offsets.length, token - this.place.firstToken + countMax)
     let bytes = 0
@@ -45,6 +45,7 @@ export class SegmentBlock {
       const length = readU32(this.bytes, this.offsets[i]!)
       bytes += length
       if (bytes > bytesMax && events.length > 0) break
+      positions?.push(this.place.position + this.offsets[i]!)
       events.push(this.bytes.subarray(start, start + length))
     }
     return { firstToken: token, events }

@@ -85,7 +85,19 @@ export interface StreamMethod extends MethodBase {
   placeOf?(first: Buffer): CallPlace
   /** For client streams: the error if the stream is too large. Also asked by a node that collects the stream for another node. */
   refuseSize?(messages: number, bytes: number): ServerError | undefined
+  /** For client streams that may be sent again when their outcome is unknown. Asked when the client's call arrives. */
+  repeatable?(call: ServerCall): Repeatable
+  /** For server streams that never end by themselves. They fail when another node should serve them, so that clients open them again. */
+  readonly isEndless?: boolean
   open(call: StreamCall): StreamListener
+}
+
+/** How to repeat a call that may have been executed. Its service must make sure that it has its effect only once. */
+export interface Repeatable {
+  /** A message that is added to the call, and tells the service that it is a repeat. */
+  mark(): Buffer
+  /** True for an error of the repeat that holds for the first attempt too. After any other error the outcome stays unknown. */
+  isVerdict(error: unknown): boolean
 }
 
 export type GrpcMethod = UnaryMethod | StreamMethod

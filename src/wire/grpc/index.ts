@@ -2,6 +2,7 @@ export {
   type CallMetadata,
   type GrpcMethod,
   GrpcService,
+  type Repeatable,
   type ServerCall,
   type StreamCall,
   type StreamListener,

@@ -11,10 +11,19 @@ import type { InterceptedMessage, Payload } from './interceptor.js'
 
 /** What differs between events, commands and queries. */
 export interface MessageKind<Head> {
-  readonly payloadField: number
-  readonly metaDataField: number
+  readonly content: ContentFormat
   readonly refusalCode: ErrorCode
   scanHead(bytes: Buffer): Head
+}
+
+/** How a message holds its payload and its metadata. */
+export interface ContentFormat {
+  readonly metaDataField: number
+  readPayload(message: Buffer): Payload
+  withPayload(message: Buffer, payload: Payload): Buffer
+  readMetaData(message: Buffer): MetaDataText
+  /** The value of an entry of the metadata. */
+  encodeValue(value: string | number | boolean): Buffer
 }
 
 /** The gRPC call or HTTP request that has brought a message. */
@@ -24,8 +33,8 @@ export interface MessageOrigin {
 }
 
 /** The fields of an entry of a protobuf map. */
-const KEY_FIELD = 1
-const VALUE_FIELD = 2
+export const KEY_FIELD = 1
+export const VALUE_FIELD = 2
 const EMPTY = Buffer.alloc(0)
 
 /** Changes a message by replacing single fields in a copy, so that unknown fields and 64-bit numbers stay exact. */
@@ -61,21 +70,18 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
   }
 
   get payload(): Payload {
-    this.#payload ??= decodeMessage(
-      SerializedObject,
-      embeddedMessage(this.#bytes, this.kind.payloadField) ?? EMPTY
-    )
+    this.#payload ??= this.kind.content.readPayload(this.#bytes)
     return this.#payload
   }
 
   get metaData(): MetaDataText {
-    this.#metaData ??= scanMetaData(this.#bytes, tagOf(this.kind.metaDataField))
+    this.#metaData ??= this.kind.content.readMetaData(this.#bytes)
     return this.#metaData
   }
 
   setMetaData(key: string, value: string | number | boolean | undefined): void {
-    const field = this.kind.metaDataField
-    const added = value === undefined ? EMPTY : wrapMessage(field, entryOf(key, value))
+    const { metaDataField: field, encodeValue } = this.kind.content
+    const added = value === undefined ? EMPTY : wrapMessage(field, entryOf(key, encodeValue(value)))
     const isReplaced = (tag: number, entry: FieldReader) =>
       tag === tagOf(field) && textField(entry.message(), KEY_FIELD) === key
     this.#bytes = replaceFields(this.#bytes, isReplaced, added)
@@ -86,15 +92,23 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
     const { type = this.payload.type, revision = this.payload.revision, data = this.payload.data } = changes
     if (!Buffer.isBuffer(data)) throw new TypeError('The data of a payload must be a Buffer')
     this.#payload = { type, revision, data }
-    this.#bytes = withEmbeddedMessage(
-      this.#bytes,
-      this.kind.payloadField,
-      encodeMessage(SerializedObject, this.#payload)
-    )
+    this.#bytes = this.kind.content.withPayload(this.#bytes, this.#payload)
   }
 
   refuse(reason: string): never {
     throw new ServerError(this.kind.refusalCode, reason)
+  }
+}
+
+/** The content of a message whose payload is a `SerializedObject`, and whose metadata are `MetaDataValue`s. */
+export function serializedContent(payloadField: number, metaDataField: number): ContentFormat {
+  return {
+    metaDataField,
+    readPayload: message => decodeMessage(SerializedObject, embeddedMessage(message, payloadField) ?? EMPTY),
+    withPayload: (message, payload) =>
+      withEmbeddedMessage(message, payloadField, encodeMessage(SerializedObject, payload)),
+    readMetaData: message => scanMetaData(message, tagOf(metaDataField)),
+    encodeValue: value => encodeMessage(MetaDataValue, { data: dataOf(value) })
   }
 }
 
@@ -108,12 +122,11 @@ export function textField(reader: FieldReader, field: number): string {
   return text
 }
 
-function tagOf(field: number): number {
+export function tagOf(field: number): number {
   return (field << 3) | WireType.lengthDelimited
 }
 
-function entryOf(key: string, value: unknown): Buffer {
-  const encoded = encodeMessage(MetaDataValue, { data: dataOf(value) })
+function entryOf(key: string, encoded: Buffer): Buffer {
   return Buffer.concat([wrapMessage(KEY_FIELD, Buffer.from(key)), wrapMessage(VALUE_FIELD, encoded)])
 }
 

@@ -1,4 +1,6 @@
 import { Clock, Logger, type Services, type Settings } from '../../kernel/index.js'
+import { decodeMessage } from '../codec.js'
+import { Event as DcbEvent, Snapshot } from '../generated/dcb.js'
 import { messageBytesMax } from '../grpc/message-limit.js'
 import { MalformedMessageError } from '../malformed-message-error.js'
 import { scanCommand } from '../scan/command-scan.js'
@@ -9,7 +11,14 @@ import { FieldReader } from '../scan/field-reader.js'
 import { scanQueryRequest } from '../scan/query-scan.js'
 import { withEmbeddedMessage, wrapMessage } from '../scan/splice.js'
 import { ServerError } from '../server-error.js'
-import { EditableMessage, type MessageKind, type MessageOrigin, textField } from './editable-message.js'
+import { dcbContent } from './dcb-content.js'
+import {
+  EditableMessage,
+  type MessageKind,
+  type MessageOrigin,
+  serializedContent,
+  textField
+} from './editable-message.js'
 import { type InterceptedEventHead, type InterceptedMessage, Interceptor } from './interceptor.js'
 
 /** Runs the interceptors, and returns the message to go on with. Throws a `ServerError` if one refuses it or fails. */
@@ -20,9 +29,14 @@ export type Intercept = (message: Buffer, origin: MessageOrigin) => Buffer
  * message, so that it costs nothing: `interception.event?.(event, call) ?? event`.
  */
 export type Interception = {
-  readonly [Kind in 'event' | 'snapshot' | 'command' | 'query' | 'subscriptionRequest']?:
-    | Intercept
-    | undefined
+  readonly [Kind in
+    | 'event'
+    | 'snapshot'
+    | 'dcbEvent'
+    | 'dcbSnapshot'
+    | 'command'
+    | 'query'
+    | 'subscriptionRequest']?: Intercept | undefined
 }
 
 export interface InterceptionOptions {
@@ -31,24 +45,31 @@ export interface InterceptionOptions {
   readonly log: Logger
 }
 
-/** The field numbers are those of event.proto, command.proto and query.proto. */
+/** The field numbers are those of event.proto, command.proto, query.proto and dcb.proto. */
 const EVENT = {
-  payloadField: 6,
-  metaDataField: 7,
+  content: serializedContent(6, 7),
   refusalCode: 'AXONIQ-3004',
   scanHead: scanEventHead
 } as const
 const COMMAND = {
-  payloadField: 4,
-  metaDataField: 5,
+  content: serializedContent(4, 5),
   refusalCode: 'AXONIQ-4004',
   scanHead: scanCommand
 } as const
 const QUERY = {
-  payloadField: 4,
-  metaDataField: 5,
+  content: serializedContent(4, 5),
   refusalCode: 'AXONIQ-5004',
   scanHead: scanQueryRequest
+} as const
+const DCB_EVENT = {
+  content: dcbContent(3, 6),
+  refusalCode: 'AXONIQ-3004',
+  scanHead: (event: Buffer) => dcbHead(decodeMessage(DcbEvent, event))
+} as const
+const DCB_SNAPSHOT = {
+  content: dcbContent(1, 5),
+  refusalCode: 'AXONIQ-3005',
+  scanHead: (snapshot: Buffer) => dcbHead(decodeMessage(Snapshot, snapshot))
 } as const
 const EVENT_FIELDS = { messageIdentifier: 1, aggregateType: 4 }
 const SUBSCRIPTION_FIELDS = { instructionId: 0, subscribe: 1, getInitialResult: 3, queryRequest: 3 }
@@ -84,6 +105,8 @@ export function chainInterceptors(
   return {
     event: chainFor(EVENT, ({ event }) => event),
     snapshot: chainFor({ ...EVENT, refusalCode: 'AXONIQ-3005' }, ({ snapshot }) => snapshot),
+    dcbEvent: chainFor(DCB_EVENT, ({ event }) => event),
+    dcbSnapshot: chainFor(DCB_SNAPSHOT, ({ snapshot }) => snapshot),
     command: chainFor(COMMAND, ({ command }) => command),
     query: chainFor(QUERY, ({ query }) => query),
     subscriptionRequest: subscription && inSubscriptionRequest(subscription)
@@ -159,5 +182,22 @@ function scanEventHead(event: Buffer): InterceptedEventHead {
     aggregateIdentifier,
     sequenceNumber,
     timestampMs
+  }
+}
+
+/** Events and snapshots of a DCB context belong to no aggregate. */
+function dcbHead({
+  identifier = '',
+  timestamp
+}: {
+  identifier?: string
+  timestamp: number
+}): InterceptedEventHead {
+  return {
+    messageIdentifier: identifier,
+    aggregateType: '',
+    aggregateIdentifier: '',
+    sequenceNumber: 0,
+    timestampMs: timestamp
   }
 }

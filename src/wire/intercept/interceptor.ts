@@ -27,7 +27,10 @@ export interface InterceptedMessage<Head> {
   readonly context: string
   /** Of the sender, whose name is `rights.identity.name`. */
   readonly rights: CallRights
-  /** The protobuf message `Event`, `Command` or `QueryRequest`. Do not write to it, and copy what you keep. */
+  /**
+   * The protobuf message `Event`, `Command` or `QueryRequest`; in a DCB context, `Event` or `Snapshot` of dcb.proto. Do not write to it, and
+   * copy what you keep.
+   */
   readonly bytes: Buffer
   readonly head: Head
   readonly payload: Payload

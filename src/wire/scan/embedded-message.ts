@@ -7,15 +7,7 @@ import { FieldReader, WireType } from './field-reader.js'
 export function embeddedMessage(bytes: Buffer, field: number): Buffer | undefined {
   const wanted = (field << 3) | WireType.lengthDelimited
   const reader = new FieldReader(bytes)
-  let found: Buffer | undefined
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag !== wanted) {
-      reader.skip(tag)
-      continue
-    }
-    const start = reader.bytes()
-    const piece = bytes.subarray(start, reader.position)
-    found = found === undefined ? piece : Buffer.concat([found, piece])
-  }
-  return found
+  const pieces: Buffer[] = []
+  while (reader.find(wanted)) pieces.push(reader.view())
+  return pieces.length > 1 ? Buffer.concat(pieces) : pieces[0]
 }

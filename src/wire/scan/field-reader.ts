@@ -50,6 +50,20 @@ export class FieldReader {
     return this.#longTag()
   }
 
+  /** Skips to the value of the next field with this tag. False at the end. */
+  find(wanted: number): boolean {
+    for (let tag = this.next(); tag !== 0; tag = this.next()) {
+      if (tag === wanted) return true
+      this.skip(tag)
+    }
+    return false
+  }
+
+  /** A length-delimited value, as a view into the buffer. */
+  view(): Buffer {
+    return this.buffer.subarray(this.bytes(), this.position)
+  }
+
   /** The start of a length-delimited value; `position` moves behind it, so that it lies in `[start, position)`. */
   bytes(): number {
     const length = this.#length()
@@ -97,6 +111,12 @@ export class FieldReader {
     }
     const low = this.#varint()
     return clamp(this.#high * TWO_TO32 + low)
+  }
+
+  /** int64, exact. */
+  bigInt64(): bigint {
+    const low = this.#varint()
+    return (BigInt(this.#high) << 32n) | BigInt(low)
   }
 
   /** int32 or enum: the lower 32 bits of the number, as in every decoder. */

@@ -22,6 +22,15 @@ export const WHOLE_EVENT: Shape = {
   58: META_DATA_ENTRY
 }
 
+/** An entry of `map<string, string>`. */
+const TEXT_ENTRY: Shape = { 10: TEXT, 18: TEXT }
+
+/** dcb.proto, `Event`. */
+export const DCB_EVENT: Shape = { 10: TEXT, 26: TEXT, 34: TEXT, 50: TEXT_ENTRY }
+
+/** dcb.proto, `Snapshot`. */
+export const DCB_SNAPSHOT: Shape = { 10: TEXT, 18: TEXT, 42: TEXT_ENTRY }
+
 /** Reads the message to its end. Throws if a text or an embedded message cannot be decoded. */
 export function checkMessage(reader: FieldReader, shape: Shape): void {
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {

@@ -12,6 +12,7 @@ const SNAPSHOT_TAG = 64
 const INSTRUCTION_TAG = 58
 
 const SNAPSHOT_TRUE = Buffer.of(SNAPSHOT_TAG, 1)
+const NUMBER_FIELD_BYTES_MAX = 15
 
 export interface InstructionId {
   /** Number of the field `instruction_id` of the outer message. */
@@ -58,10 +59,21 @@ export function markSnapshot(event: Buffer): Buffer {
 
 /** A copy of the `Event` with this timestamp instead of its own. */
 export function withTimestamp(event: Buffer, timestampMs: number): Buffer {
-  const field = Buffer.allocUnsafe(1 + varintSize(timestampMs))
-  field[0] = TIMESTAMP_TAG
-  writeVarint(field, timestampMs, 1)
-  return replaceFields(event, tag => tag === TIMESTAMP_TAG, field)
+  return withInt64(event, TIMESTAMP_TAG, timestampMs)
+}
+
+/** A copy of the message in which the field with this tag has this value. */
+export function withInt64(message: Buffer, fieldTag: number, value: number): Buffer {
+  return replaceFields(message, tag => tag === fieldTag, int64Fields([value], fieldTag >>> 3))
+}
+
+/** A message with these numbers in consecutive fields. A zero is written too, as a field of a `oneof` needs it. */
+export function int64Fields(values: readonly number[], firstField = 1): Buffer {
+  const bytes = Buffer.allocUnsafe(values.length * NUMBER_FIELD_BYTES_MAX)
+  let at = 0
+  for (let i = 0; i < values.length; i++)
+    at = writeVarint(bytes, values[i]!, writeVarint(bytes, (firstField + i) << 3, at))
+  return bytes.subarray(0, at)
 }
 
 /** A copy of the message with `embedded` as the only value of its field `field`. */

@@ -11,6 +11,7 @@ import { type Logger, silentLogger, systemClock } from '../../../src/kernel/inde
 import type { Greeting, PeerAddress, PeerInfo, PeerLink } from '../../../src/peers/index.js'
 import { Journal } from '../../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../../src/storage/testing.js'
+import { TAG_LIMITS } from '../../support/tag-limits.js'
 import type { MemoryNodes } from './memory-nodes.js'
 
 /** Short enough for a test, long enough for a busy machine. */
@@ -88,6 +89,7 @@ export class MemoryNode implements PeerLink {
         readCacheBytesMax: 64 * 1024,
         unwrittenBytesMax: 1024 * 1024,
         limits: { eventsMax: 1000, transactionBytesMax: 1024 * 1024 },
+        tags: TAG_LIMITS,
         tracker: { newPermitsTimeoutMs: 10_000, blacklistedSendAfter: 10 },
         checkSnapshotSequence: true,
         checkpointIntervalMs: 200,

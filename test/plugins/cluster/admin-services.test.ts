@@ -67,7 +67,7 @@ async function start(t: Test) {
 }
 
 t.test('contexts are created, changed, read and deleted', async t => {
-  const { change, refuses, list, get } = await start(t)
+  const { administration, change, refuses, list, get } = await start(t)
   const service = 'ContextAdminService'
   const orders = { name: 'orders', replicationGroupName: '', metaData: { a: '1' }, dcbContext: false }
   await change(`${service}/CreateContext`, CreateContextRequest, orders)
@@ -105,10 +105,11 @@ t.test('contexts are created, changed, read and deleted', async t => {
   await change(`${service}/DeleteContext`, DeleteContextRequest, removal)
   for (const [request, code, grpcStatus] of [
     [{ ...orders, name: 'default' }, 'AXONIQ-1304', status.ALREADY_EXISTS],
-    [{ ...orders, name: '5' }, 'AXONIQ-2308', status.INVALID_ARGUMENT],
-    [{ ...orders, dcbContext: true }, 'AXONIQ-2311', status.INVALID_ARGUMENT]
+    [{ ...orders, name: '5' }, 'AXONIQ-2308', status.INVALID_ARGUMENT]
   ] as const)
     await refuses(`${service}/CreateContext`, CreateContextRequest, request, code, grpcStatus)
+  await change(`${service}/CreateContext`, CreateContextRequest, { ...orders, dcbContext: true })
+  t.match(administration.asked.at(-1), { createContext: { dcbContext: true } })
   await refuses(`${service}/GetContext`, GetContextRequest, { name: 'no' }, 'AXONIQ-1302', status.NOT_FOUND)
 })
 

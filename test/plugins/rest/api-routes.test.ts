@@ -202,7 +202,7 @@ t.test(
       [{ context: 'a', roles: [null] }, /'roles'/],
       [{ context: 'a', roles: [{ node: 'n', role: 5 }] }, /'roles'/],
       [{ context: 'a', metaData: [] }, /'metaData'/],
-      [{ context: 'a', dcbContext: true }, /DCB/]
+      [{ context: 'a', dcbContext: 'yes' }, /DCB/]
     ]
     for (const [payload, message] of wrong) {
       t.match(await post(payload), { status: 400, body: { status: 400, error: 'Bad Request', message } })

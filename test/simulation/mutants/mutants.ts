@@ -1,3 +1,4 @@
+import { forgettingTagChanges, skippingFirstEvent } from './dcb-mutants.js'
 import { endingAtDamage, neverSyncing, neverSyncingNow, syncingAgain } from './disk-mutants.js'
 import { EagerLog, ForgetfulLog, LaggingLog, NamelessLog, ShortLog, VotelessLog } from './log-mutants.js'
 import type { Mutant } from './mutant.js'
@@ -102,6 +103,20 @@ export const MUTANTS: readonly Mutant[] = [
     storage: 'store',
     profile: 'mixed',
     hooks: () => ({ machine: applyingTwice })
+  },
+  {
+    name: 'after-the-marker',
+    words: 'a condition is checked from the event after the first one that counts',
+    storage: 'dcb',
+    profile: 'mixed',
+    hooks: () => ({ machine: skippingFirstEvent })
+  },
+  {
+    name: 'forgotten-tag-change',
+    words: 'a change of tags between the check of a condition and its entry is ignored',
+    storage: 'dcb',
+    profile: 'mixed',
+    hooks: () => ({ machine: forgettingTagChanges })
   },
   {
     name: 'sync-again',

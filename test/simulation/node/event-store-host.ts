@@ -2,6 +2,7 @@ import type { Consensus, GroupPosition, StateMachine } from '../../../src/consen
 import { type ContextStore, EventStore, type Sequencer } from '../../../src/eventstore/index.js'
 import { silentLogger } from '../../../src/kernel/index.js'
 import type { KeyValueStore, LogStorage } from '../../../src/storage/index.js'
+import { TAG_LIMITS } from '../../support/tag-limits.js'
 import type { AppendOperation, LoggedValue } from '../history/operation.js'
 import { delayedStore } from './delayed-store.js'
 import { encodeEvents, ValueReader } from './event-values.js'
@@ -63,10 +64,12 @@ class EventStoreHost implements Host {
         directory: 'events',
         suffix: '.events',
         segmentBytesMax: 2048,
+        ...(this.#isDcb && { partBytes: 1024 }),
         tailBytesMax: 4096,
         readCacheBytesMax: 64 * 1024,
         unwrittenBytesMax: 1024 * 1024,
         limits: { eventsMax: 32_767, transactionBytesMax: 16 * 1024 * 1024 },
+        tags: TAG_LIMITS,
         tracker: { newPermitsTimeoutMs: 120_000, blacklistedSendAfter: 1000 },
         checkSnapshotSequence: true,
         checkpointIntervalMs: world.config.checkpointEvery * STEP_MS,
@@ -90,7 +93,7 @@ class EventStoreHost implements Host {
     const { process } = this.options
     const { world, life } = process
     for (const { id } of world.groups) {
-      this.eventStore.openContext(definitionOf(id), this.damages.get(id)).then(
+      this.eventStore.openContext({ ...definitionOf(id), dcb: this.#isDcb }, this.damages.get(id)).then(
         () => {
           const words = this.eventStore.refused.get(nameOf(id))
           if (words !== undefined) world.startFailed(process, life, new Error(words))
@@ -105,7 +108,8 @@ class EventStoreHost implements Host {
     const { world } = this.options.process
     const events = encodeEvents(request, this.options.clock.now())
     try {
-      await this.#contextOf(group).parts.aggregates.append(events)
+      if (this.#isDcb) await this.#appendTagged(group, request)
+      else await this.#contextOf(group).parts.aggregates.append(events)
     } catch (error) {
       if (this.#isUncertain(error)) throw error
       throw new NotDoneError(String(error))
@@ -140,6 +144,20 @@ class EventStoreHost implements Host {
       cursor = this.#contextOf(group).state.segments.cursor(from + values.length)
     }
     return values
+  }
+
+  get #isDcb(): boolean {
+    return this.options.process.world.nodeConfig.storage === 'dcb'
+  }
+
+  async #appendTagged(group: number, request: AppendOperation): Promise<void> {
+    const { world } = this.options.process
+    const verdict = await world
+      .groupOf(group)
+      .tagged.append(this.#contextOf(group), request, world.config.seed)
+    if (verdict === 'wrongly refused')
+      world.fail(new Error('an append was refused, although no event broke its condition'))
+    if (verdict !== 'stored') throw new Error('the condition is not met')
   }
 
   #contextOf(group: number): ContextStore {
@@ -177,6 +195,7 @@ class EventStoreHost implements Host {
         })
         return proposal
       },
+      ...(this.#isDcb && { readBarrier: (group: number) => consensus.readBarrier(group) }),
       remove: group => consensus.remove(group),
       checkpointed: (group, position) => consensus.checkpointed(group, position as GroupPosition),
       applied: group => consensus.applied(group),

@@ -1,5 +1,7 @@
+import { isTagged } from '../../../src/eventstore/append/stored-event.js'
 import { Event, type Event as EventMessage } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { idOf } from '../../eventstore/dcb/dcb-fixture.js'
 import type { AppendOperation, LoggedValue } from '../history/operation.js'
 
 const PAYLOAD_BYTES = 4
@@ -38,6 +40,8 @@ export class ValueReader {
   }
 
   read(event: Buffer): LoggedValue {
+    if (isTagged(event))
+      return { value: Number(idOf(event)), aggregate: NO_AGGREGATE, sequence: this.#ofNone++ }
     const { aggregateIdentifier, aggregateSequenceNumber, payload } = decodeMessage(Event, event)
     const value = Buffer.from(payload!.data).readUInt32BE(0)
     if (aggregateIdentifier === '') return { value, aggregate: NO_AGGREGATE, sequence: this.#ofNone++ }

@@ -7,8 +7,11 @@ import { between, pick, randomFor } from '../world/randoms.js'
 /** Milliseconds per step. */
 export const STEP_MS = 20
 
-/** memory: a simulated disk. journal: the journal of the product on a simulated disk. store: also its event store and checkpoints. */
-export const STORAGES = ['memory', 'journal', 'store'] as const
+/**
+ * memory: a simulated disk. journal: the journal of the product on a simulated disk. store: also its event store and checkpoints.
+ * dcb: the same with conditional appends and changes of tags; no seed chooses it by itself.
+ */
+export const STORAGES = ['memory', 'journal', 'store', 'dcb'] as const
 export type Storage = (typeof STORAGES)[number]
 
 /** Additional random settings for runs with whole nodes. */

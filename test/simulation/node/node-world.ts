@@ -163,7 +163,8 @@ export class NodeWorld {
     const disk = process.disk as MemoryDisk | JournalDisk
     const log = disk.attachLog()
     const options = { process, clock, log: this.hooks.log?.(log) ?? log }
-    if (this.nodeConfig.storage === 'store') return bootEventStore({ ...options, disk: disk as JournalDisk })
+    if (this.nodeConfig.storage === 'store' || this.nodeConfig.storage === 'dcb')
+      return bootEventStore({ ...options, disk: disk as JournalDisk })
     return bootRegisters({ ...options, device: this.hooks.states?.(disk.states) ?? disk.states })
   }
 

@@ -1,10 +1,9 @@
 import type { CommittedEntry, StateMachine, StateTransfer } from '../../../src/consensus/ports.js'
+import { appendedFrames } from '../../../src/eventstore/parts/aggregates/append-entry.js'
+import { eventsOfAppendIf } from '../../../src/eventstore/parts/dcb/dcb-entries.js'
 import { iterateEvents } from '../../../src/storage/index.js'
 import type { SimulatedGroup } from './simulated-group.js'
 import { NEWEST_VERSION, type SimulatedProcess } from './simulated-process.js'
-
-/** Position of the first event in the log entry of an append. */
-const FRAMES_AT = 16
 
 interface Appended {
   readonly firstToken: number
@@ -46,7 +45,12 @@ function sawApply(
     appended === undefined ? undefined : (appended.firstToken + appended.count) * NEWEST_VERSION + rules
   const isNews = group.observer.applied.appliedByMachine(process.id, entry, digest)
   if (!isNews) return
-  const events = appended === undefined ? [] : [...iterateEvents(entry.data.subarray(FRAMES_AT))]
+  const isDcb = process.world.nodeConfig.storage === 'dcb'
+  if (isDcb) group.tagged.applied(entry.data, appended !== undefined)
+  const events =
+    appended === undefined
+      ? []
+      : [...iterateEvents(isDcb ? eventsOfAppendIf(entry.data).frames : appendedFrames(entry.data))]
   process.world.applied(
     group,
     events.map(event => group.reader.read(event))

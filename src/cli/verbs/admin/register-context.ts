@@ -10,6 +10,7 @@ export const registerContext: AdminCommand = {
   options: [
     { flags: '-c, --context <name>', description: 'its name', isRequired: true },
     { flags: '-g, --replication-group <name>', description: 'an existing or a new replication group' },
+    { flags: '--dcb', description: 'make it a DCB context, as Axon Framework 5 needs' },
     ...MEMBER_OPTIONS,
     { flags: '-prop, --property <key=value...>', description: 'properties of the context' }
   ],
@@ -23,6 +24,7 @@ export const registerContext: AdminCommand = {
       replicationGroup: given.text('replication-group') ?? null,
       nodes: roles.map(({ node }) => node),
       roles,
+      ...(given.has('dcb') && { dcbContext: true }),
       metaData
     })
     // The message names the properties that have no effect.

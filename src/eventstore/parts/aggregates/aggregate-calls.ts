@@ -1,5 +1,6 @@
 import { checkEvents, markSnapshot } from '../../../wire/index.js'
 import { checkAggregates, checkSize, mayExist } from '../../append/append-limits.js'
+import { requireClassic } from '../../context-kind.js'
 import type { ContextStore } from '../../context-store.js'
 import { throwIfRefused } from '../../storage-error.js'
 import { type AggregateEventsRequest, readAggregateEvents } from './aggregate-reader.js'
@@ -17,6 +18,7 @@ export class AggregateCalls {
 
   /** EventStore.AppendEvent: stores the whole transaction or nothing. When it resolves, the events are durable and visible. */
   async append(events: readonly Buffer[]): Promise<void> {
+    requireClassic(this.store.options)
     if (events.length === 0) return
     const { store } = this
     const bytes = events.reduce((sum, event) => sum + event.length, 0)
@@ -39,6 +41,7 @@ export class AggregateCalls {
 
   /** EventStore.ListAggregateEvents, in pieces. A read from 0 that allows snapshots begins with the newest snapshot. */
   async *events(request: AggregateEventsRequest): AsyncGenerator<Buffer[]> {
+    requireClassic(this.store.options)
     if (!mayExist(request.aggregateId)) return
     const { store } = this
     await store.caughtUp()
@@ -62,6 +65,7 @@ export class AggregateCalls {
 
   /** EventStore.ReadHighestSequenceNr: −1 for an unknown aggregate. */
   async highestSequence(aggregateId: string): Promise<number> {
+    requireClassic(this.store.options)
     await this.store.caughtUp()
     const known = this.store.state.index.highestSequence(aggregateId)
     if (known !== undefined) return known

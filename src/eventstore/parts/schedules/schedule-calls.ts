@@ -1,30 +1,48 @@
-import { checkEvents, ServerError, scanEvent } from '../../../wire/index.js'
+import {
+  checkEvents,
+  checkMessage,
+  DCB_EVENT,
+  FieldReader,
+  ServerError,
+  scanEvent
+} from '../../../wire/index.js'
 import { checkAggregate, checkSize } from '../../append/append-limits.js'
+import { storeWithoutTags } from '../../append/stored-event.js'
+import { requireClassic, requireDcb } from '../../context-kind.js'
 import type { ContextStore } from '../../context-store.js'
 import { encodeEntry } from '../../entry.js'
 import { throwIfRefused } from '../../storage-error.js'
-import { encodeScheduleBody, encodeTokenBody, ScheduleEntry } from './schedule-entries.js'
+import { encodeScheduleBody, encodeTokenBody, type ScheduleBody, ScheduleEntry } from './schedule-entries.js'
 
 /** Schedule tokens are never longer. A longer one is treated like any unknown token, which is no error. */
 const TOKEN_CHARACTERS_MAX = 255
 
-/** The operations of the service EventScheduler. */
+/** The operations of the services EventScheduler and DcbEventScheduler. */
 export class ScheduleCalls {
   constructor(private readonly store: ContextStore) {}
 
   /** EventScheduler.ScheduleEvent and RescheduleEvent; returns the token of the new entry. */
   async schedule(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
+    requireClassic(this.store.options)
     const { isDomainEvent, aggregateIdentifier, sequenceNumber } = scanEvent(event)
     checkEvents([event])
     throwIfRefused(checkSize(1, event.length, this.store.limits))
     if (isDomainEvent) throwIfRefused(checkAggregate(aggregateIdentifier, sequenceNumber))
-    const token = this.store.options.randomId()
-    const known = replaces.length > TOKEN_CHARACTERS_MAX ? '' : replaces
-    await this.#propose(
-      ScheduleEntry.schedule,
-      ...encodeScheduleBody({ token, replaces: known, dueMs, event })
-    )
-    return token
+    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event })
+  }
+
+  /** The same for DcbEventScheduler, with an `Event` of dcb.proto. It is published without tags. */
+  async scheduleTagless(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
+    requireDcb(this.store.options)
+    checkMessage(new FieldReader(event), DCB_EVENT)
+    throwIfRefused(checkSize(1, event.length, this.store.limits))
+    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: storeWithoutTags(event) })
+  }
+
+  /** DcbEventScheduler.RescheduleEvent without an event. Fails with AXONIQ-2610 when no event waits under the token. */
+  async move(dueMs: number, replaces: string): Promise<string> {
+    requireDcb(this.store.options)
+    return this.#put(ScheduleEntry.move, { replaces, dueMs, event: Buffer.alloc(0) })
   }
 
   /** EventScheduler.CancelScheduledEvent: an unknown token is no error. */
@@ -38,6 +56,17 @@ export class ScheduleCalls {
     if (result instanceof ServerError) return result
     this.store.stats.appends.rate.mark()
     return undefined
+  }
+
+  async #put(kind: number, schedule: Omit<ScheduleBody, 'token'>): Promise<string> {
+    const token = this.store.options.randomId()
+    const replaces = schedule.replaces.length > TOKEN_CHARACTERS_MAX ? '' : schedule.replaces
+    if ((await this.#propose(kind, ...encodeScheduleBody({ ...schedule, token, replaces }))) !== false)
+      return token
+    throw new ServerError(
+      'AXONIQ-2610',
+      `No event waits under the token "${replaces}": it was published, cancelled or moved. Schedule it anew`
+    )
   }
 
   #propose(kind: number, ...body: Buffer[]): Promise<unknown> {

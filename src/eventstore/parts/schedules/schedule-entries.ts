@@ -1,4 +1,10 @@
-export const ScheduleEntry = { schedule: 3, cancel: 4, fire: 5 } as const
+export const ScheduleEntry = {
+  schedule: 3,
+  cancel: 4,
+  fire: 5,
+  /** Like `schedule`, but it takes the event of the schedule that it replaces. Only DCB contexts have it. */
+  move: 13
+} as const
 
 export interface ScheduleBody {
   readonly token: string

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { iterateEvents } from '../../../storage/index.js'
-import { withTimestamp } from '../../../wire/index.js'
+import { publishedAt } from '../../append/stored-event.js'
 import { decodeEntryHeader, entryBody } from '../../entry.js'
 import type { LostEntries, PartRecovery } from '../part.js'
 import { decodeScheduleBody, decodeTokenBody, encodeTokenBody, ScheduleEntry } from './schedule-entries.js'
@@ -38,10 +38,10 @@ export async function recoverSchedules(
 async function replay(schedules: ScheduleStore, data: Buffer): Promise<void> {
   const { kind } = decodeEntryHeader(data)
   const body = entryBody(data)
-  if (kind === ScheduleEntry.schedule) {
-    const { token, replaces, dueMs, event } = decodeScheduleBody(body)
-    await remove(schedules, replaces)
-    schedules.put({ token, dueMs, event, failure: '' })
+  if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move) {
+    const schedule = decodeScheduleBody(body)
+    await schedules.prepare(schedule.replaces)
+    schedules.replace(schedule, kind === ScheduleEntry.move)
   } else if (kind === ScheduleEntry.cancel || kind === ScheduleEntry.fire)
     await remove(schedules, decodeTokenBody(body))
 }
@@ -75,5 +75,5 @@ async function remove(schedules: ScheduleStore, token: string): Promise<void> {
 
 /** The key ignores the timestamp, because a scheduled event gets it only when it is published. */
 function withoutTime(event: Buffer): string {
-  return createHash('sha256').update(withTimestamp(event, 0)).digest('base64')
+  return createHash('sha256').update(publishedAt(event, 0)).digest('base64')
 }

@@ -1,6 +1,7 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { encodeEventFrames } from '../../../storage/index.js'
-import { ServerError, scanEvent, withTimestamp } from '../../../wire/index.js'
+import { ServerError } from '../../../wire/index.js'
+import { publishedAt, scanStored } from '../../append/stored-event.js'
 import { scanFrames } from '../../append/transaction-scan.js'
 import type { ContextState } from '../../context-state.js'
 import { type EntryHeader, entryBody } from '../../entry.js'
@@ -23,14 +24,15 @@ export class ScheduleState implements PartState<number> {
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
     const body = entryBody(data)
-    if (kind === ScheduleEntry.schedule) return this.stored.prepare(decodeScheduleBody(body).replaces)
+    if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move)
+      return this.stored.prepare(decodeScheduleBody(body).replaces)
     if (kind === ScheduleEntry.cancel) return this.stored.prepare(decodeTokenBody(body))
     return this.#prepareFire(decodeTokenBody(body))
   }
 
   apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
     const body = entryBody(entry.data)
-    if (kind === ScheduleEntry.schedule) return this.#schedule(body)
+    if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move) return this.#schedule(kind, body)
     if (kind === ScheduleEntry.cancel) return this.stored.remove(decodeTokenBody(body)) !== undefined
     return this.#fire(entry, storedAtMs, decodeTokenBody(body))
   }
@@ -39,18 +41,18 @@ export class ScheduleState implements PartState<number> {
     return this.stored.count
   }
 
-  #schedule(body: Buffer): void {
-    const { token, replaces, dueMs, event } = decodeScheduleBody(body)
-    if (replaces !== '') this.stored.remove(replaces)
-    this.stored.put({ token, dueMs, event, failure: '' })
-    this.onScheduled?.(dueMs)
+  #schedule(kind: number, body: Buffer): boolean {
+    const schedule = decodeScheduleBody(body)
+    const isStored = this.stored.replace(schedule, kind === ScheduleEntry.move)
+    if (isStored) this.onScheduled?.(schedule.dueMs)
+    return isStored
   }
 
   async #prepareFire(token: string): Promise<void> {
     await this.stored.prepare(token)
     const scheduled = this.stored.find(token)
     if (scheduled === undefined) return
-    const head = scanEvent(scheduled.event)
+    const head = scanStored(scheduled.event)
     if (head.isDomainEvent) await this.context.index.prepare([head.aggregateIdentifier])
   }
 
@@ -58,7 +60,7 @@ export class ScheduleState implements PartState<number> {
   #fire(entry: CommittedEntry, storedAtMs: number, token: string): ServerError | undefined {
     const scheduled = this.stored.find(token)
     if (scheduled === undefined) return undefined
-    const frames = encodeEventFrames([withTimestamp(scheduled.event, storedAtMs)])
+    const frames = encodeEventFrames([publishedAt(scheduled.event, storedAtMs)])
     const result = this.context.parts.aggregates.append(entry, {
       storedAtMs,
       frames,

@@ -1,5 +1,6 @@
 import { contextBucket, decodeOrdered, encodeOrdered } from '../../state/keys.js'
 import type { StateOverlay } from '../../state/state-overlay.js'
+import type { ScheduleBody } from './schedule-entries.js'
 
 export const ScheduleKey = {
   /** suffix: schedule token; value: an event to publish */
@@ -65,6 +66,14 @@ export class ScheduleStore {
     this.options.state.delete(this.#dueBucket(), dueSuffix(scheduled))
     this.waiting--
     return scheduled
+  }
+
+  /** Stores a schedule in place of the prepared one that it names, if any. False: it should keep an event that no longer waits. */
+  replace({ token, replaces, dueMs, event }: ScheduleBody, keepsEvent: boolean): boolean {
+    const replaced = replaces === '' ? undefined : this.remove(replaces)
+    const kept = keepsEvent ? replaced?.event : event
+    if (kept !== undefined) this.put({ token, dueMs, event: kept, failure: '' })
+    return kept !== undefined
   }
 
   fail(scheduled: ScheduledEvent, failure: string): void {

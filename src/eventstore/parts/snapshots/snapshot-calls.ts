@@ -1,5 +1,6 @@
 import { checkEvents, markSnapshot, scanEvent } from '../../../wire/index.js'
 import { checkAggregate, checkSize, mayExist } from '../../append/append-limits.js'
+import { requireClassic } from '../../context-kind.js'
 import type { ContextStore } from '../../context-store.js'
 import { encodeEntry } from '../../entry.js'
 import { throwIfRefused } from '../../storage-error.js'
@@ -11,6 +12,7 @@ export class SnapshotCalls {
 
   /** EventStore.AppendSnapshot */
   async append(event: Buffer): Promise<void> {
+    requireClassic(this.store.options)
     const { store } = this
     const head = scanEvent(event)
     checkEvents([event])
@@ -23,6 +25,7 @@ export class SnapshotCalls {
 
   /** EventStore.ListAggregateSnapshots: newest first; `limit` ≤ 0 is unlimited. */
   async list(aggregateId: string, from: number, to: number, limit: number): Promise<Buffer[]> {
+    requireClassic(this.store.options)
     if (!mayExist(aggregateId)) return []
     await this.store.caughtUp()
     const range = { from: Math.max(0, from), to, limit: limit > 0 ? limit : Number.MAX_SAFE_INTEGER }

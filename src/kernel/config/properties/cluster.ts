@@ -13,6 +13,11 @@ export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
     null,
     'Contexts that the first node creates and the other nodes join. With _admin in the list, they join _admin too.'
   ),
+  list(
+    '.autocluster.dcb',
+    null,
+    'Which of these contexts are created as DCB contexts: true for all, or their names.'
+  ),
   flag('.cluster.enabled', false, 'Old switch for clustering.', {
     accepted: 'Every node can be part of a cluster.'
   }),

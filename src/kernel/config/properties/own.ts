@@ -103,6 +103,12 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
       min: 0
     }
   ),
+  int('.dcb.max-tags-per-event', 1000, 'Most tags of one event in a DCB context.', { min: 1 }),
+  int('.dcb.max-tags-per-transaction', 200_000, 'Most tags of all events in one append.', { min: 1 }),
+  dataSize('.dcb.max-tag-size', '64KB', 'Largest size of the key and the value of a tag together.', {
+    min: 1
+  }),
+  int('.dcb.max-criteria-terms', 10_000, 'Most tags and names in the criteria of one call.', { min: 1 }),
   dataSize('.event.max-transaction-size', '16MB', 'Largest total size of the events in one append.', {
     min: 1
   }),

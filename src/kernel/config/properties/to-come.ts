@@ -19,7 +19,6 @@ const TO_COME: readonly (readonly [reason: string, names: readonly string[]])[] 
   ],
   ['No other page may show the dashboard in a frame.', ['.accesscontrol.same-origin']],
   ['This version has no dashboard.', ['.websocket-update.rate', '.websocket-update.initial-delay']],
-  ['This version has no dynamic consistency boundaries.', ['.standalone-dcb']],
   [
     'This version does not accept uploaded plugins.',
     [

@@ -1,0 +1,165 @@
+import {
+  type ContextStore,
+  type EventStore,
+  type FoundEvent,
+  isConflict,
+  repeatMark,
+  selectionBytesMax,
+  withoutTags
+} from '../../../src/eventstore/index.js'
+import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
+import {
+  type GrpcMethod,
+  type ServerCall,
+  type StreamCall,
+  type StreamListener,
+  unaryMethod
+} from '../../../src/wire/grpc/index.js'
+import {
+  decodeMessage,
+  eventWithToken,
+  int64Fields,
+  type Operation,
+  wrapMessage
+} from '../../../src/wire/index.js'
+import type { EventServiceOptions } from '../event-service.js'
+import { PacedStream, type PacedStreamOptions } from '../paced-stream.js'
+import { TransactionCall } from '../transaction-call.js'
+import { readSnapshotRequest } from './snapshot-messages.js'
+import { checkMessages, TaggedTransaction } from './tagged-transaction.js'
+
+const PACKAGE = '/io.axoniq.axonserver.grpc.event.dcb'
+const SERVICE = `${PACKAGE}.DcbEventStore`
+/** dcb.proto: field numbers of the answers. `StreamEventsResponse` has its event where `SourceEventsResponse` has it. */
+const SourceField = { event: 1, marker: 2 } as const
+const SnapshottedField = { snapshot: 1, event: 2, marker: 3 } as const
+const TAG_FIELD = 1
+const EMPTY = Buffer.alloc(0)
+
+/** The services DcbEventStore and SnapshottedDcbEventStore. */
+export function dcbEventMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
+  const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
+  const dcb = (call: ServerCall) => store(call).parts.dcb
+  const reading = { ...options, heldBytes: selectionBytesMax }
+  const sourceMethod = (path: string, answer: typeof source): GrpcMethod => ({
+    path,
+    operation: 'LIST_EVENTS',
+    kind: 'serverStream',
+    place: 'store',
+    open: call =>
+      new PacedStream(call, reading, request =>
+        store(call).stats.aggregateReads.watchPieces(answer(store(call), request, call))
+      )
+  })
+  const changeMethod = (name: string, change: 'add' | 'remove') =>
+    unaryMethod(
+      `${SERVICE}/${name}`,
+      (request, call) =>
+        dcb(call)
+          .tags[change](request)
+          .then(() => EMPTY),
+      { place: 'leader', operation: 'CHANGE_TAGS' }
+    )
+  return [
+    {
+      path: `${SERVICE}/Append`,
+      operation: 'APPEND_EVENT',
+      kind: 'clientStream',
+      place: 'leader',
+      refuseSize: (messages, bytes) => checkMessages(messages, bytes, options.limits),
+      repeatable(call) {
+        const head = eventStore.knownHead(call.context)
+        return { mark: () => repeatMark(head), isVerdict: isConflict }
+      },
+      open: call =>
+        new TransactionCall(call, new TaggedTransaction(store(call), call, options), options.budget)
+    },
+    sourceMethod(`${SERVICE}/Source`, source),
+    sourceMethod(`${PACKAGE}.SnapshottedDcbEventStore/Source`, sourceFromSnapshot),
+    {
+      path: `${SERVICE}/Stream`,
+      operation: 'LIST_EVENTS',
+      kind: 'serverStream',
+      place: 'store',
+      isEndless: true,
+      open: call => stream(store(call), call, reading)
+    },
+    positionMethod('GetHead', 'GET_LAST_TOKEN', async (_request, call) => dcb(call).reads.head()),
+    positionMethod('GetTail', 'GET_FIRST_TOKEN', async (_request, call) => dcb(call).reads.tail()),
+    positionMethod('GetSequenceAt', 'GET_TOKEN_AT', async (request, call) =>
+      dcb(call).reads.sequenceAt(decodeMessage(GetSequenceAtRequest, request).timestamp)
+    ),
+    changeMethod('AddTags', 'add'),
+    changeMethod('RemoveTags', 'remove'),
+    unaryMethod(
+      `${SERVICE}/GetTags`,
+      async (request, call) =>
+        Buffer.concat((await dcb(call).tags.get(request)).map(tag => wrapMessage(TAG_FIELD, tag))),
+      { place: 'store', operation: 'GET_TAGS' }
+    )
+  ]
+}
+
+function positionMethod(
+  name: string,
+  operation: Operation,
+  position: (request: Buffer, call: ServerCall) => Promise<number>
+): GrpcMethod {
+  return unaryMethod(
+    `${SERVICE}/${name}`,
+    async (request, call) => int64Fields([await position(request, call)]),
+    { place: 'store', operation }
+  )
+}
+
+async function* source(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Buffer[]> {
+  const { reads } = store.parts.dcb
+  const selection = reads.selectionOf(request)
+  const head = await reads.head()
+  for await (const events of reads.source(selection, head, call)) yield sequenced(events, SourceField.event)
+  yield [int64Fields([head], SourceField.marker)]
+}
+
+async function* sourceFromSnapshot(
+  store: ContextStore,
+  request: Buffer,
+  call: ServerCall
+): AsyncGenerator<Buffer[]> {
+  const { reads } = store.parts.dcb
+  const { criteria } = reads.selectionOf(request)
+  const last = await store.parts.keyedSnapshots.last(readSnapshotRequest(request).key)
+  if (last !== undefined) yield [wrapMessage(SnapshottedField.snapshot, last.snapshot)]
+  const from = last === undefined ? 0 : Number(last.sequence) + 1
+  // The read of the snapshot has waited for everything that was confirmed before the call.
+  const head = store.lastToken() + 1
+  for await (const events of reads.source({ from, criteria }, head, call))
+    yield sequenced(events, SnapshottedField.event)
+  yield [int64Fields([head], SnapshottedField.marker)]
+}
+
+/** The stream ends when its client goes away, or when the store aborts it. */
+function stream(store: ContextStore, call: StreamCall, options: PacedStreamOptions): StreamListener {
+  const { reads } = store.parts.dcb
+  const life = new AbortController()
+  const paced = new PacedStream(call, { ...options, isEndless: true }, async function* (request) {
+    for await (const piece of reads.stream(reads.selectionOf(request), life))
+      yield 'until' in piece ? piece : sequenced(piece, SourceField.event)
+  })
+  const fail = () => call.fail(life.signal.reason)
+  life.signal.addEventListener('abort', fail)
+  life.signal.addEventListener('abort', () => paced.onCancel())
+  return {
+    onMessage: request => paced.onMessage(request),
+    onHalfClose() {},
+    onDrain: () => paced.onDrain(),
+    onCancel() {
+      life.signal.removeEventListener('abort', fail)
+      life.abort()
+    }
+  }
+}
+
+/** A `SequencedEvent` has the same fields as an `EventWithToken`. */
+function sequenced(events: readonly FoundEvent[], field: number): Buffer[] {
+  return events.map(({ token, event }) => wrapMessage(field, eventWithToken(token, withoutTags(event))))
+}

@@ -1,0 +1,70 @@
+import type { ContextStore, EventStore } from '../../../src/eventstore/index.js'
+import { type GrpcMethod, type ServerCall, unaryMethod } from '../../../src/wire/grpc/index.js'
+import { GrpcStatus, ServerError } from '../../../src/wire/index.js'
+import type { EventServiceOptions } from '../event-service.js'
+import { checkReadable } from '../event-size.js'
+import { PacedStream } from '../paced-stream.js'
+import { readSnapshotRequest, snapshotAnswer } from './snapshot-messages.js'
+
+const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
+const EMPTY = Buffer.alloc(0)
+
+/** The service DcbSnapshotStore. */
+export function dcbSnapshotMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
+  const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
+  return [
+    unaryMethod(
+      `${SERVICE}/Add`,
+      async (request, call) => {
+        const { key, second: sequence, third: prune, snapshot: received } = readSnapshotRequest(request)
+        const snapshot = options.interception?.dcbSnapshot?.(received, call) ?? received
+        checkReadable(snapshot, options.messageBytesMax - key.length)
+        const { stats, parts } = store(call)
+        await stats.snapshotAppends.watch(() =>
+          parts.keyedSnapshots.add(key, { sequence, snapshot }, prune !== 0n)
+        )
+        return EMPTY
+      },
+      { place: 'leader', operation: 'APPEND_SNAPSHOT' }
+    ),
+    unaryMethod(
+      `${SERVICE}/Delete`,
+      async (request, call) => {
+        const { key, third: to } = readSnapshotRequest(request)
+        await store(call).parts.keyedSnapshots.delete(key, to)
+        return EMPTY
+      },
+      { place: 'leader', operation: 'APPEND_SNAPSHOT' }
+    ),
+    {
+      path: `${SERVICE}/List`,
+      operation: 'LIST_SNAPSHOTS',
+      kind: 'serverStream',
+      place: 'store',
+      open: call =>
+        new PacedStream(call, { ...options, heldBytes: request => request.length }, request =>
+          store(call).stats.snapshotReads.watchPieces(list(store(call), request))
+        )
+    },
+    unaryMethod(`${SERVICE}/GetLast`, (request, call) => last(store(call), request), {
+      place: 'store',
+      operation: 'LIST_SNAPSHOTS'
+    })
+  ]
+}
+
+async function* list(store: ContextStore, request: Buffer): AsyncGenerator<Buffer[]> {
+  const { key, second: from, third: to } = readSnapshotRequest(request)
+  // One at a time, because each answer repeats the key.
+  for await (const snapshots of store.parts.keyedSnapshots.list(key, from, to))
+    for (const snapshot of snapshots) yield [snapshotAnswer(key, snapshot)]
+}
+
+async function last({ name, stats, parts }: ContextStore, request: Buffer): Promise<Buffer> {
+  const { key } = readSnapshotRequest(request)
+  const snapshot = await stats.snapshotReads.watch(() => parts.keyedSnapshots.last(key))
+  if (snapshot !== undefined) return snapshotAnswer(key, snapshot)
+  throw new ServerError('AXONIQ-0001', `Context ${name} has no snapshot with this key`, {
+    status: GrpcStatus.NOT_FOUND
+  })
+}

@@ -1,0 +1,68 @@
+import type { SharedBytes, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import { ServerError } from '../../src/wire/index.js'
+
+/** Even an empty event takes this much memory. */
+export const EVENT_BYTES_MIN = 128
+
+/** A transaction that a client is sending. */
+export interface IncomingTransaction<Result> {
+  /** The memory that it takes. */
+  readonly heldBytes: number
+  /** Takes a message. An error, returned or thrown, refuses the whole transaction. */
+  add(message: Buffer): ServerError | undefined
+  commit(): Promise<Result>
+  answer(result: Result): Buffer
+}
+
+/** Receives a transaction. It is stored when the client half-closes the call; any other end discards it. */
+export class TransactionCall<Result> implements StreamListener {
+  #heldBytes = 0
+
+  constructor(
+    private readonly call: StreamCall,
+    /** Undefined once it is committed or discarded. */
+    private transaction: IncomingTransaction<Result> | undefined,
+    /** Limits the bytes of all transactions that are being received. */
+    private readonly budget: SharedBytes
+  ) {}
+
+  onMessage(message: Buffer): void {
+    const { transaction } = this
+    if (transaction === undefined) return
+    const refusal = transaction.add(message) ?? this.#count(transaction.heldBytes - this.#heldBytes)
+    if (refusal === undefined) return
+    this.onCancel()
+    this.call.fail(refusal)
+  }
+
+  onHalfClose(): void {
+    const { transaction } = this
+    this.transaction = undefined
+    transaction
+      ?.commit()
+      .then(
+        result => {
+          this.call.write(transaction.answer(result))
+          this.call.end()
+        },
+        (error: unknown) => this.call.fail(error)
+      )
+      .finally(() => this.budget.give(this.call.peer, this.#heldBytes))
+  }
+
+  onCancel(): void {
+    if (this.transaction === undefined) return
+    this.transaction = undefined
+    this.budget.give(this.call.peer, this.#heldBytes)
+  }
+
+  #count(bytes: number): ServerError | undefined {
+    if (!this.budget.take(this.call.peer, bytes))
+      return new ServerError(
+        'AXONIQ-1900',
+        `Too many transactions are being received at the same time (${this.budget.usedBytes} bytes); try again later`
+      )
+    this.#heldBytes += bytes
+    return undefined
+  }
+}

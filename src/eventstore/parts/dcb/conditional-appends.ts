@@ -1,0 +1,126 @@
+import { ServerError } from '../../../wire/index.js'
+import { requireDcb } from '../../context-kind.js'
+import type { AppendResult } from '../../context-state.js'
+import type { ContextStore } from '../../context-store.js'
+import { AppendRequest, type Condition } from './append-request.js'
+import { Conflicts } from './conflicts.js'
+import { matchesTerms } from './criteria.js'
+import { type Checked, DcbEntry, encodeAppendIf } from './dcb-entries.js'
+import type { Conflict, DcbState } from './dcb-state.js'
+import { findTransaction, identifierOf } from './find-transaction.js'
+import { type Caller, Pace, type SearchTurns } from './pace.js'
+import { termsOf } from './terms.js'
+
+/** A long check looks again at what happened meanwhile, until at most this many events and tag changes are left for `apply`. */
+const LEFT_TO_APPLY_MAX = 256
+const CHECK_ROUNDS_MAX = 8
+
+/**
+ * DcbEventStore.Append, in two steps, so that a long check never holds up the log. The leader checks the condition up to its head, beside
+ * the log. The entry says how far that was, and `apply` checks only what has happened since.
+ */
+export class ConditionalAppends {
+  readonly conflicts: Conflicts
+  /** Appends that came again, because their first answer was lost. */
+  repeats = 0
+
+  constructor(
+    private readonly store: ContextStore,
+    private readonly turns: SearchTurns
+  ) {
+    this.conflicts = new Conflicts(store.options)
+  }
+
+  /** An empty transaction, to which the caller adds the messages of the client. */
+  begin(accept?: (stored: Buffer) => Buffer): AppendRequest {
+    requireDcb(this.store.options)
+    return new AppendRequest(this.store.limits, this.store.options.tags, accept)
+  }
+
+  /** Stores all events or none. When it resolves, they are durable and visible. `isConflict` recognises a failed condition. */
+  async commit(request: AppendRequest, caller: Caller): Promise<AppendResult> {
+    if (request.events.length === 0)
+      return { firstToken: (await this.store.currentLastToken()) + 1, count: 0 }
+    const outcome = await (request.repeatedFrom === undefined
+      ? this.#append(request, caller)
+      : this.#repeat(request, caller))
+    if ('conflict' in outcome) throw this.conflicts.refuse(outcome.conflict, request.condition!.from)
+    return outcome
+  }
+
+  get #state(): DcbState {
+    return this.store.state.parts.dcb
+  }
+
+  async #append({ condition, events }: AppendRequest, caller: Caller): Promise<AppendResult | Conflict> {
+    const { now } = this.#state
+    const isMet =
+      condition === undefined || this.#state.isSurelyMet(condition, { head: 0, tagChanges: now.tagChanges })
+    const checked = isMet ? now : await this.#check(condition, new Pace(caller, this.turns))
+    if ('conflict' in checked) return checked
+    const entry = encodeAppendIf(
+      this.store.header(DcbEntry.appendIf),
+      { checked, condition: condition?.bytes },
+      events
+    )
+    const { proposed } = this.#state
+    if (condition !== undefined) proposed.set(entry, condition)
+    try {
+      return (await this.store.propose(entry)) as AppendResult | Conflict
+    } finally {
+      proposed.delete(entry)
+    }
+  }
+
+  async #check(condition: Condition, pace: Pace): Promise<Checked | Conflict> {
+    const { tagChanges } = this.#state.now
+    const outcome = await this.#search(condition, pace)
+    if (!('conflict' in outcome)) return outcome
+    // Another leader may have confirmed the removal of a tag that this node has not applied yet.
+    await this.store.caughtUp()
+    return this.#state.now.tagChanges === tagChanges ? outcome : this.#search(condition, pace)
+  }
+
+  #search(condition: Condition, pace: Pace): Promise<Checked | Conflict> {
+    return this.store.read(async ({ parts: { dcb } }) => {
+      let checked = { head: 0, tagChanges: dcb.now.tagChanges }
+      for (let round = 1; ; round++) {
+        const { now } = dcb
+        const conflict = await dcb.findConflict(condition, checked, pace)
+        if (conflict !== undefined) return { conflict }
+        checked = now
+        const left = dcb.now.head - now.head + dcb.now.tagChanges - now.tagChanges
+        if (left <= LEFT_TO_APPLY_MAX || round === CHECK_ROUNDS_MAX) return checked
+      }
+    })
+  }
+
+  /**
+   * The first attempt may be stored, lost, or still on its way. If it is stored, the client gets its answer. Otherwise the append is tried
+   * again only if its events break its own condition: then at most one of the attempts is stored.
+   */
+  async #repeat(request: AppendRequest, caller: Caller): Promise<AppendResult | Conflict> {
+    const { condition, events, repeatedFrom = 0 } = request
+    this.repeats++
+    // Without identifiers, another client's events could be taken for these.
+    if (condition === undefined || events.every(event => identifierOf(event) === '')) throw cannotRepeat()
+    const head = (await this.store.currentLastToken()) + 1
+    if (condition.from > head) throw cannotRepeat()
+    const find = (from: number) =>
+      this.store.read(state =>
+        findTransaction(state.parts.dcb, events, { from, pace: new Pace(caller, this.turns) })
+      )
+    const stored = await find(Math.max(condition.from, repeatedFrom))
+    if (stored !== undefined) return stored
+    if (!events.some(event => matchesTerms(condition.criteria, termsOf(event)))) throw cannotRepeat()
+    // With a marker beyond the head of that time, the first attempt was stored below the marker, where the condition does not see it.
+    const below = repeatedFrom < condition.from ? await find(repeatedFrom) : undefined
+    if (below !== undefined && below.firstToken < condition.from) throw cannotRepeat()
+    const outcome = await this.#append(request, caller)
+    return 'conflict' in outcome ? ((await find(head)) ?? outcome) : outcome
+  }
+}
+
+function cannotRepeat(): ServerError {
+  return new ServerError('AXONIQ-0001', 'The append is not repeated, because it could be stored twice')
+}

@@ -1,0 +1,131 @@
+import assert from 'node:assert'
+import type { CommittedEntry } from '../../../consensus/index.js'
+import type { EventSegments, RecordLocation, TransactionRecord } from '../../../storage/index.js'
+import { scanFrames } from '../../append/transaction-scan.js'
+import type { AppendResult, ContextCheckpoint, ContextState } from '../../context-state.js'
+import type { EntryHeader } from '../../entry.js'
+import type { PartState } from '../part.js'
+import { matches, readSelection, type Selection } from './criteria.js'
+import { type Checked, DcbEntry, decodeAppendIf, decodeTagChange, eventsOfAppendIf } from './dcb-entries.js'
+import { decodeEventTags, type EventTags } from './event-tags.js'
+import { TagIndex } from './index/tag-index.js'
+import { Cost, Pace } from './pace.js'
+import { type SavedTagChanges, TagChanges } from './tag-changes.js'
+import { type Searched, TagSearch } from './tag-search.js'
+
+/** The answer to an append whose condition is not met: the token of an event that breaks it. */
+export interface Conflict {
+  readonly conflict: number
+}
+
+/** Decides conditional appends, and changes tags. The verdict depends on events and tags alone, never on the state of the index. */
+export class DcbState implements PartState<SavedTagChanges | undefined>, Searched {
+  readonly segments: EventSegments
+  readonly index: TagIndex
+  readonly changes: TagChanges
+  /** Conditions of the entries that this node is proposing, so that `prepare` need not read them again. */
+  readonly proposed = new Map<Buffer, Selection>()
+  /** What `prepare` has found for the next entry. Nothing changes between the two calls. */
+  #prepared: { readonly conflict?: number | undefined; readonly tags?: EventTags | undefined } | undefined
+  readonly #life = { cancelled: false }
+
+  constructor(
+    private readonly context: ContextState,
+    saved: SavedTagChanges | undefined
+  ) {
+    this.segments = context.segments
+    this.index = new TagIndex(context.options, context.segments)
+    this.changes = new TagChanges(context.overlay, context.keySpace, saved)
+  }
+
+  /** How far a check that begins now will have looked. */
+  get now(): Checked {
+    return { head: this.segments.nextToken, tagChanges: this.changes.count }
+  }
+
+  /** True when memory shows at once that nothing after `checked` breaks the condition. False: only `findConflict` can tell. */
+  isSurelyMet(condition: Selection, checked: Checked): boolean {
+    const { count, unchangedFrom } = this.changes
+    if (checked.tagChanges < count && condition.from < unchangedFrom) return false
+    const from = Math.max(condition.from, checked.head)
+    return (
+      from >= this.segments.nextToken ||
+      (from >= unchangedFrom && this.index.rulesOut(condition.criteria, from))
+    )
+  }
+
+  /** Looks at what happened between `checked` and now: new events, and older ones whose tags changed. Returns the token of a match. */
+  async findConflict(
+    { from, criteria }: Selection,
+    checked: Checked,
+    pace: Pace
+  ): Promise<number | undefined> {
+    const { head, tagChanges } = this.now
+    try {
+      for (let change = checked.tagChanges; change < tagChanges; change++) {
+        const token = await this.changes.tokenOf(change)
+        const now = token >= from ? await this.changes.current(token) : undefined
+        if (now !== undefined && matches(criteria, term => term === now.name || now.tags.has(term)))
+          return token
+        if (pace.spend(Cost.key)) await pace.pause()
+      }
+    } finally {
+      pace.release()
+    }
+    return new TagSearch(this, criteria, pace).first(Math.max(from, checked.head), head)
+  }
+
+  prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
+    if (kind === DcbEntry.appendIf) return this.#prepareAppend(data)
+    return this.changes.current(decodeTagChange(data).token).then(tags => {
+      this.#prepared = { tags }
+    })
+  }
+
+  apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
+    assert(this.#prepared !== undefined, 'prepared before apply')
+    const { conflict, tags } = this.#prepared
+    this.#prepared = undefined
+    if (kind === DcbEntry.appendIf)
+      return conflict === undefined ? this.#append(entry, storedAtMs) : { conflict }
+    const change = decodeTagChange(entry.data)
+    const before = tags ?? decodeEventTags(change.original)
+    return kind === DcbEntry.addTags ? this.changes.add(change, before) : this.changes.remove(change, before)
+  }
+
+  eventsStored(record: TransactionRecord, at: RecordLocation): void {
+    this.index.eventsStored(record, at)
+  }
+
+  save(): SavedTagChanges | undefined {
+    return this.changes.save()
+  }
+
+  checkpointed({ segments }: ContextCheckpoint): void {
+    this.index.checkpointed(segments.nextToken)
+  }
+
+  close(): Promise<void> {
+    this.#life.cancelled = true
+    return this.index.close()
+  }
+
+  #prepareAppend(entry: Buffer): Promise<void> | undefined {
+    const { checked, condition: bytes } = decodeAppendIf(entry)
+    const isUnchanged = checked.head === this.segments.nextToken && checked.tagChanges === this.changes.count
+    const condition =
+      bytes === undefined || isUnchanged ? undefined : (this.proposed.get(entry) ?? readSelection(bytes))
+    if (condition === undefined || this.isSurelyMet(condition, checked)) {
+      this.#prepared = {}
+      return undefined
+    }
+    return this.findConflict(condition, checked, new Pace(this.#life)).then(conflict => {
+      this.#prepared = { conflict }
+    })
+  }
+
+  #append(entry: CommittedEntry, storedAtMs: number): AppendResult {
+    const { count, frames } = eventsOfAppendIf(entry.data)
+    return this.context.storeEvents(entry, { storedAtMs, frames, scan: scanFrames(frames, count) })
+  }
+}

@@ -1,0 +1,36 @@
+import { FieldReader, wrapMessage } from '../../../wire/index.js'
+import { TaggedEventField, type Term, tagTerm, termsOf } from './terms.js'
+
+/** All that criteria can ask about one event. */
+export interface EventTags {
+  readonly name: Term
+  /** Each tag once, as an encoded `Tag`. */
+  readonly tags: Map<Term, Buffer>
+}
+
+/** Name and tags with which an event was stored. */
+export function storedTags(stored: Buffer): EventTags {
+  return { name: termsOf(stored)[0]!, tags: tagsIn(stored.subarray(1)) }
+}
+
+/** The tags of a `TaggedEvent`, `AddTagsRequest` or `RemoveTagsRequest`. */
+export function tagsIn(message: Buffer): Map<Term, Buffer> {
+  const tags = new Map<Term, Buffer>()
+  const reader = new FieldReader(message)
+  while (reader.find(TaggedEventField.tag)) {
+    const tag = reader.view()
+    tags.set(tagTerm(new FieldReader(tag)), tag)
+  }
+  return tags
+}
+
+/** `u8 length`, the name, then the tags as in a `TaggedEvent`. */
+export function encodeEventTags({ name, tags }: EventTags): Buffer {
+  const fields = [...tags.values()].map(tag => wrapMessage(TaggedEventField.tag >>> 3, tag))
+  return Buffer.concat([Buffer.of(name.length), Buffer.from(name, 'latin1'), ...fields])
+}
+
+export function decodeEventTags(bytes: Buffer): EventTags {
+  const tagsAt = 1 + bytes.readUInt8(0)
+  return { name: bytes.toString('latin1', 1, tagsAt), tags: tagsIn(bytes.subarray(tagsAt)) }
+}

@@ -1,0 +1,77 @@
+import { Cost, type Pace } from '../pace.js'
+import { type Term, termsOf } from '../terms.js'
+import { locationOf, type PostingSource, type Postings } from './postings.js'
+
+/** Estimates of the memory that a term needs beyond its characters, and that a number in a growing array needs. */
+const TERM_BYTES = 120
+const NUMBER_BYTES = 12
+/** This many terms are sorted in about a millisecond. */
+const SORTED_AT_ONCE = 2048
+
+/** The index of some of the newest events, in memory. */
+export class RecentTags implements PostingSource {
+  readonly cost = Cost.term
+  memoryBytes = 0
+  /** A start reads this many bytes of events to build it again. */
+  eventBytes = 0
+  /** The events that have each term, counted from `firstToken`. */
+  readonly #events = new Map<Term, number[]>()
+  readonly #locations: number[] = []
+
+  constructor(readonly firstToken: number) {}
+
+  get nextToken(): number {
+    return this.firstToken + this.#locations.length
+  }
+
+  /** Adds the next event, whose frame begins at this byte of its segment file. */
+  add(stored: Buffer, position: number): void {
+    const event = this.#locations.push(locationOf(position, stored.length)) - 1
+    const terms = termsOf(stored)
+    for (const term of terms) {
+      const events = this.#events.get(term)
+      if (events === undefined) {
+        this.#events.set(term, [event])
+        this.memoryBytes += TERM_BYTES + term.length
+      } else if (events[events.length - 1] !== event) events.push(event)
+    }
+    this.memoryBytes += NUMBER_BYTES * (1 + terms.length)
+    this.eventBytes += stored.length
+  }
+
+  /** Whether an event at or after `from` has the term. */
+  has(term: Term, from: number): boolean {
+    const events = this.#events.get(term)
+    return events !== undefined && this.firstToken + events[events.length - 1]! >= from
+  }
+
+  postings(term: Term, from: number): Postings | undefined {
+    if (!this.has(term, from)) return undefined
+    const events = this.#events.get(term)!
+    return {
+      length: events.length,
+      token: index => this.firstToken + events[index]!,
+      location: index => this.#locations[events[index]!]!
+    }
+  }
+
+  sortedTerms(pace: Pace): Promise<Term[]> {
+    return sortInSlices([...this.#events.keys()], pace)
+  }
+}
+
+/** A merge sort, because `sort` of 100,000 terms would hold up all calls for 50 ms. */
+async function sortInSlices(terms: Term[], pace: Pace): Promise<Term[]> {
+  if (terms.length <= SORTED_AT_ONCE) {
+    if (pace.spend(terms.length * Cost.term)) await pace.pause()
+    return terms.sort()
+  }
+  const left = await sortInSlices(terms.slice(0, terms.length >>> 1), pace)
+  const right = await sortInSlices(terms.slice(left.length), pace)
+  for (let at = 0, i = 0, j = 0; at < terms.length; at++) {
+    const isLeft = j === right.length || (i < left.length && left[i]! < right[j]!)
+    terms[at] = isLeft ? left[i++]! : right[j++]!
+    if (pace.spend(Cost.posting)) await pace.pause()
+  }
+  return terms
+}

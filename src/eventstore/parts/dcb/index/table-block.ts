@@ -1,0 +1,111 @@
+import { crc32 } from 'node:zlib'
+import type { Term } from '../terms.js'
+import { EncodedPostings, POSTING_BYTES } from './postings.js'
+
+/**
+ * A table is a tree of blocks of this size. A block is `u32 checksum, u16 height, u16 count`, then entries of `u16 length, term, postings`,
+ * sorted by term and token. Backwards from its end, a `u16` for each entry says where the entry ends. Leaves have height 0. An entry of a
+ * higher block has the last term and token of a child, and the child's number in place of a location.
+ */
+export const BLOCK_BYTES = 4096
+const HEIGHT_AT = 4
+const COUNT_AT = 6
+const ENTRIES_AT = 8
+
+export class TableBlock {
+  readonly byteLength = BLOCK_BYTES
+
+  constructor(readonly bytes: Buffer) {}
+
+  static empty(height: number): TableBlock {
+    const bytes = Buffer.alloc(BLOCK_BYTES)
+    bytes.writeUInt16BE(height, HEIGHT_AT)
+    return new TableBlock(bytes)
+  }
+
+  get height(): number {
+    return this.bytes.readUInt16BE(HEIGHT_AT)
+  }
+
+  get count(): number {
+    return this.bytes.readUInt16BE(COUNT_AT)
+  }
+
+  term(entry: number): Term {
+    return this.bytes.toString('latin1', this.#start(entry) + 2, this.#postingsAt(entry))
+  }
+
+  postings(entry: number): EncodedPostings {
+    return new EncodedPostings(this.bytes, this.#postingsAt(entry), this.#start(entry + 1))
+  }
+
+  lastToken(entry: number): number {
+    return this.bytes.readUIntBE(this.#start(entry + 1) - POSTING_BYTES, 6)
+  }
+
+  /** The first entry that has this term with a token of at least `from`, or a later term; `count` when there is none. */
+  find(term: Term, from: number): number {
+    let low = 0
+    let high = this.count
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((this.compare(middle, term) || this.lastToken(middle) - from) < 0) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  /** Negative when the term of the entry sorts before `term`, 0 when they are equal. */
+  compare(entry: number, term: Term): number {
+    const start = this.#start(entry) + 2
+    const length = this.#postingsAt(entry) - start
+    for (let i = 0; i < length && i < term.length; i++) {
+      const difference = this.bytes[start + i]! - term.charCodeAt(i)
+      if (difference !== 0) return difference
+    }
+    return length - term.length
+  }
+
+  /** Adds as many of the encoded postings as fit, and returns their bytes. They extend the last entry if it has the same term. */
+  add(term: Term, postings: Buffer): number {
+    const { bytes, count } = this
+    const isSame = count > 0 && this.height === 0 && this.compare(count - 1, term) === 0
+    const entries = isSame ? count : count + 1
+    const start = this.#start(count)
+    const postingsAt = isSame ? start : start + 2 + term.length
+    const room = BLOCK_BYTES - 2 * entries - postingsAt
+    if (room < POSTING_BYTES) return 0
+    if (!isSame) bytes.write(term, bytes.writeUInt16BE(term.length, start), 'latin1')
+    const taken = postings.copy(
+      bytes,
+      postingsAt,
+      0,
+      Math.min(postings.length, room - (room % POSTING_BYTES))
+    )
+    bytes.writeUInt16BE(postingsAt + taken, BLOCK_BYTES - 2 * entries)
+    bytes.writeUInt16BE(entries, COUNT_AT)
+    return taken
+  }
+
+  /** Writes the checksum. It begins with `seed`, so that a block at a wrong place is found too. */
+  seal(seed: number): void {
+    this.bytes.writeUInt32BE(this.#checksum(seed), 0)
+  }
+
+  isValid(seed: number): boolean {
+    return this.bytes.readUInt32BE(0) === this.#checksum(seed)
+  }
+
+  #checksum(seed: number): number {
+    return crc32(this.bytes.subarray(HEIGHT_AT), seed >>> 0)
+  }
+
+  #start(entry: number): number {
+    return entry === 0 ? ENTRIES_AT : this.bytes.readUInt16BE(BLOCK_BYTES - 2 * entry)
+  }
+
+  #postingsAt(entry: number): number {
+    const start = this.#start(entry)
+    return start + 2 + this.bytes.readUInt16BE(start)
+  }
+}

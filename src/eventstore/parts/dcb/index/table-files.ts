@@ -1,0 +1,143 @@
+import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
+import { reasonOf } from '../../../../kernel/index.js'
+import { type EventSegments, StorageDamagedError } from '../../../../storage/index.js'
+import type { ContextOptions } from '../../../event-store-options.js'
+import type { SegmentPlace } from '../../../transfer/segment-install.js'
+import { eventAt } from '../match-reader.js'
+import type { Pace } from '../pace.js'
+import { TableWriter } from './table-writer.js'
+import { type TableRange, TagTable, UnusableTableError } from './tag-table.js'
+
+/** Part of every checksum, so that tables of another format are built again. */
+const FORMAT = 1
+const FOLDER = 'tags'
+/** First token, next token, level, number of blocks. */
+const TABLE_NAME = /^(\d+)-(\d+)-(\d+)-(\d+)\.tags$/
+const UNFINISHED = '.unfinished'
+
+interface TableName extends TableRange {
+  readonly name: string
+  readonly blocks: number
+}
+
+/** The tables of a context on disk. They depend on its event files alone, so any of them may be deleted while the node is stopped. */
+export class TableFiles {
+  readonly #directory: string
+
+  constructor(
+    private readonly options: ContextOptions,
+    private readonly segments: EventSegments
+  ) {
+    this.#directory = join(options.directory, FOLDER)
+  }
+
+  /** Opens the largest tables that follow each other from the first event on and match the event files. Deletes all others. */
+  async openAll(): Promise<TagTable[]> {
+    const { fs } = this.options
+    const names = (await fs.list(this.#directory)).filter(isTableFile)
+    const found = names
+      .flatMap(parseName)
+      .sort((a, b) => a.firstToken - b.firstToken || b.nextToken - a.nextToken)
+    const tables: TagTable[] = []
+    for (const candidate of found) {
+      const expected = tables.at(-1)?.nextToken ?? this.segments.firstToken
+      if (candidate.firstToken !== expected || candidate.nextToken > this.segments.nextToken) continue
+      const table = await this.#openIfUsable(candidate)
+      if (table !== undefined) tables.push(table)
+    }
+    for (const path of names.map(name => join(this.#directory, name))) {
+      if (!tables.some(table => table.path === path)) await fs.remove(path)
+    }
+    return tables
+  }
+
+  /** Writes a table under another name, and renames it when it is synced. */
+  async write(
+    range: TableRange,
+    pace: Pace,
+    fill: (writer: TableWriter) => Promise<void>
+  ): Promise<TagTable> {
+    const { fs } = this.options
+    const stem = `${range.firstToken}-${range.nextToken}-${range.level}`
+    const unfinished = join(this.#directory, stem + UNFINISHED)
+    const seed = await this.#seed(range)
+    await fs.createDirectory(this.#directory)
+    try {
+      const file = await fs.open(unfinished, 'create')
+      const writer = new TableWriter(file, seed, pace)
+      const blocks = await fill(writer)
+        .then(() => writer.finish())
+        .finally(() => file.close())
+      const name = `${stem}-${blocks}.tags`
+      await fs.rename(unfinished, join(this.#directory, name))
+      await fs.syncDirectory(this.#directory)
+      return await this.#open({ ...range, name, blocks }, seed, true)
+    } catch (error) {
+      await fs.remove(unfinished)
+      throw error
+    }
+  }
+
+  async remove(tables: readonly TagTable[]): Promise<void> {
+    await Promise.all(tables.map(table => table.close()))
+    for (const { path } of tables) await this.options.fs.remove(path)
+  }
+
+  async #openIfUsable(table: TableName): Promise<TagTable | undefined> {
+    try {
+      return await this.#open(table, await this.#seed(table), false)
+    } catch (error) {
+      if (!(error instanceof UnusableTableError || error instanceof StorageDamagedError)) throw error
+      this.options.log.warn(
+        { context: this.options.name, reason: reasonOf(error) },
+        'a table of tags does not match the event files: it is built again from them'
+      )
+      return undefined
+    }
+  }
+
+  async #open(table: TableName, seed: number, isFresh: boolean): Promise<TagTable> {
+    const { fs, cache } = this.options
+    const file = await fs.open(join(this.#directory, table.name), 'read')
+    try {
+      return await TagTable.open({ ...table, file, seed, cache, isFresh })
+    } catch (error) {
+      await file.close()
+      throw error
+    }
+  }
+
+  /**
+   * Ties a table to its event files by their first tokens and its last event. Files from a peer with another segment size have the same
+   * events at other positions, and files from a backup may have other events.
+   */
+  async #seed({ firstToken, nextToken }: TableRange): Promise<number> {
+    const facts = [FORMAT, firstToken, nextToken]
+    for (let token = firstToken; token < nextToken; ) {
+      const segment = this.segments.segmentOf(token)
+      facts.push(segment.firstToken)
+      token = segment.nextToken
+    }
+    return crc32(await eventAt(this.segments, nextToken - 1), crc32(facts.join()))
+  }
+}
+
+/** Deletes the tables of a context that is removed. */
+export async function removeTables({ fs, directory }: SegmentPlace): Promise<void> {
+  const folder = join(directory, FOLDER)
+  if (!(await fs.isDirectory(folder))) return
+  for (const name of (await fs.list(folder)).filter(isTableFile)) await fs.remove(join(folder, name))
+  await fs.syncDirectory(folder)
+  await fs.removeIfEmpty(folder)
+}
+
+function isTableFile(name: string): boolean {
+  return TABLE_NAME.test(name) || name.endsWith(UNFINISHED)
+}
+
+function parseName(name: string): TableName[] {
+  const [firstToken = 0, nextToken = 0, level = 0, blocks = 0] =
+    TABLE_NAME.exec(name)?.slice(1).map(Number) ?? []
+  return nextToken > firstToken ? [{ name, firstToken, nextToken, level, blocks }] : []
+}

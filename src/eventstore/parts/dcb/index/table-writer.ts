@@ -1,0 +1,114 @@
+import type { OpenFile } from '../../../../storage/index.js'
+import { Cost, type Pace } from '../pace.js'
+import type { Term } from '../terms.js'
+import { encodePostings } from './postings.js'
+import type { RecentTags } from './recent-tags.js'
+import { BLOCK_BYTES, TableBlock } from './table-block.js'
+import { ROOT_BLOCK, type TagTable } from './tag-table.js'
+
+const BLOCKS_PER_WRITE = 64
+
+/** Writes one table, from memory or from other tables. It holds one open block for each height, however large the table is. */
+export class TableWriter {
+  readonly #open = [TableBlock.empty(0)]
+  #unwritten: Buffer[] = []
+  #nextBlock = ROOT_BLOCK + 1
+
+  constructor(
+    private readonly file: OpenFile,
+    private readonly seed: number,
+    private readonly pace: Pace
+  ) {}
+
+  async addRecent(recent: RecentTags): Promise<void> {
+    for (const term of await recent.sortedTerms(this.pace)) {
+      if (this.#addLeaf(term, encodePostings(recent.postings(term, 0)!))) await this.#pause()
+    }
+  }
+
+  /** The tables must follow each other: then the postings of a term stay in order when they are taken table by table. */
+  async addMerged(tables: readonly TagTable[]): Promise<void> {
+    const walks = tables.map(table => new EntryWalk(table.leaves()))
+    for (const walk of walks) await walk.nextBlock()
+    for (;;) {
+      let first: EntryWalk | undefined
+      for (const walk of walks) {
+        if (walk.block !== undefined && (first === undefined || walk.term < first.term)) first = walk
+      }
+      if (first === undefined) return
+      if (this.#addLeaf(first.term, first.block!.postings(first.entry).bytes)) await this.#pause()
+      if (!first.nextEntry()) await first.nextBlock()
+    }
+  }
+
+  /** Writes the remaining blocks and the root, and syncs the file. Returns the number of blocks. */
+  async finish(): Promise<number> {
+    for (let height = 0; height < this.#open.length - 1; height++) this.#closeBlock(height)
+    await this.#write()
+    const root = this.#open.at(-1)!
+    root.seal(this.seed + ROOT_BLOCK)
+    await this.file.write([root.bytes], ROOT_BLOCK * BLOCK_BYTES)
+    await this.file.sync()
+    return this.#nextBlock
+  }
+
+  /** True: the slice is over. */
+  #addLeaf(term: Term, postings: Buffer): boolean {
+    this.#add(0, term, postings)
+    return this.pace.spend(Cost.event + (Cost.block * postings.length) / BLOCK_BYTES)
+  }
+
+  #add(height: number, term: Term, postings: Buffer): void {
+    this.#open[height] ??= TableBlock.empty(height)
+    for (let rest = postings; ; this.#closeBlock(height)) {
+      const taken = this.#open[height].add(term, rest)
+      if (taken === rest.length) return
+      rest = rest.subarray(taken)
+    }
+  }
+
+  #closeBlock(height: number): void {
+    const block = this.#open[height]!
+    const number = this.#nextBlock++
+    block.seal(this.seed + number)
+    this.#unwritten.push(block.bytes)
+    this.#open[height] = TableBlock.empty(height)
+    const last = block.count - 1
+    const child = encodePostings({ length: 1, token: () => block.lastToken(last), location: () => number })
+    this.#add(height + 1, block.term(last), child)
+  }
+
+  async #pause(): Promise<void> {
+    if (this.#unwritten.length >= BLOCKS_PER_WRITE) await this.#write()
+    await this.pace.pause()
+  }
+
+  async #write(): Promise<void> {
+    const blocks = this.#unwritten
+    this.#unwritten = []
+    if (blocks.length > 0) await this.file.write(blocks, (this.#nextBlock - blocks.length) * BLOCK_BYTES)
+  }
+}
+
+/** Goes through the entries of a table in order. */
+class EntryWalk {
+  /** Undefined at the end. */
+  block: TableBlock | undefined
+  entry = 0
+  term: Term = ''
+
+  constructor(private readonly leaves: AsyncGenerator<TableBlock, undefined>) {}
+
+  /** False at the end of the block. */
+  nextEntry(): boolean {
+    if (this.block === undefined || ++this.entry === this.block.count) return false
+    this.term = this.block.term(this.entry)
+    return true
+  }
+
+  async nextBlock(): Promise<void> {
+    this.block = (await this.leaves.next()).value
+    this.entry = -1
+    this.nextEntry()
+  }
+}

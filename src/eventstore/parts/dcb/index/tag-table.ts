@@ -1,0 +1,148 @@
+import { reasonOf } from '../../../../kernel/index.js'
+import { type OpenFile, partKey, type ReadCache } from '../../../../storage/index.js'
+import { Cost } from '../pace.js'
+import type { Term } from '../terms.js'
+import type { PostingSource, Postings } from './postings.js'
+import { BLOCK_BYTES, TableBlock } from './table-block.js'
+
+export const ROOT_BLOCK = 0
+const BLOCKS_PER_READ = 64
+
+export interface TableRange {
+  readonly firstToken: number
+  readonly nextToken: number
+  /** How often its content was merged. */
+  readonly level: number
+}
+
+export interface TableOptions extends TableRange {
+  readonly file: OpenFile
+  readonly blocks: number
+  /** The checksums of its blocks begin with this number plus the number of the block. */
+  readonly seed: number
+  readonly cache: ReadCache
+  /** This process wrote it, so it is probably in the page cache. A blocking read then costs a tenth of one through the thread pool. */
+  readonly isFresh: boolean
+}
+
+/** A table is damaged, or was closed during a read. Nothing is lost, because the event files have all that it held. */
+export class UnusableTableError extends Error {
+  constructor(
+    readonly table: TagTable,
+    cause: unknown
+  ) {
+    super(`${table.path}: ${reasonOf(cause)}`, { cause })
+  }
+}
+
+/** The index of a range of events in a file that never changes. All reads fail with UnusableTableError. */
+export class TagTable implements PostingSource, TableRange {
+  readonly cost = Cost.block
+  readonly firstToken: number
+  readonly nextToken: number
+  readonly level: number
+  readonly #cacheId: number
+  readonly #reads = new Set<Promise<unknown>>()
+  #root!: TableBlock
+  #isClosed = false
+
+  private constructor(private readonly options: TableOptions) {
+    this.firstToken = options.firstToken
+    this.nextToken = options.nextToken
+    this.level = options.level
+    this.#cacheId = options.cache.newId()
+  }
+
+  static async open(options: TableOptions): Promise<TagTable> {
+    const table = new TagTable(options)
+    table.#root = await table.#readBlock(ROOT_BLOCK)
+    return table
+  }
+
+  get path(): string {
+    return this.options.file.path
+  }
+
+  get bytes(): number {
+    return this.options.blocks * BLOCK_BYTES
+  }
+
+  postings(
+    term: Term,
+    from: number,
+    block = this.#root
+  ): Postings | undefined | Promise<Postings | undefined> {
+    const entry = block.find(term, from)
+    if (entry === block.count) return undefined
+    if (block.height === 0) return block.compare(entry, term) === 0 ? block.postings(entry) : undefined
+    const number = block.postings(entry).location(0)
+    const child = block.height === 1 && this.options.isFresh ? this.#readNow(number) : this.#cached(number)
+    return child instanceof Promise
+      ? child.then(loaded => this.postings(term, from, loaded))
+      : this.postings(term, from, child)
+  }
+
+  /** All leaves in order, without the cache. */
+  async *leaves(): AsyncGenerator<TableBlock, undefined> {
+    const { blocks, cache } = this.options
+    for (let first = 0; first < blocks; first += BLOCKS_PER_READ) {
+      const read = await cache.slots.run(() => this.#read(first, Math.min(BLOCKS_PER_READ, blocks - first)))
+      yield* read.filter(block => block.height === 0)
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await Promise.allSettled(this.#reads)
+    this.options.cache.forget(this.#cacheId)
+    await this.options.file.close()
+  }
+
+  #cached(number: number): TableBlock | Promise<TableBlock> {
+    const { cache } = this.options
+    const key = partKey(this.#cacheId, number)
+    return cache.get<TableBlock>(key) ?? cache.load(key, () => this.#readBlock(number))
+  }
+
+  #readNow(number: number): TableBlock {
+    try {
+      const bytes = Buffer.allocUnsafe(BLOCK_BYTES)
+      return this.#verified(bytes, this.#file.readNow(bytes, number * BLOCK_BYTES), number)[0]!
+    } catch (error) {
+      throw new UnusableTableError(this, error)
+    }
+  }
+
+  async #readBlock(number: number): Promise<TableBlock> {
+    return (await this.#read(number, 1))[0]!
+  }
+
+  async #read(first: number, count: number): Promise<TableBlock[]> {
+    try {
+      const bytes = Buffer.allocUnsafeSlow(count * BLOCK_BYTES)
+      const reading = this.#file.read(bytes, first * BLOCK_BYTES)
+      this.#reads.add(reading)
+      return this.#verified(bytes, await reading.finally(() => this.#reads.delete(reading)), first)
+    } catch (error) {
+      throw new UnusableTableError(this, error)
+    }
+  }
+
+  get #file(): OpenFile {
+    if (this.#isClosed) throw new Error('the table is closed')
+    return this.options.file
+  }
+
+  #verified(bytes: Buffer, readBytes: number, first: number): TableBlock[] {
+    if (readBytes < bytes.length) throw new Error('the file is too short')
+    const blocks: TableBlock[] = []
+    for (let at = 0; at < bytes.length; at += BLOCK_BYTES) {
+      const number = first + blocks.length
+      const block = new TableBlock(bytes.subarray(at, at + BLOCK_BYTES))
+      if (!block.isValid(this.options.seed + number))
+        throw new Error(`block ${number} does not match its checksum`)
+      blocks.push(block)
+    }
+    return blocks
+  }
+}

@@ -1,0 +1,46 @@
+import type { EventSegments } from '../../../storage/index.js'
+import { bytesMaxAt, type Match, positionAt } from './index/postings.js'
+
+/** A stored event with its position in the context. */
+export interface FoundEvent {
+  readonly token: number
+  readonly event: Buffer
+}
+
+/** A reader that does not take its events holds this much, or one event. */
+export const EVENTS_PER_READ = 128
+export const BYTES_PER_READ = 512 * 1024
+
+/** The stored event with this token, which must exist. */
+export async function eventAt(segments: EventSegments, token: number): Promise<Buffer> {
+  return (await segments.cursor(token).next(1, 0)).events[0]!
+}
+
+/** Whether the event alone is larger than a read. */
+export function isLarge({ location }: Match): boolean {
+  return location !== undefined && bytesMaxAt(location) > BYTES_PER_READ
+}
+
+/** Reads the events of some matches from `start` on: at least one, and as many as one read gives. */
+export async function readMatches(
+  segments: EventSegments,
+  matches: readonly Match[],
+  start: number
+): Promise<FoundEvent[]> {
+  const next = matches.slice(start, start + EVENTS_PER_READ)
+  const first = next[0]!
+  if (next.every((match): match is FoundEvent => match.event !== undefined)) return next
+  if (first.location === undefined)
+    return [{ token: first.token, event: first.event ?? (await eventAt(segments, first.token)) }]
+  const { nextToken } = segments.segmentOf(first.token)
+  const positions: number[] = []
+  let bytes = 0
+  for (const { token, location } of next) {
+    if (location === undefined || token >= nextToken) break
+    bytes += bytesMaxAt(location)
+    if (bytes > BYTES_PER_READ && positions.length > 0) break
+    positions.push(positionAt(location))
+  }
+  const events = await segments.eventsAt(first.token, positions, 0, positions.length)
+  return events.map((event, i) => ({ token: next[i]!.token, event }))
+}

@@ -1,0 +1,150 @@
+import type { EventSegments } from '../../../storage/index.js'
+import { type Criteria, matches, matchesTerms, termCount } from './criteria.js'
+import { completeUpTo, locationOf, type Match, type SearchRange, unite } from './index/postings.js'
+import { SourceSearch } from './index/source-search.js'
+import type { TagIndex } from './index/tag-index.js'
+import { UnusableTableError } from './index/tag-table.js'
+import { BYTES_PER_READ, EVENTS_PER_READ, type FoundEvent, isLarge, readMatches } from './match-reader.js'
+import { Cost, type Pace } from './pace.js'
+import type { TagChanges } from './tag-changes.js'
+import { termsOf } from './terms.js'
+
+export interface Searched {
+  readonly segments: EventSegments
+  readonly index: TagIndex
+  /** Absent: events count with the tags with which they were stored. */
+  readonly changes?: TagChanges
+}
+
+/** All matches from the beginning of a range up to `next`. There may be none. */
+interface Page {
+  readonly found: readonly Match[]
+  readonly next: number
+}
+
+const MATCHES_PER_PAGE = 1024
+
+/** Finds the events that match criteria, in order. Ranges are `from` ≤ token < `to`, and `to` is at most the head. */
+export class TagSearch {
+  constructor(
+    private readonly searched: Searched,
+    private readonly criteria: Criteria,
+    private readonly pace: Pace
+  ) {}
+
+  /** Token of the first match. */
+  async first(from: number, to: number): Promise<number | undefined> {
+    for (let at = Math.max(from, this.searched.segments.firstToken); at < to; ) {
+      const { found, next } = await this.#page({ from: at, to, limit: 1 })
+      if (found[0] !== undefined) return found[0].token
+      at = next
+    }
+    return undefined
+  }
+
+  /** All matches, in pieces. An empty piece announces a large event, so that the caller can wait for memory. */
+  async *events(from: number, to: number): AsyncGenerator<FoundEvent[]> {
+    const { segments } = this.searched
+    for (let at = Math.max(from, segments.firstToken); at < to; ) {
+      const { found, next } = await this.#page({ from: at, to, limit: MATCHES_PER_PAGE })
+      for (let read = 0; read < found.length; ) {
+        if (isLarge(found[read]!)) yield []
+        const events = await readMatches(segments, found, read)
+        read += events.length
+        yield events
+        if (this.pace.spend(events.length * Cost.event))
+          await this.pace.pause().finally(() => this.pace.release())
+      }
+      at = next
+    }
+  }
+
+  async #page(range: SearchRange): Promise<Page> {
+    const { changes } = this.searched
+    try {
+      const page = await this.#asStored(range)
+      if (changes === undefined || range.from >= changes.unchangedFrom || this.criteria.length === 0)
+        return page
+      return await this.#withChanges(changes, page.found, { ...range, to: page.next })
+    } finally {
+      this.pace.release()
+    }
+  }
+
+  /** A long search ends its page after each piece of the index, so that a waiting search gets its place. */
+  async #asStored(range: SearchRange): Promise<Page> {
+    const { index } = this.searched
+    let source = this.criteria.length === 0 ? undefined : index.sourceOf(range.from)
+    if (source === undefined) return this.#scan(range)
+    const found: Match[] = []
+    let next = range.from
+    try {
+      do {
+        const within = {
+          from: next,
+          to: Math.min(range.to, source.nextToken),
+          limit: range.limit - found.length
+        }
+        const more = await new SourceSearch(source, this.pace).find(this.criteria, within)
+        found.push(...more)
+        next = completeUpTo(more, within)
+        source = index.sourceOf(next)
+      } while (source !== undefined && next < range.to && found.length < range.limit && !this.pace.hasPlace)
+    } catch (error) {
+      if (!(error instanceof UnusableTableError)) throw error
+      index.discard(error)
+    }
+    return { found, next }
+  }
+
+  async #scan({ from, to, limit }: SearchRange): Promise<Page> {
+    const { criteria, pace } = this
+    const positions: number[] = []
+    const { events } = await this.searched.segments
+      .cursor(from)
+      .next(Math.min(to - from, EVENTS_PER_READ), BYTES_PER_READ, positions)
+    const criteriaCost = termCount(criteria)
+    const found: Match[] = []
+    let token = from
+    for (const event of events) {
+      const terms = criteria.length === 0 ? undefined : termsOf(event)
+      if (terms === undefined || matchesTerms(criteria, terms)) {
+        // A large event is read again when its reader has memory for it.
+        found.push(
+          event.length < BYTES_PER_READ
+            ? { token, event }
+            : { token, location: locationOf(positions[token - from]!, event.length) }
+        )
+      }
+      token++
+      if (found.length === limit) break
+      if (terms !== undefined && pace.spend(Cost.event + terms.length * Cost.term + criteriaCost))
+        await pace.pause()
+    }
+    return { found, next: token }
+  }
+
+  /** An event that matches now has matched when it was stored, or has gained a tag of the criteria. Its tags of now decide. */
+  async #withChanges(changes: TagChanges, stored: readonly Match[], range: SearchRange): Promise<Page> {
+    const { criteria, pace } = this
+    let candidates = stored
+    for (const tag of new Set(criteria.flatMap(({ tags }) => tags))) {
+      const gained = await changes.gained(tag, { ...range, to: completeUpTo(candidates, range) })
+      candidates = unite(
+        candidates,
+        gained.map(token => ({ token })),
+        range.limit
+      )
+      if (pace.spend(Cost.key)) await pace.pause()
+    }
+    const cost = Cost.key + termCount(criteria)
+    const found: Match[] = []
+    for (const candidate of candidates) {
+      const now = await changes.current(candidate.token)
+      if (now === undefined || matches(criteria, term => term === now.name || now.tags.has(term)))
+        found.push(candidate)
+      if (pace.spend(cost)) await pace.pause()
+    }
+    return { found, next: completeUpTo(candidates, range) }
+  }
+}

@@ -1,0 +1,46 @@
+import { FieldReader } from '../scan/field-reader.js'
+import type { MetaDataText } from '../scan/meta-data-scan.js'
+import { withEmbeddedMessage } from '../scan/splice.js'
+import { type ContentFormat, KEY_FIELD, tagOf, textField, VALUE_FIELD } from './editable-message.js'
+
+/**
+ * The content of an `Event` or `Snapshot` of dcb.proto. Name, version and payload are three fields in a row, and all values of metadata
+ * are texts.
+ */
+export function dcbContent(nameField: number, metaDataField: number): ContentFormat {
+  const versionField = nameField + 1
+  const dataField = nameField + 2
+  return {
+    metaDataField,
+    readPayload(message) {
+      const reader = new FieldReader(message)
+      let data: Buffer = Buffer.alloc(0)
+      while (reader.find(tagOf(dataField))) data = reader.view()
+      return {
+        type: textField(new FieldReader(message), nameField),
+        revision: textField(new FieldReader(message), versionField),
+        data
+      }
+    },
+    withPayload(message, { type, revision, data }) {
+      const named = withEmbeddedMessage(message, nameField, Buffer.from(type))
+      return withEmbeddedMessage(
+        withEmbeddedMessage(named, versionField, Buffer.from(revision)),
+        dataField,
+        data
+      )
+    },
+    readMetaData(message): MetaDataText {
+      const entries = new Map<string, string>()
+      for (const reader = new FieldReader(message); reader.find(tagOf(metaDataField)); ) {
+        const entry = reader.view()
+        entries.set(
+          textField(new FieldReader(entry), KEY_FIELD),
+          textField(new FieldReader(entry), VALUE_FIELD)
+        )
+      }
+      return entries
+    },
+    encodeValue: value => Buffer.from(String(value))
+  }
+}

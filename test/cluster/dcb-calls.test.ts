@@ -1,0 +1,98 @@
+import t, { type Test } from 'tap'
+import { systemClock } from '../../src/kernel/index.js'
+import { Forwarding } from '../../src/peers/index.js'
+import { AppendEventsResponse } from '../../src/wire/generated/dcb.js'
+import { decodeMessage } from '../../src/wire/index.js'
+import { source } from '../eventstore/dcb/dcb-fixture.js'
+import { appendRequest, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
+import { DcbPort, dcbServiceOf } from '../support/dcb-port.js'
+import { join, nodesOf, until } from './memory/memory-nodes.js'
+
+const ALL = { from: 0, criteria: [] }
+const NOT_MET = {
+  code: 'AXONIQ-0001',
+  description: /ConsistencyConditionException: Consistency condition is not met\.$/
+}
+const reserve = (id: string) =>
+  appendRequest([{ id, name: 'Reserved', tags: ['seat=1'] }], { from: 0, criteria: [{ tags: ['seat=1'] }] })
+
+/** Three nodes with a DCB context, and the port of one that does not lead it. */
+async function cluster(t: Test) {
+  const nodes = nodesOf(t)
+  const all = [await nodes.start('a'), await nodes.start('b'), await nodes.start('c')]
+  await all[0]!.administration.initialise(['default'], ['default'])
+  for (const node of all.slice(1)) await join(node, all[0]!)
+  await nodes.settled()
+  for (const { name, eventStore, cluster } of all)
+    nodes.links.methodsOf(name).serve(dcbServiceOf(eventStore).methods, cluster.places)
+  const leader = nodes.node(all[0]!.cluster.places.nodeFor('default', 'leader')!)
+  const follower = all.find(node => node !== leader)!
+  const forwarding = new Forwarding({
+    places: follower.cluster.places,
+    calls: nodes.links.callsOf(follower.name),
+    clock: systemClock,
+    waitForLeaderMs: 20_000
+  })
+  return { nodes, leader, follower, port: new DcbPort(forwarding.apply(dcbServiceOf(follower.eventStore))) }
+}
+
+for (const [when, isConditional] of [
+  ['before', true],
+  ['after', true],
+  ['after', false]
+] as const) {
+  const claim = isConditional
+    ? 'a conditional append is stored once'
+    : 'an append without a condition is not repeated'
+  t.test(`${claim} when the leader dies ${when} it commits`, async t => {
+    const { nodes, leader, follower, port } = await cluster(t)
+    const store = leader.eventStore.get('default')
+    const propose = store.propose.bind(store)
+    store.propose = async entry => {
+      if (when === 'after') await propose(entry)
+      setImmediate(() => nodes.crash(leader.name))
+      return new Promise(() => {})
+    }
+    if (isConditional) {
+      const [answer] = await port.call('/Append', reserve('mine'))
+      t.same(decodeMessage(AppendEventsResponse, answer!), {
+        sequenceOfTheFirstEvent: 0,
+        transactionSize: 1,
+        consistencyMarker: 1
+      })
+    } else
+      await t.rejects(port.call('/Append', appendRequest([{ id: 'mine', name: 'A', tags: [] }])), {
+        code: 'AXONIQ-10003'
+      })
+    t.same(await source(follower.eventStore.get('default'), ALL), ['mine'])
+  })
+}
+
+t.test('a follower gives the same answers as the leader, also when its own copy falls behind', async t => {
+  const { nodes, follower, port } = await cluster(t)
+  const stream = port.open('/Stream', sourceRequest(ALL))
+  await port.call('/Append', reserve('first'))
+  await t.rejects(port.call('/Append', reserve('second')), NOT_MET)
+  await until('the event is streamed', () => stream.messages.length === 1)
+  follower.disk.fs.spaceBytes = 0
+  await port.call('/RemoveTags', tagsRequest(0, ['seat=1']))
+  await port.call('/Append', reserve('second'))
+  await until('the stream fails, so that its client opens it again', () => stream.outcome === 'AXONIQ-1400')
+  const again = port.open('/Stream', sourceRequest(ALL))
+  await until('another node streams both events', () => again.messages.length === 2)
+  again.cancel()
+  t.equal((await port.call('/Source', sourceRequest(ALL))).length, 3)
+  follower.disk.fs.spaceBytes = Number.MAX_SAFE_INTEGER
+  t.same(nodes.fatals, [])
+})
+
+t.test('no DCB context is created while a node runs a version without them', async t => {
+  const nodes = nodesOf(t)
+  nodes.vocabularies.set('a', 1)
+  const [, b] = await nodes.form('a', 'b')
+  await t.rejects(
+    b!.administration.createContext({ context: 'courses', dcbContext: true }),
+    /know dcb: update a/
+  )
+  await t.resolves(b!.administration.createContext({ context: 'courses', dcbContext: false }))
+})

@@ -1,0 +1,87 @@
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { missingProgram, reportChecks, run } from '../support/client-checks.js'
+import { ClientProgram } from '../support/client-program.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
+import { java21Home, javaProject } from '../support/java-project.js'
+import { ServerProcess } from '../support/server-process.js'
+
+const home = java21Home()
+const java = home === undefined ? 'Java 21 (MYELIN_TEST_JAVA_HOME)' : join(home, 'bin', 'java')
+const options = { skip: missingProgram(java, 'mvn') ?? false, timeout: 540_000 }
+/** The programs run only for seconds, and the framework must not ask the internet for updates. */
+const JAVA_OPTIONS = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Daxoniq.update-checker.disabled=true']
+const NODES = ['one', 'two', 'three']
+
+t.test(
+  'on one node, the DCB calls of the connector, the suite of Axon Framework 5 and an application work',
+  options,
+  async t => {
+    const server = await ServerProcess.start({
+      standalone: false,
+      properties: { 'axoniq.axonserver.standalone-dcb': 'true' }
+    })
+    t.teardown(() => server.remove())
+    t.teardown(() => server.stop())
+    reportChecks(t, await run(await command('Suites', `${server.grpcPort}`), { deadlineMs: 240_000 }), 50)
+    const application = await enrolling(t, [server.address])
+    await application.tell('enrol')
+    await application.check()
+  }
+)
+
+t.test('two processes enrol students while each of three nodes is killed', options, async t => {
+  const nodes = new ClusterProcesses()
+  t.teardown(() => nodes.remove())
+  const properties = {
+    'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports('one')).internal}`,
+    'axoniq.axonserver.autocluster.contexts': '_admin,default',
+    'axoniq.axonserver.autocluster.dcb': 'true'
+  }
+  await Promise.all(NODES.map(name => nodes.start(name, { properties })))
+  for (const name of NODES) await nodes.settled(name)
+  const servers = NODES.map(name => nodes.server(name).address).join()
+  const application = await enrolling(t, [servers, servers])
+  await application.tell('enrol')
+  for (const name of NODES) {
+    await nodes.kill(name)
+    await application.tell('enrol')
+    await nodes.start(name, { properties })
+    await nodes.settled(name)
+  }
+  await application.check()
+})
+
+async function command(main: string, argument: string): Promise<string[]> {
+  return [
+    java,
+    ...JAVA_OPTIONS,
+    '-cp',
+    await javaProject('framework5'),
+    `myelin.compat.dcb.${main}`,
+    argument
+  ]
+}
+
+/** Starts one process of the application for each list of servers. */
+async function enrolling(t: Test, serverLists: readonly string[]) {
+  const programs: ClientProgram[] = []
+  t.teardown(() => {
+    for (const program of programs) program.kill()
+  })
+  for (const servers of serverLists) programs.push(new ClientProgram(await command('Enrolments', servers)))
+  let told = 0
+  const tell = async (line: 'enrol' | 'stop') => {
+    told++
+    for (const program of programs) program.tell(line)
+    await Promise.all(programs.map(program => program.printed('done', told, 150_000)))
+  }
+  const check = async () => {
+    await tell('stop')
+    for (const finished of await Promise.all(programs.map(program => program.end(120_000)))) {
+      t.comment(/^# (.*)/m.exec(finished.output)?.[1])
+      reportChecks(t, finished, 4)
+    }
+  }
+  return { tell, check }
+}

@@ -1,0 +1,67 @@
+import { type ContextStore, isConflict, withoutTags } from '../../../src/eventstore/index.js'
+import { Event } from '../../../src/wire/generated/dcb.js'
+import { decodeMessage } from '../../../src/wire/index.js'
+import { until } from '../../support/cluster-processes.js'
+import {
+  appendRequest,
+  type PlainEvent,
+  type PlainSelection,
+  sourceRequest
+} from '../../support/dcb-messages.js'
+import { GroupHistory, type MemberOptions } from '../transfer-fixture.js'
+import { disk } from '../transfer-pair.js'
+
+export const PATIENT = { cancelled: false }
+
+/** An empty disk for a DCB context whose index writes a table after a few events. */
+export function dcbDisk(history = new GroupHistory(), event: MemberOptions['event'] = {}): MemberOptions {
+  return disk(history, { dcb: true, event: { partBytes: 2048, ...event } })
+}
+
+/** Resolves with the token of the first event. */
+export function append(
+  store: ContextStore,
+  events: readonly PlainEvent[],
+  unless?: PlainSelection
+): Promise<number | 'conflict'> {
+  return commit(store, [appendRequest(events, unless)])
+}
+
+export async function commit(
+  store: ContextStore,
+  messages: readonly Buffer[],
+  caller = PATIENT
+): Promise<number | 'conflict'> {
+  const { appends } = store.parts.dcb
+  const request = appends.begin()
+  for (const message of messages) request.add(message)
+  try {
+    return (await appends.commit(request, caller)).firstToken
+  } catch (error) {
+    if (isConflict(error)) return 'conflict'
+    throw error
+  }
+}
+
+/** Identifiers of the selected events. */
+export async function source(store: ContextStore, selection: PlainSelection): Promise<string[]> {
+  const { reads } = store.parts.dcb
+  const ids: string[] = []
+  for await (const events of reads.source(
+    reads.selectionOf(sourceRequest(selection)),
+    await reads.head(),
+    PATIENT
+  ))
+    ids.push(...events.map(({ event }) => idOf(event)))
+  return ids
+}
+
+export function idOf(stored: Buffer): string {
+  return decodeMessage(Event, withoutTags(stored)).identifier
+}
+
+/** Waits until the index has nothing left that it can do. */
+export async function settled(store: ContextStore) {
+  await until('the index of tags is idle', async () => !store.state.parts.dcb.index.stats.isBusy)
+  return store.state.parts.dcb.index.stats
+}

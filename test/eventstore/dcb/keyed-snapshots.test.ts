@@ -1,0 +1,44 @@
+import t from 'tap'
+import { SeededRandom } from '../../../src/storage/testing.js'
+import { Member, move } from '../transfer-fixture.js'
+import { dcbDisk } from './dcb-fixture.js'
+
+t.test('snapshots by key behave as a sorted map, through checkpoints and a transfer', async t => {
+  const options = dcbDisk()
+  const leader = await Member.open(options)
+  const snapshots = leader.store.parts.keyedSnapshots
+  const key = Buffer.from('key')
+  const list = async ({ store }: Member, from = -(2n ** 63n), to = 2n ** 63n - 1n) => {
+    const found: string[] = []
+    for await (const some of store.parts.keyedSnapshots.list(key, from, to))
+      found.push(...some.map(({ sequence, snapshot }) => `${sequence}:${snapshot[1]}`))
+    return found.join()
+  }
+  const random = new SeededRandom(1)
+  const model = new Map<number, number>()
+  for (let step = 0; step < 500; step++) {
+    const [sequence, from, to] = [random.below(60) - 5, random.below(30) - 6, random.below(70)]
+    const deletes = random.chance(0.1)
+    if (deletes) for (const older of model.keys()) if (older < sequence) model.delete(older)
+    if (deletes && random.chance(0.5)) await snapshots.delete(key, BigInt(sequence))
+    else {
+      await snapshots.add(key, { sequence: BigInt(sequence), snapshot: Buffer.of(32, step % 128) }, deletes)
+      model.set(sequence, step % 128)
+    }
+    if (random.chance(0.1)) await leader.checkpoint()
+    const expected = [...model].filter(([at]) => from <= at && at < to).sort(([a], [b]) => b - a)
+    if ((await list(leader, BigInt(from), BigInt(to))) !== expected.map(item => item.join(':')).join())
+      t.fail(`step ${step}`)
+  }
+  await leader.checkpoint()
+  const joined = await Member.open(dcbDisk(options.history))
+  await move(leader, joined)
+  t.equal(await list(joined), await list(leader))
+  const snapshot = Buffer.of(32, 1)
+  for (let sequence = 0n; sequence < 2100n; sequence++)
+    await snapshots.add(key, { sequence, snapshot }, false)
+  const entries = options.history.entries.length
+  await snapshots.add(key, { sequence: 2n ** 63n - 2n, snapshot }, true)
+  t.equal(await list(leader), '9223372036854775806:1')
+  t.equal(options.history.entries.length - entries, 3, 'one entry deletes at most 1000')
+})

@@ -1,0 +1,52 @@
+import { decodeEntryHeader } from '../../../src/eventstore/entry.js'
+import {
+  DcbEntry,
+  decodeAppendIf,
+  decodeTagChange,
+  eventsOfAppendIf
+} from '../../../src/eventstore/parts/dcb/dcb-entries.js'
+import { iterateEvents } from '../../../src/storage/index.js'
+import { AddTagsRequest, ConsistencyCondition, TaggedEvent } from '../../../src/wire/generated/dcb.js'
+import { decodeMessage } from '../../../src/wire/index.js'
+import { type PlainSelection, tagText, type Wanted } from '../../support/dcb-messages.js'
+
+/** What a DCB context must do, without an index and without the two steps: it scans all events for every question. */
+export class PlainStore {
+  readonly events: { readonly id: string; readonly name: string; readonly tags: Set<string> }[] = []
+
+  /** Tokens of the selected events. */
+  select({ from, criteria }: PlainSelection): number[] {
+    return this.events.flatMap((event, token) => {
+      const meets = ({ tags = [], names = [] }: Wanted) =>
+        tags.every(tag => event.tags.has(tag)) && (names.length === 0 || names.includes(event.name))
+      return token >= from && (criteria.length === 0 || criteria.some(meets)) ? [token] : []
+    })
+  }
+
+  /** Applies a log entry. True when it has stored events. */
+  apply(entry: Buffer): boolean {
+    const { kind } = decodeEntryHeader(entry)
+    if (kind === DcbEntry.appendIf) return this.#append(entry)
+    const { sequence, tag } = decodeMessage(AddTagsRequest, decodeTagChange(entry).request)
+    for (const text of tag.map(tagText))
+      this.events[sequence]!.tags[kind === DcbEntry.addTags ? 'add' : 'delete'](text)
+    return false
+  }
+
+  #append(entry: Buffer): boolean {
+    const { condition } = decodeAppendIf(entry)
+    if (condition !== undefined) {
+      const { consistencyMarker: from, criterion } = decodeMessage(ConsistencyCondition, condition)
+      const criteria = criterion.map(({ tagsAndNames }) => ({
+        names: tagsAndNames!.name,
+        tags: tagsAndNames!.tag.map(tagText)
+      }))
+      if (this.select({ from, criteria }).length > 0) return false
+    }
+    for (const stored of iterateEvents(eventsOfAppendIf(entry).frames)) {
+      const { event, tag } = decodeMessage(TaggedEvent, stored.subarray(1))
+      this.events.push({ id: event!.identifier, name: event!.name, tags: new Set(tag.map(tagText)) })
+    }
+    return true
+  }
+}

@@ -1,0 +1,145 @@
+import t from 'tap'
+import type { ContextStore } from '../../../src/eventstore/index.js'
+import { StorageFullError } from '../../../src/storage/index.js'
+import { eventually } from '../../plugins/grpc/fixture.js'
+import { appendRequest, sourceRequest } from '../../support/dcb-messages.js'
+import { Member } from '../transfer-fixture.js'
+import { append, commit, dcbDisk, PATIENT, settled, source } from './dcb-fixture.js'
+
+const TABLES = '/events/default/tags'
+const LARGE = { partBytes: 128 * 1024, segmentBytesMax: 256 * 1024 }
+const ODD = { from: 0, criteria: [{ tags: ['odd=1'] }] }
+const ownTag = (token: number) => `own=${String(token).padStart(150, '0')}`
+
+/** Each event has a long tag of its own, so that tables have several levels of blocks. */
+async function fill(store: ContextStore, count: number): Promise<void> {
+  for (let stored = 0; stored < count; stored += 100) {
+    const tokens = Array.from({ length: 100 }, (_, i) => store.lastToken() + 1 + i)
+    await append(
+      store,
+      tokens.map(token => ({ id: `${token}`, name: 'A', tags: [ownTag(token), `odd=${token % 2}`] }))
+    )
+  }
+}
+
+async function findsAll(store: ContextStore): Promise<boolean> {
+  const all = Array.from({ length: store.lastToken() + 1 }, (_, token) => token)
+  const some = all.filter(token => token % 11 === 0)
+  const byOwn = await source(store, {
+    from: 0,
+    criteria: some.map(token => ({ tags: [ownTag(token)], names: ['A'] }))
+  })
+  return (
+    `${byOwn}` === `${some}` && `${await source(store, ODD)}` === `${all.filter(token => token % 2 === 1)}`
+  )
+}
+
+t.test(
+  'tables are merged, kept over a restart, built again after damage, and removed with their context',
+  async t => {
+    const options = dcbDisk(undefined, LARGE)
+    const { fs } = options
+    let member = await Member.open(options)
+    await fill(member.store, 4000)
+    const { tables } = await settled(member.store)
+    t.ok(tables >= 8, 'tables beyond the checkpoint are not merged')
+    await member.checkpoint()
+    t.ok(await findsAll(member.store), 'during the merge')
+    t.equal((await settled(member.store)).tables, tables - 7)
+    t.ok(await findsAll(member.store))
+    const names = await fs.list(TABLES)
+    const spoil = async (position: number) => {
+      const file = await fs.open(`${TABLES}/${names[0]}`, 'write')
+      await file.write([Buffer.from('damage')], position)
+      await file.close()
+    }
+    const faults: [string, () => Promise<void>, tablesAtStart: number][] = [
+      ['no fault', async () => {}, names.length],
+      ['a damaged leaf', () => spoil(10 * 4096 + 100), names.length],
+      ['a damaged root', () => spoil(100), 0],
+      ['a missing table', () => fs.remove(`${TABLES}/${names[0]}`), 0],
+      [
+        'an unfinished table',
+        async () => (await fs.open(`${TABLES}/0-1-0.unfinished`, 'create')).close(),
+        names.length
+      ]
+    ]
+    for (const [what, fault, tablesAtStart] of faults) {
+      await member.close()
+      await fault()
+      member = await Member.open(options)
+      t.equal(member.store.state.parts.dcb.index.stats.tables, tablesAtStart, what)
+      t.ok(await findsAll(member.store), `${what}: every event is found at once`)
+      t.match(await settled(member.store), { unindexedEvents: 0 })
+      t.same(await fs.list(TABLES), names)
+    }
+    await member.deleteContext()
+    t.same(await fs.list('/events'), [])
+  }
+)
+
+t.test('a start deletes tables of events that its checkpoint does not have', async t => {
+  const options = dcbDisk(undefined, LARGE)
+  const crashed = await Member.open(options)
+  await fill(crashed.store, 500)
+  await crashed.checkpoint()
+  await fill(crashed.store, 1000)
+  await settled(crashed.store)
+  await options.store.close()
+  const member = await Member.open(options)
+  t.equal((await options.fs.list(TABLES)).length, 1)
+  await member.sequencer.follow(options.history.entries.length)
+  t.ok(await findsAll(member.store))
+})
+
+t.test('while no table can be written, memory stays bounded and answers stay right', async t => {
+  const options = dcbDisk(undefined, LARGE)
+  const { fs } = options
+  const rename = fs.rename.bind(fs)
+  fs.rename = () => Promise.reject(new StorageFullError('the disk is full'))
+  const { store, clock } = await Member.open(options)
+  await fill(store, 2000)
+  const { memoryBytes, unindexedEvents } = await settled(store)
+  t.ok(memoryBytes < 2.1 * LARGE.partBytes && unindexedEvents > 1000)
+  t.same(await fs.list(TABLES), [])
+  t.ok(await findsAll(store))
+  t.equal(await append(store, [{ id: 'a', name: 'A', tags: [] }], { ...ODD, from: 1999 }), 'conflict')
+  fs.rename = rename
+  clock.advance(10_000)
+  t.match(await settled(store), { unindexedEvents: 0 })
+  t.ok(await findsAll(store))
+})
+
+t.test('long checks take turns, let other appends pass, and end with their callers', async t => {
+  const { store } = await Member.open(dcbDisk(undefined, LARGE))
+  await fill(store, 2000)
+  await settled(store)
+  const { turns } = store.parts.dcb
+  const never = { tags: ['odd=0', 'odd=1'] }
+  const request = appendRequest([{ id: 'slow', name: 'A', tags: [] }], {
+    from: -1,
+    criteria: Array(300).fill(never)
+  })
+  const leaving = { cancelled: false }
+  const left = Promise.allSettled(Array.from({ length: 11 }, () => commit(store, [request], leaving)))
+  const staying = commit(store, [request])
+  await eventually(() => turns.waiting === 4, 'four checks wait')
+  t.equal(turns.running, 8)
+  t.equal(await append(store, [{ id: 'fast', name: 'A', ...never }], { ...ODD, from: 2000 }), 2000)
+  leaving.cancelled = true
+  t.ok((await left).every(({ status }) => status === 'rejected'))
+  t.equal(await staying, 'conflict', 'an event that came during the check counts')
+  t.same([turns.running, turns.waiting, store.parts.dcb.appends.conflicts.lastToken], [0, 0, 2000])
+})
+
+t.test('a reader gets large events one at a time, each after an empty piece', async t => {
+  const { store } = await Member.open(dcbDisk(undefined, { partBytes: 1 << 24, segmentBytesMax: 1 << 24 }))
+  await append(store, Array(8).fill({ id: 'large', name: 'A', tags: ['odd=1'], payloadBytes: 600_000 }))
+  const { reads } = store.parts.dcb
+  for (const selection of [ODD, { from: 0, criteria: [] }]) {
+    let sizes = ''
+    for await (const events of reads.source(reads.selectionOf(sourceRequest(selection)), 8, PATIENT))
+      sizes += events.length
+    t.equal(sizes, '01'.repeat(8))
+  }
+})

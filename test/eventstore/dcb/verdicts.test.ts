@@ -1,0 +1,203 @@
+import t, { type Test } from 'tap'
+import { repeatMark } from '../../../src/eventstore/index.js'
+import { SeededRandom } from '../../../src/storage/testing.js'
+import { eventually } from '../../plugins/grpc/fixture.js'
+import { appendRequest, type PlainSelection, sourceRequest, tagsRequest } from '../../support/dcb-messages.js'
+import { GroupHistory, Member, move } from '../transfer-fixture.js'
+import { append, commit, dcbDisk, idOf, settled, source } from './dcb-fixture.js'
+import { PlainStore } from './plain-store.js'
+
+const NAMES = ['A', 'B', 'C', '', 'N'.repeat(300)]
+/** With tags that differ only in where the key ends, in their last byte, or from a name. */
+const COMMON_TAGS = ['a=b', 'ab=', '=ab', '=', '=A', `k=${'v'.repeat(300)}1`, `k=${'v'.repeat(300)}2`]
+
+/** Random appends, conditions and changes of tags. A plain store follows the log. */
+class Load {
+  readonly plain = new PlainStore()
+  readonly history = new GroupHistory()
+  readonly #random: SeededRandom
+  #applied = 0
+  #ids = 0
+  refusedInApply = 0
+
+  constructor(seed: number) {
+    this.#random = new SeededRandom(seed)
+  }
+
+  /** Several calls at once, so that the leader's check misses what only `apply` can see. */
+  async round({ store }: Member): Promise<void> {
+    const { plain } = this
+    const changes = this.#some(plain.events.length === 0 ? 0 : 2, () => {
+      const request = tagsRequest(Math.max(0, this.#position()) % plain.events.length, this.#tags())
+      return store.parts.dcb.tags[this.#random.chance(0.5) ? 'add' : 'remove'](request)
+    })
+    const appends = this.#some(8, async () => {
+      for (let ticks = this.#random.below(60); ticks > 0; ticks--) await undefined
+      const events = [this.#event(), ...this.#some(2, () => this.#event())]
+      const unless = this.selection()
+      return { id: events[0]!.id, unless, verdict: await append(store, events, unless) }
+    })
+    const [results] = await Promise.all([Promise.all(appends), ...changes])
+    const unexplained = new Set(results.filter(({ verdict }) => verdict === 'conflict'))
+    for (;;) {
+      for (const result of unexplained) if (plain.select(result.unless).length > 0) unexplained.delete(result)
+      const entry = this.history.entries[this.#applied]
+      if (entry === undefined) break
+      this.#applied++
+      if (!plain.apply(entry.data)) this.refusedInApply++
+    }
+    this.refusedInApply -= changes.length
+    if (unexplained.size > 0) throw new Error(`refused without a match: ${JSON.stringify([...unexplained])}`)
+    for (const { id, verdict } of results) {
+      const token = plain.events.findLastIndex(event => event.id === id)
+      if (verdict !== (token < 0 ? 'conflict' : token))
+        throw new Error(`${id} got ${verdict}, a scan says ${token}`)
+    }
+  }
+
+  async compare(t: Test, { store }: Member, what: string): Promise<void> {
+    const selections = [
+      { from: 0, criteria: [] },
+      ...Array.from({ length: 25 }, (_, i) => ({ ...this.selection(), from: i * 7 }))
+    ]
+    const found = await Promise.all(selections.map(selection => source(store, selection)))
+    t.equal(JSON.stringify(found), JSON.stringify(selections.map(each => this.ids(each))), what)
+  }
+
+  ids(selection: PlainSelection): string[] {
+    return this.plain.select(selection).map(token => this.plain.events[token]!.id)
+  }
+
+  selection(): PlainSelection {
+    const criteria = this.#some(3, () => ({
+      tags: this.#tags(),
+      names: this.#some(2, () => this.#pick(NAMES))
+    }))
+    return { from: this.#position(), criteria }
+  }
+
+  #event() {
+    return {
+      id: `e${this.#ids++}`,
+      name: this.#pick(NAMES),
+      tags: this.#tags(),
+      payloadBytes: this.#random.below(100)
+    }
+  }
+
+  #position(): number {
+    const head = this.plain.events.length
+    return this.#random.chance(0.8) ? head + 2 - this.#random.below(6) : this.#random.below(head + 2) - 1
+  }
+
+  #tags(): string[] {
+    return this.#some(3, () =>
+      this.#random.chance(0.7) ? this.#pick(COMMON_TAGS) : `rare=${this.#random.below(60)}`
+    )
+  }
+
+  #some<T>(countMax: number, make: () => T): T[] {
+    return Array.from({ length: this.#random.below(countMax + 1) }, make)
+  }
+
+  #pick(items: readonly string[]): string {
+    return items[this.#random.below(items.length)]!
+  }
+}
+
+for (let seed = 1; seed <= (process.env.CI_FULL ? 40 : 2); seed++) {
+  t.test(`verdicts and reads are those of a plain scan, on every member (seed ${seed})`, async t => {
+    const load = new Load(seed)
+    const options = dcbDisk(load.history)
+    let leader = await Member.open(options)
+    const follower = await Member.open(dcbDisk(load.history, { segmentBytesMax: 5000 }))
+    for (let phase = 0; phase < 4; phase++) {
+      for (let round = 0; round < 50; round++) await load.round(leader)
+      await load.compare(t, leader, 'the leader')
+      await leader.checkpoint()
+      if (phase === 2) await move(leader, follower)
+      await follower.sequencer.follow(load.history.entries.length)
+      await load.compare(t, follower, phase === 2 ? 'a member whose files were replaced' : 'a follower')
+      await settled(follower.store)
+      t.match(await settled(leader.store), { unindexedEvents: 0 })
+      await leader.close()
+      leader = await Member.open({ ...options, known: load.history.entries.length })
+    }
+    await load.compare(t, leader, 'after a restart')
+    t.ok(load.refusedInApply > 10, `apply has refused ${load.refusedInApply} appends`)
+  })
+}
+
+const SEAT = { id: 'mine', name: 'Reserved', tags: ['seat=1'] }
+const SEAT_IS_FREE = { from: 0, criteria: [{ tags: ['seat=1'] }] }
+
+t.test(
+  'a tag that is added between the check and its entry breaks the condition, unless it is removed again',
+  async t => {
+    for (const isRemoved of [false, true]) {
+      const history = new GroupHistory()
+      const [former, leader] = [await Member.open(dcbDisk(history)), await Member.open(dcbDisk(history))]
+      await append(leader.store, [{ id: 'old', name: 'A', tags: [] }])
+      await former.sequencer.follow(1)
+      await former.store.parts.dcb.tags.add(tagsRequest(0, SEAT.tags))
+      if (isRemoved) await former.store.parts.dcb.tags.remove(tagsRequest(0, SEAT.tags))
+      t.equal(await append(leader.store, [SEAT], SEAT_IS_FREE), isRemoved ? 1 : 'conflict')
+    }
+  }
+)
+
+t.test('a repeated append is stored once, and answered as the first time', async t => {
+  const { store } = await Member.open(dcbDisk())
+  const request = appendRequest([SEAT, { ...SEAT, id: 'second' }], SEAT_IS_FREE)
+  const repeat = (message: Buffer) => commit(store, [message, repeatMark(0)])
+  t.same(
+    await Promise.all([repeat(request), commit(store, [request])]),
+    [0, 0],
+    'while the first is on its way'
+  )
+  t.equal(await repeat(request), 0, 'after the first was stored')
+  t.equal(await commit(store, [request]), 'conflict', 'a client that sends it twice is refused')
+  t.equal(await repeat(appendRequest([{ ...SEAT, id: 'other' }], SEAT_IS_FREE)), 'conflict')
+  t.equal(
+    await repeat(appendRequest([{ ...SEAT, id: 'lost' }], { ...SEAT_IS_FREE, from: 2 })),
+    2,
+    'after the first was lost'
+  )
+  const unsafe = {
+    'without a condition': appendRequest([SEAT]),
+    'without an identifier': appendRequest([{ ...SEAT, id: '' }], { ...SEAT_IS_FREE, from: 3 }),
+    'with a marker beyond the head': appendRequest([{ ...SEAT, id: 'new' }], { ...SEAT_IS_FREE, from: 4 }),
+    'stored below its marker': appendRequest([SEAT], { ...SEAT_IS_FREE, from: 3 }),
+    'not matching its own criteria': appendRequest([{ ...SEAT, tags: [] }], { ...SEAT_IS_FREE, from: 3 })
+  }
+  for (const [what, message] of Object.entries(unsafe)) await t.rejects(repeat(message), /not repeated/, what)
+  t.same(await source(store, SEAT_IS_FREE), ['mine', 'second', 'lost'])
+})
+
+t.test('a stream delivers each match once while events arrive and a transfer replaces the state', async t => {
+  const history = new GroupHistory()
+  const [leader, follower] = [await Member.open(dcbDisk(history)), await Member.open(dcbDisk(history))]
+  const { reads } = follower.store.parts.dcb
+  const life = new AbortController()
+  const seen: string[] = []
+  const reading = (async () => {
+    for await (const events of reads.stream(reads.selectionOf(sourceRequest(SEAT_IS_FREE)), life))
+      if ('until' in events) await events.until
+      else seen.push(...events.map(({ event }) => idOf(event)))
+  })()
+  for (let i = 0; i < 600; i++) {
+    await append(leader.store, [{ id: `${i}`, name: 'A', tags: [`seat=${i % 3}`] }])
+    if (i === 400) await move(leader, follower)
+    else if (i < 200 || i > 400) await follower.sequencer.follow(i + 1)
+    if (i % 7 === 0) await new Promise(resolve => setImmediate(resolve))
+  }
+  await eventually(() => seen.length >= 200, 'the stream reaches the head')
+  t.same(
+    seen,
+    Array.from({ length: 200 }, (_, i) => `${3 * i + 1}`)
+  )
+  follower.store.endStreams()
+  await reading
+  t.match(life.signal.reason, { code: 'AXONIQ-1400' })
+  t.same([reads.openStreams, follower.store.options.tail.size], [0, 0])
+})

@@ -1,0 +1,183 @@
+import t from 'tap'
+import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
+import { schedulerService } from '../../../plugins/eventstore/scheduler-service.js'
+import { silentLogger, systemClock } from '../../../src/kernel/index.js'
+import {
+  AddSnapshotRequest,
+  Event,
+  GetLastSnapshotResponse,
+  ScheduleEventRequest,
+  SnapshottedSourceEventsResponse,
+  SourceEventsResponse
+} from '../../../src/wire/generated/dcb.js'
+import { SharedBytes } from '../../../src/wire/grpc/index.js'
+import {
+  decodeMessage,
+  embeddedMessage,
+  encodeMessage,
+  GrpcStatus,
+  type Interceptor,
+  wrapMessage
+} from '../../../src/wire/index.js'
+import { chainInterceptors } from '../../../src/wire/intercept/interception.js'
+import { dcbDisk, source } from '../../eventstore/dcb/dcb-fixture.js'
+import { event } from '../../eventstore/store-fixture.js'
+import { Member } from '../../eventstore/transfer-fixture.js'
+import { appendRequest, sourceRequest, taggedEvent, tagsRequest } from '../../support/dcb-messages.js'
+import { DcbPort, dcbServiceOf } from '../../support/dcb-port.js'
+import { eventually } from '../grpc/fixture.js'
+
+const ALL = { from: 0, criteria: [] }
+const ONE = { id: 'one', name: 'A', tags: ['a=1', 'b=1'] }
+const KEY = Buffer.from('key')
+const SNAPSHOT = { name: 'S', version: '1', payload: Buffer.from('state'), timestamp: 1, metadata: {} }
+const addSnapshot = (sequence: number) =>
+  encodeMessage(AddSnapshotRequest, { key: KEY, sequence, prune: true, snapshot: SNAPSHOT })
+
+t.test('bad input is refused with its cause, and changes nothing', async t => {
+  const tags = { eventTagsMax: 2, transactionTagsMax: 5, tagBytesMax: 10, criteriaTermsMax: 3 }
+  const { eventStore, store } = await Member.open(
+    dcbDisk(undefined, { tags, limits: { eventsMax: 4, transactionBytesMax: 2000 } })
+  )
+  const budget = new SharedBytes(1 << 20)
+  const port = new DcbPort(dcbServiceOf(eventStore, { budget, messageBytesMax: 1000 }))
+  await port.call('/Append', appendRequest([ONE]))
+  const wide = { from: 0, criteria: [{ tags: ONE.tags }, { names: ['A', 'B'] }] }
+  const bare = { ...ONE, tags: [] }
+  const refusals: [string, RegExp, ...Buffer[]][] = [
+    ['/Append', /second condition/, appendRequest([ONE], ALL), appendRequest([], ALL)],
+    ['/Append', /at most 2 tags/, appendRequest([ONE, { ...ONE, tags: [...ONE.tags, 'c=1'] }])],
+    ['/Append', /at most 5 tags/, appendRequest([ONE, ONE, ONE])],
+    ['/Append', /at most 10 bytes/, appendRequest([{ ...ONE, tags: ['12345=678901'] }])],
+    ['/Append', /at most 3 tags and names/, appendRequest([ONE], wide)],
+    ['/Append', /at most 4 events/, appendRequest(Array(5).fill(bare))],
+    ['/Append', /at most 4 events/, ...Array<Buffer>(7).fill(Buffer.alloc(0))],
+    ['/Append', /at most 2000 bytes/, appendRequest(Array(3).fill({ ...bare, payloadBytes: 700 }))],
+    ['/Append', /would not fit/, appendRequest([{ ...ONE, payloadBytes: 980 }])],
+    ['/Append', /UTF-8/, wrapMessage(2, wrapMessage(1, wrapMessage(3, Buffer.of(0xff))))],
+    ['/Append', /two events/, wrapMessage(2, Buffer.of(10, 0, 10, 0))],
+    ['/Append', /beyond the end/, wrapMessage(2, wrapMessage(2, Buffer.of(10, 5)))],
+    ['/Source', /at most 3 tags and names/, sourceRequest(wide)],
+    ['/Stream', /at most 3 tags and names/, sourceRequest(wide)],
+    ['/AddTags', /at most 2 tags/, tagsRequest(0, ['c=1'])],
+    ['/AddTags', /beyond the end/, wrapMessage(2, Buffer.of(10, 5))],
+    ['/AddTags', /has no event 1/, tagsRequest(1, ['c=1'])],
+    ['/Add', /UTF-8/, wrapMessage(4, wrapMessage(1, Buffer.of(0xff)))]
+  ]
+  for (const [method, words, ...messages] of refusals)
+    await t.rejects(port.call(method, ...messages), words, `${method} ${words}`)
+  t.same(store.state.parts.dcb.now, { head: 1, tagChanges: 0 })
+  t.equal(budget.usedBytes, 0)
+  await t.resolves(
+    port.call(
+      '/Append',
+      appendRequest([], { ...ALL, from: 1 }),
+      ...Array<Buffer>(4).fill(appendRequest([bare]))
+    )
+  )
+})
+
+t.test('calls for the other kind of context name the command that helps', async t => {
+  const service = dcbServiceOf((await Member.open({ ...dcbDisk(), dcb: false })).eventStore)
+  const status = GrpcStatus.FAILED_PRECONDITION
+  for (const { path } of service.methods)
+    await t.rejects(
+      new DcbPort(service).call(path, Buffer.alloc(0)),
+      { status, message: /register-context -c NAME --dcb/ },
+      path
+    )
+  const { store } = await Member.open(dcbDisk())
+  await t.rejects(store.parts.aggregates.append([event('a', 0)]), { status, message: /is a DCB context/ })
+  await t.rejects(store.parts.schedules.schedule(0, event('a', 0)), { status, code: 'AXONIQ-2311' })
+  t.throws(() => store.track(0, { send: () => true, end() {} }), { status, code: 'AXONIQ-2311' })
+})
+
+t.test('events come back byte for byte, and after a snapshot only the later ones', async t => {
+  const port = new DcbPort(dcbServiceOf((await Member.open(dcbDisk())).eventStore))
+  const unusual = Buffer.concat([
+    wrapMessage(99, Buffer.from('unknown')),
+    encodeMessage(Event, taggedEvent(ONE).event!)
+  ])
+  await port.call('/Append', wrapMessage(2, wrapMessage(1, unusual)), appendRequest([ONE, ONE]))
+  const [first] = await port.call('/Source', sourceRequest(ALL))
+  t.same(embeddedMessage(embeddedMessage(first!, 1)!, 2), unusual)
+  const request = Buffer.concat([
+    wrapMessage(1, KEY),
+    sourceRequest({ from: 0, criteria: [{ tags: ['a=1'] }] })
+  ])
+  const sourced = async () =>
+    (await port.call('SnapshottedDcbEventStore/Source', request)).map(
+      answer => decodeMessage(SnapshottedSourceEventsResponse, answer).result!.value
+    )
+  t.match(await sourced(), [{ sequence: 1 }, { sequence: 2 }, 3])
+  await port.call('/Add', addSnapshot(1))
+  t.match(await sourced(), [SNAPSHOT, { sequence: 2 }, 3])
+})
+
+t.test('a stream waits for a client that does not read, and ends with its client or its node', async t => {
+  const { eventStore, store } = await Member.open(dcbDisk())
+  const port = new DcbPort(dcbServiceOf(eventStore))
+  const [slow, gone, fast] = [
+    port.open('/Stream', sourceRequest(ALL)),
+    port.open('/Stream', sourceRequest(ALL)),
+    port.open('/Stream', sourceRequest(ALL))
+  ]
+  slow.takes = false
+  gone.takes = false
+  await port.call('/Append', appendRequest(Array(300).fill(ONE)))
+  await eventually(() => fast.messages.length === 300, 'another client gets all events')
+  t.equal(slow.messages.length, 128, 'one piece')
+  gone.cancel()
+  await eventually(() => store.parts.dcb.reads.openStreams === 2, 'the cancelled stream is forgotten')
+  eventStore.endStreams()
+  t.same([slow.outcome, fast.outcome], ['AXONIQ-1400', 'AXONIQ-1400'])
+  await eventually(() => store.parts.dcb.reads.openStreams === 0, 'all streams are forgotten')
+})
+
+t.test('interceptors change and refuse appended events, scheduled events and snapshots', async t => {
+  const change: NonNullable<Interceptor['event']> = message => {
+    if (message.head.messageIdentifier === 'bad') message.refuse('not this one')
+    message.setMetaData('bytes', message.payload.data.length)
+    message.setPayload({ data: Buffer.from(`${message.payload.type}${message.metaData.get('bytes')}`) })
+  }
+  const options = { messageBytesMax: 10_000, clock: systemClock, log: silentLogger }
+  const interception = chainInterceptors([{ name: 'test', event: change, snapshot: change }], options)
+  const { eventStore, store, clock } = await Member.open(dcbDisk())
+  const port = new DcbPort(dcbServiceOf(eventStore, { interception }))
+  await t.rejects(port.call('/Append', appendRequest([ONE, { ...ONE, id: 'bad' }])), { code: 'AXONIQ-3004' })
+  await port.call('/Append', appendRequest([ONE]))
+  const scheduler = new DcbPort(schedulerService(eventStore, { ...options, interception }))
+  await scheduler.call(
+    'DcbEventScheduler/ScheduleEvent',
+    encodeMessage(ScheduleEventRequest, { instant: 0, event: taggedEvent(ONE).event })
+  )
+  clock.advance(1)
+  await eventually(() => store.lastToken() === 1, 'the scheduled event is published')
+  const changed = { event: { name: 'A', version: '1', payload: Buffer.from('A0'), metadata: { bytes: '0' } } }
+  t.match(
+    (await port.call('/Source', sourceRequest(ALL))).map(
+      answer => decodeMessage(SourceEventsResponse, answer).result!.value
+    ),
+    [changed, changed, 2]
+  )
+  t.same(await source(store, { from: 0, criteria: [{ tags: ONE.tags }] }), ['one'])
+  await port.call('/Add', addSnapshot(0))
+  const [last] = await port.call('/GetLast', wrapMessage(1, KEY))
+  t.same(decodeMessage(GetLastSnapshotResponse, last!).snapshot, {
+    ...SNAPSHOT,
+    payload: Buffer.from('S5'),
+    metadata: { bytes: '5' }
+  })
+})
+
+t.test('waiting streams keep no other read waiting, and the memory of their criteria is bounded', async t => {
+  const readLimits = new ReadLimits()
+  const port = new DcbPort(dcbServiceOf((await Member.open(dcbDisk())).eventStore, { readLimits }))
+  const idle = Array.from({ length: 200 }, () => port.open('/Stream', sourceRequest(ALL)))
+  t.equal((await port.call('/Source', sourceRequest(ALL))).length, 1)
+  const large = sourceRequest({ from: 0, criteria: [{ names: ['n'.repeat(200_000)] }] })
+  const wide = Array.from({ length: 40 }, () => port.open('/Stream', large))
+  await t.rejects(port.call('/Source', large), { code: 'AXONIQ-1900' })
+  for (const stream of [...idle, ...wide]) stream.cancel()
+  await eventually(() => readLimits.requests.usedBytes === 0, 'all memory is given back')
+})

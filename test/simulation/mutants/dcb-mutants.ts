@@ -1,0 +1,25 @@
+import type { StateMachine } from '../../../src/consensus/index.js'
+import { decodeEntryHeader } from '../../../src/eventstore/entry.js'
+import {
+  type Checked,
+  DcbEntry,
+  decodeAppendIf,
+  encodeAppendIf
+} from '../../../src/eventstore/parts/dcb/dcb-entries.js'
+
+export const skippingFirstEvent = trusting(checked => ({ ...checked, head: checked.head + 1 }))
+export const forgettingTagChanges = trusting(checked => ({ ...checked, tagChanges: 2 ** 40 }))
+
+/** A state machine that believes that the leader has checked more than it has. */
+function trusting(exaggerate: (checked: Checked) => Checked) {
+  return (machine: StateMachine): StateMachine => {
+    const prepare = machine.prepare.bind(machine)
+    machine.prepare = data => {
+      const header = decodeEntryHeader(data)
+      if (header.kind !== DcbEntry.appendIf) return prepare(data)
+      const { checked, condition } = decodeAppendIf(data)
+      return prepare(encodeAppendIf(header, { checked: exaggerate(checked), condition }, []))
+    }
+    return machine
+  }
+}
