@@ -9,8 +9,10 @@ import type { Searches } from './searches.js'
 import { type Batch, eventSource, type Source, snapshotSource } from './sources.js'
 
 const FLUSH_INTERVAL_MS = 100
+/** While a search is behind, most rows are soon replaced. So each flush of many rows doubles the interval, up to this one. */
+const FLUSH_INTERVAL_MS_MAX = 3200
 /** Few, so that other calls get their turn in between. */
-const ROWS_PER_STEP = 16
+const ROWS_PER_STEP = 8
 const WAITING_TEXT_LENGTH_MAX = 16 * 1024 * 1024
 /** A search with too many waiting rows pauses, and fails if its caller takes none for this long. */
 const FULL_MS_MAX = 3000
@@ -27,6 +29,7 @@ export class SearchCall implements StreamListener {
   #isWritable = true
   #readBytes = 0
   #flushedAtMs = 0
+  #flushIntervalMs = FLUSH_INTERVAL_MS
   #wake = () => {}
 
   constructor(
@@ -132,7 +135,11 @@ export class SearchCall implements StreamListener {
       bytes,
       lengths: events.map(({ length }) => length)
     })
-    if (clock.monotonicMs() - this.#flushedAtMs >= FLUSH_INTERVAL_MS) await this.#flush()
+    if (clock.monotonicMs() - this.#flushedAtMs >= this.#flushIntervalMs) {
+      if (this.waitingRows > ROWS_PER_STEP)
+        this.#flushIntervalMs = Math.min(2 * this.#flushIntervalMs, FLUSH_INTERVAL_MS_MAX)
+      await this.#flush()
+    }
     while (this.waitingRows > limits.waitingRowsMax || this.#backlog.textLength > WAITING_TEXT_LENGTH_MAX) {
       const endMs = clock.monotonicMs() + FULL_MS_MAX
       while (!this.#canSend && clock.monotonicMs() < endMs) await this.#wait()
