@@ -98,7 +98,7 @@ export class SearchCall implements StreamListener {
       ...limits,
       query,
       nowMs: clock.now(),
-      hasTags: false
+      hasTags: store.options.dcb === true
     })
     this.#send({ $case: 'columns', value: { column: [...columns] } })
     this.#flushedAtMs = clock.monotonicMs()

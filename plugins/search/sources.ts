@@ -20,7 +20,9 @@ const AGGREGATES_PER_READ = 256
 const NEW_SNAPSHOTS_MAX = 10_000
 
 export function eventSource(store: ContextStore, scope: Scope): Source {
-  return scope.aggregateId === undefined ? byToken(store, scope) : ofAggregate(store, scope.aggregateId)
+  return scope.aggregateId === undefined || store.options.dcb
+    ? byToken(store, scope)
+    : ofAggregate(store, scope.aggregateId)
 }
 
 async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newest }: Scope): Source {
@@ -64,6 +66,11 @@ async function* ofAggregate(store: ContextStore, aggregateId: string): Source {
 
 /** Snapshots have no tokens, so they are numbered as they are read. */
 export async function* snapshotSource(store: ContextStore, { aggregateId }: Scope): Source {
+  if (store.options.dcb)
+    throw new ServerError(
+      'AXONIQ-2311',
+      `The snapshots of the DCB context ${store.name} cannot be searched. Search its events`
+    )
   await store.caughtUp()
   const watched = store.state.parts.snapshots.stored
   const added = new Map<string, { id: string; sequence: number }>()

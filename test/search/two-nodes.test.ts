@@ -9,6 +9,7 @@ import { Evaluator } from '../../plugins/search/evaluator.js'
 import { CommandProviderInbound, CommandProviderOutbound } from '../../src/wire/generated/command.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { appendRequest } from '../support/dcb-messages.js'
 import { testEvent } from '../support/event-client.js'
 import { shippedServer } from '../support/shipped-server.js'
 import { SearchClient } from './search-client.js'
@@ -241,6 +242,35 @@ t.test('myelin events shows an aggregate, and follows without missing an event',
   child.stdout.destroy()
   const [[exitCode]] = await Promise.all([once(child, 'close'), append('z', 500)])
   t.same([exitCode, printed.errors], [0, ''], 'it ends quietly when its reader has gone')
+})
+
+t.test('the events of a DCB context are found and shown with their tags', async t => {
+  await administer('/v1/context', {
+    context: 'school',
+    dcbContext: true,
+    roles: [{ node: 'a', role: 'PRIMARY' }]
+  })
+  const school = new BytesClient(a.address, 'school', { token: systemToken })
+  t.teardown(() => school.close())
+  const events = ['1', '2'].map(id => ({ id, name: 'Joined', tags: [`course=${id}`] }))
+  await until('the events are stored', () =>
+    school.unary('/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore/Append', appendRequest(events)).then(
+      () => true,
+      () => false
+    )
+  )
+  const { output } = await cluster.run(
+    'a',
+    'events',
+    '-c',
+    'school',
+    '-t',
+    systemToken,
+    'tags contains "course=2" | last 100 years'
+  )
+  t.match(output, /^Token +Time +Tags +Type +Payload\n1 +1970\S+ +\["course=2"\] +Joined/)
+  t.equal(await new SearchClient(school, { query: 'aggregateIdentifier = "x"' }).ended, 'OK')
+  t.match(await new SearchClient(school, { querySnapshots: true }).ended, /AXONIQ-2311/)
 })
 
 t.test('a search ends when its node stops, at its deadline, and when a step takes too long', async t => {

@@ -52,7 +52,9 @@ export class SearchTable {
     if (rows.length === 0) return ''
     const all = Object.keys(rows[0]!.value!)
     const isOfEvents = all.join().includes(WHOLE_EVENT)
-    const columns = isOfEvents ? [...EVENT_HEADINGS.keys()].filter(column => all.includes(column)) : all
+    const isShown = (column: string) =>
+      all.includes(column) && !(all.includes('tags') && column.startsWith('aggregate'))
+    const columns = isOfEvents ? [...EVENT_HEADINGS.keys()].filter(isShown) : all
     const lines = rows.map(({ value }) => columns.map(column => cell(value![column])))
     if (this.#widths.length === 0)
       lines.unshift(isOfEvents ? columns.map(column => EVENT_HEADINGS.get(column)!) : columns)
