@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { existsSync, readFileSync } from 'node:fs'
 import { AccessAdministration, Passwords } from '../../src/access/index.js'
 import {
   Administration,
@@ -6,7 +7,8 @@ import {
   ClusterAccess,
   ClusterAdministration,
   ClusterWait,
-  clientNodes
+  clientNodes,
+  RecoveryFile
 } from '../../src/cluster/index.js'
 import { ConsensusToken } from '../../src/consensus/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
@@ -126,7 +128,13 @@ function makeCluster(services: Services, settings: Settings): Cluster {
       Boolean(settings.string(`${PREFIX}.autocluster.first`)) ||
       settings.boolean(`${PREFIX}.standalone`) ||
       settings.boolean(`${PREFIX}.standalone-dcb`),
+    recoveryFile: readRecoveryFile(settings),
     continueAlone: settings.string('myelin.cluster.continue-alone') || undefined,
     backupsTakeMessages: !settings.boolean(`${PREFIX}.force-connection-to-primary-or-messaging-node`)
   })
+}
+
+function readRecoveryFile(settings: Settings): RecoveryFile | undefined {
+  const path = settings.string(`${PREFIX}.recoveryfile`)
+  return path && existsSync(path) ? new RecoveryFile(path, readFileSync(path, 'utf8')) : undefined
 }

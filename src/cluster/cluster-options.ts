@@ -4,6 +4,7 @@ import type { Clock, Logger } from '../kernel/index.js'
 import type { NodeCalls, PeerLink } from '../peers/index.js'
 import type { NodeDescription } from './catalogue/records.js'
 import type { Vocabulary } from './catalogue/vocabulary.js'
+import type { RecoveryFile } from './moving/recovery-file.js'
 
 export interface ClusterOptions {
   /** Describes this node as it was started. Ports that the system chooses are known only after the start. */
@@ -23,6 +24,7 @@ export interface ClusterOptions {
     | 'surviveAlone'
     | 'campaign'
     | 'found'
+    | 'locateMembers'
   >
   readonly calls: NodeCalls
   readonly link: PeerLink
@@ -41,6 +43,7 @@ export interface ClusterOptions {
   readonly backupsTakeMessages: boolean
   /** The properties let this node begin or join a cluster without a command. */
   readonly formsByItself?: boolean
+  readonly recoveryFile?: RecoveryFile | undefined
   /** Name of a cluster whose majority is lost for good, and which this node is to continue alone. */
   readonly continueAlone?: string | undefined
 }

@@ -16,6 +16,7 @@ import { startFirstElection } from './local/first-election.js'
 import { KeptCopies } from './local/kept-copies.js'
 import { leftoverLogs } from './local/leftover-logs.js'
 import { LocalContexts } from './local/local-contexts.js'
+import { Moves } from './moving/moves.js'
 import { handOver } from './nodes/hand-over.js'
 import { ClusterCalls } from './nodes/node-protocol.js'
 import { NodeReports } from './nodes/node-reports.js'
@@ -40,6 +41,7 @@ export class Cluster {
   readonly service: NodeService
   readonly #calls: ClusterCalls
   readonly #removals: Removals
+  readonly #moves: Moves
   readonly #own: OwnRecord
   readonly #local: LocalContexts
   readonly #steward: Steward
@@ -106,7 +108,20 @@ export class Cluster {
       clock,
       waitForLeaderMs
     })
-    this.#own = new OwnRecord({ ...options, admin: this.admin, changes: this.changes })
+    this.#moves = new Moves({
+      ...options,
+      admin: this.admin,
+      changes: this.changes,
+      calls: this.#calls,
+      connected: () => this.connected(),
+      changed: () => this.#knowNodes()
+    })
+    this.#own = new OwnRecord({
+      ...options,
+      admin: this.admin,
+      changes: this.changes,
+      isMoving: () => this.#moves.isMoving
+    })
     this.#steward = new Steward({
       catalogue,
       consensus,
@@ -185,6 +200,7 @@ export class Cluster {
     }
     const { catalogue, standing, damage } = this.admin
     if (!isSurvivor) link.belongTo(catalogue.cluster ?? oldName)
+    this.#moves.open()
     this.#own.check()
     if (link.problem !== undefined && catalogue.nodes.length > 1)
       throw new ServerError('AXONIQ-1500', link.problem)
@@ -268,14 +284,15 @@ export class Cluster {
   }
 
   #knowNodes(): void {
+    this.options.consensus.locateMembers(this.#moves.nodesOfMembers())
     const { catalogue, standing } = this.admin
     if (standing?.kind === 'joining') {
       this.#know(standing.cluster, new Map(Object.entries(standing.nodes)))
       return
     }
-    const others = catalogue.nodes.filter(
-      ({ member, name }) => member !== this.admin.ownId && name !== this.places.node
-    )
+    const others = catalogue.nodes
+      .filter(({ member, name }) => member !== this.admin.ownId && name !== this.places.node)
+      .map(node => this.#moves.placeOf(node))
     this.#know(
       catalogue.cluster,
       new Map(others.map(node => [node.name, { host: node.internalHost, port: node.internalPort }]))
@@ -300,6 +317,7 @@ export class Cluster {
   }
 
   #look(): void {
+    this.#moves.look()
     // The removal of its old id does not mean that this node was removed.
     if (this.admin.isJournalLost) return
     const { catalogue, ownId, standing } = this.admin

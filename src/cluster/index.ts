@@ -20,6 +20,7 @@ export { ClusterAdministration } from './cluster-administration.js'
 
 export { autocluster } from './joining/autocluster.js'
 export { ClusterWait } from './joining/cluster-wait.js'
+export { RecoveryFile } from './moving/recovery-file.js'
 export { LATE_MS } from './nodes/node-reports.js'
 export { refoundedPosition, SavedCluster } from './saved-cluster.js'
 export type { Finding, Verdict } from './verdict/verdict.js'

@@ -9,6 +9,8 @@ export interface OwnRecordOptions {
   readonly changes: AdminChanges
   readonly describe: () => NodeDescription
   readonly randomId: () => string
+  /** The node runs at the new place that `recovery.json` gives it, which is not recorded yet. */
+  readonly isMoving: () => boolean
   readonly log: Logger
 }
 
@@ -25,6 +27,7 @@ export class OwnRecord {
 
   /** Throws if this node was started with a name or address under which the other nodes could not find it. */
   check(): void {
+    if (this.options.isMoving()) return
     identityChange(this.options.admin.catalogue, this.current, this.options.describe())
   }
 
@@ -32,6 +35,7 @@ export class OwnRecord {
     const { admin, changes, describe, randomId, log } = this.options
     // The record would get the new journal, and keep the id whose votes were in the old one.
     if (admin.isJournalLost) return
+    if (this.options.isMoving()) return
     const node = describe()
     const { current } = this
     const change = this.#isChanging ? undefined : identityChange(admin.catalogue, current, node)

@@ -11,6 +11,7 @@ import {
   describeNode,
   forgetLeavers,
   initialise,
+  moveNode,
   registerNode,
   unregisterNode
 } from './node-changes.js'
@@ -150,6 +151,8 @@ function changed(state: CatalogueState, change: CatalogueChange): CatalogueState
       return registerNode(state, change)
     case 'describeNode':
       return describeNode(state, change)
+    case 'moveNode':
+      return moveNode(state, change)
     case 'unregisterNode':
       return unregisterNode(state, change)
     case 'createGroup':

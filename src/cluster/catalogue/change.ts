@@ -23,6 +23,14 @@ export type CatalogueChange =
     }
   /** `name`: the name before the change. */
   | { readonly kind: 'describeNode'; readonly name: string; readonly node: NodeDescription }
+  /** The node with this id in `_admin` runs under another name or internal address. */
+  | {
+      readonly kind: 'moveNode'
+      readonly member: number
+      readonly name: string
+      readonly internalHost: string
+      readonly internalPort: number
+    }
   | { readonly kind: 'unregisterNode'; readonly name: string; readonly atMs: number }
   | {
       readonly kind: 'createGroup'

@@ -81,6 +81,26 @@ export function describeNode(state: CatalogueState, { name, node }: Change<'desc
   return { ...state, groups, nodes: sorted(replace(state.nodes, known, described)) }
 }
 
+/** The new address may still be recorded for another node, because nodes that exchange their addresses report one after the other. */
+export function moveNode(
+  state: CatalogueState,
+  { member, name, internalHost, internalPort }: Change<'moveNode'>
+): CatalogueState {
+  const known = state.nodes.find(node => node.member === member)
+  if (known === undefined) throw new ServerError('AXONIQ-1301', `${name} is not in this cluster any more`)
+  const moved = { ...known, name, internalHost, internalPort }
+  checkDescription(moved)
+  const namesake = state.nodes.find(node => node !== known && node.name === name)
+  if (namesake !== undefined) throw nameIsTaken(namesake, moved)
+  const groups = state.groups.map(group => {
+    const isAffected = group.name === ADMIN_CONTEXT || group.members.some(({ node }) => node === known.name)
+    if (!isAffected || name === known.name) return group
+    const members = group.members.map(other => (other.node === known.name ? { ...other, node: name } : other))
+    return revised(group, members, group.changedAtMs)
+  })
+  return { ...state, groups, nodes: sorted(replace(state.nodes, known, moved)) }
+}
+
 /** Removes a node from all groups at once. `forgetLeavers` deletes its record when that is in force. */
 export function unregisterNode(
   state: CatalogueState,
@@ -218,7 +238,9 @@ function checkAddress(state: CatalogueState, node: NodeDescription): void {
   if (other !== undefined) throw nameIsTaken(other, node)
 }
 
-function isSameAddress(one: NodeDescription, other: NodeDescription): boolean {
+type InternalAddress = Pick<NodeDescription, 'internalHost' | 'internalPort'>
+
+export function isSameAddress(one: InternalAddress, other: InternalAddress): boolean {
   return isSameHost(one.internalHost, other.internalHost) && one.internalPort === other.internalPort
 }
 

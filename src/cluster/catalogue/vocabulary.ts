@@ -41,6 +41,7 @@ export const VOCABULARY: Since<CatalogueChange> = {
   adoptNode: { kind: 1, cluster: 1, node: NODE },
   registerNode: { kind: 1, node: NODE, contexts: 1, atMs: 1 },
   describeNode: { kind: 1, name: 1, node: NODE },
+  moveNode: { kind: 2, member: 2, name: 2, internalHost: 2, internalPort: 2 },
   unregisterNode: { kind: 1, name: 1, atMs: 1 },
   createGroup: { kind: 1, name: 1, roles: ROLE, atMs: 1 },
   deleteGroup: { kind: 1, name: 1 },

@@ -104,6 +104,13 @@ export class Consensus {
     }))
   }
 
+  /** Sends the messages for these member ids to these nodes, in all groups, whatever name a group still has for the node. */
+  locateMembers(nodes: ReadonlyMap<number, string>): void {
+    const { locatedNodes } = this.#shared
+    locatedNodes.clear()
+    for (const [id, node] of nodes) locatedNodes.set(id, node)
+  }
+
   /** Makes this node the only member of a group whose majority is lost for good (`survivor.ts`). Must be called before `start`. */
   surviveAlone(group: number, applied: GroupPosition): Promise<void> {
     return surviveAlone(group, applied, this.#shared)

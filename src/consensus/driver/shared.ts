@@ -28,6 +28,8 @@ export interface Shared extends DriverSettings {
   readonly watchdog: DiskWatchdog
   readonly cache: LogCache
   readonly budget: ProposalBudget
+  /** By member id; see `Consensus.locateMembers`. */
+  readonly locatedNodes: Map<number, string>
   readonly outbox: Outbox
   readonly commitNotices: CommitNotices
   readonly transfers: StateTransfers
@@ -73,6 +75,7 @@ export function createShared(options: ConsensusOptions): Shared {
     batchRoom,
     watchdog: new DiskWatchdog({ writer, timing, logger, onFatal }),
     cache: new LogCache(log, limits),
+    locatedNodes: new Map(),
     budget: { bytes: 0 },
     outbox,
     commitNotices: new CommitNotices(timing.commitNoticeMs, clock, metrics),

@@ -81,7 +81,7 @@ export function createParts(
   })
 
   // The other members, and the messages to and from them.
-  const peers = new Peers({ replica, timing, now })
+  const peers = new Peers({ replica, timing, now, locatedNodes: shared.locatedNodes })
   const gate = new CommitGate({ replica, peers, minActiveBackups, logger, timing, now })
   const disks = new Disks({ replica, peers, log })
   disks.appended(foundation.confEntries)

@@ -7,6 +7,8 @@ import { memberById } from './membership.js'
 
 export interface PeersNeeds {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader'>
+  /** Newer than the names in the membership, after a node was renamed. */
+  readonly locatedNodes?: ReadonlyMap<MemberId, string>
   readonly timing: Timing
   readonly now: () => number
 }
@@ -37,11 +39,15 @@ export class Peers {
   }
 
   nodeOf(id: MemberId): string | undefined {
-    return memberById(this.needs.replica.membership, id)?.node ?? this.#learned.get(id)
+    const member = memberById(this.needs.replica.membership, id)
+    if (member === undefined) return this.#learned.get(id)
+    return this.needs.locatedNodes?.get(id) ?? member.node
   }
 
   idsOn(node: string): MemberId[] {
-    return this.needs.replica.membership.members.filter(member => member.node === node).map(({ id }) => id)
+    return this.needs.replica.membership.members
+      .filter(({ id }) => this.nodeOf(id) === node)
+      .map(({ id }) => id)
   }
 
   learn(id: MemberId, node: string): void {

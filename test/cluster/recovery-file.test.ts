@@ -1,0 +1,39 @@
+import t from 'tap'
+import { RecoveryFile } from '../../src/cluster/index.js'
+
+const NODES = ['a', 'b'].map((name, i) => ({
+  name,
+  host: name,
+  internalHost: name,
+  grpcPort: 8124,
+  httpPort: 8024,
+  internalPort: 8224,
+  tags: {},
+  disk: 1,
+  member: i + 1
+}))
+
+t.test('each mistake in recovery.json is named', async t => {
+  for (const [text, words] of [
+    ['[{', /^recovery.json is not applied: it is not JSON/],
+    ['{}', /must be a list/],
+    ['[{"name":"a"},null]', /entry 2 has no name/],
+    ['[{"name":"a","hostname":"x"}]', /has the key hostname/],
+    ['[{"name":"a","httpPort":70000}]', /needs a number .* for httpPort/],
+    ['[{"name":"x","oldName":"y"}]', /no node y, only a, b/],
+    ['[{"name":"b","oldName":"a"}]', /a cannot get the name of the node b/],
+    ['[{"name":"a"},{"name":"x","oldName":"a"}]', /a has two entries/],
+    ['[{"name":"x","oldName":"a"},{"name":"x","oldName":"b"}]', /would be named x/],
+    ['[{"name":"a","internalHostName":"B"}]', /would be at B:8224/]
+  ] as const)
+    t.throws(() => new RecoveryFile('recovery.json', text).placesOf(NODES), words)
+  t.throws(
+    () => new RecoveryFile('', '[{"name":"a","grpcPort":1}]').checkClientAddress(NODES[0]!),
+    /is 1, but its properties say 8124/
+  )
+})
+
+t.test('a file that was carried out still fits', async t => {
+  const places = new RecoveryFile('', '[{"name":"a","oldName":"former"}]').placesOf(NODES)
+  t.same([...places], [[1, { name: 'a', internalHost: 'a', internalPort: 8224 }]])
+})
