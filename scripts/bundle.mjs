@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { carryEngines } from './packaging/carry-engines.mjs'
 import { librariesOf, licenceTexts } from './packaging/libraries.mjs'
+import { copySwaggerUi } from './packaging/swagger-ui.mjs'
 
 const root = fileURLToPath(new URL('../', import.meta.url))
 const compiled = join(root, 'dist')
@@ -53,5 +54,5 @@ async function bundle() {
   const libraries = librariesOf(metafile, root)
   const versions = Object.fromEntries(libraries.map(({ path, manifest }) => [path, manifest.version]))
   writeFileSync(join(target, 'libraries.json'), JSON.stringify(versions, undefined, 2))
-  writeFileSync(join(target, 'THIRD-PARTY-LICENSES.txt'), licenceTexts(libraries))
+  writeFileSync(join(target, 'THIRD-PARTY-LICENSES.txt'), licenceTexts([...libraries, copySwaggerUi(target)]))
 }

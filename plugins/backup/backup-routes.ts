@@ -1,4 +1,4 @@
-import { BadRequest, type HttpRoute } from '../../src/wire/index.js'
+import type { HttpRoute } from '../../src/wire/index.js'
 import type { Backups } from './backups.js'
 
 const TEXT = { type: 'string' }
@@ -26,18 +26,19 @@ export function backupRoutes(backups: Backups): HttpRoute[] {
           example: { folder: 'backups/monday', keep: 7 }
         },
         answers: {
-          202: { description: 'The backup runs in this folder.', schema: objectOf({ folder: TEXT }) },
+          202: {
+            description: 'The backup runs in this folder.',
+            schema: objectOf({ folder: TEXT }),
+            example: { folder: '/data/backups/monday' }
+          },
           400: { description: 'The folder is not allowed, or the body is wrong.' },
           409: { description: 'The folder holds a complete backup, or other data.' }
         },
         errors: ['AXONIQ-7000']
       },
       handle: async ({ json }) => {
-        const { folder, keep } = json()
-        if (typeof folder !== 'string') throw new BadRequest('folder must name a folder for the backup')
-        if (keep !== undefined && (typeof keep !== 'number' || !Number.isInteger(keep) || keep < 1))
-          throw new BadRequest('keep must be a whole number, at least 1')
-        const { progress } = await backups.begin(folder, keep)
+        const { folder, keep } = json() as { folder: string; keep?: number | null }
+        const { progress } = await backups.begin(folder, keep ?? undefined)
         return { status: 202, json: { folder: progress.folder } }
       }
     },
@@ -52,6 +53,7 @@ export function backupRoutes(backups: Backups): HttpRoute[] {
           200: {
             description:
               '`last` is the last success, and `failed` an attempt after it. What does not exist is left out.',
+            example: { running: { folder: '/data/backups/monday', writtenBytes: 1024, reusedBytes: 0 } },
             schema: objectOf({
               running: objectOf(PROGRESS),
               last: objectOf({

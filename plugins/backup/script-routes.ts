@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { BadRequest, type HttpRoute, type RouteDescription } from '../../src/wire/index.js'
+import type { HttpRoute, RouteDescription } from '../../src/wire/index.js'
 import { MANIFEST_FILES } from './manifest.js'
 import type { ScriptBackups } from './script-backups.js'
 
@@ -12,7 +12,10 @@ interface ListParameters {
 const OLDER: ListParameters = { context: 'context', after: 'lastSegmentBackedUp' }
 const NEWER: ListParameters = { context: 'targetContext', after: 'lastClosedSegmentBackedUp' }
 const PATHS = { type: 'array', items: { type: 'string' } }
-const PATHS_ANSWER = { 200: { description: 'Absolute paths on the node.', schema: PATHS } }
+const EXAMPLE_PATHS = ['/data/controldb-backups/…']
+const PATHS_ANSWER = {
+  200: { description: 'Absolute paths on the node.', schema: PATHS, example: EXAMPLE_PATHS }
+}
 const SAME_BACKUP =
   'The files are those of the backup that one of these routes has made in the last 30 minutes. Without one, a backup is made first.'
 
@@ -55,6 +58,7 @@ export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
       description: describeList(NEWER, {
         200: {
           description: 'Absolute paths on the node, and the first token of the last full segment, or -1.',
+          example: { lastClosedSegment: -1, filenames: EXAMPLE_PATHS },
           schema: { type: 'object', properties: { lastClosedSegment: { type: 'integer' }, filenames: PATHS } }
         }
       }),
@@ -80,10 +84,8 @@ export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
 }
 
 async function list(backups: ScriptBackups, query: URLSearchParams, names: ListParameters) {
-  const type = query.get('type') ?? 'EVENT'
+  const type = query.get('type') || 'EVENT'
   const after = Number(query.get(names.after) || -1)
-  if (type !== 'EVENT' && type !== 'SNAPSHOT') throw new BadRequest('type must be EVENT or SNAPSHOT')
-  if (!Number.isInteger(after)) throw new BadRequest(`${names.after} must be a whole number`)
   const { folder, saved } = await backups.context(query.get(names.context) || 'default')
   const { segments = [], keys = [] } = saved ?? {}
   // The active segment has grown since the script saw it, so it is always listed.

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { AccessAdministration, Passwords } from '../../src/access/index.js'
 import {
   Administration,
+  balancingPlan,
   Cluster,
   ClusterAccess,
   ClusterAdministration,
@@ -92,6 +93,9 @@ export default definePlugin({
     warnOfEvenPrimaries(services.get(Administration), log)
     const verdictLog = new VerdictLog(services.get(Administration), services.get(Clock), log)
     services.get(MessagingToken).follow(clientNodes(cluster, nodeDescription(services, settings)))
+    services
+      .get(MessagingToken)
+      .processorBalancer.follow(balancingPlan(cluster, services.get(Administration).node))
     await startFormation(services.get(Administration), {
       settings,
       log,

@@ -65,7 +65,7 @@ export default definePlugin({
         interceptionOf(bound, settings)
       )
     )
-    services.add(GrpcService, bound => processorAdminService(bound.get(MessagingToken).processors))
+    services.add(GrpcService, bound => processorAdminService(bound.get(MessagingToken)))
     services.add(NodeService, bound => bound.get(MessagingToken).peers ?? { methods: [] })
     services.add(HealthCheck, bound => commandHealth(bound.get(MessagingToken).commands))
     services.add(HealthCheck, bound => queryHealth(bound.get(MessagingToken).queries))

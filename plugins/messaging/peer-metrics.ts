@@ -1,8 +1,14 @@
 import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 
-/** Metrics of messages for handlers on other nodes, and of clients that move between nodes. */
-export function peerMetrics({ balancer, commands, peers, queries }: Messaging): MetricsSource {
+/** Metrics of messages for handlers on other nodes, and of clients and segments that are moved. */
+export function peerMetrics({
+  balancer,
+  commands,
+  peers,
+  processorBalancer,
+  queries
+}: Messaging): MetricsSource {
   return {
     *measurements() {
       for (const { name, awaited } of commands.contexts()) {
@@ -32,6 +38,17 @@ export function peerMetrics({ balancer, commands, peers, queries }: Messaging): 
           }
         )
       }
+      const { attempts, failures } = processorBalancer.stats
+      yield counter(
+        'myelin.processors.balancing.attempts',
+        'Automatic attempts to balance an event processor',
+        attempts
+      )
+      yield counter(
+        'myelin.processors.balancing.failures',
+        'Automatic attempts to balance that failed',
+        failures
+      )
       yield counter('myelin.clients.moved', 'Clients sent to a node with fewer clients', balancer.moved)
     }
   }

@@ -1,7 +1,7 @@
 import {
   BALANCING_STRATEGIES,
-  type EventProcessors,
   type InstructionOutcome,
+  type Messaging,
   type ProcessorIdentity,
   type ProcessorInstance,
   type ProcessorStatus,
@@ -26,12 +26,13 @@ import {
   type ServerCall,
   unaryMethod
 } from '../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, type Operation, ServerError } from '../../src/wire/index.js'
+import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.EventProcessorAdminService'
 
 /** io.axoniq.axonserver.grpc.admin.EventProcessorAdminService */
-export function processorAdminService(processors: EventProcessors): GrpcService {
+export function processorAdminService({ processors, processorBalancer }: Messaging): GrpcService {
+  const encode = (status: ProcessorStatus) => toMessage(status, processorBalancer.strategyOf(status))
   return {
     methods: [
       action('PauseEventProcessor', 'PAUSE_EVENT_PROCESSOR', processor => processors.pause(processor)),
@@ -47,21 +48,21 @@ export function processorAdminService(processors: EventProcessors): GrpcService 
         return actionResult(await processors.move(identityOf(eventProcessor, call), segment, targetClientId))
       }),
       many('GetAllEventProcessors', 'GET_EVENT_PROCESSORS', async (_request, call) =>
-        visible(await processors.list(), call).map(toMessage)
+        visible(await processors.list(), call).map(encode)
       ),
       many('GetEventProcessorsByComponent', 'GET_EVENT_PROCESSORS', async (request, call) => {
         const { component } = decodeMessage(Component, request)
-        return visible(await processors.ofComponent(component), call).map(toMessage)
+        return visible(await processors.ofComponent(component), call).map(encode)
       }),
       many('LoadBalanceProcessor', 'REBALANCE_PROCESSOR', async (request, call) => {
         const { processor, strategy } = decodeMessage(LoadBalanceRequest, request)
         await processors.balance(identityOf(processor, call), strategy)
         return []
       }),
-      many('SetAutoLoadBalanceStrategy', 'SET_EVENT_PROCESSOR_STRATEGY', async () => {
-        const message =
-          'Processors are not balanced continuously. Balance them when needed with LoadBalanceProcessor.'
-        throw new ServerError('AXONIQ-0001', message)
+      many('SetAutoLoadBalanceStrategy', 'SET_EVENT_PROCESSOR_STRATEGY', async (request, call) => {
+        const { processor, strategy } = decodeMessage(LoadBalanceRequest, request)
+        await processorBalancer.setStrategy(identityOf(processor, call), strategy)
+        return []
       }),
       many('GetBalancingStrategies', 'GET_EVENT_PROCESSORS_STRATEGIES', async () =>
         BALANCING_STRATEGIES.map(({ name, label }) =>
@@ -117,7 +118,7 @@ function identityOf(identifier: EventProcessorIdentifier | undefined, call: Serv
   return { name: processorName, tokenStoreIdentifier, context }
 }
 
-function toMessage(status: ProcessorStatus): Buffer {
+function toMessage(status: ProcessorStatus, storedStrategy: string): Buffer {
   return encodeMessage(EventProcessor, {
     identifier: {
       processorName: status.name,
@@ -127,7 +128,7 @@ function toMessage(status: ProcessorStatus): Buffer {
     mode: status.mode,
     isStreaming: status.isStreaming,
     clientInstance: status.instances.map(toInstance),
-    loadBalancingStrategyName: status.loadBalancingStrategy
+    loadBalancingStrategyName: storedStrategy === 'disabled' ? status.loadBalancingStrategy : storedStrategy
   })
 }
 

@@ -20,20 +20,13 @@ export function memberOf(request: FastifyRequest, node: string): NodeAndRole {
   return { node, role: query(request, 'role') || 'PRIMARY' }
 }
 
-/** Reads a list of nodes and roles. The role may be absent; the cluster checks whether it exists. */
-export function readRoles(roles: unknown): NodeAndRole[] {
-  const wrong = "'roles' must be a list of {node, role}"
-  if (!Array.isArray(roles)) throw new BadRequest(wrong)
-  return roles.map((entry: { node?: unknown; role?: unknown } | null) => {
-    const role = entry?.role ?? 'PRIMARY'
-    if (typeof entry?.node !== 'string' || typeof role !== 'string') throw new BadRequest(wrong)
-    return { node: entry.node, role }
-  })
+export type GivenRoles = readonly { readonly node: string; readonly role?: string | null }[]
+
+/** The role may be absent; the cluster checks whether it exists. */
+export function readRoles(roles: GivenRoles): NodeAndRole[] {
+  return roles.map(({ node, role }) => ({ node, role: role ?? 'PRIMARY' }))
 }
 
-export function readMetaData(metaData: unknown): Record<string, string> {
-  if (typeof metaData !== 'object' || metaData === null || Array.isArray(metaData)) {
-    throw new BadRequest("'metaData' must be an object of texts")
-  }
+export function readMetaData(metaData: object): Record<string, string> {
   return Object.fromEntries(Object.entries(metaData).map(([key, value]) => [key, String(value)]))
 }

@@ -1,5 +1,6 @@
 import type { ListedClient, ListedStream, Messaging } from '../../src/messaging/index.js'
 import { visibleRows } from './cluster-rows.js'
+import { CLIENTS } from './descriptions/clients.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
 import { contextFilter, pathParameter, requiredQuery } from './parameters.js'
@@ -8,11 +9,11 @@ import { contextFilter, pathParameter, requiredQuery } from './parameters.js'
 export function clientRoutes(messaging: Messaging): Routes {
   const { activity } = messaging
   return app => {
-    app.get('/v1/components/clients', needs('AUTHENTICATED'), async (_request, reply) =>
+    app.get('/v1/components/clients', needs('AUTHENTICATED', CLIENTS.list), async (_request, reply) =>
       (await visibleRows(reply, activity.list('clients'))).map(instance)
     )
 
-    app.get('/v1/components/clientIds', needs('AUTHENTICATED'), async (_request, reply) => {
+    app.get('/v1/components/clientIds', needs('AUTHENTICATED', CLIENTS.streams), async (_request, reply) => {
       const lists = ['clients', 'commandHandlers', 'queryHandlers'] as const
       const [platform, command, query] = await Promise.all(
         lists.map(list => visibleRows(reply, activity.list(list)).then(streamIds))
@@ -20,15 +21,19 @@ export function clientRoutes(messaging: Messaging): Routes {
       return { PLATFORM: platform, COMMAND: command, QUERY: query }
     })
 
-    app.get('/v1/components/:component/instances', needs('AUTHENTICATED'), async (request, reply) => {
-      const isWanted = contextFilter(request)
-      return (await visibleRows(reply, activity.list('clients')))
-        .filter(client => client.componentName === pathParameter(request, 'component'))
-        .filter(({ context }) => isWanted(context))
-        .map(instance)
-    })
+    app.get(
+      '/v1/components/:component/instances',
+      needs('AUTHENTICATED', CLIENTS.instances),
+      async (request, reply) => {
+        const isWanted = contextFilter(request)
+        return (await visibleRows(reply, activity.list('clients')))
+          .filter(client => client.componentName === pathParameter(request, 'component'))
+          .filter(({ context }) => isWanted(context))
+          .map(instance)
+      }
+    )
 
-    app.patch('/v1/instructions', needs('RECONNECT_CLIENT'), async (request, reply) => {
+    app.patch('/v1/instructions', needs('RECONNECT_CLIENT', CLIENTS.reconnect), async (request, reply) => {
       const clientId = requiredQuery(request, 'client')
       const isConnected = await messaging.requestReconnect(
         clientId,

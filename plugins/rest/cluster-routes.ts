@@ -3,6 +3,7 @@ import { bareHost, formatAddress } from '../../src/kernel/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { success } from './administration-requests.js'
 import { clusterTemplate } from './cluster-template.js'
+import { CLUSTER } from './descriptions/cluster.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
 import { describeNode, type NodeList } from './node-routes.js'
@@ -13,20 +14,20 @@ const INTERNAL_PORT = 8224
 /** Starting a cluster, joining one, and listing its nodes. */
 export function clusterRoutes(administration: Administration, nodes: NodeList): Routes {
   return app => {
-    app.post('/v1/context/init', needs('INIT_CLUSTER'), async (request, reply) => {
+    app.post('/v1/context/init', needs('INIT_CLUSTER', CLUSTER.init), async (request, reply) => {
       await administration.initialise([query(request, 'context') || 'default'])
       return reply.code(202).send(success('Accepted'))
     })
 
-    app.post('/v2/cluster/init', needs('INIT_CLUSTER'), async (request, reply) => {
+    app.post('/v2/cluster/init', needs('INIT_CLUSTER', CLUSTER.initV2), async (request, reply) => {
       const contexts = [query(request, 'initialContext') || query(request, 'context') || 'default']
-      await administration.initialise(contexts, isDcb(query(request, 'dcb') || 'false') ? contexts : [])
+      await administration.initialise(contexts, query(request, 'dcb') === 'true' ? contexts : [])
       // Scripts repeat the request until they find this text.
       return reply.code(202).send(success('Accepted init cluster request'))
     })
 
     // Sent to the node that is to join.
-    app.post('/v1/cluster', needs('ADD_NODE_TO_CLUSTER'), async (request, reply) => {
+    app.post('/v1/cluster', needs('ADD_NODE_TO_CLUSTER', CLUSTER.join), async (request, reply) => {
       const wanted = readJoinRequest(objectBody(request))
       await administration.join(wanted)
       const { host, port } = wanted.first
@@ -35,57 +36,57 @@ export function clusterRoutes(administration: Administration, nodes: NodeList): 
         .send(success(`Node ${administration.node} has joined the cluster of ${formatAddress(host, port)}`))
     })
 
-    app.get('/v1/cluster', needs('LIST_NODES'), async () => nodes().map(describeNode))
+    app.get('/v1/cluster', needs('LIST_NODES', CLUSTER.nodes), async () => nodes().map(describeNode))
 
-    app.get('/v1/cluster/:node', needs('AUTHENTICATED'), async request => {
+    app.get('/v1/cluster/:node', needs('AUTHENTICATED', CLUSTER.node), async request => {
       const name = pathParameter(request, 'node')
       const node = nodes().find(node => node.name === name)
       if (node === undefined) throw new ServerError('AXONIQ-1301', `There is no node ${name} in this cluster`)
       return describeNode(node)
     })
 
-    app.delete('/v1/cluster/:node', needs('REMOVE_NODE_FROM_CLUSTER'), async request => {
+    app.delete('/v1/cluster/:node', needs('REMOVE_NODE_FROM_CLUSTER', CLUSTER.removeNode), async request => {
       const name = pathParameter(request, 'node')
       await administration.removeNode(name)
       return success(`Node ${name} removed`)
     })
 
-    app.get('/v1/cluster/download-template', needs('DOWNLOAD_TEMPLATE'), async (_request, reply) =>
-      reply
-        .type('application/yaml; charset=utf-8')
-        .header('Content-Disposition', 'attachment; filename="cluster-template.yml"')
-        .send(await clusterTemplate(administration))
+    app.get(
+      '/v1/cluster/download-template',
+      needs('DOWNLOAD_TEMPLATE', CLUSTER.template),
+      async (_request, reply) =>
+        reply
+          .type('application/yaml; charset=utf-8')
+          .header('Content-Disposition', 'attachment; filename="cluster-template.yml"')
+          .send(await clusterTemplate(administration))
     )
 
     // Accepted and ignored, because scripts that set up a cluster of Axon Server upload a license.
-    app.post('/v1/cluster/upload-license', needs('UPLOAD_LICENSE'), async (_request, reply) => reply.send())
+    app.post(
+      '/v1/cluster/upload-license',
+      needs('UPLOAD_LICENSE', CLUSTER.uploadLicense),
+      async (_request, reply) => reply.send()
+    )
   }
 }
 
-function isDcb(dcb: string): boolean {
-  if (/^(true|false)$/i.test(dcb)) return dcb.toLowerCase() === 'true'
-  throw new BadRequest(`dcb must be true or false, and is ${dcb}. Nothing was changed`)
+interface JoinBody {
+  readonly internalHostName: string
+  readonly internalGrpcPort?: number | null
+  readonly context?: string | null
+  readonly noContexts?: boolean | null
 }
 
 /** Ignores all other members: clients send a complete description of a node, mostly without values. */
-function readJoinRequest(body: Readonly<Record<string, unknown>>): JoinRequest {
+function readJoinRequest(body: JoinBody): JoinRequest {
   const { internalHostName: host, internalGrpcPort, context, noContexts } = body
   const port = internalGrpcPort ?? INTERNAL_PORT
-  if (typeof host !== 'string' || host === '') {
-    throw new BadRequest("The body needs 'internalHostName': a node of the cluster, as this node reaches it")
-  }
-  if (!Number.isInteger(port) || (port as number) < 1 || (port as number) > 65535) {
-    throw new BadRequest("'internalGrpcPort' must be a port number")
-  }
-  if (context != null && typeof context !== 'string') {
-    throw new BadRequest("'context' must be a name, or several joined by commas")
-  }
   const contexts = splitNames(context ?? '')
   if (noContexts === true && contexts.length > 0) {
     throw new BadRequest("'context' and 'noContexts' exclude each other")
   }
   return {
-    first: { host: bareHost(host), port: port as number },
+    first: { host: bareHost(host), port },
     contexts: noContexts === true ? [] : contexts.length === 0 ? 'all' : contexts
   }
 }

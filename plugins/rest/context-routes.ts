@@ -1,9 +1,18 @@
 import type { Administration, CreateContext } from '../../src/cluster/index.js'
 import { ServerError } from '../../src/wire/index.js'
-import { memberOf, readMetaData, readRoles, refusePreserving, success } from './administration-requests.js'
+import {
+  type GivenRoles,
+  memberOf,
+  readMetaData,
+  readRoles,
+  refusePreserving,
+  success
+} from './administration-requests.js'
+import { CONTEXT_PROPERTIES } from './context-properties.js'
+import { CONTEXTS } from './descriptions/contexts.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
-import { BadRequest, objectBody, pathParameter, visible } from './parameters.js'
+import { objectBody, pathParameter, visible } from './parameters.js'
 
 export interface ContextRoutesOptions {
   readonly developmentMode: boolean
@@ -17,25 +26,31 @@ export function contextRoutes(administration: Administration, options: ContextRo
     return found.replicationGroup
   }
   return app => {
-    app.get('/v1/public/context', needs('AUTHENTICATED'), async request => {
+    app.get('/v1/public/context', needs('AUTHENTICATED', CONTEXTS.list), async request => {
       const isVisible = visible(request)
       return administration.contexts().filter(({ context }) => isVisible(context))
     })
 
-    app.post('/v1/context', needs('CREATE_CONTEXT'), async (request, reply) => {
+    app.get(
+      '/v1/public/context-properties',
+      needs('AUTHENTICATED', CONTEXTS.properties),
+      async () => CONTEXT_PROPERTIES
+    )
+
+    app.post('/v1/context', needs('CREATE_CONTEXT', CONTEXTS.create), async (request, reply) => {
       const wanted = readCreateRequest(objectBody(request))
       await administration.createContext(wanted)
       return reply.code(202).send(success(`Context ${wanted.context} created${unread(wanted.metaData)}`))
     })
 
-    app.patch('/v1/context/:context', needs('UPDATE_CONTEXT_PROPERTIES'), async request => {
+    app.patch('/v1/context/:context', needs('UPDATE_CONTEXT_PROPERTIES', CONTEXTS.update), async request => {
       const name = pathParameter(request, 'context')
       const properties = readMetaData(objectBody(request))
       await administration.updateContext(name, properties)
       return success(`Properties of context ${name} updated${unread(properties)}`)
     })
 
-    app.delete('/v1/context/:context', needs('DELETE_CONTEXT'), async (request, reply) => {
+    app.delete('/v1/context/:context', needs('DELETE_CONTEXT', CONTEXTS.remove), async (request, reply) => {
       const name = pathParameter(request, 'context')
       refusePreserving(request)
       await administration.deleteContext(name)
@@ -43,28 +58,40 @@ export function contextRoutes(administration: Administration, options: ContextRo
     })
 
     // The members of a context are those of its replication group, so these routes change the group.
-    app.post('/v1/context/:context/:node', needs('ADD_NODE_TO_CONTEXT'), async (request, reply) => {
-      const context = pathParameter(request, 'context')
-      const member = memberOf(request, pathParameter(request, 'node'))
-      await administration.setMember(groupOf(context), member)
-      return reply
-        .code(202)
-        .send(success(`Node ${member.node} added to context ${context} as ${member.role}`))
-    })
+    app.post(
+      '/v1/context/:context/:node',
+      needs('ADD_NODE_TO_CONTEXT', CONTEXTS.addNode),
+      async (request, reply) => {
+        const context = pathParameter(request, 'context')
+        const member = memberOf(request, pathParameter(request, 'node'))
+        await administration.setMember(groupOf(context), member)
+        return reply
+          .code(202)
+          .send(success(`Node ${member.node} added to context ${context} as ${member.role}`))
+      }
+    )
 
-    app.delete('/v1/context/:context/:node', needs('DELETE_NODE_FROM_CONTEXT'), async (request, reply) => {
-      const context = pathParameter(request, 'context')
-      const node = pathParameter(request, 'node')
-      refusePreserving(request)
-      await administration.removeMember(groupOf(context), node)
-      return reply.code(202).send(success(`Node ${node} removed from context ${context}`))
-    })
+    app.delete(
+      '/v1/context/:context/:node',
+      needs('DELETE_NODE_FROM_CONTEXT', CONTEXTS.removeNode),
+      async (request, reply) => {
+        const context = pathParameter(request, 'context')
+        const node = pathParameter(request, 'node')
+        refusePreserving(request)
+        await administration.removeMember(groupOf(context), node)
+        return reply.code(202).send(success(`Node ${node} removed from context ${context}`))
+      }
+    )
 
     if (!options.developmentMode) return
-    app.delete('/v1/devmode/purge-events', needs('DELETE_CONTEXT'), async (_request, reply) => {
-      await administration.purgeContext('default')
-      return reply.code(200).send()
-    })
+    app.delete(
+      '/v1/devmode/purge-events',
+      needs('DELETE_CONTEXT', CONTEXTS.purge),
+      async (_request, reply) => {
+        await administration.purgeContext('default')
+        return reply.code(200).send()
+      }
+    )
   }
 }
 
@@ -76,16 +103,19 @@ function unread(properties: Readonly<Record<string, string>> = {}): string {
     : `. These properties are kept, but nothing reads them yet: ${keys.join(', ')}`
 }
 
-function readCreateRequest(body: Readonly<Record<string, unknown>>): CreateContext {
+interface CreateBody {
+  readonly context: string
+  readonly replicationGroup?: string | null
+  readonly roles?: GivenRoles | null
+  readonly nodes?: readonly string[] | null
+  readonly metaData?: object | null
+  readonly dcbContext?: boolean | null
+}
+
+function readCreateRequest(body: CreateBody): CreateContext {
   const { context, replicationGroup, nodes, metaData, dcbContext } = body
-  const named = Array.isArray(nodes) && nodes.length > 0 ? nodes.map(node => ({ node })) : undefined
-  const roles = Array.isArray(body.roles) && body.roles.length === 0 ? named : (body.roles ?? named)
-  if (typeof context !== 'string') throw new BadRequest("The body needs a text member 'context'")
-  if (replicationGroup != null && typeof replicationGroup !== 'string') {
-    throw new BadRequest("'replicationGroup' must be a text")
-  }
-  if (dcbContext != null && typeof dcbContext !== 'boolean')
-    throw new BadRequest("'dcbContext' must be true, for a DCB context, or false")
+  const named = nodes?.length ? nodes.map(node => ({ node })) : undefined
+  const roles = body.roles?.length ? body.roles : named
   return {
     context,
     replicationGroup: replicationGroup ?? undefined,

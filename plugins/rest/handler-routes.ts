@@ -1,6 +1,7 @@
 import type { FastifyReply } from 'fastify'
 import type { HandledCount, Messaging } from '../../src/messaging/index.js'
 import { visibleRows } from './cluster-rows.js'
+import { COMMANDS, QUERIES } from './descriptions/clients.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
 import { contextFilter, pathParameter } from './parameters.js'
@@ -32,48 +33,63 @@ export function handlerRoutes({ activity }: Messaging): Routes {
     return metric
   }
   return app => {
-    app.get('/v1/components/:component/commands', needs('AUTHENTICATED'), async (_request, reply) => {
-      const handlers = await handlersOfComponent(reply, 'commandHandlers')
-      return [...new Set(handlers.flatMap(({ commands }) => commands))].sort().map(name => ({ name }))
-    })
+    app.get(
+      '/v1/components/:component/commands',
+      needs('AUTHENTICATED', COMMANDS.ofComponent),
+      async (_request, reply) => {
+        const handlers = await handlersOfComponent(reply, 'commandHandlers')
+        return [...new Set(handlers.flatMap(({ commands }) => commands))].sort().map(name => ({ name }))
+      }
+    )
 
-    app.get('/v1/components/:component/queries', needs('AUTHENTICATED'), async (_request, reply) => {
-      const handlers = await handlersOfComponent(reply, 'queryHandlers')
-      const responseTypes = new Map<string, Set<string>>()
-      for (const { name, resultNames } of handlers.flatMap(({ queries }) => queries))
-        responseTypes.set(name, new Set([...(responseTypes.get(name) ?? []), ...resultNames]))
-      return [...responseTypes]
-        .sort(([one], [other]) => (one < other ? -1 : 1))
-        .map(([name, types]) => ({ name, responseTypes: [...types].sort() }))
-    })
+    app.get(
+      '/v1/components/:component/queries',
+      needs('AUTHENTICATED', QUERIES.ofComponent),
+      async (_request, reply) => {
+        const handlers = await handlersOfComponent(reply, 'queryHandlers')
+        const responseTypes = new Map<string, Set<string>>()
+        for (const { name, resultNames } of handlers.flatMap(({ queries }) => queries))
+          responseTypes.set(name, new Set([...(responseTypes.get(name) ?? []), ...resultNames]))
+        return [...responseTypes]
+          .sort(([one], [other]) => (one < other ? -1 : 1))
+          .map(([name, types]) => ({ name, responseTypes: [...types].sort() }))
+      }
+    )
 
-    app.get('/v1/components/:component/subscription-query-metric', needs('AUTHENTICATED'), (request, reply) =>
-      subscriptionMetric(reply, 'subscriptionsByComponent', pathParameter(request, 'component'))
+    app.get(
+      '/v1/components/:component/subscription-query-metric',
+      needs('AUTHENTICATED', QUERIES.subscriptions),
+      (request, reply) =>
+        subscriptionMetric(reply, 'subscriptionsByComponent', pathParameter(request, 'component'))
     )
 
     app.get(
       '/v1/components/:component/subscription-query-metric/query/:query',
-      needs('AUTHENTICATED'),
+      needs('AUTHENTICATED', QUERIES.subscriptionsOfQuery),
       (request, reply) => subscriptionMetric(reply, 'subscriptionsByQuery', pathParameter(request, 'query'))
     )
 
-    app.get('/v1/public/command-metrics', needs('AUTHENTICATED'), async (_request, reply) => {
-      const [handlers, countOf] = await Promise.all([
-        visibleRows(reply, activity.list('commandHandlers')),
-        visibleRows(reply, activity.list('handledCommands')).then(addedUp)
-      ])
-      return handlers.flatMap(({ clientId, context, componentName, commands }) =>
-        commands.map(command => ({
-          command,
-          clientId,
-          context,
-          componentName,
-          count: countOf(context, command, clientId)
-        }))
-      )
-    })
+    app.get(
+      '/v1/public/command-metrics',
+      needs('AUTHENTICATED', COMMANDS.metrics),
+      async (_request, reply) => {
+        const [handlers, countOf] = await Promise.all([
+          visibleRows(reply, activity.list('commandHandlers')),
+          visibleRows(reply, activity.list('handledCommands')).then(addedUp)
+        ])
+        return handlers.flatMap(({ clientId, context, componentName, commands }) =>
+          commands.map(command => ({
+            command,
+            clientId,
+            context,
+            componentName,
+            count: countOf(context, command, clientId)
+          }))
+        )
+      }
+    )
 
-    app.get('/v1/public/query-metrics', needs('AUTHENTICATED'), async (_request, reply) => {
+    app.get('/v1/public/query-metrics', needs('AUTHENTICATED', QUERIES.metrics), async (_request, reply) => {
       const [handlers, countOf] = await Promise.all([
         visibleRows(reply, activity.list('queryHandlers')),
         visibleRows(reply, activity.list('handledQueries')).then(addedUp)

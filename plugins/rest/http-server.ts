@@ -5,6 +5,7 @@ import { refuseForeignPage } from './access/foreign-page.js'
 import { auditRequests } from './audit.js'
 import { ErrorReplies } from './error-replies.js'
 import type { RequestMeters } from './meters/request-meters.js'
+import { checkInput } from './openapi/input-check.js'
 import { limitRequests } from './request-limits.js'
 import { RouteTable } from './route-table.js'
 
@@ -65,6 +66,7 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ro
   const { guard = trustEverybody } = options
   if (options.guard !== undefined) limitRequests(app)
   guard(app)
+  checkInput(app)
   app.setErrorHandler((error, request, reply) => replies.send(error as FastifyError, request, reply))
   app.setNotFoundHandler((request, reply) => {
     const methods = table.methodsOf(request.url)

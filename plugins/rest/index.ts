@@ -49,6 +49,8 @@ import { processMeters } from './meters/process-meters.js'
 import { RequestMeters } from './meters/request-meters.js'
 import { always, diskSpace } from './node-health.js'
 import { nodeRoutes } from './node-routes.js'
+import { documentRoutes } from './openapi/document-routes.js'
+import { swaggerRoutes } from './openapi/swagger-routes.js'
 import { pageRoute } from './overview-page/page-route.js'
 import { overviewRoutes } from './overview-routes.js'
 import { processorRoutes } from './processor-routes.js'
@@ -107,6 +109,8 @@ export default definePlugin({
     const main = new HttpListener({ ...common, tls, hosts, port, portProperty: 'server.port', contextPath })
     open.push(main)
     const routes = [
+      documentRoutes(common),
+      swaggerRoutes(),
       ...apiRoutes(services, settings, () => main.port),
       ...(gate === undefined ? [] : [loginRoutes(services.get(KernelInfo).product, gate, sessions)])
     ]

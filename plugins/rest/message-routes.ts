@@ -1,12 +1,13 @@
 import type { Messaging } from '../../src/messaging/index.js'
 import { nameMissingNodes, visibleRows } from './cluster-rows.js'
+import { COMMANDS, QUERIES } from './descriptions/clients.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
 
 /** Handlers of commands and queries on all nodes, and the number of waiting messages. */
 export function messageRoutes({ activity, node: self }: Messaging): Routes {
   return app => {
-    app.get('/v1/commands', needs('LIST_COMMANDS'), async (_request, reply) => {
+    app.get('/v1/commands', needs('LIST_COMMANDS', COMMANDS.handlers), async (_request, reply) => {
       const handlers = await activity.list('commandHandlers')
       nameMissingNodes(reply, handlers)
       return handlers.rows.map(({ streamId, context, componentName, node, commands }) => ({
@@ -17,19 +18,19 @@ export function messageRoutes({ activity, node: self }: Messaging): Routes {
       }))
     })
 
-    app.get('/v1/commands/queues', needs('GET_COMMANDS_QUEUE'), async (_request, reply) =>
+    app.get('/v1/commands/queues', needs('GET_COMMANDS_QUEUE', COMMANDS.queues), async (_request, reply) =>
       (await visibleRows(reply, activity.list('commandHandlers')))
         .filter(({ waiting }) => waiting !== undefined)
         .map(({ streamId, context, waiting }) => ({ client: `${streamId}.${context}`, count: waiting }))
     )
 
-    app.get('/v1/commands/count', needs('GET_COMMANDS_COUNT'), async (_request, reply) => {
+    app.get('/v1/commands/count', needs('GET_COMMANDS_COUNT', COMMANDS.count), async (_request, reply) => {
       const pending = await visibleRows(reply, activity.list('pendingCommands'))
       const total = pending.reduce((sum, { count }) => sum + count, 0)
       return reply.type('application/json; charset=utf-8').send(`${total}`)
     })
 
-    app.get('/v1/queries', needs('LIST_QUERIES'), async (_request, reply) => {
+    app.get('/v1/queries', needs('LIST_QUERIES', QUERIES.handlers), async (_request, reply) => {
       const handled = new Map<string, { resultNames: Set<string>; components: Map<string, string[]> }>()
       for (const stream of await visibleRows(reply, activity.list('queryHandlers'))) {
         for (const { name: query, resultNames } of stream.queries) {

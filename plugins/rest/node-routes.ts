@@ -1,4 +1,5 @@
 import { ADMIN_CONTEXT, type Administration, type NodeInfo } from '../../src/cluster/index.js'
+import { CLUSTER, NODE } from './descriptions/cluster.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
 import { visible } from './parameters.js'
@@ -37,9 +38,9 @@ export function nodeRoutes(options: NodeRoutesOptions): Routes {
       .filter(({ context, roles }) => context !== ADMIN_CONTEXT && isStoredBy(administration.node, roles))
       .map(({ context }) => context)
   return app => {
-    app.get('/v1/public', needs('AUTHENTICATED'), async () => nodes().map(describeNode))
+    app.get('/v1/public', needs('AUTHENTICATED', CLUSTER.nodes), async () => nodes().map(describeNode))
 
-    app.get('/v1/public/me', needs('AUTHENTICATED'), async request => {
+    app.get('/v1/public/me', needs('AUTHENTICATED', NODE.me), async request => {
       return {
         authentication: options.authentication,
         clustered: true,
@@ -56,15 +57,15 @@ export function nodeRoutes(options: NodeRoutesOptions): Routes {
       }
     })
 
-    app.get('/v1/public/verdict', needs('AUTHENTICATED'), async request =>
+    app.get('/v1/public/verdict', needs('AUTHENTICATED', CLUSTER.verdict), async request =>
       administration.verdict(visible(request))
     )
 
-    app.get('/v1/public/version', needs('AUTHENTICATED'), async () => ({
+    app.get('/v1/public/version', needs('AUTHENTICATED', NODE.version), async () => ({
       productName: options.product,
       version: options.version
     }))
-    app.get('/v1/public/mycontexts', needs('AUTHENTICATED'), async request =>
+    app.get('/v1/public/mycontexts', needs('AUTHENTICATED', NODE.contexts), async request =>
       storedContexts().filter(visible(request))
     )
   }

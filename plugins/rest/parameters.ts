@@ -34,7 +34,16 @@ export function visible({ rights }: FastifyRequest): (context: string) => boolea
 
 const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;|$)/i
 
-export function objectBody(request: FastifyRequest): Readonly<Record<string, unknown>> {
+/** Give `Body` only if the description of the route has checked that shape. */
+export function objectBody<Body = Readonly<Record<string, unknown>>>(request: FastifyRequest): Body {
+  const body = jsonBody(request)
+  if (body === null || typeof body !== 'object' || Array.isArray(body)) {
+    throw new BadRequest('The body must be a JSON object')
+  }
+  return body as Body
+}
+
+export function jsonBody(request: FastifyRequest): unknown {
   const text = request.body
   if (typeof text !== 'string' || text === '')
     throw new BadRequest('The request needs a JSON object as its body')
@@ -45,11 +54,7 @@ export function objectBody(request: FastifyRequest): Readonly<Record<string, unk
       415
     )
   }
-  const body = parse(text)
-  if (body === null || typeof body !== 'object' || Array.isArray(body)) {
-    throw new BadRequest('The body must be a JSON object')
-  }
-  return body as Record<string, unknown>
+  return parse(text)
 }
 
 function parse(text: string): unknown {

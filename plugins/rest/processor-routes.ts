@@ -2,84 +2,120 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 import {
   BALANCING_STRATEGIES,
   type InstructionOutcome,
+  isSameProcessor,
   type Messaging,
   type ProcessorIdentity,
   type ProcessorStatus,
   processorOverview
 } from '../../src/messaging/index.js'
-import { ERROR_CODES, type Operation, ServerError } from '../../src/wire/index.js'
+import { ERROR_CODES, ServerError } from '../../src/wire/index.js'
 import { nameMissingNodes } from './cluster-rows.js'
+import { PROCESSORS } from './descriptions/processors.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
-import { BadRequest, contextFilter, pathParameter, requiredQuery, visible } from './parameters.js'
+import { contextFilter, pathParameter, query, requiredQuery, visible } from './parameters.js'
 
 const PROCESSOR = '/v1/components/:component/processors/:processor'
-/** The protocol's segment numbers are int32. */
-const SEGMENT_MAX = 2 ** 31 - 1
+const INSTRUCTIONS = [
+  ['pause', '/pause', 'PAUSE_EVENT_PROCESSOR', 'paused'],
+  ['start', '/start', 'START_EVENT_PROCESSOR', 'started'],
+  ['split', '/segments/split', 'SPLIT_EVENT_PROCESSOR_SEGMENTS', 'split'],
+  ['merge', '/segments/merge', 'MERGE_EVENT_PROCESSOR_SEGMENTS', 'merged']
+] as const
 
 /** Lists and controls the event processors of connected applications. */
-export function processorRoutes({ processors, served }: Messaging): Routes {
+export function processorRoutes({ processors, processorBalancer, served }: Messaging): Routes {
   const listed = async (reply: FastifyReply, isWanted: (context: string) => boolean) => {
     const { statuses, silent } = await processors.gather()
     nameMissingNodes(reply, { silent: [...silent, ...served.disconnectedNodes] })
     return statuses.filter(({ context }) => isWanted(context))
   }
   return app => {
-    app.get('/v1/processors', needs('GET_EVENT_PROCESSORS'), async (request, reply) =>
+    app.get('/v1/processors', needs('GET_EVENT_PROCESSORS', PROCESSORS.list), async (request, reply) =>
       (await listed(reply, visible(request))).map(status => ({
         ...processorJson(status),
-        components: componentsOf(status)
+        components: componentsOf(status),
+        strategy: processorBalancer.strategyOf(status)
       }))
     )
-    app.get('/v1/components/:component/processors', needs('GET_EVENT_PROCESSORS'), async (request, reply) =>
-      (await listed(reply, contextFilter(request)))
-        .filter(status => componentsOf(status).includes(pathParameter(request, 'component')))
-        .map(processorJson)
+    app.get(
+      '/v1/components/:component/processors',
+      needs('GET_EVENT_PROCESSORS', PROCESSORS.ofComponent),
+      async (request, reply) =>
+        (await listed(reply, contextFilter(request)))
+          .filter(status => componentsOf(status).includes(pathParameter(request, 'component')))
+          .map(processorJson)
     )
-    app.get('/v1/processors/:processor/clients', needs('GET_EVENT_PROCESSORS'), async request => {
-      const status = await processors.find(identityOf(request))
-      return (status?.instances ?? []).map(({ client }) => client.clientId)
-    })
+    app.get(
+      '/v1/processors/:processor/clients',
+      needs('GET_EVENT_PROCESSORS', PROCESSORS.clients),
+      async (request, reply) => {
+        const status = (await listed(reply, visible(request))).find(one =>
+          isSameProcessor(one, identityOf(request))
+        )
+        return (status?.instances ?? []).map(({ client }) => client.clientId)
+      }
+    )
     app.get(
       '/v1/processors/loadbalance/strategies',
-      needs('GET_EVENT_PROCESSORS_STRATEGIES'),
+      needs('GET_EVENT_PROCESSORS_STRATEGIES', PROCESSORS.strategies),
       async () => BALANCING_STRATEGIES
     )
-    app.patch(
-      '/v1/processors/:processor/loadbalance',
-      needs('REBALANCE_PROCESSOR'),
+    app.get(
+      '/v1/components/:component/processors/loadbalance/strategies',
+      needs('GET_EVENT_PROCESSORS_STRATEGIES', PROCESSORS.strategiesOfComponent),
       async (request, reply) => {
-        await processors.balance(identityOf(request), requiredQuery(request, 'strategy'))
-        return reply.code(200).send()
+        const statuses = await listed(
+          reply,
+          query(request, 'context') ? contextFilter(request) : visible(request)
+        )
+        return Object.fromEntries(
+          statuses
+            .filter(status => componentsOf(status).includes(pathParameter(request, 'component')))
+            .map(status => [processorOverview(status).fullName, processorBalancer.strategyOf(status)])
+        )
       }
     )
 
-    const instruct = (
-      path: string,
-      operation: Operation,
-      done: string,
-      run: (processor: ProcessorIdentity) => Promise<InstructionOutcome>
-    ) =>
-      app.patch(PROCESSOR + path, needs(operation), (request, reply) =>
+    const balance = async (request: FastifyRequest, reply: FastifyReply) => {
+      await processors.balance(identityOf(request), requiredQuery(request, 'strategy'))
+      return reply.send()
+    }
+    const keepBalanced = async (request: FastifyRequest, reply: FastifyReply) => {
+      await processorBalancer.setStrategy(identityOf(request), requiredQuery(request, 'strategy'))
+      return reply.send()
+    }
+    app.patch(
+      '/v1/processors/:processor/loadbalance',
+      needs('REBALANCE_PROCESSOR', PROCESSORS.balance),
+      balance
+    )
+    app.put(
+      '/v1/processors/:processor/autoloadbalance',
+      needs('SET_EVENT_PROCESSOR_STRATEGY', PROCESSORS.keepBalanced),
+      keepBalanced
+    )
+    // Older scripts use these paths.
+    app.patch(`${PROCESSOR}/loadbalance`, needs('REBALANCE_PROCESSOR', PROCESSORS.balance), balance)
+    app.put(
+      `${PROCESSOR}/loadbalance`,
+      needs('SET_EVENT_PROCESSOR_STRATEGY', PROCESSORS.keepBalanced),
+      keepBalanced
+    )
+
+    for (const [action, path, operation, done] of INSTRUCTIONS)
+      app.patch(PROCESSOR + path, needs(operation, PROCESSORS[action]), (request, reply) =>
         answer(
           reply,
-          () => run(identityOf(request)),
+          () => processors[action](identityOf(request)),
           `processor ${pathParameter(request, 'processor')} ${done}`
         )
       )
-    instruct('/pause', 'PAUSE_EVENT_PROCESSOR', 'paused', processor => processors.pause(processor))
-    instruct('/start', 'START_EVENT_PROCESSOR', 'started', processor => processors.start(processor))
-    instruct('/segments/split', 'SPLIT_EVENT_PROCESSOR_SEGMENTS', 'split', processor =>
-      processors.split(processor)
-    )
-    instruct('/segments/merge', 'MERGE_EVENT_PROCESSOR_SEGMENTS', 'merged', processor =>
-      processors.merge(processor)
-    )
     app.patch(
       `${PROCESSOR}/segments/:segment/move`,
-      needs('MOVE_EVENT_PROCESSOR_SEGMENT'),
+      needs('MOVE_EVENT_PROCESSOR_SEGMENT', PROCESSORS.move),
       async (request, reply) => {
-        const segment = segmentOf(request)
+        const segment = Number(pathParameter(request, 'segment'))
         return answer(
           reply,
           () => processors.move(identityOf(request), segment, requiredQuery(request, 'target')),
@@ -100,13 +136,6 @@ function identityOf(request: FastifyRequest): ProcessorIdentity {
     context: requiredQuery(request, 'context'),
     tokenStoreIdentifier: requiredQuery(request, 'tokenStoreIdentifier')
   }
-}
-
-function segmentOf(request: FastifyRequest): number {
-  const text = pathParameter(request, 'segment')
-  const segment = Number(text)
-  if (/^\d+$/.test(text) && segment <= SEGMENT_MAX) return segment
-  throw new BadRequest(`The segment must be a number from 0 to ${SEGMENT_MAX}, not "${text}"`)
 }
 
 /** 200 if the clients report that the instruction was carried out, 202 if they only confirm that they received it. */

@@ -1,6 +1,7 @@
 import { ServerError } from '../../src/wire/index.js'
 import { visibleRows } from './cluster-rows.js'
 import { clusterStatus, gatherStatus, type StatusSources } from './context-status.js'
+import { CONTEXTS } from './descriptions/contexts.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
 import { query, visible } from './parameters.js'
@@ -12,7 +13,7 @@ export interface StatusRoutesOptions extends StatusSources {
 /** Message rates and event streams of a context on all nodes, for dashboards. */
 export function statusRoutes(options: StatusRoutesOptions): Routes {
   return app => {
-    app.get('/v1/public/status', needs('AUTHENTICATED'), async (request, reply) => {
+    app.get('/v1/public/status', needs('AUTHENTICATED', CONTEXTS.status), async (request, reply) => {
       const context = query(request, 'context') || 'default'
       if (!options.contexts().filter(visible(request)).includes(context)) {
         throw new ServerError('AXONIQ-1302', `There is no context "${context}".`)

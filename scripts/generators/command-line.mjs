@@ -33,7 +33,9 @@ Send changes to any node that belongs to \`_admin\`, and lists to any node. Send
 
 Every command has these options:`
 
-const failures = `Write lists as \`a,b\` or as \`a b\`.
+const failures = `A list takes at most 5 s, also if a node hangs. Standard error names the nodes that did not answer.
+
+Write lists as \`a,b\` or as \`a b\`.
 
 A command that succeeds has the exit code 0. A command that fails prints the reason on standard error. Its exit code is the HTTP status of the answer,
 of which shells show the remainder after division by 256 (400 is 144, 403 is 147, 404 is 148, 503 is 247), or 1 if there was no answer or the options
@@ -52,8 +54,8 @@ function section({ name, summary, description, options, example }) {
 function optionList(options) {
   return options
     .map(
-      ({ flags, description, isRequired }) =>
-        `* \`${flags}\`${isRequired ? ' (required)' : ''}: ${description}`
+      ({ flags, description, variable, isRequired }) =>
+        `* \`${flags}\`${isRequired ? ' (required)' : ''}${variable ? ` or the environment variable \`${variable}\`` : ''}: ${description}`
     )
     .join('\n')
 }

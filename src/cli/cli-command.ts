@@ -14,12 +14,12 @@ export interface CliCommand {
   readonly isLocal?: boolean
   /** Exit code of every failure. If absent, it is the HTTP status, or 1 without an answer. */
   readonly failureCode?: number
-  /** Resolves with the text for standard output, or its pieces. `server` sends HTTP requests; `warn` writes a line to standard error. */
+  /** Resolves with the text for standard output, its pieces, or the text with an exit code. `server` sends HTTP requests; `warn` writes a line to standard error. */
   run(
     given: GivenOptions,
     server: AdminCall,
     warn: (text: string) => void
-  ): Promise<string | AsyncIterable<string>>
+  ): Promise<string | AsyncIterable<string> | { readonly text: string; readonly exitCode: number }>
 }
 
 export interface NamedCommand extends CliCommand {

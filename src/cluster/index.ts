@@ -12,6 +12,7 @@ export {
   type PendingChange,
   type ReplicaStatus
 } from './administration.js'
+export { balancingPlan } from './balancing-plan.js'
 export { ADMIN_CONTEXT, ADMIN_GROUP } from './catalogue/names.js'
 export type { NodeDescription } from './catalogue/records.js'
 export { clientNodes } from './client-nodes.js'

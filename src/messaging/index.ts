@@ -28,6 +28,7 @@ export {
   BALANCING_STRATEGIES,
   type EventProcessors
 } from './processor/event-processors.js'
+export { type BalancingPlan, STRATEGY_NAMES } from './processor/processor-balancer.js'
 export { processorOverview } from './processor/processor-overview.js'
 export type {
   ProcessorIdentity,
@@ -35,6 +36,7 @@ export type {
   ProcessorStatus,
   SegmentStatus
 } from './processor/processor-status.js'
+export { isSameProcessor } from './processor/processor-status.js'
 export type { ActiveQuery } from './query/active-query.js'
 export { Queries } from './query/queries.js'
 

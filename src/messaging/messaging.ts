@@ -18,6 +18,7 @@ import { Instructions, type InstructionsOptions } from './platform/instructions.
 import { Platform } from './platform/platform.js'
 import { Topology } from './platform/topology.js'
 import { EventProcessors } from './processor/event-processors.js'
+import { ProcessorBalancer } from './processor/processor-balancer.js'
 import { ProcessorInfos } from './processor/processor-infos.js'
 import { Queries } from './query/queries.js'
 import type { QueryOptions } from './query/query-options.js'
@@ -66,6 +67,7 @@ export class Messaging {
   readonly instructions: Instructions
   readonly platform: Platform
   readonly processors: EventProcessors
+  readonly processorBalancer: ProcessorBalancer
   /** Undefined on a node that cannot call others. */
   readonly peers: PeerMessaging | undefined
   readonly activity: ClusterActivity
@@ -124,6 +126,7 @@ export class Messaging {
     if (calls !== undefined)
       this.peers = new PeerMessaging(peerOptions, { ...parts, calls, processors: processorInfos, instructMs })
     this.processors = new EventProcessors(processorInfos, this.platform, this.peers?.clients)
+    this.processorBalancer = new ProcessorBalancer(this.processors, ports)
     this.activity = new ClusterActivity({ ...parts, node: node.name, peers: this.peers })
     this.placement = new ClientPlacement({ ...parts, node: node.name, loads: this.peers?.loads })
     this.#moves = new ClientMoves(parts)
@@ -172,6 +175,7 @@ export class Messaging {
     this.commands.stop()
     this.queries.stop()
     this.platform.stop()
+    this.processorBalancer.stop()
     this.balancer.stop()
     this.#moves.stop()
     this.peers?.stop()

@@ -30,6 +30,7 @@ export {
 } from './http/http-routes.js'
 export { MISSING_NODE_HEADERS } from './http/missing-nodes.js'
 export type {
+  BodyDescription,
   ContentDescription,
   JsonSchema,
   ParameterDescription,

@@ -7,15 +7,20 @@ import { repository } from './repository.js'
 export const pythonPrograms = join(repository, 'test', 'compat', 'python')
 
 /** Installs the Python clients. Resolves with the path of an interpreter that has them. */
-export async function pythonWithClients(): Promise<string> {
-  const directory = join(pythonPrograms, 'target')
+export function pythonWithClients(): Promise<string> {
+  return pythonFor(pythonPrograms)
+}
+
+/** The same for the `requirements.txt` in another folder of programs. */
+export async function pythonFor(programs: string): Promise<string> {
+  const directory = join(programs, 'target')
   const python = join(directory, 'bin', 'python')
-  const requirements = join(pythonPrograms, 'requirements.txt')
+  const requirements = join(programs, 'requirements.txt')
   const build = async () => {
-    await succeed(['python3', '-m', 'venv', '--clear', directory], 60_000)
-    await succeed([python, '-m', 'pip', 'install', '-q', '-r', requirements], 180_000)
+    await succeed(['python3', '-m', 'venv', '--clear', directory], 180_000)
+    await succeed([python, '-m', 'pip', 'install', '-q', '--no-compile', '-r', requirements], 180_000)
   }
-  await buildOnce({ directory, sources: pythonPrograms, build })
+  await buildOnce({ directory, sources: programs, build })
   return python
 }
 

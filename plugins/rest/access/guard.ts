@@ -118,9 +118,13 @@ function isPage({ routeOptions }: FastifyRequest): boolean {
   return routeOptions.config?.isPage === true
 }
 
-/** Redirects browsers from the overview page to the login. Other requests get a 401, for which browsers ask for name and password. */
+/** Redirects browsers from a page to the login. Other requests get a 401, for which browsers ask for name and password. */
 function sendAway(request: FastifyRequest, reply: FastifyReply, wrong?: string): FastifyReply {
   if (isPage(request)) return reply.redirect('login', 302)
+  if (isBrowser(request) && request.routeOptions.url?.endsWith('.html')) {
+    const depth = request.routeOptions.url.slice(request.server.prefix.length).split('/').length - 2
+    return reply.redirect(`${'../'.repeat(depth)}login`, 302)
+  }
   const code = wrong === undefined ? 'AXONIQ-1000' : 'AXONIQ-1001'
   const wanted = 'This server wants an access token (header AxonIQ-Access-Token), or a user name and password'
   return reply

@@ -1,6 +1,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { RefusalReason } from '../../../src/access/index.js'
 import { type AccessGate, ServerError } from '../../../src/wire/index.js'
+import { ACCESS } from '../descriptions/access.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import { html } from '../overview-page/html.js'
@@ -23,12 +24,12 @@ const MESSAGES: ReadonlyMap<string, string> = new Map([
 /** Login and logout for browsers. */
 export function loginRoutes(product: string, gate: AccessGate, sessions: Sessions): Routes {
   return app => {
-    app.get('/login', needs('OPEN'), async (request, reply) => {
+    app.get('/login', needs('OPEN', ACCESS.loginPage), async (request, reply) => {
       const [reason = ''] = Object.keys(request.query as object)
       return page(reply, product, MESSAGES.get(reason))
     })
 
-    app.post('/login', needs('OPEN'), async (request, reply) => {
+    app.post('/login', needs('OPEN', ACCESS.login), async (request, reply) => {
       const form = new URLSearchParams(typeof request.body === 'string' ? request.body : '')
       if (isForeignPage(request)) return reply.redirect('login?origin', 302)
       try {
@@ -45,8 +46,8 @@ export function loginRoutes(product: string, gate: AccessGate, sessions: Session
       sessions.end(request, reply)
       return reply.redirect('login?logout', 302)
     }
-    app.get('/logout', needs('OPEN'), logOut)
-    app.post('/logout', needs('OPEN'), logOut)
+    app.get('/logout', needs('OPEN', ACCESS.logout), logOut)
+    app.post('/logout', needs('OPEN', ACCESS.logout), logOut)
   }
 }
 

@@ -5,6 +5,7 @@ import type {
   LoggerControl,
   MetricsSource
 } from '../../../src/kernel/index.js'
+import { ACTUATOR } from '../descriptions/actuator.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import type { RestOptions } from '../rest-options.js'
@@ -44,7 +45,7 @@ export function actuatorRoutes(options: ActuatorOptions): Routes {
     for (const { routes } of endpoints) routes(app)
     // With an empty base path there is no list of links, because `/` is the overview page.
     if (options.basePath === '') return
-    app.get(options.basePath, needs('OPEN'), async (request, reply) => {
+    app.get(options.basePath, needs('OPEN', ACTUATOR.links), async (request, reply) => {
       const base = `${request.protocol}://${request.host}${request.url.split('?')[0]}`
       const links = [['self', ''] as const, ...endpoints.flatMap(endpoint => endpoint.links)].map(
         ([name, path]) => [name, { href: base + path, templated: path.includes('{') }]
@@ -97,7 +98,7 @@ function allEndpoints(options: ActuatorOptions): Endpoint[] {
 function infoRoutes({ basePath, app: description }: ActuatorOptions): Routes {
   const body = JSON.stringify({ app: description })
   return app => {
-    app.get(`${basePath}/info`, needs('OPEN'), async (request, reply) =>
+    app.get(`${basePath}/info`, needs('OPEN', ACTUATOR.info), async (request, reply) =>
       sendActuatorJson(request, reply, body)
     )
   }

@@ -1,4 +1,5 @@
 import { type ConfigurationReport, type EffectiveProperty, MASK } from '../../../src/kernel/index.js'
+import { ACTUATOR } from '../descriptions/actuator.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import { pathParameter } from '../parameters.js'
@@ -17,28 +18,32 @@ const SECRET_NAMES = /password|secret|key|token|credentials/i
 export function environmentRoutes(options: EnvironmentRoutesOptions): Routes {
   const { basePath, configuration, profiles: activeProfiles } = options
   return app => {
-    app.get(`${basePath}/env`, needs('ADMINISTER_NODE'), async (request, reply) => {
+    app.get(`${basePath}/env`, needs('ADMINISTER_NODE', ACTUATOR.environment), async (request, reply) => {
       const propertySources = sourcesOf(configuration).map(({ name, properties }) => ({
         name,
         properties: Object.fromEntries(properties.map(property => [property.name, describe(property)]))
       }))
       return sendActuatorJson(request, reply, JSON.stringify({ activeProfiles, propertySources }))
     })
-    app.get(`${basePath}/env/:property`, needs('ADMINISTER_NODE'), async (request, reply) => {
-      const wanted = pathParameter(request, 'property')
-      for (const { name, properties } of sourcesOf(configuration)) {
-        const property = properties.find(candidate => candidate.name === wanted)
-        if (property === undefined) continue
-        const found = describe(property)
-        const answer = {
-          property: { source: name, value: found.value },
-          activeProfiles,
-          propertySources: [{ name, property: found }]
+    app.get(
+      `${basePath}/env/:property`,
+      needs('ADMINISTER_NODE', ACTUATOR.property),
+      async (request, reply) => {
+        const wanted = pathParameter(request, 'property')
+        for (const { name, properties } of sourcesOf(configuration)) {
+          const property = properties.find(candidate => candidate.name === wanted)
+          if (property === undefined) continue
+          const found = describe(property)
+          const answer = {
+            property: { source: name, value: found.value },
+            activeProfiles,
+            propertySources: [{ name, property: found }]
+          }
+          return sendActuatorJson(request, reply, JSON.stringify(answer))
         }
-        return sendActuatorJson(request, reply, JSON.stringify(answer))
+        return reply.callNotFound()
       }
-      return reply.callNotFound()
-    })
+    )
   }
 }
 

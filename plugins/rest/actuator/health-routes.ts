@@ -7,6 +7,7 @@ import {
   sharedRounds,
   systemClock
 } from '../../../src/kernel/index.js'
+import { ACTUATOR } from '../descriptions/actuator.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import { pathParameter } from '../parameters.js'
@@ -38,13 +39,13 @@ export function healthRoutes(options: HealthRoutesOptions): Routes {
   const sorted = checks.map(shared).sort((a, b) => (a.name < b.name ? -1 : 1))
   const groups = probes ? { groups: Object.keys(PROBES) } : {}
   return app => {
-    app.get(`${basePath}/health`, needs('OPEN'), async (request, reply) => {
+    app.get(`${basePath}/health`, needs('OPEN', ACTUATOR.health), async (request, reply) => {
       const components = await checkAll(sorted)
       const status = worst(Object.values(components).map(component => component.status))
       const parts = isShown(request) ? { components } : {}
       return send(request, reply, { status, ...parts, ...groups })
     })
-    app.get(`${basePath}/health/:component`, needs('OPEN'), async (request, reply) => {
+    app.get(`${basePath}/health/:component`, needs('OPEN', ACTUATOR.component), async (request, reply) => {
       const check = sorted.find(({ name }) => name === pathParameter(request, 'component'))
       if (check === undefined) return reply.callNotFound()
       const health = await ask(check)
@@ -53,7 +54,7 @@ export function healthRoutes(options: HealthRoutesOptions): Routes {
     if (!probes) return
     for (const [probe, component] of Object.entries(PROBES)) {
       const check = sorted.find(({ name }) => name === component)
-      app.get(`${basePath}/health/${probe}`, needs('OPEN'), async (request, reply) => {
+      app.get(`${basePath}/health/${probe}`, needs('OPEN', ACTUATOR.probe), async (request, reply) => {
         const health: Health = check === undefined ? { status: 'UNKNOWN' } : await ask(check)
         return send(request, reply, isShown(request) ? health : { status: health.status })
       })

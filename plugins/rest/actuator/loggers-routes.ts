@@ -1,4 +1,5 @@
 import { LEVELS, type LoggerControl, type LoggerLevel, parseLevel } from '../../../src/kernel/index.js'
+import { ACTUATOR } from '../descriptions/actuator.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import { BadRequest, objectBody, pathParameter } from '../parameters.js'
@@ -17,34 +18,42 @@ const LOGGER_NAME = /^[\w$-]+(\.[\w$-]+)*$/
 export function loggersRoutes({ basePath, logging }: LoggersRoutesOptions): Routes {
   const log = logging.logger.child({ logger: 'io.axoniq.axonserver.logging' })
   return app => {
-    app.get(`${basePath}/loggers`, needs('ADMINISTER_NODE'), async (request, reply) => {
+    app.get(`${basePath}/loggers`, needs('ADMINISTER_NODE', ACTUATOR.loggers), async (request, reply) => {
       const loggers = Object.fromEntries(
         [...logging.levels()].map(([name, level]) => [name, describe(level)])
       )
       const all = { levels: OFFERED, loggers, groups: {} }
       return sendActuatorJson(request, reply, JSON.stringify(all))
     })
-    app.get(`${basePath}/loggers/:name`, needs('ADMINISTER_NODE'), async (request, reply) => {
-      const name = pathParameter(request, 'name').toLowerCase()
-      const found = [...logging.levels()].find(([known]) => known.toLowerCase() === name)
-      if (found === undefined) return reply.callNotFound()
-      return sendActuatorJson(request, reply, JSON.stringify(describe(found[1])))
-    })
-    app.post(`${basePath}/loggers/:name`, needs('ADMINISTER_NODE'), async (request, reply) => {
-      const name = pathParameter(request, 'name')
-      if (!LOGGER_NAME.test(name)) throw new BadRequest(`"${name}" is no name of a logger`)
-      const level = levelOf(objectBody(request).configuredLevel)
-      if (!logging.setLevel(name, level)) {
-        throw new BadRequest(
-          'Too many loggers have a level of their own. Take some away with {"configuredLevel":null}'
-        )
+    app.get(
+      `${basePath}/loggers/:name`,
+      needs('ADMINISTER_NODE', ACTUATOR.logger),
+      async (request, reply) => {
+        const name = pathParameter(request, 'name').toLowerCase()
+        const found = [...logging.levels()].find(([known]) => known.toLowerCase() === name)
+        if (found === undefined) return reply.callNotFound()
+        return sendActuatorJson(request, reply, JSON.stringify(describe(found[1])))
       }
-      log.info(
-        { name, configured: level ?? 'inherited' },
-        'the level of a logger was changed until the next start'
-      )
-      return reply.code(204).send()
-    })
+    )
+    app.post(
+      `${basePath}/loggers/:name`,
+      needs('ADMINISTER_NODE', ACTUATOR.setLevel),
+      async (request, reply) => {
+        const name = pathParameter(request, 'name')
+        if (!LOGGER_NAME.test(name)) throw new BadRequest(`"${name}" is no name of a logger`)
+        const level = levelOf(objectBody(request).configuredLevel)
+        if (!logging.setLevel(name, level)) {
+          throw new BadRequest(
+            'Too many loggers have a level of their own. Take some away with {"configuredLevel":null}'
+          )
+        }
+        log.info(
+          { name, configured: level ?? 'inherited' },
+          'the level of a logger was changed until the next start'
+        )
+        return reply.code(204).send()
+      }
+    )
   }
 }
 

@@ -7,6 +7,7 @@ import {
   sharedRounds,
   systemClock
 } from '../../../src/kernel/index.js'
+import { ACTUATOR } from '../descriptions/actuator.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import { BadRequest, pathParameter } from '../parameters.js'
@@ -28,11 +29,11 @@ export function metricsRoutes(options: MetricsRoutesOptions): Routes {
   const { basePath } = options
   const collected = sharedRounds(systemClock, () => collect(options))
   return app => {
-    app.get(`${basePath}/metrics`, needs('OPEN'), async (request, reply) => {
+    app.get(`${basePath}/metrics`, needs('OPEN', ACTUATOR.metrics), async (request, reply) => {
       const names = [...new Set((await collected()).flatMap(namesOf))].sort()
       return sendActuatorJson(request, reply, JSON.stringify({ names }))
     })
-    app.get(`${basePath}/metrics/:name`, needs('OPEN'), async (request, reply) => {
+    app.get(`${basePath}/metrics/:name`, needs('OPEN', ACTUATOR.metric), async (request, reply) => {
       const json = meter(await collected(), pathParameter(request, 'name'), tagsOf(request))
       return json === undefined ? reply.callNotFound() : sendActuatorJson(request, reply, json)
     })
@@ -43,7 +44,7 @@ export function metricsRoutes(options: MetricsRoutesOptions): Routes {
 export function prometheusRoutes(options: MetricsRoutesOptions): Routes {
   const text = sharedRounds(systemClock, () => Buffer.from(prometheusText(collect(options))))
   return app => {
-    app.get(`${options.basePath}/prometheus`, needs('OPEN'), async (_request, reply) =>
+    app.get(`${options.basePath}/prometheus`, needs('OPEN', ACTUATOR.prometheus), async (_request, reply) =>
       reply.type('text/plain; version=0.0.4; charset=utf-8').send(await text())
     )
   }

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { Administration, ClusterWait } from '../../../src/cluster/index.js'
 import type { Clock } from '../../../src/kernel/index.js'
+import { NODE } from '../descriptions/cluster.js'
 import { isBrowser } from '../error-replies.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
@@ -35,23 +36,27 @@ export function pageRoute({ product, administration, nodes, wait, clock }: PageR
   return app => {
     const api = `${app.prefix}/v1/public`
     const greeting = `${product} is running. The overview is a page for browsers. ${api} (nodes) and ${api}/context answer with JSON.\n`
-    app.options('/', needs('OPEN'), async (_request, reply) =>
+    app.options('/', needs('OPEN', NODE.root), async (_request, reply) =>
       reply.header('Allow', 'GET, HEAD, OPTIONS').send(greeting)
     )
-    app.get('/', { config: { operation: 'AUTHENTICATED', isPage: true } }, async (request, reply) => {
-      reply.header('Cache-Control', 'no-store')
-      if (!isBrowser(request)) return reply.send(greeting)
-      const url = `${request.protocol}://${request.host}${request.url.split('?')[0]!.replace(/\/$/, '')}`
-      const view = viewOf(administration, nodes, visible(request), {
-        notJoined: wait?.reason,
-        nowMs: clock.now(),
-        url
-      })
-      return reply
-        .type('text/html; charset=utf-8')
-        .header('Content-Security-Policy', POLICY)
-        .send(overviewPage(product, view))
-    })
+    app.get(
+      '/',
+      { config: { operation: 'AUTHENTICATED', description: NODE.root, isPage: true } },
+      async (request, reply) => {
+        reply.header('Cache-Control', 'no-store')
+        if (!isBrowser(request)) return reply.send(greeting)
+        const url = `${request.protocol}://${request.host}${request.url.split('?')[0]!.replace(/\/$/, '')}`
+        const view = viewOf(administration, nodes, visible(request), {
+          notJoined: wait?.reason,
+          nowMs: clock.now(),
+          url
+        })
+        return reply
+          .type('text/html; charset=utf-8')
+          .header('Content-Security-Policy', POLICY)
+          .send(overviewPage(product, view))
+      }
+    )
   }
 }
 

@@ -2,7 +2,13 @@ import { type AccessState, changeAccess, NOBODY } from '../../access/index.js'
 import type { Member } from '../../consensus/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { CatalogueChange } from './change.js'
-import { createContext, deleteContext, purgeContext, updateContext } from './context-changes.js'
+import {
+  balanceProcessor,
+  createContext,
+  deleteContext,
+  purgeContext,
+  updateContext
+} from './context-changes.js'
 import { createGroup, deleteGroup, removeMember, setMember } from './group-changes.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
 import {
@@ -171,6 +177,8 @@ function changed(state: CatalogueState, change: CatalogueChange): CatalogueState
       return forgetLeavers(deleteContext(state, change))
     case 'purgeContext':
       return forgetLeavers(purgeContext(state, change))
+    case 'balanceProcessor':
+      return balanceProcessor(state, change)
     case 'access': {
       const hasContext = (name: string) =>
         name === ADMIN_CONTEXT || state.contexts.some(context => context.name === name)

@@ -64,6 +64,13 @@ export type CatalogueChange =
     }
   | { readonly kind: 'deleteContext'; readonly name: string }
   | { readonly kind: 'purgeContext'; readonly name: string }
+  | {
+      readonly kind: 'balanceProcessor'
+      readonly context: string
+      readonly name: string
+      readonly tokenStoreIdentifier: string
+      readonly isBalanced: boolean
+    }
   | { readonly kind: 'access'; readonly change: AccessChange }
   /** The majority is lost for good. This member goes on alone, as another cluster. */
   | {

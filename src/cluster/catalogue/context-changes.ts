@@ -8,6 +8,10 @@ import type { CatalogueState, ContextRecord } from './records.js'
 
 type Change<K extends CatalogueChange['kind']> = Extract<CatalogueChange, { kind: K }>
 
+/** Applications choose these entries, and every node keeps them in memory. */
+const BALANCED_MAX = 1000
+const PROCESSOR_CHARACTERS_MAX = 1000
+
 export function createContext(state: CatalogueState, change: Change<'createContext'>): CatalogueState {
   const { name, replicationGroup } = change
   if (!state.initialised)
@@ -30,6 +34,25 @@ export function updateContext(
   const found = findContext(state, name)
   const updated = { ...found, metaData: { ...found.metaData, ...metaData } }
   return { ...state, contexts: state.contexts.map(context => (context === found ? updated : context)) }
+}
+
+export function balanceProcessor(state: CatalogueState, change: Change<'balanceProcessor'>): CatalogueState {
+  const { name, tokenStoreIdentifier, isBalanced } = change
+  const found = findContext(state, change.context)
+  if (name.length + tokenStoreIdentifier.length > PROCESSOR_CHARACTERS_MAX)
+    throw new ServerError(
+      'AXONIQ-2311',
+      `The name and token store of a balanced processor may have ${PROCESSOR_CHARACTERS_MAX} characters together`
+    )
+  const others = (found.balanced ?? []).filter(
+    one => one.name !== name || one.tokenStoreIdentifier !== tokenStoreIdentifier
+  )
+  // The oldest entry makes room: a token store in memory has a new identifier at every start, and nobody removes the old ones.
+  const balanced = isBalanced ? [...others, { name, tokenStoreIdentifier }].slice(-BALANCED_MAX) : others
+  return {
+    ...state,
+    contexts: state.contexts.map(context => (context === found ? { ...found, balanced } : context))
+  }
 }
 
 export function deleteContext(state: CatalogueState, { name }: Change<'deleteContext'>): CatalogueState {

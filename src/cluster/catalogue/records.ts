@@ -57,6 +57,8 @@ export interface ContextRecord {
   readonly founders?: readonly Member[]
   /** Revision of the group's members that is known to be in force in this context. */
   readonly settled: number
+  /** The event processors whose segments are kept balanced. */
+  readonly balanced?: readonly { readonly name: string; readonly tokenStoreIdentifier: string }[]
 }
 
 /** The wanted configuration of a cluster, as JSON. */

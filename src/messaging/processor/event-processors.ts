@@ -4,8 +4,13 @@ import type { InstructionOutcome } from '../platform/instructions.js'
 import type { InstructionRequest } from '../platform/outbound-instruction.js'
 import type { ProcessorInfos, ReportedProcessor } from './processor-infos.js'
 import { type ClaimedSegment, claimedSegments } from './processor-overview.js'
-import { type ProcessorIdentity, type ProcessorStatus, processorStatuses } from './processor-status.js'
-import { threadNumberMoves } from './thread-number-balance.js'
+import {
+  isSameProcessor,
+  type ProcessorIdentity,
+  type ProcessorStatus,
+  processorStatuses
+} from './processor-status.js'
+import { movesOf } from './thread-number-balance.js'
 
 /** Sends an instruction to clients and waits until all have answered. */
 export interface ClientInstructor {
@@ -28,7 +33,7 @@ export interface BalancingStrategy {
   readonly label: string
 }
 
-const THREAD_NUMBER = 'threadNumber'
+export const THREAD_NUMBER = 'threadNumber'
 
 export const BALANCING_STRATEGIES: readonly BalancingStrategy[] = [
   { name: 'disabled', label: 'Disabled' },
@@ -122,13 +127,7 @@ export class EventProcessors {
   /** Moves segments now, one after the other. A strategy other than `threadNumber` does nothing. */
   async balance(processor: ProcessorIdentity, strategy: string): Promise<void> {
     if (strategy !== THREAD_NUMBER) return
-    const { instances } = await this.#get(processor)
-    const shares = instances.map(({ client, capacity, segments }) => ({
-      clientId: client.clientId,
-      capacity,
-      segmentIds: segments.map(({ segmentId }) => segmentId)
-    }))
-    for (const { segmentId, targetClientId } of threadNumberMoves(shares)) {
+    for (const { segmentId, targetClientId } of movesOf(await this.#get(processor))) {
       await this.move(processor, segmentId, targetClientId)
     }
   }
@@ -199,14 +198,9 @@ export class EventProcessors {
 
 function find(
   statuses: readonly ProcessorStatus[],
-  { context, name, tokenStoreIdentifier }: ProcessorIdentity
+  processor: ProcessorIdentity
 ): ProcessorStatus | undefined {
-  return statuses.find(
-    status =>
-      status.context === context &&
-      status.name === name &&
-      status.tokenStoreIdentifier === tokenStoreIdentifier
-  )
+  return statuses.find(status => isSameProcessor(status, processor))
 }
 
 function clientsOf({ instances }: ProcessorStatus, clientId: string): ConnectedClient[] {

@@ -35,6 +35,14 @@ export interface ProcessorStatus extends ProcessorIdentity {
   readonly silentNodes: readonly string[]
 }
 
+export function isSameProcessor(one: ProcessorIdentity, other: ProcessorIdentity): boolean {
+  return (
+    one.context === other.context &&
+    one.name === other.name &&
+    one.tokenStoreIdentifier === other.tokenStoreIdentifier
+  )
+}
+
 /** Combines the reports of all clients into one status for each processor. */
 export function processorStatuses(
   reports: Iterable<ReportedProcessor>,

@@ -1,3 +1,5 @@
+import type { ProcessorStatus } from './processor-status.js'
+
 /** One client's share of a processor. */
 export interface BalanceInstance {
   readonly clientId: string
@@ -15,6 +17,19 @@ interface Share {
   readonly clientId: string
   readonly capacity: number
   readonly segmentIds: number[]
+}
+
+/** The moves that balance a processor. Clients in which it is paused are left out: they would claim nothing. */
+export function movesOf({ instances }: ProcessorStatus): SegmentMove[] {
+  return threadNumberMoves(
+    instances
+      .filter(({ isRunning }) => isRunning)
+      .map(({ client, capacity, segments }) => ({
+        clientId: client.clientId,
+        capacity,
+        segmentIds: segments.map(({ segmentId }) => segmentId)
+      }))
+  )
 }
 
 /** The moves that spread the segments over the clients as evenly as their threads allow. */

@@ -3,7 +3,7 @@ import type { ErrorCode } from '../error-codes.js'
 /** A JSON Schema, such as `{ type: 'integer', minimum: 0 }`. */
 export type JsonSchema = Readonly<Record<string, unknown>>
 
-/** What an HTTP route takes and answers, as plain data. The members follow the Operation Object of OpenAPI 3. */
+/** What an HTTP route takes and answers, as plain data. The members follow the Operation Object of OpenAPI 3. Requests are checked against it. */
 export interface RouteDescription {
   /** One line: what the route does. */
   readonly summary: string
@@ -35,6 +35,8 @@ export interface ContentDescription {
   readonly description: string
   /** Media type; `application/json`, unless given. */
   readonly type?: string
+  /** Of an answer: what each of its own headers means, by name. */
+  readonly headers?: Readonly<Record<string, string>>
   readonly schema?: JsonSchema
   readonly example?: unknown
 }

@@ -123,7 +123,7 @@ function* routesOf(folder: string): Iterable<{ method: string; path: string; ope
   for (const entry of readdirSync(folder, { withFileTypes: true, recursive: true })) {
     if (!entry.name.endsWith('.ts')) continue
     const text = readFileSync(join(entry.parentPath, entry.name), 'utf8')
-    const found = text.matchAll(/app\.(get|post|put|patch|delete)\(\s*'(\/[^']*)',\s*needs\('(\w+)'\)/g)
+    const found = text.matchAll(/app\.(get|post|put|patch|delete)\(\s*'(\/[^']*)',\s*needs\('(\w+)'/g)
     for (const [, method = '', path = '', operation = ''] of found)
       yield { method: method.toUpperCase(), path, operation }
   }

@@ -63,7 +63,7 @@ export async function startServer(
     services: [
       commandService(messaging, log),
       platformService(messaging, log),
-      processorAdminService(messaging.processors),
+      processorAdminService(messaging),
       ...otherServices
     ],
     gate: { refusal: context => (contexts.has(context) ? undefined : unknownContext(context)) },

@@ -199,10 +199,10 @@ t.test(
       [{ context: 5 }, /'context'/],
       [{ context: 'a', replicationGroup: 5 }, /'replicationGroup'/],
       [{ context: 'a', roles: 'node-1' }, /'roles'/],
-      [{ context: 'a', roles: [null] }, /'roles'/],
-      [{ context: 'a', roles: [{ node: 'n', role: 5 }] }, /'roles'/],
+      [{ context: 'a', roles: [null] }, /'roles\[0\]'/],
+      [{ context: 'a', roles: [{ node: 'n', role: 5 }] }, /'roles\[0\]\.role'/],
       [{ context: 'a', metaData: [] }, /'metaData'/],
-      [{ context: 'a', dcbContext: 'yes' }, /DCB/]
+      [{ context: 'a', dcbContext: 'yes' }, /'dcbContext' must be true or false/]
     ]
     for (const [payload, message] of wrong) {
       t.match(await post(payload), { status: 400, body: { status: 400, error: 'Bad Request', message } })

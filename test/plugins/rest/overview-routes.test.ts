@@ -56,7 +56,7 @@ t.test(
       expiryDate: null,
       edition: 'Enterprise Edition',
       licensee: null,
-      featureList: ['MULTI_CONTEXT']
+      featureList: ['APP_AUTHENTICATION', 'AUTOMATIC_TRACKING_PROCESSOR_SCALING_BALANCING', 'MULTI_CONTEXT']
     })
     const user = await ask(app, '/v1/public/user')
     t.match(user, { status: 200, text: '' })

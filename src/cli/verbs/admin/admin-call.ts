@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { lookupHost } from '../../../kernel/index.js'
+import { MISSING_NODE_HEADERS } from '../../../wire/index.js'
 import { type ServerEvent, serverEvents } from './server-events.js'
 import { type ClientTls, describeTlsError } from './tls-options.js'
 
@@ -11,8 +12,10 @@ export interface AdminCallOptions {
   readonly token: string | undefined
   /** Lists are printed as the server sends them. */
   readonly isJson: boolean
-  /** Time for the answer to a list. No list waits for other nodes, so a server that takes longer hangs. */
+  /** Time for the answer to a list. A list waits at most 2 s for other nodes, so a server that takes longer hangs. */
   readonly listMsMax?: number
+  /** Gets a line for each node whose part is missing in an answer. */
+  readonly warn?: (text: string) => void
 }
 
 interface Content {
@@ -20,13 +23,19 @@ interface Content {
   readonly body?: Buffer
 }
 
-const LIST_MS_MAX = 10_000
+const LIST_MS_MAX = 4000
 /** A server refuses a change earlier than this if it waits too long for other nodes. */
 const CHANGE_MS_MAX = 120_000
+/** A stream of events may have to wait for an election. */
+const STREAM_START_MS_MAX = 10_000
 const EVENT_STREAM = 'text/event-stream'
 /** A server writes a comment into a quiet stream every 15 s. */
 const SILENCE_MS_MAX = 60_000
 const NO_TOKEN = "Give a token with -t, or run the command in the node's directory, on its machine"
+const MISSING_PARTS = {
+  [MISSING_NODE_HEADERS.silent]: 'did not answer, so its part is missing',
+  [MISSING_NODE_HEADERS.older]: 'runs an older release, so its part may be incomplete'
+}
 
 /** The server has answered with an error. Also used for failures that must have an HTTP status as their exit code. */
 export class AnswerError extends Error {
@@ -42,6 +51,8 @@ export class AnswerError extends Error {
 
 /** Requests of one command to the REST interface. */
 export class AdminCall {
+  readonly #missingNodes = new Set<string>()
+
   constructor(private readonly options: AdminCallOptions) {}
 
   /** The user wants JSON (`-o json`). */
@@ -96,6 +107,15 @@ export class AdminCall {
     await this.#send('POST', path, { headers, body })
   }
 
+  #warnOfMissingNodes({ headers }: IncomingMessage): void {
+    for (const [header, meaning] of Object.entries(MISSING_PARTS)) {
+      for (const node of (headers[header.toLowerCase()] as string | undefined)?.split(',') ?? []) {
+        if (!this.#missingNodes.has(node)) this.options.warn?.(`${decodeURIComponent(node)} ${meaning}`)
+        this.#missingNodes.add(node)
+      }
+    }
+  }
+
   #get(path: string): Promise<string> {
     return this.#send('GET', path, { headers: { Accept: 'application/json' } })
   }
@@ -107,7 +127,8 @@ export class AdminCall {
   async #open(method: string, path: string, { headers = {}, body }: Content): Promise<IncomingMessage> {
     const url = new URL(this.options.server.replace(/\/+$/, '') + path)
     const { token, tls, listMsMax = LIST_MS_MAX } = this.options
-    const response = await request(url, body, method === 'GET' ? listMsMax : CHANGE_MS_MAX, {
+    const readMsMax = headers.Accept?.startsWith(EVENT_STREAM) ? STREAM_START_MS_MAX : listMsMax
+    const response = await request(url, body, method === 'GET' ? readMsMax : CHANGE_MS_MAX, {
       method,
       lookup: lookupHost,
       headers: {
@@ -117,6 +138,7 @@ export class AdminCall {
       },
       ...(url.protocol === 'https:' && tls)
     })
+    this.#warnOfMissingNodes(response)
     const { statusCode: status = 0, statusMessage: reason } = response
     if (status >= 200 && status < 300) return response
     const text = await textOf(response)

@@ -19,6 +19,8 @@ export interface AdminOption {
   /** For example `-c, --context <name>`, or `-n, --nodes <names...>` for a list. */
   readonly flags: string
   readonly description: string
+  /** The environment variable that gives the value if the option is absent. */
+  readonly variable?: string
   readonly isRequired?: boolean
 }
 

@@ -1,3 +1,4 @@
+import type { Verdict } from '../../../cluster/index.js'
 import { type AdminCall, AnswerError } from './admin-call.js'
 import type { AdminCommand } from './admin-command.js'
 import { byName, table } from './table.js'
@@ -8,15 +9,6 @@ interface Node {
   readonly grpcPort: number
   readonly httpPort: number
   readonly connected: boolean
-}
-
-interface Verdict {
-  readonly findings: readonly {
-    readonly title: string
-    readonly meaning: string
-    readonly remedy: string
-    readonly since: number
-  }[]
 }
 
 /** The table goes to standard output, where scripts read it, and what is wrong in the cluster to standard error. */
@@ -39,10 +31,13 @@ export const cluster: AdminCommand = {
         ]
       )
     )
-    for (const { title, meaning, remedy, since } of await findings(call))
-      warn(`${title} (since ${new Date(since).toISOString()}). ${meaning}. ${remedy}.`)
+    for (const finding of await findings(call)) warn(findingLine(finding))
     return text
   }
+}
+
+export function findingLine({ title, meaning, remedy, since }: Verdict['findings'][number]): string {
+  return `${title} (since ${new Date(since).toISOString()}). ${meaning}. ${remedy}.`
 }
 
 async function findings(call: AdminCall): Promise<Verdict['findings']> {

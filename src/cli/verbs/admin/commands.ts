@@ -2,6 +2,7 @@ import { addNodeToContext } from './add-node-to-context.js'
 import { addNodeToReplicationGroup } from './add-node-to-replication-group.js'
 import type { AdminCommand, AdminOption } from './admin-command.js'
 import { applications } from './applications.js'
+import { clients } from './clients.js'
 import { cluster } from './cluster.js'
 import { contexts } from './contexts.js'
 import { deleteApplication } from './delete-application.js'
@@ -13,12 +14,14 @@ import { deleteUser } from './delete-user.js'
 import { events } from './events.js'
 import { initCluster } from './init-cluster.js'
 import { metrics } from './metrics.js'
+import { processors } from './processors.js'
 import { registerApplication } from './register-application.js'
 import { registerContext } from './register-context.js'
 import { registerNode } from './register-node.js'
 import { registerReplicationGroup } from './register-replication-group.js'
 import { registerUser } from './register-user.js'
 import { replicationGroups } from './replication-groups.js'
+import { status } from './status.js'
 import { transferLeadership } from './transfer-leadership.js'
 import { unregisterNode } from './unregister-node.js'
 import { updateContext } from './update-context.js'
@@ -31,6 +34,7 @@ export const ADMIN_COMMANDS: readonly AdminCommand[] = [
   registerNode,
   unregisterNode,
   cluster,
+  status,
   updateLicense,
   registerContext,
   contexts,
@@ -48,6 +52,8 @@ export const ADMIN_COMMANDS: readonly AdminCommand[] = [
   registerApplication,
   applications,
   deleteApplication,
+  clients,
+  processors,
   registerUser,
   users,
   deleteUser,
@@ -58,12 +64,14 @@ export const ADMIN_COMMANDS: readonly AdminCommand[] = [
 export const COMMON_OPTIONS: readonly AdminOption[] = [
   {
     flags: '-S, --server <url>',
+    variable: 'MYELIN_SERVER',
     description: 'the server that gets the request; default: http://localhost:8024'
   },
   { flags: '-s, --https', description: 'use https://localhost:8024 if -S is not given' },
   { flags: '-i, --insecure-ssl', description: 'accept any certificate' },
   {
     flags: '--cacert <file>',
+    variable: 'MYELIN_CACERT',
     description: 'certificates (PEM) of the authorities to trust, instead of the public ones'
   },
   { flags: '--cert <file>', description: 'certificate (PEM) to show to a server that asks for one' },
@@ -71,6 +79,7 @@ export const COMMON_OPTIONS: readonly AdminOption[] = [
   { flags: '-o, --output <format>', description: 'json: print a list as the server sends it' },
   {
     flags: '-t, --access-token <token>',
+    variable: 'MYELIN_TOKEN',
     description:
       'access token; default: the first line of the file security/.token, if it exists and the server is on this machine'
   }

@@ -55,11 +55,14 @@ export function addCommand(
   verb.action(async () => {
     const given = new GivenOptions(byLongName(verb), verb.args)
     try {
-      const text = await command.run(given, await callFor(given), text =>
-        surroundings.printError(`${text}\n`)
-      )
-      if (typeof text === 'object') await surroundings.printPieces(text)
-      else if (text) surroundings.print(text)
+      const warn = (text: string) => surroundings.printError(`${text}\n`)
+      const result = await command.run(given, await callFor(given, warn), warn)
+      if (typeof result !== 'object') {
+        if (result) surroundings.print(result)
+      } else if ('exitCode' in result) {
+        surroundings.print(result.text)
+        finish(result.exitCode)
+      } else await surroundings.printPieces(result)
     } catch (error) {
       const { message } = error as Error
       const isAnswer = error instanceof AnswerError
@@ -79,13 +82,14 @@ function createVerb(program: Command, { name, group }: NamedCommand): Command {
   return verb
 }
 
-async function callFor(given: GivenOptions): Promise<AdminCall> {
+async function callFor(given: GivenOptions, warn: (text: string) => void): Promise<AdminCall> {
   const server = given.text('server') ?? `${given.has('https') ? 'https' : 'http'}://localhost:8024`
   if (!/^https?:\/\/[^/]/i.test(server) || !URL.canParse(server)) {
     throw new Error(`-S is "${server}": write http://host:port, with an IPv6 address in brackets`)
   }
   return new AdminCall({
     server,
+    warn,
     tls: tlsOptions(given),
     token: await accessToken(given.text('access-token'), new URL(server)),
     isJson: given.text('output') === 'json'
@@ -103,10 +107,10 @@ function optionsOf(command: NamedCommand): Option[] {
   return [...own, ...common]
 }
 
-function toOption({ flags, description, isRequired = false }: AdminOption): Option {
+function toOption({ flags, description, variable, isRequired = false }: AdminOption): Option {
   const option = new Option(flags.replace(/^-prop, /, ''), description).makeOptionMandatory(isRequired)
   option.flags = flags
-  return option
+  return variable === undefined ? option : option.env(variable)
 }
 
 /** The parser treats `--no-contexts` as `--contexts` with the value false. Here it is an option of its own. */

@@ -19,6 +19,14 @@ export function table(widths: readonly number[], rows: readonly (readonly unknow
   return rows.map(row => `${row.map((value, i) => cell(value, widths[i]!)).join(' ')}\n`).join('')
 }
 
+/** Like `table`, with columns as wide as their cells. */
+export function fittedTable(rows: readonly (readonly unknown[])[]): string {
+  const widths = rows[0]!.map(
+    (_, i) => 1 + rows.reduce((width, row) => Math.max(width, String(row[i]).length), 0)
+  )
+  return table(widths, rows).replace(/ +$/gm, '')
+}
+
 /** `node-1[PRIMARY],node-2[PRIMARY]`, followed by the reason why a change is still pending. */
 export function members(roles: readonly Member[], pending: Pending): string {
   const listed = roles.map(({ node, role }) => `${node}[${role}]`).join(',')

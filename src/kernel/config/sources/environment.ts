@@ -4,7 +4,15 @@ import { matchEntries, type RawEntry, type Source } from './source.js'
 import { flattenTree } from './tree.js'
 
 /** Variables that look like a property and have another meaning. */
-const OTHER_MEANING = new Set(['AXONIQ_LICENSE', 'SPRING_APPLICATION_JSON', 'JAVA_TOOL_OPTIONS', 'JAVA_OPTS'])
+const OTHER_MEANING = new Set([
+  'AXONIQ_LICENSE',
+  'SPRING_APPLICATION_JSON',
+  'JAVA_TOOL_OPTIONS',
+  'JAVA_OPTS',
+  'MYELIN_SERVER',
+  'MYELIN_TOKEN',
+  'MYELIN_CACERT'
+])
 
 export function readEnvironment(env: NodeJS.ProcessEnv, index: PropertyIndex): Source {
   const entries: RawEntry[] = []

@@ -1,0 +1,30 @@
+import type { AdminCommand } from './admin-command.js'
+import { byName, fittedTable } from './table.js'
+
+interface Client {
+  readonly name: string
+  readonly componentName: string
+  readonly context: string
+  readonly axonServerNode: string
+  readonly tags: Readonly<Record<string, string>>
+}
+
+export const clients: AdminCommand = {
+  name: 'clients',
+  group: 'Applications',
+  summary: 'list the clients that are connected to any node',
+  options: [{ flags: '-c, --context <name>', description: 'only those of this context' }],
+  example: 'clients',
+  run: async (given, call) => {
+    const listed = (await call.get<Client[]>('/v1/components/clients'))
+      .filter(({ context }) => context === (given.text('context') ?? context))
+      .sort(byName(({ componentName, name, context }) => [componentName, name, context].join('\n')))
+    if (call.isJson) return `${JSON.stringify(listed)}\n`
+    return fittedTable([['Application', 'Client', 'Context', 'Node', 'Tags'], ...listed.map(rowOf)])
+  }
+}
+
+function rowOf({ componentName, name, context, axonServerNode, tags }: Client): string[] {
+  const pairs = Object.entries(tags).map(tag => tag.join('='))
+  return [componentName, name, context, axonServerNode, pairs.join(',')]
+}

@@ -1,0 +1,92 @@
+import type { AdminCall } from './admin-call.js'
+import { fittedTable } from './table.js'
+
+/** An entry of `/v1/processors`. The optional members exist only for streaming processors. */
+export interface Processor {
+  readonly name: string
+  readonly context: string
+  readonly mode: string
+  readonly components: readonly string[]
+  readonly warnings: readonly { readonly message: string }[]
+  readonly tokenStoreIdentifier?: string
+  readonly canPause?: boolean
+  readonly canPlay?: boolean
+  readonly trackers?: readonly Segment[]
+}
+
+interface Segment {
+  readonly segmentId: number
+  readonly onePartOf: number
+  readonly clientId: string
+  readonly tokenPosition: number
+  readonly replaying: boolean
+  readonly errorState: string
+}
+
+type LaggingProcessor = ReturnType<typeof withLag>
+
+/** Adds `lag` to processors and segments: the events after their position, or null if that is not known. */
+export async function withLags(
+  processors: readonly Processor[],
+  call: AdminCall
+): Promise<LaggingProcessor[]> {
+  const contexts = [...new Set(processors.map(({ context }) => context))]
+  const lastTokens = await Promise.all(
+    contexts.map(async context => {
+      const status = await call.get<{ nrOfEvents: number; eventRate: object | null }>(
+        `/v1/public/status?${new URLSearchParams({ context })}`
+      )
+      return status.eventRate === null ? undefined : status.nrOfEvents
+    })
+  )
+  return processors.map(processor => withLag(processor, lastTokens[contexts.indexOf(processor.context)]))
+}
+
+export function processorTable(processors: readonly LaggingProcessor[]): string {
+  return fittedTable([
+    ['Processor', 'Context', 'Application', 'State', 'Segments', 'Lag', 'Warnings'],
+    ...processors.map(processor => [
+      processor.name,
+      processor.context,
+      processor.components.join(','),
+      stateOf(processor),
+      processor.trackers.length,
+      processor.lag ?? '-',
+      processor.warnings.map(({ message }) => message).join('; ')
+    ])
+  ])
+}
+
+export function segmentTable(processors: readonly LaggingProcessor[]): string {
+  return fittedTable([
+    ['Processor', 'Context', 'Segment', 'Share', 'Client', 'Position', 'Lag', 'State'],
+    ...processors.flatMap(({ name, context, trackers }) =>
+      trackers.map(segment => [
+        name,
+        context,
+        segment.segmentId,
+        `1/${segment.onePartOf}`,
+        segment.clientId,
+        segment.tokenPosition,
+        segment.lag ?? '-',
+        segment.errorState || (segment.replaying ? 'replaying' : 'running')
+      ])
+    )
+  ])
+}
+
+function withLag(processor: Processor, lastToken: number | undefined) {
+  const trackers = (processor.trackers ?? []).map(segment => ({
+    ...segment,
+    lag: lastToken === undefined ? null : Math.max(0, lastToken - segment.tokenPosition)
+  }))
+  const lags = trackers.flatMap(({ lag }) => lag ?? [])
+  return { ...processor, trackers, lag: lags.length === 0 ? null : Math.max(...lags) }
+}
+
+function stateOf({ mode, canPause, canPlay, trackers }: LaggingProcessor): string {
+  if (canPause === undefined) return mode.toLowerCase()
+  if (trackers.some(({ errorState }) => errorState !== '')) return 'error'
+  if (!canPause) return 'paused'
+  return canPlay ? 'partly paused' : 'running'
+}

@@ -1,0 +1,83 @@
+import type { AdminCall } from './admin-call.js'
+import type { AdminCommand, GivenOptions } from './admin-command.js'
+import { type Processor, processorTable, segmentTable, withLags } from './processor-list.js'
+import { byName } from './table.js'
+
+const LISTS: readonly string[] = ['list', 'segments']
+const CHANGES: readonly string[] = ['start', 'pause', 'split', 'merge', 'move']
+
+export const processors: AdminCommand = {
+  name: 'processors',
+  group: 'Applications',
+  summary: 'list the event processors with their lag, or start, pause, split, merge or move one',
+  description:
+    'The lag is the number of events after the position of the slowest claimed segment. "processors segments [NAME]" lists each segment. "processors start NAME", "pause NAME", "split NAME" (the largest segment), "merge NAME" (the smallest) and "move NAME" instruct the clients.',
+  operands: {
+    usage: '[action-and-name...]',
+    description: `${[...LISTS, ...CHANGES].join(', ')}, followed by the name of a processor; default: list`
+  },
+  options: [
+    { flags: '-c, --context <name>', description: 'only processors of this context' },
+    { flags: '--token-store <id>', description: 'only processors with this token store' },
+    { flags: '--segment <number>', description: 'the segment to move' },
+    { flags: '--to <client>', description: 'the client that gets the segment' }
+  ],
+  example: 'processors move orders --segment 1 --to 2@shop',
+  run: async (given, call) => {
+    const [action = 'list', name, ...rest] = given.operands
+    const isChange = CHANGES.includes(action)
+    if (rest.length > 0 || (isChange ? name === undefined : !LISTS.includes(action)))
+      throw new Error(
+        `write "processors ${LISTS.join('|')} [NAME]" or "processors ${CHANGES.join('|')} NAME"`
+      )
+    const found = (await call.get<Processor[]>('/v1/processors'))
+      .filter(
+        processor =>
+          fits(name, processor.name) &&
+          fits(given.text('context'), processor.context) &&
+          fits(given.text('token-store'), processor.tokenStoreIdentifier)
+      )
+      .sort(byName(processor => `${processor.context}\n${processor.name}`))
+    if (name !== undefined && found.length === 0)
+      throw new Error(`no connected client runs such a processor ${name}: "myelin processors" lists them`)
+    if (isChange) return change(theOnly(found), given, call)
+    const listed = await withLags(found, call)
+    if (call.isJson) return `${JSON.stringify(listed)}\n`
+    return action === 'segments' ? segmentTable(listed) : processorTable(listed)
+  }
+}
+
+function fits(wanted: string | undefined, value: string | undefined): boolean {
+  return wanted === undefined || wanted === value
+}
+
+function theOnly(found: readonly Processor[]): Processor {
+  if (found.length === 1) return found[0]!
+  const choices = found.map(
+    ({ context, tokenStoreIdentifier = '' }) =>
+      `-c ${context} --token-store ${JSON.stringify(tokenStoreIdentifier)}`
+  )
+  throw new Error(
+    `${found.length} processors have this name, so nothing was changed: add ${choices.join(' or ')}`
+  )
+}
+
+async function change(
+  { name, context, components, tokenStoreIdentifier = '' }: Processor,
+  given: GivenOptions,
+  call: AdminCall
+): Promise<string> {
+  const action = given.operands[0]!
+  const query = new URLSearchParams({ context, tokenStoreIdentifier })
+  const steps = [components[0] || '-', 'processors', name]
+  if (action !== 'start' && action !== 'pause') steps.push('segments')
+  if (action === 'move') {
+    steps.push(given.required('segment'))
+    query.set('target', given.required('to'))
+  }
+  const message = await call.change(
+    'PATCH',
+    `/v1/components/${steps.map(encodeURIComponent).join('/')}/${action}?${query}`
+  )
+  return `${call.isJson ? JSON.stringify({ success: true, message }) : message}\n`
+}

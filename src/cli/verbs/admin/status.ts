@@ -1,0 +1,46 @@
+import type { Verdict } from '../../../cluster/index.js'
+import type { AdminCall } from './admin-call.js'
+import type { AdminCommand } from './admin-command.js'
+import { findingLine } from './cluster.js'
+
+/** The states and exit codes of Nagios plugins, which most monitoring systems read. */
+const EXIT_CODES = { OK: 0, WARNING: 1, CRITICAL: 2, UNKNOWN: 3 }
+const STATES = { works: 'OK', degraded: 'WARNING', broken: 'CRITICAL' } as const
+
+interface Status extends Partial<Verdict> {
+  readonly status: keyof typeof EXIT_CODES
+  readonly summary: string
+}
+
+export const status: AdminCommand = {
+  name: 'status',
+  group: 'Cluster',
+  summary: 'say in one line whether applications can work, then list the findings',
+  description:
+    'The exit code is 0 for OK, 1 for WARNING (everything works, and the next failure hurts), 2 for CRITICAL, and 3 for UNKNOWN (the node does not answer, or refuses).',
+  options: [],
+  example: 'status',
+  failureCode: EXIT_CODES.UNKNOWN,
+  run: async (_given, call) => {
+    const found = await ask(call).catch(
+      ({ message }: Error): Status => ({ status: 'UNKNOWN', summary: message })
+    )
+    const { status, summary, findings = [] } = found
+    const lines = call.isJson
+      ? [JSON.stringify({ ...found, findings })]
+      : [`${status} - ${summary}`, ...findings.map(findingLine)]
+    return { text: `${lines.join('\n')}\n`, exitCode: EXIT_CODES[status] }
+  }
+}
+
+async function ask(call: AdminCall): Promise<Status> {
+  const [verdict, me] = await Promise.all([
+    call.get<Verdict>('/v1/public/verdict'),
+    call.get<{ name: string; contextNames: readonly string[] }>('/v1/public/me')
+  ])
+  const [first, ...others] = verdict.findings
+  if (first === undefined && me.contextNames.length === 0)
+    return { status: 'CRITICAL', summary: `${me.name} has no contexts: run init-cluster, or register-node` }
+  const summary = (first?.title ?? 'all is well') + (others.length > 0 ? `, and ${others.length} more` : '')
+  return { status: STATES[verdict.severity], summary, ...verdict }
+}

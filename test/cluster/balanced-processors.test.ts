@@ -1,0 +1,22 @@
+import t from 'tap'
+import { balanceProcessor, createContext } from '../../src/cluster/catalogue/context-changes.js'
+import { EMPTY_STATE } from '../../src/cluster/catalogue/records.js'
+
+t.test('a context keeps its newest thousand balanced processors', async t => {
+  let state = createContext(
+    { ...EMPTY_STATE, initialised: true },
+    { kind: 'createContext', name: 'a', replicationGroup: 'a', metaData: {} }
+  )
+  const set = (name: string, isBalanced = true) =>
+    balanceProcessor(state, {
+      kind: 'balanceProcessor',
+      context: 'a',
+      name,
+      tokenStoreIdentifier: '',
+      isBalanced
+    })
+  for (let count = 0; count <= 1000; count++) state = set(`p${count}`)
+  t.has(state.contexts[0]!.balanced, { length: 1000, 0: { name: 'p1' } })
+  t.has(set('p1', false).contexts[0]!.balanced, { length: 999, 0: { name: 'p2' } })
+  t.throws(() => set('p'.repeat(1001)), { code: 'AXONIQ-2311' })
+})

@@ -1,0 +1,100 @@
+import t from 'tap'
+import { processorInfo, processorSegment } from '../../messaging/processor-fixtures.js'
+import { GrpcClient } from '../../plugins/messaging/grpc-fixture.js'
+import { call } from '../../plugins/rest/http-client.js'
+import { run } from '../../support/client-checks.js'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { EventClient } from '../../support/event-client.js'
+import { shippedServer } from '../../support/shipped-server.js'
+
+t.test('an operator sees and steers the clients of all nodes from a shell', { timeout: 400_000 }, async t => {
+  const cluster = new ClusterProcesses({
+    'myelin.config.strict': 'true',
+    'axoniq.axonserver.cluster.auto-balancing': 'false'
+  })
+  t.teardown(() => cluster.remove())
+  const env = { MYELIN_SERVER: 'http://localhost:1', MYELIN_TOKEN: 'token', MYELIN_CACERT: 'nowhere.pem' }
+  const [a, b] = await Promise.all([cluster.start('a', { env }), cluster.start('b')])
+  const myelin = (line: string) =>
+    run([process.execPath, shippedServer(), ...line.split(' ')], {
+      env: { MYELIN_SERVER: a.url },
+      deadlineMs: 60_000
+    })
+  t.match(await myelin('status'), { code: 2, output: /^CRITICAL - a has no contexts/ })
+  await call(`${a.url}/v1/context/init`, 'POST')
+  await cluster.run(
+    'b',
+    'register-node',
+    '-h',
+    'localhost',
+    '-p',
+    `${(await cluster.ports('a')).internal}`,
+    '-c',
+    'default'
+  )
+  await cluster.settled('b')
+  t.match(await myelin('status'), { code: 0, output: /^OK - / })
+
+  const told: string[] = []
+  for (const [server, clientId, segments] of [
+    [a, 'idle', []],
+    [b, 'busy', [0, 1]]
+  ] as const) {
+    const client = new GrpcClient(server.grpcPort, 'default')
+    const stream = client.platformStream()
+    stream.call.on('data', () => {
+      const { request, instructionId } = stream.received.at(-1)!
+      if (!/Segment|Processor$/.test(request?.$case ?? '')) return
+      told.push(`${clientId} ${request?.$case}`)
+      stream.send({ $case: 'result', value: { instructionId, success: true, error: undefined } })
+    })
+    stream.send({
+      $case: 'register',
+      value: { clientId, componentName: 'web/shop', tags: {}, version: '4.6' }
+    })
+    const value = processorInfo({ segmentStatus: segments.map(id => processorSegment(id, 2)) })
+    const reports = setInterval(() => stream.send({ $case: 'eventProcessorInfo', value }), 200)
+    t.teardown(() => {
+      clearInterval(reports)
+      client.close()
+    })
+  }
+  const events = new EventClient(b.address)
+  t.teardown(() => events.close())
+  await events.append('order', 0, 20, 10)
+  await until('both clients have reported', async () =>
+    /idle.*busy/.test((await call(`${a.url}/v1/processors`)).text)
+  )
+  for (const { url } of [a, b])
+    t.match((await call(`${url}/v1/public/status`)).body, { eventRate: { count: 20 } })
+  t.match((await myelin('clients')).output, /web\/shop +busy +default +b\nweb\/shop +idle +default +a\n/)
+  t.match((await myelin('processors')).output, /\np +default +web\/shop +running +2 +12\n/)
+  t.match((await myelin('processors segments p')).output, /\np +default +1 +1\/2 +busy +7 +12 +running\n/)
+  t.match(await myelin('processors pause p -o json'), { code: 0, output: '"success":true' })
+  t.match(await myelin('processors move p --segment 1 --to idle'), { code: 0, output: /moved/ })
+  t.same(told.splice(0).sort(), [
+    'busy pauseEventProcessor',
+    'busy releaseSegment',
+    'idle pauseEventProcessor'
+  ])
+
+  const setting = await call(
+    `${b.url}/v1/processors/p/autoloadbalance?context=default&tokenStoreIdentifier=store&strategy=threadNumber`,
+    'PUT'
+  )
+  t.match(setting, { status: 200 }, 'a node outside _admin takes the strategy')
+  await until('the cluster moves a segment by itself', () => told.includes('busy releaseSegment'))
+  t.same((await call(`${a.url}/v1/components/web%2Fshop/processors/loadbalance/strategies`)).body, {
+    'p@store': 'threadNumber'
+  })
+
+  process.kill(b.pid, 'SIGSTOP')
+  const [listed, unknown] = await Promise.all([myelin('clients'), myelin(`status -S ${b.url}`)])
+  t.match(listed, { code: 0, output: /b did not answer/ })
+  t.match(listed.output, /idle/)
+  t.match(unknown, { code: 3, output: /^UNKNOWN - .* has not answered within 4 s/ })
+  await until('the verdict changes', async () =>
+    /broken/.test((await call(`${a.url}/v1/public/verdict`)).text)
+  )
+  t.match(await myelin('status'), { code: 2, output: /^CRITICAL - .*default.*\n.*since/ })
+})

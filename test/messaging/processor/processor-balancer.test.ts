@@ -1,0 +1,43 @@
+import t, { type Test } from 'tap'
+import { messagingWith } from '../fixtures.js'
+import {
+  connectProcessor,
+  processorIdentity,
+  processorInfo,
+  processorSegment
+} from '../processor-fixtures.js'
+
+/** One client has these of two segments, and another has none. Resolves with the rounds in which a segment is moved. */
+async function roundsWithMoves(
+  t: Test,
+  { claimed = [0, 1], running = true, isPlanned = true }
+): Promise<number[]> {
+  const { messaging, clock } = messagingWith()
+  t.teardown(() => messaging.stop())
+  messaging.processorBalancer.follow({
+    includes: () => true,
+    ofThisNode: () => (isPlanned ? [processorIdentity] : []),
+    set: async () => {}
+  })
+  const busy = connectProcessor(messaging, 'busy')
+  const idle = connectProcessor(messaging, 'idle')
+  const rounds: number[] = []
+  for (let round = 1; round <= 10; round++) {
+    busy.session.processorInfo(processorInfo({ segmentStatus: claimed.map(id => processorSegment(id, 2)) }))
+    idle.session.processorInfo(processorInfo({ running }))
+    clock.advance(5000)
+    await new Promise(setImmediate)
+    if (busy.told.splice(0).includes('releaseSegment 1')) rounds.push(round)
+  }
+  return rounds
+}
+
+t.test('an imbalance that stays is tried again with growing pauses', async t => {
+  t.same(await roundsWithMoves(t, {}), [2, 4, 8])
+})
+
+t.test('nothing is moved to a paused client, while claims overlap, or by another node', async t => {
+  t.same(await roundsWithMoves(t, { running: false }), [])
+  t.same(await roundsWithMoves(t, { claimed: [0, 0, 1] }), [])
+  t.same(await roundsWithMoves(t, { isPlanned: false }), [])
+})

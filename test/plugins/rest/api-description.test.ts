@@ -1,0 +1,107 @@
+import t from 'tap'
+import { mismatchOf } from '../../../plugins/rest/openapi/schema-check.js'
+import type { JsonSchema } from '../../../src/wire/index.js'
+import { ServerProcess } from '../../support/server-process.js'
+import { ask, contributed, serve } from './fixtures.js'
+import { call } from './http-client.js'
+
+interface Content {
+  readonly content?: Record<string, { schema?: JsonSchema; example?: unknown }>
+}
+
+interface Described {
+  readonly tags: string[]
+  readonly requestBody?: Content
+  readonly responses: Record<string, Content>
+  readonly 'x-undescribed'?: true
+}
+
+t.test('every route has a description, whose examples fit its schemas', async t => {
+  const server = await ServerProcess.start({
+    properties: {
+      'axoniq.axonserver.accesscontrol.enabled': 'true',
+      'axoniq.axonserver.devmode.enabled': 'true',
+      'management.endpoint.health.probes.enabled': 'true',
+      'server.servlet.context-path': '/store'
+    }
+  })
+  t.teardown(async () => {
+    await server.stop()
+    server.remove()
+  })
+  const { paths } = (await call(`${server.url}/store/v3/api-docs`)).body as {
+    paths: Record<string, Record<string, Described>>
+  }
+  t.hasProps(paths, ['/', '/login', '/actuator/health', '/internal/raft/members/{group}'])
+  const faults = Object.entries(paths).flatMap(([path, methods]) =>
+    Object.entries(methods).flatMap(([method, described]) =>
+      [...faultsOf(path, described)].map(fault => `${method} ${path} ${fault}`)
+    )
+  )
+  t.same(faults, [])
+  const page = await call(`${server.url}/store/swagger-ui/index.html`, 'GET', {
+    headers: { Accept: 'text/html' },
+    redirect: 'manual'
+  })
+  t.equal(page.headers.get('location'), '../login')
+  t.match(await call(`${server.url}/store/swagger-ui/swagger-ui-bundle.js.LICENSE.txt`), {
+    status: 200,
+    text: /MIT/
+  })
+  t.match(await call(`${server.url}/store/swagger-ui/..%2Flibraries.json`), { status: 404 })
+})
+
+t.test('the description of a route of a plugin checks its input', async t => {
+  let calls = 0
+  const moon = {
+    type: 'object',
+    required: ['name'],
+    properties: { name: { type: 'string' }, phase: { enum: ['new', 'full'] } }
+  }
+  const description = {
+    summary: 'Add moons',
+    parameters: [
+      { name: 'limit', in: 'query', description: 'How many', schema: { type: 'integer', minimum: 1 } }
+    ],
+    body: { description: 'The moons', schema: { type: 'array', items: moon } },
+    answers: {}
+  } as const
+  const app = await serve(t, [
+    contributed({
+      routes: [
+        { method: 'POST', path: '/moons', operation: 'OPEN', description, handle: () => ({ json: ++calls }) }
+      ]
+    })
+  ])
+  const post = (query: string, payload: string) =>
+    ask(app, {
+      method: 'POST',
+      url: `/moons?${query}`,
+      payload,
+      headers: { 'content-type': 'application/json' }
+    })
+  for (const [query, payload, message] of [
+    ['limit=0', '', "The parameter 'limit' must be a whole number from 1"],
+    ['limit=1&limit=0x1', '', "The parameter 'limit' must be a whole number from 1"],
+    ['', '{}', 'The body must be a list'],
+    ['', '[{}]', "In the body, '[0].name' is missing: it must be a text"],
+    ['', '[{"name":"Io","phase":2}]', "In the body, '[0].phase' must be one of new, full"]
+  ] as const)
+    t.has(await post(query, payload), { status: 400, body: { message } })
+  t.equal(calls, 0)
+  t.equal((await post('limit=', '')).status, 200)
+  t.equal((await post('limit=2', '[{"name":"Io","phase":null,"unknown":1}]')).status, 200)
+})
+
+function* faultsOf(path: string, described: Described): Iterable<string> {
+  if (described['x-undescribed']) yield 'has no description'
+  if (path.startsWith('/internal/') !== described.tags.includes('Internal')) yield 'is in the wrong group'
+  for (const { content = {} } of [described.requestBody ?? {}, ...Object.values(described.responses)]) {
+    for (const [type, { schema = {}, example }] of Object.entries(content)) {
+      if (!type.endsWith('json')) continue
+      if (example === undefined) yield 'lacks an example'
+      else if (mismatchOf(schema, example))
+        yield `has an example that does not fit: ${JSON.stringify(example)}`
+    }
+  }
+}
