@@ -231,3 +231,17 @@ t.test('streams of large events send in turn, and leave the event loop free in b
     t.equal(order, expected)
   }
 })
+
+t.test('streams share one copy of a large event, which is dropped when none of them waits', async t => {
+  const rounds = new RoundQueue()
+  const large = event('x'.repeat(300_000))
+  const send = (token: number) =>
+    new Promise<Buffer>(resolve => rounds.add(() => resolve(rounds.messageOf(token, large))))
+  const messages = await Promise.all([7, 7, 8].map(send))
+  t.same(
+    messages.map(message => decodeMessage(EventWithToken, message).token),
+    [7, 7, 8]
+  )
+  t.ok(messages[0] === messages[1])
+  t.ok((await send(8)) !== messages[2])
+})

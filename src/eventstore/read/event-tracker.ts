@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 import type { EventCursor, EventRun } from '../../storage/index.js'
-import { eventWithToken, ServerError, scanEventPayloadType } from '../../wire/index.js'
+import { ServerError, scanEventPayloadType } from '../../wire/index.js'
 import type { TailNotifier } from './tail-notifier.js'
 
 export interface TrackerSink {
@@ -191,7 +191,7 @@ export class EventTracker {
       if (this.#blacklist.size > 0 && this.#skip(event)) continue
       this.#permits--
       this.source.tail.rounds.sent(event.length)
-      if (!this.sink.send(eventWithToken(run.firstToken + i, event))) this.#blocked = true
+      if (!this.sink.send(this.source.tail.rounds.messageOf(run.firstToken + i, event))) this.#blocked = true
       if (this.#closed) return
     }
     if (this.#permits <= 0) this.#awaitPermits()

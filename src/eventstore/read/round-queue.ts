@@ -1,4 +1,7 @@
+import { eventWithToken } from '../../wire/index.js'
+
 const BYTES_PER_TURN = 2 * 1024 * 1024
+const SHARED_BYTES_MIN = 256 * 1024
 
 /**
  * Runs the rounds of event streams in order, but only a few megabytes of them in one turn of the event loop. Many streams of large
@@ -7,6 +10,8 @@ const BYTES_PER_TURN = 2 * 1024 * 1024
 export class RoundQueue {
   #rounds: (() => void)[] = []
   #sentBytes = 0
+  /** The last large message. It is kept only while rounds wait. */
+  #shared: { readonly token: number; readonly message: Buffer } | undefined
 
   /** `round` runs at the end of this turn of the event loop, or in a later one. It must not throw. */
   add(round: () => void): void {
@@ -18,6 +23,13 @@ export class RoundQueue {
     this.#sentBytes += bytes
   }
 
+  /** The encoded EventWithToken. Streams that send the same large event one after the other share one copy, so it must not be changed. */
+  messageOf(token: number, event: Buffer): Buffer {
+    if (event.length < SHARED_BYTES_MIN) return eventWithToken(token, event)
+    if (this.#shared?.token !== token) this.#shared = { token, message: eventWithToken(token, event) }
+    return this.#shared.message
+  }
+
   #run(): void {
     const due = this.#rounds.length
     let done = 0
@@ -25,5 +37,6 @@ export class RoundQueue {
     while (done < due && this.#sentBytes < BYTES_PER_TURN) this.#rounds[done++]!()
     this.#rounds = this.#rounds.slice(done)
     if (this.#rounds.length > 0) setImmediate(() => this.#run())
+    else this.#shared = undefined
   }
 }
