@@ -4,6 +4,7 @@ import type { FastifyInstance } from 'fastify'
 import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
 import { affordableConnections, ConnectionLimit } from '../../src/wire/index.js'
 import { createHttpServer, type HttpServerOptions, type Routes } from './http-server.js'
+import { LimitMeters } from './meters/limit-meters.js'
 
 export interface HttpListenerOptions extends HttpServerOptions {
   /** Addresses to listen on: the first one that exists on this machine is used. */
@@ -21,6 +22,7 @@ const LOOPBACK = ['127.0.0.1', '::1']
 export class HttpListener implements MetricsSource {
   #app: FastifyInstance | undefined
   #limit: ConnectionLimit | undefined
+  readonly #limitMeters = new LimitMeters()
 
   constructor(private readonly options: HttpListenerOptions) {}
 
@@ -39,6 +41,7 @@ export class HttpListener implements MetricsSource {
       this.#limit?.dropped ?? 0,
       tags
     )
+    if (this.options.guard !== undefined) yield* this.#limitMeters.measurements(tags)
   }
 
   async listen(routes: readonly Routes[]): Promise<void> {
@@ -52,7 +55,7 @@ export class HttpListener implements MetricsSource {
 
   /** False: this machine does not have the address, and the next one is to be tried. */
   async #listenOn(host: string, routes: readonly Routes[], isLast: boolean): Promise<boolean> {
-    const app = createHttpServer(this.options, routes)
+    const app = createHttpServer({ ...this.options, limitMeters: this.#limitMeters }, routes)
     // No connection is trusted: an HTTP client whose connection was replaced opens another one.
     this.#limit = new ConnectionLimit(
       app.server,

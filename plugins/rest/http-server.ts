@@ -1,9 +1,10 @@
 import Fastify, { type FastifyError, type FastifyInstance, type FastifyRequest } from 'fastify'
-import type { Logger } from '../../src/kernel/index.js'
+import { type Logger, systemClock } from '../../src/kernel/index.js'
 import type { PortTls } from '../../src/wire/index.js'
 import { refuseForeignPage } from './access/foreign-page.js'
 import { auditRequests } from './audit.js'
 import { ErrorReplies } from './error-replies.js'
+import type { LimitMeters } from './meters/limit-meters.js'
 import type { RequestMeters } from './meters/request-meters.js'
 import { limitRequests } from './request-limits.js'
 import { RouteTable } from './route-table.js'
@@ -19,6 +20,7 @@ export interface HttpServerOptions {
   readonly trustProxy: boolean
   /** Measures every request that was answered. */
   readonly requests?: RequestMeters
+  readonly limitMeters?: LimitMeters
   /** Gets a line for every request for a change. */
   readonly audit?: Logger
   readonly log: Logger
@@ -63,7 +65,7 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ro
   options.requests?.watch(app)
   if (options.audit !== undefined) auditRequests(app, options.audit, options.guard !== undefined)
   const { guard = trustEverybody } = options
-  if (options.guard !== undefined) limitRequests(app)
+  if (options.guard !== undefined) limitRequests(app, systemClock, options.limitMeters)
   guard(app)
   app.setErrorHandler((error, request, reply) => replies.send(error as FastifyError, request, reply))
   app.setNotFoundHandler((request, reply) => {

@@ -75,7 +75,7 @@ export default definePlugin({
     const requests = new RequestMeters(services.get(Clock))
     const open: HttpListener[] = []
     listeners.set(services, open)
-    const sources = () => [requests, ...open].flatMap(source => [...source.measurements()])
+    const sources = () => [requests, sessions, ...open].flatMap(source => [...source.measurements()])
     const actuator = actuatorRoutes(actuatorOptions(services, settings, options, { measurements: sources }))
     const gate = closedGate(services, settings)
     const sessions = new Sessions(services.get(Clock), options.sessionTimeoutMs)

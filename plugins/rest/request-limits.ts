@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { type Clock, systemClock } from '../../src/kernel/index.js'
 import { SharedBytes } from '../../src/wire/grpc/index.js'
+import { LimitMeters } from './meters/limit-meters.js'
 
 /** Enough for the form of the login page. */
 const STRANGER_BODY_BYTES_MAX = 16 * 1024
@@ -12,16 +13,16 @@ const BODIES_BYTES_MAX = 64 * 1024 * 1024
 const PIPELINED_MAX = 64
 /** Answers that need no right, and slow nobody down. */
 const PROMPT_PER_SECOND = 200
-const DELAY_MS = 20
+const DELAY_MS = 100
 const LINGER_MS = 10_000
 
 /** With access control: bounds what requests may cost, whatever their route. Add it before the guard. */
-export function limitRequests(app: FastifyInstance, clock = systemClock): void {
+export function limitRequests(app: FastifyInstance, clock = systemClock, meters = new LimitMeters()): void {
   const bodies = new SharedBytes(BODIES_BYTES_MAX)
-  limitPipelining(app)
-  slowFloods(app, clock)
+  limitPipelining(app, meters)
+  slowFloods(app, clock, meters)
   app.addHook('preParsing', (request, _reply, payload, done) => {
-    countBody(request, bodies)
+    countBody(request, bodies, meters)
     done(null, payload)
   })
   // Node would read the rest of a body that nobody wants, however many pieces it has.
@@ -35,13 +36,15 @@ export function limitRequests(app: FastifyInstance, clock = systemClock): void {
  * While there are very many refusals and answers of open routes, the next request of a connection that got one waits. So a caller in a
  * loop leaves time for others.
  */
-function slowFloods(app: FastifyInstance, clock: Clock): void {
+function slowFloods(app: FastifyInstance, clock: Clock, { limited }: LimitMeters): void {
   const slowed = new WeakSet<Socket>()
   let second = 0
   let answers = 0
   app.addHook('onRequest', ({ socket }, _reply, done) => {
-    if (slowed.delete(socket)) clock.after(DELAY_MS, () => socket.destroyed || done())
-    else done()
+    if (slowed.delete(socket)) {
+      limited.flood++
+      clock.after(DELAY_MS, () => socket.destroyed || done())
+    } else done()
   })
   app.addHook('onResponse', ({ routeOptions, socket }, { statusCode }, done) => {
     const now = Math.floor(clock.monotonicMs() / 1000)
@@ -53,17 +56,19 @@ function slowFloods(app: FastifyInstance, clock: Clock): void {
   })
 }
 
-function limitPipelining({ server }: FastifyInstance): void {
+function limitPipelining({ server }: FastifyInstance, { limited }: LimitMeters): void {
   const unanswered = new WeakMap<Socket, number>()
   server.prependListener('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
     const count = (unanswered.get(socket) ?? 0) + 1
     unanswered.set(socket, count)
     response.once('close', () => unanswered.set(socket, unanswered.get(socket)! - 1))
-    if (count > PIPELINED_MAX) socket.destroy()
+    if (count <= PIPELINED_MAX) return
+    limited.pipelining++
+    socket.destroy()
   })
 }
 
-function countBody({ raw, rights }: FastifyRequest, bodies: SharedBytes): void {
+function countBody({ raw, rights }: FastifyRequest, bodies: SharedBytes, meters: LimitMeters): void {
   const hasBody = 'transfer-encoding' in raw.headers || Number(raw.headers['content-length']) > 0
   if (!hasBody || raw.socket.destroyed) return
   const caller = rights?.identity.id
@@ -71,10 +76,12 @@ function countBody({ raw, rights }: FastifyRequest, bodies: SharedBytes): void {
   const count = ({ length }: Buffer | string) => {
     if (caller === undefined ? bytes + length <= STRANGER_BODY_BYTES_MAX : bodies.take(caller, length)) {
       bytes += length
+      meters.bodyBytes = bodies.usedBytes
       return
     }
     raw.removeAllListeners('data').removeAllListeners('end')
     release()
+    meters.limited[caller === undefined ? 'strangerBody' : 'bodies']++
     if (caller === undefined)
       refuse(
         raw.socket,
@@ -86,6 +93,7 @@ function countBody({ raw, rights }: FastifyRequest, bodies: SharedBytes): void {
   const release = () => {
     raw.socket.off('close', release)
     if (caller !== undefined) bodies.give(caller, bytes)
+    meters.bodyBytes = bodies.usedBytes
     bytes = 0
   }
   raw.on('data', count).once('end', release)

@@ -37,6 +37,16 @@ t.test('a node says that it does not apply its template, and a script can initia
   })
 })
 
+t.test('a script can name the first context', async t => {
+  const nodes = new ClusterProcesses()
+  t.teardown(() => nodes.remove())
+  const { url } = await nodes.start('a', { directory: t.testdir() })
+  t.equal((await call(`${url}/v2/cluster/init?initialContext=orders`, 'POST')).status, 202)
+  const { text } = await call(`${url}/v1/public/context`)
+  t.match(text, /"context":"orders"/)
+  t.notMatch(text, /"context":"default"/)
+})
+
 for (const { hostname, written, skip } of [
   { hostname: 'localhost', written: 'LocalHost.', skip: false },
   { hostname: '[0:0::1]', written: '[::1]', skip: !hasIpv6 && 'this machine has no IPv6' }

@@ -146,6 +146,8 @@ t.test('a stranger can send neither a large body nor many requests ahead of thei
   hasty.write('GET /actuator/prometheus HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(100))
   await new Promise(resolve => hasty.once('close', resolve))
   t.equal(hasty.bytesRead, 0)
+  await reaches(t, 'myelin.http.limited?tag=limit:strangerBody', count => count === 2)
+  await reaches(t, 'myelin.http.limited?tag=limit:pipelining', count => count > 0)
 })
 
 t.test('refusals of a known application are logged a few times, and briefly', async t => {
@@ -197,6 +199,8 @@ t.test('the last administrator stays, and stays logged in', async t => {
     401,
     'logins end only sessions of the same user'
   )
+  await reaches(t, 'myelin.http.sessions', count => count === 101)
+  await reaches(t, 'myelin.http.sessions.replaced', count => count === 1)
 })
 
 t.test('other users of the machine can read nothing that the node has written', async t => {

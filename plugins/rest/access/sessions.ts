@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import type { Clock } from '../../../src/kernel/index.js'
+import { type Clock, counter, gauge, type Measurement } from '../../../src/kernel/index.js'
 import type { Identity } from '../../../src/wire/index.js'
 
 interface Session {
@@ -19,6 +19,7 @@ export class Sessions {
   readonly #sessions = new Map<string, Session>()
   /** The ids of the sessions of each user, sorted by last use, the oldest first. */
   readonly #ofUser = new Map<string, Set<string>>()
+  #replaced = 0
 
   constructor(
     private readonly clock: Pick<Clock, 'monotonicMs'>,
@@ -28,6 +29,16 @@ export class Sessions {
 
   get size(): number {
     return this.#sessions.size
+  }
+
+  *measurements(): Iterable<Measurement> {
+    this.#removeExpired()
+    yield gauge('myelin.http.sessions', 'Browser sessions', this.size)
+    yield counter(
+      'myelin.http.sessions.replaced',
+      'Sessions ended because their user had too many',
+      this.#replaced
+    )
   }
 
   identityOf(request: FastifyRequest): Identity | undefined {
@@ -63,7 +74,9 @@ export class Sessions {
     this.#sessions.set(id, session)
     this.#ofUser.set(session.identity.id, ids.add(id))
     const [oldest] = ids
-    if (ids.size > SESSIONS_PER_USER_MAX) this.#remove(oldest!)
+    if (ids.size <= SESSIONS_PER_USER_MAX) return
+    this.#replaced++
+    this.#remove(oldest!)
   }
 
   #remove(id: string): void {
