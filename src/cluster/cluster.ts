@@ -177,7 +177,7 @@ export class Cluster {
     const removed = await this.admin.open(checkpoint, logs.get(ADMIN_GROUP), isLost)
     if (isSurvivor) {
       // Before the contexts open, which may take minutes: a change or a crash until then would connect this node to the old cluster again.
-      await nameAnew(this.admin, { cluster: newName, node }, log)
+      await nameAnew(this.admin, { cluster: newName, node, checkpointer }, log)
       await checkpointer.run()
     }
     const { catalogue, standing, damage } = this.admin

@@ -4,7 +4,7 @@ import { type Logger, reasonOf } from '../kernel/index.js'
 import { StorageDamagedError } from '../storage/index.js'
 import type { AdminGroup } from './admin-group.js'
 import { ADMIN_GROUP } from './catalogue/names.js'
-import { type CatalogueState, FOUNDER } from './catalogue/records.js'
+import { type CatalogueState, FOUNDER, storesEvents } from './catalogue/records.js'
 import { isOfLostJournal, ownIdAt } from './last-checkpoint.js'
 import { asOnlyMember, isOwnMember } from './membership.js'
 
@@ -62,12 +62,15 @@ export async function continueAlone(lostCluster: string, options: LastResortOpti
 
 export async function nameAnew(
   admin: AdminGroup,
-  { cluster, node }: { cluster: string; node: string },
+  { cluster, node, checkpointer }: { cluster: string } & Pick<LastResortOptions, 'node' | 'checkpointer'>,
   log: Logger
 ): Promise<void> {
   const { ownId } = admin
   const before = admin.catalogue.contexts.map(({ name }) => name)
-  if (ownId !== undefined) await admin.propose({ kind: 'continueAlone', cluster, member: ownId, node })
+  const unwanted = unwantedCopies(admin, checkpointer)
+  const copies = unwanted.length > 0 && { copies: Object.fromEntries(unwanted) }
+  if (ownId !== undefined)
+    await admin.propose({ kind: 'continueAlone', cluster, member: ownId, node, ...copies })
   log.warn(
     { cluster },
     'this node goes on by itself: what only other nodes had is lost, and none of them can come back with its data'
@@ -78,6 +81,19 @@ export async function nameAnew(
       { contexts },
       'only other nodes have the events of these contexts: keep their directories (docs/operations.md)'
     )
+}
+
+/** Contexts that this node was to give up, and still stores. They must stay, because these may be the last copies now. */
+function unwantedCopies(
+  { catalogue }: AdminGroup,
+  checkpointer: EventStore['checkpointer']
+): [group: number, member: number][] {
+  return catalogue.contexts.flatMap(record => {
+    const id = ownIdAt(checkpointer.newest(record.group)?.position)
+    if (id === undefined || checkpointer.isBeingRemoved(record.group)) return []
+    const isWanted = catalogue.membersOf(record).some(member => member.id === id && storesEvents(member.role))
+    return isWanted ? [] : [[record.group, id]]
+  })
 }
 
 /** The checkpoint gets this node as its only member. The start then takes later events from the files, as on a single node. */

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { nodesOf, until } from './memory/memory-nodes.js'
+import { checkpointed, nodesOf, until } from './memory/memory-nodes.js'
 
 t.test('a leader that cannot leave its group yet takes events until it has left', async t => {
   const nodes = nodesOf(t)
@@ -20,3 +20,34 @@ t.test('a leader that cannot leave its group yet takes events until it has left'
   t.equal(await nodes.append(), token + 1)
   t.same(nodes.fatals, [])
 })
+
+for (const place of ['group', 'cluster']) {
+  t.test(`a node that was to leave its ${place} keeps its events when it continues alone`, async t => {
+    const nodes = nodesOf(t)
+    const [a, , c] = await nodes.form('a', 'b', 'c')
+    await a!.administration.transferLeadership('default', 'c')
+    nodes.crash('b')
+    await (place === 'group'
+      ? a!.administration.removeMember('default', 'c')
+      : a!.administration.removeNode('c'))
+    await until(
+      'c knows that it is to leave',
+      () => c!.cluster.places.refusal('default', 'messages') !== undefined
+    )
+    const token = await nodes.append()
+    await checkpointed(c!, ...c!.consensus.groups())
+    const lost = a!.administration.cluster
+    nodes.crash('a')
+    const alone = await nodes.start('c', nodes.crash('c'), lost)
+    if (!t.ok(alone.eventStore.has('default'), 'the context is still there')) return
+    t.equal(await nodes.append(), token + 1)
+    await nodes.settled()
+    const again = await nodes.restart('c')
+    t.equal(await nodes.append(), token + 2)
+    t.same(
+      again.administration.nodes().map(({ name }) => name),
+      ['c']
+    )
+    t.same(nodes.fatals, [])
+  })
+}

@@ -60,6 +60,8 @@ export type CatalogueChange =
       readonly cluster: string
       readonly member: number
       readonly node?: string
+      /** The survivor's member ids in contexts that it was to give up and still stores, by their `group`. */
+      readonly copies?: Readonly<Record<number, number>>
     }
   /** A leader reports that these revisions of the members are in force. Context id 0 is `_admin`. */
   | {

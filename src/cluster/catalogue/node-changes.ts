@@ -106,7 +106,7 @@ export function unregisterNode(
 /** Removes all other nodes, and the contexts whose events the survivor lacks. A removed node that comes back is in another cluster. */
 export function continueAlone(
   state: CatalogueState,
-  { cluster, member, node: ownName }: Change<'continueAlone'>
+  { cluster, member, node: ownName, copies = {} }: Change<'continueAlone'>
 ): CatalogueState {
   // A survivor that has just got a new id may not have the entry yet that gave it.
   const survivor =
@@ -117,16 +117,24 @@ export function continueAlone(
       `The cluster has no node ${ownName}: start this node under its former name`
     )
   const { name } = survivor
-  const nodes = [{ ...survivor, member }]
+  const { leaving: _, ...staying } = survivor
+  const nodes = [{ ...staying, member }]
   const nextMember = Math.max(state.nextMember, member + 1)
+  const ownIn = ({ members }: GroupRecord) =>
+    members.find(({ node, role }) => node === name && storesEvents(role))
   const groups = state.groups.flatMap(group => {
-    const own = group.members.find(({ node, role }) => node === name && storesEvents(role))
-    if (own === undefined && group.name !== ADMIN_CONTEXT) return []
-    const id = Math.max(own?.id ?? 0, member)
+    const own = ownIn(group)
+    const copyIds = state.contexts
+      .filter(context => context.replicationGroup === group.name)
+      .flatMap(context => copies[context.group] ?? [])
+    if (own === undefined && copyIds.length === 0 && group.name !== ADMIN_CONTEXT) return []
+    const id = Math.max(own?.id ?? 0, member, ...copyIds)
     const members = [{ priority: 0, node: name, ...own, id, role: 'PRIMARY' as const }]
     return [{ ...group, members, revision: group.revision + 1 }]
   })
-  const stays = ({ replicationGroup }: ContextRecord) => groups.some(group => group.name === replicationGroup)
+  const stays = ({ group, replicationGroup }: ContextRecord) =>
+    group in copies ||
+    state.groups.some(found => found.name === replicationGroup && ownIn(found) !== undefined)
   const contexts = state.contexts.filter(stays).map(context => ({ ...context, settled: 0 }))
   const gone = state.contexts.filter(context => !stays(context))
   const access =
