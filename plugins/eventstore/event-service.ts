@@ -94,7 +94,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       kind: 'bidiStream',
       place: 'store',
       placeOf: first => (scanReadFromLeader(first) ? 'leader' : 'store'),
-      open: call => new ListEventsCall(call, store(call), options.readLimits.blacklists)
+      open: call => new ListEventsCall(call, store(call), options.readLimits)
     },
     storedMethod('ReadHighestSequenceNr', 'READ_HIGHEST_SEQNR', async (request, call) => {
       const { aggregateId } = decodeMessage(ReadHighestSequenceNrRequest, request)

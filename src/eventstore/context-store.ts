@@ -182,6 +182,7 @@ export class ContextStore {
     const toCaller: TrackerSink = {
       clientId: sink.clientId,
       send: message => sink.send(message),
+      hasRoomFor: bytes => sink.hasRoomFor?.(bytes) ?? true,
       end: error => sink.end(error === undefined ? undefined : this.#readFailed(error))
     }
     const tracker = new EventTracker(source, toCaller, this.options.tracker, start, () =>

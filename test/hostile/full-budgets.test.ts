@@ -46,9 +46,10 @@ t.test('unfinished HTTP bodies take at most 64 MiB, keep no other caller out, an
 
 t.test('excluded payload types take at most 64 MiB, keep no other caller out, and are released', async t => {
   const { node } = await serveEvents(t)
-  const { blacklists } = new ReadLimits()
+  const limits = new ReadLimits()
+  const { blacklists } = limits
   const exclude = (peer: string, typeBytes: number) => {
-    const call = new ListEventsCall({ peer, end: () => {} } as StreamCall, node.store, blacklists)
+    const call = new ListEventsCall({ peer, end: () => {} } as StreamCall, node.store, limits)
     call.onMessage(wrapMessage(6, wrapMessage(1, Buffer.alloc(typeBytes, 'x'))))
     return call
   }

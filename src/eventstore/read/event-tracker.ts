@@ -8,6 +8,8 @@ export interface TrackerSink {
   readonly clientId?: string | undefined
   /** Sends one encoded EventWithToken. Returns false when the tracker must wait for `resume`. */
   send(message: Buffer): boolean
+  /** False: an event of this size must wait for `resume`. */
+  hasRoomFor?(bytes: number): boolean
   /** Ends the stream with an error, or with OK when it is undefined. */
   end(error?: unknown): void
 }
@@ -189,6 +191,11 @@ export class EventTracker {
       const event = run.events[i]!
       this.#nextToken = run.firstToken + i + 1
       if (this.#blacklist.size > 0 && this.#skip(event)) continue
+      if (this.sink.hasRoomFor?.(event.length) === false) {
+        this.#waitAt(run.firstToken + i)
+        return
+      }
+      this.#skipped = 0
       this.#permits--
       this.source.tail.rounds.sent(event.length)
       if (!this.sink.send(this.source.tail.rounds.messageOf(run.firstToken + i, event))) this.#blocked = true
@@ -198,16 +205,22 @@ export class EventTracker {
     else this.#schedule()
   }
 
+  /** The event is read again later, so that a waiting stream holds no memory. */
+  #waitAt(token: number): void {
+    this.#blocked = true
+    this.#nextToken = token
+    this.#cursor?.close()
+    this.#cursor = undefined
+  }
+
   /** After `blacklistedSendAfter` skipped events the next one is sent anyway, so that the client's token stays up to date. */
   #skip(event: Buffer): boolean {
     const { type, revision } = scanEventPayloadType(event)
     if (
       !this.#blacklist.has(payloadKey(type, revision)) ||
       this.#skipped >= this.options.blacklistedSendAfter
-    ) {
-      this.#skipped = 0
+    )
       return false
-    }
     this.#skipped++
     return true
   }

@@ -1,6 +1,12 @@
 import { status } from '@grpc/grpc-js'
 import t from 'tap'
+import { ListEventsCall } from '../../../plugins/eventstore/list-events.js'
+import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
+import { EventWithToken, GetEventsRequest } from '../../../src/wire/generated/event.js'
+import type { StreamCall } from '../../../src/wire/grpc/index.js'
+import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
+import { testEvent } from '../../support/event-client.js'
 import { activeCalls, eventually } from '../grpc/fixture.js'
 import { EVENT_STORE, failureOf, MESSAGE_BYTES_MAX, serveEvents } from './service-fixture.js'
 
@@ -131,3 +137,36 @@ t.test('the largest accepted event can be read by a client with the same message
   t.equal((await client.aggregate({ allowSnapshots: true })).length, 1)
   tracked.call.cancel()
 })
+
+t.test(
+  'ListEvents: streams of one connection get a large event in turns, and each misses nothing',
+  async t => {
+    const { client, node } = await serveEvents(t)
+    await client.append([10, 600_000, 10].map((bytes, i) => testEvent('a', i, bytes)))
+    const limits = new ReadLimits()
+    const request = { ...decodeMessage(GetEventsRequest, Buffer.alloc(0)), numberOfPermits: 3 }
+    const open = (peer: string) => {
+      const tokens: number[] = []
+      const write = (message: Buffer) => {
+        tokens.push(decodeMessage(EventWithToken, message).token)
+        return message.length < 1000
+      }
+      const call = new ListEventsCall({ peer, write } as StreamCall, node.store, limits)
+      call.onMessage(encodeMessage(GetEventsRequest, request))
+      return { call, tokens }
+    }
+    const streams = Array.from({ length: 40 }, () => open('crowded'))
+    const other = open('other')
+    await eventually(() => limits.streamedEvents.waiting === 24, 'all but 16 streams wait')
+    await eventually(() => other.tokens.length === 2, 'another connection does not wait')
+    t.equal(streams.filter(({ tokens }) => tokens.length === 2).length, 16)
+
+    for (const { call } of [streams.shift()!, streams.pop()!, other]) call.onCancel()
+    t.equal(limits.streamedEvents.waiting, 22, 'streams that end give up their turn and their place')
+    await eventually(() => {
+      for (const { call } of streams) call.onDrain()
+      return streams.every(({ tokens }) => tokens.join() === '0,1,2')
+    }, 'all streams have all events')
+    for (const { call } of streams) call.onCancel()
+  }
+)
