@@ -4,6 +4,7 @@ import { Turns } from './turns.js'
 
 const READS_PER_CONTEXT = 128
 const LARGE_EVENTS_PER_CONNECTION = 8
+const STREAMED_EVENTS_PER_CONNECTION = 16
 const BLACKLIST_BYTES_MAX = 64 * 1024 * 1024
 const REQUEST_BYTES_MAX = 128 * 1024 * 1024
 
@@ -15,12 +16,14 @@ export class ReadLimits implements MetricsSource {
   readonly largeEvents = new Turns(LARGE_EVENTS_PER_CONNECTION)
   /** The criteria and keys of open DCB reads. */
   readonly requests = new SharedBytes(REQUEST_BYTES_MAX)
+  /** The same for event streams, which all get a new event at once. A stream that stalls does not hold up reads of aggregates. */
+  readonly streamedEvents = new Turns(STREAMED_EVENTS_PER_CONNECTION)
   /** The payload types that event streams exclude. */
   readonly blacklists = new SharedBytes(BLACKLIST_BYTES_MAX);
 
   *measurements(): Iterable<Measurement> {
-    const waiting = this.reads.waiting + this.largeEvents.waiting
-    yield gauge('myelin.event.reads.waiting', 'Reads of aggregates that wait for their turn', waiting)
+    const waiting = this.reads.waiting + this.largeEvents.waiting + this.streamedEvents.waiting
+    yield gauge('myelin.event.reads.waiting', 'Reads of events that wait for their turn', waiting)
     yield gauge(
       'myelin.dcb.criteria',
       'Memory of the criteria of open reads',

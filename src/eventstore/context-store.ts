@@ -97,6 +97,7 @@ export class ContextStore {
       clientId: sink.clientId,
       purpose: sink.purpose,
       send: message => sink.send(message),
+      hasRoomFor: bytes => sink.hasRoomFor?.(bytes) ?? true,
       end: error => sink.end(error === undefined ? undefined : this.#readFailed(error))
     }
     const tracker = new EventTracker(source, toCaller, this.options.tracker, start, () =>

@@ -12,9 +12,11 @@ type Since<T> = [T] extends [readonly (infer Item)[]]
       ? FieldsSince<T>
       : number
 
-type FieldsSince<T> = string extends keyof T
+type FieldsSince<T> = keyof T extends number
   ? number
-  : { readonly [F in keyof T]-?: Since<NonNullable<T[F]>> }
+  : string extends keyof T
+    ? number
+    : { readonly [F in keyof T]-?: Since<NonNullable<T[F]>> }
 
 export type Vocabulary = number | { readonly [word: string]: Vocabulary }
 
@@ -65,7 +67,7 @@ export const VOCABULARY: Since<CatalogueChange> = {
       deleteUser: { kind: 1, name: 1 }
     }
   },
-  continueAlone: { kind: 1, cluster: 1, member: 1, node: 1 },
+  continueAlone: { kind: 1, cluster: 1, member: 1, node: 1, copies: 1 },
   settled: { kind: 1, revisions: 1 }
 }
 

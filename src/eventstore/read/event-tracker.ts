@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 import type { EventCursor, EventRun } from '../../storage/index.js'
-import { eventWithToken, ServerError, scanEventPayloadType } from '../../wire/index.js'
+import { ServerError, scanEventPayloadType } from '../../wire/index.js'
 import type { TailNotifier } from './tail-notifier.js'
 
 export interface TrackerSink {
@@ -10,6 +10,8 @@ export interface TrackerSink {
   readonly purpose?: string | undefined
   /** Sends one encoded EventWithToken. Returns false when the tracker must wait for `resume`. */
   send(message: Buffer): boolean
+  /** False: an event of this size must wait for `resume`. */
+  hasRoomFor?(bytes: number): boolean
   /** Ends the stream with an error, or with OK when it is undefined. */
   end(error?: unknown): void
 }
@@ -198,13 +200,26 @@ export class EventTracker {
       const event = run.events[i]!
       this.#nextToken = run.firstToken + i + 1
       if (this.#blacklist.size > 0 && this.#skip(event)) continue
+      if (this.sink.hasRoomFor?.(event.length) === false) {
+        this.#waitAt(run.firstToken + i)
+        return
+      }
+      this.#skipped = 0
       this.#permits--
       this.source.tail.rounds.sent(event.length)
-      if (!this.sink.send(eventWithToken(run.firstToken + i, event))) this.#blocked = true
+      if (!this.sink.send(this.source.tail.rounds.messageOf(run.firstToken + i, event))) this.#blocked = true
       if (this.#closed) return
     }
     if (this.#permits <= 0) this.#awaitPermits()
     else this.#schedule()
+  }
+
+  /** The event is read again later, so that a waiting stream holds no memory. */
+  #waitAt(token: number): void {
+    this.#blocked = true
+    this.#nextToken = token
+    this.#cursor?.close()
+    this.#cursor = undefined
   }
 
   /** After `blacklistedSendAfter` skipped events the next one is sent anyway, so that the client's token stays up to date. */
@@ -213,10 +228,8 @@ export class EventTracker {
     if (
       !this.#blacklist.has(payloadKey(type, revision)) ||
       this.#skipped >= this.options.blacklistedSendAfter
-    ) {
-      this.#skipped = 0
+    )
       return false
-    }
     this.#skipped++
     return true
   }
