@@ -33,7 +33,7 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
             grants: joinGrants(rolesPerContext),
             metaData
           }
-          keepLastAdministrator(access.state, rights?.identity, application)
+          keepLastAdministrator(access.state, rights.identity, application)
           const created = await access.saveApplication(application)
           return encodeMessage(Token, { token: created })
         },
@@ -48,7 +48,7 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
         `${SERVICE}/DeleteApplication`,
         async (request, { rights }) => {
           const name = nameIn(request)
-          keepLastAdministrator(access.state, rights?.identity, { name })
+          keepLastAdministrator(access.state, rights.identity, { name })
           await access.deleteApplication(name)
           return []
         },

@@ -50,6 +50,7 @@ export abstract class Exchange implements ServerCall, CallListener {
   #over = false
   #gone = false
   #letGo: (() => void) | undefined
+  #unwatch: (() => void) | undefined
 
   constructor(
     protected readonly call: TransportCall,
@@ -157,6 +158,12 @@ export abstract class Exchange implements ServerCall, CallListener {
     }
   }
 
+  /** From now on, the call goes on if its caller loses the right to it. */
+  protected unwatchRights(): void {
+    this.#unwatch?.()
+    this.#unwatch = undefined
+  }
+
   #admitAnybody(): boolean {
     const { openCalls } = this.options
     if (!openCalls.take(this.peer, OPEN_CALL_BYTES)) {
@@ -200,16 +207,17 @@ export abstract class Exchange implements ServerCall, CallListener {
   }
 
   #checkRights(identity: Identity): void {
-    const { kind, anyContext, operation = 'AUTHENTICATED' } = this.subject
+    const { anyContext, operation = 'AUTHENTICATED' } = this.subject
     const context = anyContext ? undefined : this.context
     this.rights = new CallRights(this.options.access!, identity, operation)
     this.rights.check(context)
     this.options.callers.recognise(this.peer)
-    if (kind !== 'unary') this.#letGo = this.rights.hold(context, error => this.abort(() => this.fail(error)))
+    this.#unwatch = this.rights.hold(context, error => this.abort(() => this.fail(error)))
   }
 
   #close(): void {
     this.#letGo?.()
+    this.unwatchRights()
     this.#over = true
     this.counters.active--
   }

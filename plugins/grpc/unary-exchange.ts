@@ -28,7 +28,9 @@ export class UnaryExchange extends Exchange implements UnaryCall {
   onEnd(): void {
     const request = this.#request
     this.#letGo()
-    if (this.cancelled) return
+    if (this.over || this.cancelled) return
+    // The request has come while its caller had the right, so the caller learns the outcome.
+    this.unwatchRights()
     if (request === undefined) this.finish(GrpcStatus.INTERNAL, 'The method takes one message, and none came')
     else this.#handle(request)
   }

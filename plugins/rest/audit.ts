@@ -26,7 +26,7 @@ export function auditRequests(app: FastifyInstance, audit: Logger, isGuarded: bo
   const strangers = new RefusalLines(systemClock)
   const known = new RefusalLines(systemClock)
   const limitedLine = (request: FastifyRequest) => {
-    if (request.rights === undefined) return strangers.next(networkOf(request.ip))
+    if (!request.rights.isIdentified) return strangers.next(networkOf(request.ip))
     const line = known.next(request.rights.identity.id)
     return line && request.url.length <= LIMITED_PATH_MAX ? { ...parametersOf(request), ...line } : line
   }
@@ -40,11 +40,11 @@ export function auditRequests(app: FastifyInstance, audit: Logger, isGuarded: bo
     if (isReading) return
     const isRefused = status >= 400 && status < 500
     const isLimited =
-      isGuarded && (rights === undefined || isRefused || routeOptions.config?.operation === 'OPEN')
+      isGuarded && (!rights.isIdentified || isRefused || routeOptions.config?.operation === 'OPEN')
     const line = isLimited ? limitedLine(request) : parametersOf(request)
     if (line === undefined) return
     const shown = isLimited ? path.slice(0, LIMITED_PATH_MAX) : path
-    audit.info({ ...line, from, status }, `[${rights?.identity.name ?? '<anonymous>'}] ${method} ${shown}`)
+    audit.info({ ...line, from, status }, `[${rights.identity.name}] ${method} ${shown}`)
   })
 }
 

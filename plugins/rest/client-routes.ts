@@ -1,4 +1,5 @@
 import type { ListedClient, ListedStream, Messaging } from '../../src/messaging/index.js'
+import { ALL_RIGHTS } from '../../src/wire/index.js'
 import { visibleRows } from './cluster-rows.js'
 import { CLIENTS } from './descriptions/clients.js'
 import type { Routes } from './http-server.js'
@@ -38,7 +39,7 @@ export function clientRoutes(messaging: Messaging): Routes {
       const isConnected = await messaging.requestReconnect(
         clientId,
         'requested by an operator',
-        request.rights && requiredQuery(request, 'context')
+        request.rights === ALL_RIGHTS ? undefined : requiredQuery(request, 'context')
       )
       const outcome = isConnected ? 'requested reconnect' : 'not connected to this server'
       return reply.type('text/plain; charset=utf-8').send(`${clientId}: ${outcome}`)

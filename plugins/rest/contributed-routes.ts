@@ -14,8 +14,6 @@ import { needs } from './needs.js'
 import { objectBody, query } from './parameters.js'
 
 export interface ContributedRoutesOptions {
-  /** The rights of a caller who is not identified: all without access control, else none. */
-  readonly anonymousRights: CallRights
   readonly log: Logger
 }
 
@@ -41,8 +39,7 @@ export function contributedRoutes(
             ...needs(operation, description).config,
             checkedContext: request => checkedContext(route, request)
           },
-          handler: (request, reply) =>
-            serve(route, reply, { rights: request.rights ?? options.anonymousRights, log: options.log })
+          handler: (_request, reply) => serve(route, reply, options.log)
         })
       } catch (error) {
         throw new Error(`The route ${method} ${path} of a plugin cannot be served: ${reasonOf(error)}`, {
@@ -53,12 +50,9 @@ export function contributedRoutes(
   }
 }
 
-async function serve(
-  route: HttpRoute,
-  reply: FastifyReply,
-  { rights, log }: { rights: CallRights; log: Logger }
-): Promise<FastifyReply> {
+async function serve(route: HttpRoute, reply: FastifyReply, log: Logger): Promise<FastifyReply> {
   const { request, raw: response } = reply
+  const { rights } = request
   // The caller has gone while it was identified, so no `close` would follow.
   if (response.destroyed) return reply.hijack()
   const closed = new AbortController()
@@ -87,6 +81,8 @@ async function serve(
   })
   // Fastify would read the stream to its end, which may never come.
   if (request.method === 'HEAD') return reply.send()
+  // `hold` reports only later losses, not one while the route made its answer.
+  if (route.operation !== 'OPEN') rights.check(checkedContext(route, request))
   response.once(
     'close',
     rights.hold(checkedContext(route, request), () => response.destroy())

@@ -1,6 +1,6 @@
 import Fastify, { type FastifyError, type FastifyInstance, type FastifyRequest } from 'fastify'
 import type { Logger } from '../../src/kernel/index.js'
-import type { PortTls } from '../../src/wire/index.js'
+import { ALL_RIGHTS, type CallRights, NO_RIGHTS, type PortTls } from '../../src/wire/index.js'
 import { refuseForeignPage } from './access/foreign-page.js'
 import { auditRequests } from './audit.js'
 import { ErrorReplies } from './error-replies.js'
@@ -8,6 +8,13 @@ import type { RequestMeters } from './meters/request-meters.js'
 import { checkInput } from './openapi/input-check.js'
 import { limitRequests } from './request-limits.js'
 import { RouteTable } from './route-table.js'
+
+declare module 'fastify' {
+  interface FastifyRequest {
+    /** All rights without access control. With it, none until the guard has identified the caller. */
+    rights: CallRights
+  }
+}
 
 export interface HttpServerOptions {
   /** Undefined: plain HTTP. */
@@ -60,6 +67,7 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ro
     }
   })
   keepBodiesUnread(app)
+  startWithRights(app, options.guard === undefined ? ALL_RIGHTS : NO_RIGHTS)
   const table = new RouteTable(app)
   options.requests?.watch(app)
   if (options.audit !== undefined) auditRequests(app, options.audit, options.guard !== undefined)
@@ -81,6 +89,14 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ro
     { prefix: options.contextPath }
   )
   return app
+}
+
+function startWithRights(app: FastifyInstance, rights: CallRights): void {
+  app.decorateRequest('rights')
+  app.addHook('onRequest', (request, _reply, done) => {
+    request.rights = rights
+    done()
+  })
 }
 
 /** Without access control every client may do everything, except for pages of other servers in the browser of a user. */

@@ -18,15 +18,7 @@ import {
 import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeService } from '../../src/peers/index.js'
 import { journalDirectory } from '../../src/storage/index.js'
-import {
-  AccessGate,
-  anonymousRights,
-  closedGate,
-  HttpRoutes,
-  Interceptor,
-  Tls,
-  tlsOfPort
-} from '../../src/wire/index.js'
+import { AccessGate, closedGate, HttpRoutes, Interceptor, Tls, tlsOfPort } from '../../src/wire/index.js'
 import { accountRoutes } from './access/account-routes.js'
 import { guard } from './access/guard.js'
 import { loginRoutes } from './access/login-routes.js'
@@ -114,9 +106,7 @@ export default definePlugin({
       ...apiRoutes(services, settings, () => main.port),
       ...(gate === undefined ? [] : [loginRoutes(services.get(KernelInfo).product, gate, sessions)])
     ]
-    routes.push(
-      contributedRoutes(services.all(HttpRoutes), { anonymousRights: anonymousRights(gate), log: common.log })
-    )
+    routes.push(contributedRoutes(services.all(HttpRoutes), { log: common.log }))
     await main.listen(actuatorPort === undefined ? [actuator, ...routes] : routes)
     if (actuatorPort === undefined) return open
     const portProperty = 'management.server.port'

@@ -23,7 +23,7 @@ export function overviewRoutes({ activity }: Messaging, administration: Administ
 
     // Empty without access control.
     app.get('/v1/public/user', needs('AUTHENTICATED', ACCESS.caller), async (request, reply) =>
-      reply.send(request.rights && { user: request.rights.identity.name })
+      reply.send(request.rights.isIdentified ? { user: request.rights.identity.name } : undefined)
     )
 
     app.get('/v1/public/visiblecontexts', needs('AUTHENTICATED', CONTEXTS.names), async request => {

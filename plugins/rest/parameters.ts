@@ -29,7 +29,7 @@ export function contextFilter(request: FastifyRequest): (context: string) => boo
 
 /** Which contexts the caller of this route may see. */
 export function visible({ rights }: FastifyRequest): (context: string) => boolean {
-  return rights === undefined ? () => true : context => rights.may(context)
+  return context => rights.may(context)
 }
 
 const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;|$)/i

@@ -66,7 +66,7 @@ function limitPipelining({ server }: FastifyInstance): void {
 function countBody({ raw, rights }: FastifyRequest, bodies: SharedBytes): void {
   const hasBody = 'transfer-encoding' in raw.headers || Number(raw.headers['content-length']) > 0
   if (!hasBody || raw.socket.destroyed) return
-  const caller = rights?.identity.id
+  const caller = rights.isIdentified ? rights.identity.id : undefined
   let bytes = 0
   const count = ({ length }: Buffer | string) => {
     if (caller === undefined ? bytes + length <= STRANGER_BODY_BYTES_MAX : bodies.take(caller, length)) {

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import t from 'tap'
 import type { AuthenticationRequest, Authenticator, Principal } from '../../src/access/index.js'
 import { ManualClock } from '../../src/kernel/index.js'
@@ -128,6 +129,19 @@ t.test('a user of an authenticator logs in for an hour', async t => {
 })
 
 for (const transport of ['own', 'grpc-js'] as const) {
+  t.test(`a unary call that was opened in advance ends with its caller: ${transport}`, async t => {
+    const { gate, deleteAll } = accessControl({ shop: ['USE_CONTEXT'] })
+    const served: Buffer[] = []
+    const method = unaryMethod('/a.B/Note', message => Buffer.of(served.push(message)))
+    const server = await serve(t, [method], { transport, access: gate })
+    const opened = request(connect(t, server.port), method.path, { 'axoniq-access-token': 'shop' })
+    await eventually(() => activeCalls(server) === 1, 'the call is admitted')
+    deleteAll()
+    const emptyMessage = Buffer.alloc(5)
+    const [headers] = await once(opened.end(emptyMessage).resume(), 'response')
+    t.same([headers['axoniq-errorcode'], served, gate.held], ['AXONIQ-1001', [], 0])
+  })
+
   t.test(`a call waits for the authenticator, and loses no message: ${transport}`, async t => {
     let answer = () => {}
     const answered = new Promise<void>(resolve => (answer = resolve))

@@ -49,7 +49,7 @@ export function accountRoutes(access: AccessAdministration): Routes {
         grants: joinGrants(given.map(({ context, roles }) => ({ context, roles: roles ?? [] }))),
         metaData: metaData == null ? {} : readMetaData(metaData)
       }
-      keepLastAdministrator(access.state, request.rights?.identity, application)
+      keepLastAdministrator(access.state, request.rights.identity, application)
       const created = await access.saveApplication(application)
       return reply.type('text/plain; charset=utf-8').send(created)
     })
@@ -61,7 +61,7 @@ export function accountRoutes(access: AccessAdministration): Routes {
       needs('DELETE_APP', ACCESS.deleteApplication),
       async (request, reply) => {
         const name = pathParameter(request, 'name')
-        keepLastAdministrator(access.state, request.rights?.identity, { name })
+        keepLastAdministrator(access.state, request.rights.identity, { name })
         await access.deleteApplication(name)
         return reply.send()
       }
@@ -76,14 +76,14 @@ export function accountRoutes(access: AccessAdministration): Routes {
     )
     app.post('/v1/users', needs('MERGE_USER', ACCESS.saveUser), async (request, reply) => {
       const { userName: name, password, roles } = objectBody<UserBody>(request)
-      refuseOwnAccount(request.rights?.identity, name)
+      refuseOwnAccount(request.rights.identity, name)
       const grants = parseGrants(roles ?? [])
       await access.saveUser({ name, password: password || undefined, grants })
       return reply.send()
     })
     app.delete('/v1/users/:name', needs('DELETE_USER', ACCESS.deleteUser), async (request, reply) => {
       const name = pathParameter(request, 'name')
-      refuseOwnAccount(request.rights?.identity, name)
+      refuseOwnAccount(request.rights.identity, name)
       await access.deleteUser(name)
       return reply.send()
     })

@@ -5,6 +5,7 @@ import {
   CallRights,
   type Credentials,
   type Identity,
+  NO_RIGHTS,
   type Operation,
   ServerError
 } from '../../../src/wire/index.js'
@@ -13,13 +14,6 @@ import { BadRequest, query } from '../parameters.js'
 import { basicOf, tokenOf } from './credentials.js'
 import { refuseForeignPage } from './foreign-page.js'
 import type { Sessions } from './sessions.js'
-
-declare module 'fastify' {
-  interface FastifyRequest {
-    /** Undefined: access control is off, or the route is open and the caller unknown. */
-    rights?: CallRights | undefined
-  }
-}
 
 export interface GuardParts {
   readonly gate: AccessGate
@@ -34,7 +28,6 @@ const ADMIN_CONTEXT = '_admin'
 /** Identifies the caller of each request and checks its rights, before the body is read. */
 export function guard(app: FastifyInstance, parts: GuardParts): void {
   const { gate } = parts
-  app.decorateRequest('rights', undefined)
   app.addHook('onRequest', async (request, reply) => {
     const operation = request.routeOptions.config?.operation ?? 'AUTHENTICATED'
     if (operation === 'OPEN' || (isPage(request) && !isBrowser(request))) {
@@ -51,21 +44,28 @@ export function guard(app: FastifyInstance, parts: GuardParts): void {
     checkContexts(request, request.rights, operation)
     return undefined
   })
+  // A caller can hold back its body until it has lost the right.
+  app.addHook('preHandler', async request => {
+    const operation = request.routeOptions.config?.operation ?? 'AUTHENTICATED'
+    if (request.body === undefined || operation === 'OPEN') return
+    request.rights.check(undefined)
+    checkContexts(request, request.rights, operation)
+  })
 }
 
 class WrongPassword extends Error {}
 
 /** The caller of an open route, if it can be identified: known callers may see more there, such as the details of health. */
-async function known(request: FastifyRequest, parts: GuardParts): Promise<CallRights | undefined> {
+async function known(request: FastifyRequest, parts: GuardParts): Promise<CallRights> {
   const { gate } = parts
   const token = tokenOf(request)
   try {
     const identity = await (token === undefined
       ? lastingIdentity(request, parts)
       : gate.identify(credentialsOf(request, parts)))
-    return identity && new CallRights(gate, identity, 'AUTHENTICATED')
+    return identity === undefined ? NO_RIGHTS : new CallRights(gate, identity, 'AUTHENTICATED')
   } catch {
-    return undefined
+    return NO_RIGHTS
   }
 }
 

@@ -33,7 +33,7 @@ const PROBES = { liveness: 'livenessState', readiness: 'readinessState' }
 export function healthRoutes(options: HealthRoutesOptions): Routes {
   const { checks, basePath, showsDetails, probes, healthCode } = options
   const isShown = ({ rights }: FastifyRequest) =>
-    showsDetails === 'always' || (showsDetails === 'to the known' && rights !== undefined)
+    showsDetails === 'always' || (showsDetails === 'to the known' && rights.isIdentified)
   const send = (request: FastifyRequest, reply: FastifyReply, body: { readonly status: HealthStatus }) =>
     sendActuatorJson(request, reply.code(healthCode(body.status)), JSON.stringify(body))
   const sorted = checks.map(shared).sort((a, b) => (a.name < b.name ? -1 : 1))

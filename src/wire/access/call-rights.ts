@@ -10,6 +10,11 @@ export class CallRights {
     private readonly operation: Operation
   ) {}
 
+  /** False for a stranger, and for everybody while access control is off. It says nothing about what the caller may do. */
+  get isIdentified(): boolean {
+    return this.identity !== ANONYMOUS
+  }
+
   /** Whether the caller may do the operation of its call, or another one, in this context; undefined: in any one. */
   may(context: string | undefined, operation = this.operation): boolean {
     return this.gate.may(this.identity, operation, context)

@@ -1,10 +1,12 @@
 import { once } from 'node:events'
+import { request } from 'node:http'
+import { Readable } from 'node:stream'
 import t, { type Test } from 'tap'
 import { guard } from '../../../plugins/rest/access/guard.js'
 import { Sessions } from '../../../plugins/rest/access/sessions.js'
 import { contributedRoutes } from '../../../plugins/rest/contributed-routes.js'
 import { systemClock } from '../../../src/kernel/index.js'
-import { type HttpRoute, NO_RIGHTS } from '../../../src/wire/index.js'
+import type { HttpRoute } from '../../../src/wire/index.js'
 import { accessControl } from '../../support/access-control.js'
 import { ErrorLog, listener } from './fixtures.js'
 
@@ -22,7 +24,7 @@ async function start(t: Test, ...changes: Partial<HttpRoute>[]) {
   const log = new ErrorLog()
   const http = listener(t, { contextPath: '/base', log, guard: app => guard(app, parts) })
   const routes = changes.map(change => ({ ...ROUTE, ...change }))
-  await http.listen([contributedRoutes([{ routes }], { anonymousRights: NO_RIGHTS, log })])
+  await http.listen([contributedRoutes([{ routes }], { log })])
   const headers = { 'AxonIQ-Access-Token': 'shop', 'Content-Type': 'application/json' }
   const ask = (path: string, init: RequestInit = {}) =>
     fetch(`http://127.0.0.1:${http.port}/base${path}`, { headers, ...init })
@@ -97,4 +99,24 @@ t.test('mistakes in a route are explained', async t => {
     status: 500,
     message: /no other members than status/
   })
+})
+
+t.test('a caller that is deleted before it sends its body is refused', async t => {
+  const { http, deleteAll } = await start(t, { method: 'POST' })
+  const headers = { 'AxonIQ-Access-Token': 'shop', 'Content-Type': 'text/plain', Expect: '100-continue' }
+  const begun = request(`http://127.0.0.1:${http.port}/base/a?context=own`, { method: 'POST', headers })
+  await once(begun, 'continue')
+  deleteAll()
+  const [answer] = await once(begun.end('late'), 'response')
+  t.equal(answer.resume().statusCode, 403)
+})
+
+t.test('a caller that is deleted while its route prepares a stream does not get it', async t => {
+  const { ask, deleteAll } = await start(t, {
+    handle() {
+      deleteAll()
+      return { body: Readable.from(['secret']) }
+    }
+  })
+  t.equal((await ask('/a?context=own')).status, 403)
 })

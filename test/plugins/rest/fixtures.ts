@@ -4,7 +4,7 @@ import { contributedRoutes } from '../../../plugins/rest/contributed-routes.js'
 import { HttpListener, type HttpListenerOptions } from '../../../plugins/rest/http-listener.js'
 import { createHttpServer, type HttpServerOptions, type Routes } from '../../../plugins/rest/http-server.js'
 import { type Logger, silentLogger } from '../../../src/kernel/index.js'
-import { ALL_RIGHTS, type HttpRoutes } from '../../../src/wire/index.js'
+import type { HttpRoutes } from '../../../src/wire/index.js'
 
 const server = {
   product: 'Product',
@@ -28,7 +28,7 @@ export async function serve(
 
 /** The routes of a plugin, without access control. */
 export function contributed(routes: HttpRoutes): Routes {
-  return contributedRoutes([routes], { anonymousRights: ALL_RIGHTS, log: silentLogger })
+  return contributedRoutes([routes], { log: silentLogger })
 }
 
 /** An HTTP port that does not listen yet, closed when the test is over. */
