@@ -48,6 +48,10 @@ t.test('a plugin must bind the services that it declares, and no others', async 
   const refuses = (plugin: Partial<Plugin>, expected: { code: string; message?: RegExp }) =>
     t.rejects(TestKernel.start({ plugins: [recorded('liar', [], plugin)] }), expected)
   await refuses(
+    { provides: [Engine], register: ({ services }) => services.bind(Engine, 'x' as never) },
+    { code: 'KERNEL_REGISTER_FAILED', message: /liar.*a function that creates its Engine/ }
+  )
+  await refuses(
     { provides: [Engine], register() {} },
     { code: 'KERNEL_SERVICE_UNBOUND', message: /liar promises the service Engine/ }
   )

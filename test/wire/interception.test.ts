@@ -61,6 +61,12 @@ t.test('each interceptor sees the changes before it, and all other bytes stay', 
   t.same(decodeMessage(Event, sent), original, 'a next leader would get the event as it was sent')
 })
 
+t.test('an interceptor that would have no effect is an error', async t => {
+  t.throws(() => chainOf({ onEvent() {} } as never), /needs a method named event/)
+  const { event } = chainOf({ event: ({ metaData }) => void (metaData as Map<string, string>).set('a', 'b') })
+  t.throws(() => event!(testEvent('order', 0), ORIGIN), { code: 'AXONIQ-6100' })
+})
+
 t.test('a faulty interceptor fails every message, and is logged once', async t => {
   for (const faulty of [() => JSON.parse('{'), async () => JSON.parse('{')]) {
     const { event, log } = chainOf({ event: faulty })

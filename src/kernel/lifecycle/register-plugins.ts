@@ -51,12 +51,14 @@ class PluginRegistry implements ServiceRegistry {
 
   bind<T>(token: Token<T>, factory: (services: Services) => T): void {
     this.#check(token, 'provides')
+    checkFactory(token, factory)
     const { container, providers } = this.registration
     if (providers.get(token) === this.plugin) container.bind(token, factory)
   }
 
   add<T>(token: Token<T>, factory: (services: Services) => T): void {
     this.#check(token, 'extends')
+    checkFactory(token, factory)
     this.registration.container.add(token, factory)
   }
 
@@ -68,4 +70,10 @@ class PluginRegistry implements ServiceRegistry {
       list
     })
   }
+}
+
+/** Without this check, the plugin that first uses the service would get the blame. */
+function checkFactory(token: Token<unknown>, factory: unknown): void {
+  if (typeof factory !== 'function')
+    throw new TypeError(`it must give a function that creates its ${serviceName(token)}: () => ({ ... })`)
 }

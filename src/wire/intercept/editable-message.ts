@@ -36,6 +36,8 @@ export interface MessageOrigin {
 export const KEY_FIELD = 1
 export const VALUE_FIELD = 2
 const EMPTY = Buffer.alloc(0)
+/** JavaScript has no `ReadonlyMap`, and a change of the map would never reach the message. */
+const READ_ONLY = { set: refuseChange, delete: refuseChange, clear: refuseChange }
 
 /** Changes a message by replacing single fields in a copy, so that unknown fields and 64-bit numbers stay exact. */
 export class EditableMessage<Head> implements InterceptedMessage<Head> {
@@ -75,7 +77,7 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
   }
 
   get metaData(): MetaDataText {
-    this.#metaData ??= this.kind.content.readMetaData(this.#bytes)
+    this.#metaData ??= Object.assign(new Map(this.kind.content.readMetaData(this.#bytes)), READ_ONLY)
     return this.#metaData
   }
 
@@ -124,6 +126,10 @@ export function textField(reader: FieldReader, field: number): string {
 
 export function tagOf(field: number): number {
   return (field << 3) | WireType.lengthDelimited
+}
+
+function refuseChange(): never {
+  throw new TypeError('metaData is for reading: change the message with setMetaData(key, value)')
 }
 
 function entryOf(key: string, encoded: Buffer): Buffer {

@@ -91,6 +91,7 @@ export function chainInterceptors(
   interceptors: readonly Interceptor[],
   options: InterceptionOptions
 ): Interception {
+  interceptors.forEach(refuseIdle)
   const chainFor = <Head>(
     kind: MessageKind<Head>,
     hookOf: (interceptor: Interceptor) => Hook<Head> | undefined
@@ -111,6 +112,12 @@ export function chainInterceptors(
     query: chainFor(QUERY, ({ query }) => query),
     subscriptionRequest: subscription && inSubscriptionRequest(subscription)
   }
+}
+
+/** An interceptor whose method is misspelt would let every message pass unseen. */
+function refuseIdle({ name, event, snapshot, command, query }: Interceptor): void {
+  if (!(event || snapshot || command || query))
+    throw new Error(`The interceptor ${name} needs a method named event, snapshot, command or query`)
 }
 
 type Hook<Head> = (message: InterceptedMessage<Head>) => unknown

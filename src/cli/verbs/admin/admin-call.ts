@@ -125,6 +125,8 @@ export class AdminCall {
   }
 
   async #open(method: string, path: string, { headers = {}, body }: Content): Promise<IncomingMessage> {
+    // Without the slash, the path could change the host that gets the token.
+    if (!path.startsWith('/')) throw new Error(`The path ${path} must begin with a slash`)
     const url = new URL(this.options.server.replace(/\/+$/, '') + path)
     const { token, tls, listMsMax = LIST_MS_MAX } = this.options
     const readMsMax = headers.Accept?.startsWith(EVENT_STREAM) ? STREAM_START_MS_MAX : listMsMax
