@@ -1,9 +1,12 @@
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import {
   type Administration,
   autocluster,
+  type ClusterAdministration,
   type ClusterWait,
-  type NodeDescription
+  type NodeDescription,
+  type ReadTemplate,
+  readTemplate
 } from '../../src/cluster/index.js'
 import { type Clock, type Logger, parseAddress, reasonOf, type Settings } from '../../src/kernel/index.js'
 import type { PeerAddress, PeerLink } from '../../src/peers/index.js'
@@ -21,13 +24,15 @@ export interface FormationOptions {
   /** The node was removed from a cluster, and waits until an operator registers it again. */
   readonly hasLeft: boolean
   readonly wait: ClusterWait
+  readonly applyTemplate: ClusterAdministration['applyTemplate']
 }
 
-/** Begins or joins a cluster as the properties say, if the node has never been in one. Afterwards these properties have no effect. */
+/** Begins or joins a cluster as template or properties say, if the node has never been in one. Afterwards they have no effect. */
 export async function startFormation(
   administration: Administration,
-  { settings, link, clock, log, own, hasLeft, wait }: FormationOptions
+  formation: FormationOptions
 ): Promise<void> {
+  const { settings, link, clock, log, own, hasLeft, wait } = formation
   const first = settings.string(`${PREFIX}.autocluster.first`) || undefined
   const isDcb = settings.boolean(`${PREFIX}.standalone-dcb`)
   const isAlone = isDcb || settings.boolean(`${PREFIX}.standalone`)
@@ -40,15 +45,26 @@ export async function startFormation(
     log.info('this node was removed from its cluster; it joins one again when it is registered')
     return
   }
-  wait.unusedTemplate = templateNotice(settings)
-  if (wait.unusedTemplate !== undefined) log.warn(wait.unusedTemplate)
+  const read = await findTemplate(formation)
+  if (read !== undefined && isAlone)
+    throw new Error(
+      `This node is to run standalone, and has a cluster template (${PREFIX}.clustertemplate.path). Remove one of the two`
+    )
+  if (read !== undefined)
+    log.info('the cluster template forms the cluster; autocluster properties have no effect')
   if (isAlone) await administration.initialise([DEFAULT_CONTEXT], isDcb ? [DEFAULT_CONTEXT] : [])
-  if (first === undefined) return
+  // The template in the log of `_admin` gives a node its roles, so it asks for no contexts.
+  const plan = read
+    ? { first: read.first, contexts: [], found: () => formation.applyTemplate(read.template) }
+    : first && {
+        first: addressOf(first),
+        contexts: settings.list(`${PREFIX}.autocluster.contexts`),
+        dcbContexts: dcbContextsOf(settings)
+      }
+  if (!plan) return
   wait.reason = 'The first attempt is not over yet'
   const options = {
-    first: addressOf(first),
-    contexts: settings.list(`${PREFIX}.autocluster.contexts`),
-    dcbContexts: dcbContextsOf(settings),
+    ...plan,
     own: { host: own.internalHost, port: own.internalPort },
     administration,
     link,
@@ -68,12 +84,22 @@ function addressOf(text: string): PeerAddress {
   return { host: text, port: INTERNAL_PORT, ...parseAddress(text) }
 }
 
-/** What to tell an operator who expects a template to form the cluster. Undefined: there is no template. */
-function templateNotice(settings: Settings): string | undefined {
+/** Undefined: there is no template. An operator who expects one is told so. Throws for a faulty one. */
+async function findTemplate({
+  settings,
+  own,
+  wait,
+  log
+}: FormationOptions): Promise<ReadTemplate | undefined> {
   const property = `${PREFIX}.clustertemplate.path`
   const file = settings.string(property)!
-  if (!settings.isSet(property) && !existsSync(file)) return undefined
-  return `The cluster template ${file} is not applied, because this version reads no templates. Form the cluster with ${PREFIX}.autocluster.first, or with myelin init-cluster and register-node; then register the contexts, applications and users of the template (docs/operations.md)`
+  const exists = existsSync(file)
+  const found = exists ? await readTemplate(file, readFileSync(file, 'utf8'), own) : undefined
+  if (found !== undefined || (!exists && !settings.isSet(property))) return found
+  const reason = exists ? `has no key ${PREFIX}.cluster-template` : 'does not exist'
+  wait.unusedTemplate = `The cluster template ${file} is not applied, because it ${reason}. Correct that and start again, or form the cluster in another way (docs/operations.md)`
+  log.warn(wait.unusedTemplate)
+  return undefined
 }
 
 /** `autocluster.dcb` is true for all contexts, false for none, or a list of some. */

@@ -96,7 +96,9 @@ export default definePlugin({
     services
       .get(MessagingToken)
       .processorBalancer.follow(balancingPlan(cluster, services.get(Administration).node))
-    await startFormation(services.get(Administration), {
+    const administration = services.get(Administration) as ClusterAdministration
+    await startFormation(administration, {
+      applyTemplate: template => administration.applyTemplate(template),
       settings,
       log,
       clock: services.get(Clock),
@@ -129,6 +131,7 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     resolve: addressesOf,
     waitForLeaderMs: waitForLeaderMs(settings),
     formsByItself:
+      existsSync(settings.string(`${PREFIX}.clustertemplate.path`)!) ||
       Boolean(settings.string(`${PREFIX}.autocluster.first`)) ||
       settings.boolean(`${PREFIX}.standalone`) ||
       settings.boolean(`${PREFIX}.standalone-dcb`),

@@ -1,3 +1,4 @@
+import type { AccessAdministration } from '../../src/access/index.js'
 import type { Administration, JoinRequest } from '../../src/cluster/index.js'
 import { bareHost, formatAddress } from '../../src/kernel/index.js'
 import { ServerError } from '../../src/wire/index.js'
@@ -12,7 +13,11 @@ import { BadRequest, objectBody, pathParameter, query } from './parameters.js'
 const INTERNAL_PORT = 8224
 
 /** Starting a cluster, joining one, and listing its nodes. */
-export function clusterRoutes(administration: Administration, nodes: NodeList): Routes {
+export function clusterRoutes(
+  administration: Administration,
+  nodes: NodeList,
+  access?: AccessAdministration
+): Routes {
   return app => {
     app.post('/v1/context/init', needs('INIT_CLUSTER', CLUSTER.init), async (request, reply) => {
       await administration.initialise([query(request, 'context') || 'default'])
@@ -58,7 +63,7 @@ export function clusterRoutes(administration: Administration, nodes: NodeList): 
         reply
           .type('application/yaml; charset=utf-8')
           .header('Content-Disposition', 'attachment; filename="cluster-template.yml"')
-          .send(await clusterTemplate(administration))
+          .send(await clusterTemplate(administration, access?.state))
     )
 
     // Accepted and ignored, because scripts that set up a cluster of Axon Server upload a license.

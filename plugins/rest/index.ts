@@ -203,7 +203,7 @@ function apiRoutes(services: Services, settings: Settings, port: () => number): 
     }),
     overviewRoutes(messaging, administration),
     statusRoutes({ messaging, eventStore: services.get(EventStoreToken), contexts: contextNames }),
-    clusterRoutes(administration, nodes),
+    clusterRoutes(administration, nodes, services.get(AccessAdministration)),
     contextRoutes(administration, { developmentMode }),
     groupRoutes(administration),
     accountRoutes(services.get(AccessAdministration)),

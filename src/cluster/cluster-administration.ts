@@ -11,7 +11,7 @@ import type {
   PendingChange,
   ReplicaStatus
 } from './administration.js'
-import type { CatalogueChange } from './catalogue/change.js'
+import type { CatalogueChange, ClusterTemplate } from './catalogue/change.js'
 import { ADMIN_CONTEXT, checkName } from './catalogue/names.js'
 import type { ContextRecord, GroupRecord, NodeDescription } from './catalogue/records.js'
 import type { Cluster } from './cluster.js'
@@ -81,6 +81,16 @@ export class ClusterAdministration implements Administration {
         contexts,
         ...(dcbContexts.length > 0 && { dcbContexts })
       })
+    })
+  }
+
+  /** Founds a cluster as the template says. Changes nothing on a node that is in a cluster. */
+  applyTemplate(template: ClusterTemplate): Promise<void> {
+    return this.#oneAtATime(async () => {
+      if (this.isInitialised) return
+      const { cluster, randomId, describe } = this.options
+      await cluster.admin.found()
+      await this.#change({ kind: 'applyTemplate', cluster: randomId(), node: describe(), template })
     })
   }
 

@@ -58,6 +58,7 @@ export class SavedCluster {
     const withoutNodes: CatalogueState = {
       ...state,
       nodes: [],
+      ...(state.planned && { planned: [] }),
       adminSettled: 0,
       groups: state.groups
         .filter(({ name }) => name !== ADMIN_CONTEXT)

@@ -28,6 +28,7 @@ import {
   type GroupRecord,
   type NodeRecord
 } from './records.js'
+import { applyTemplate, takePlannedRoles } from './template-changes.js'
 
 const NO_GROUP: GroupRecord = { name: '', members: [], revision: 0, changedAtMs: 0, isImplicit: false }
 
@@ -151,10 +152,12 @@ function changed(state: CatalogueState, change: CatalogueChange): CatalogueState
   switch (change.kind) {
     case 'initialise':
       return state.initialised ? state : withFirstContexts(initialise(state, change), change)
+    case 'applyTemplate':
+      return state.initialised ? state : applyTemplate(state, change)
     case 'adoptNode':
       return adoptNode(state, change)
     case 'registerNode':
-      return registerNode(state, change)
+      return takePlannedRoles(registerNode(state, change), change)
     case 'describeNode':
       return describeNode(state, change)
     case 'moveNode':

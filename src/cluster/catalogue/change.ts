@@ -1,6 +1,13 @@
-import type { AccessChange } from '../../access/index.js'
+import type { AccessChange, AccessState } from '../../access/index.js'
 import type { NodeAndRole } from '../administration.js'
-import type { NodeDescription } from './records.js'
+import type { ContextRecord, NodeDescription } from './records.js'
+
+/** What a new cluster is to have. Tokens and passwords are hashed already. */
+export interface ClusterTemplate {
+  readonly groups: readonly { readonly name: string; readonly roles: readonly NodeAndRole[] }[]
+  readonly contexts: readonly Pick<ContextRecord, 'name' | 'replicationGroup' | 'metaData' | 'dcb'>[]
+  readonly access: AccessState
+}
 
 /** A change of the configuration, as the log of `_admin` holds it: JSON, readable by every later version. */
 export type CatalogueChange =
@@ -12,6 +19,12 @@ export type CatalogueChange =
       readonly contexts?: readonly string[]
       /** Those of `contexts` that are DCB contexts. */
       readonly dcbContexts?: readonly string[]
+    }
+  | {
+      readonly kind: 'applyTemplate'
+      readonly cluster: string
+      readonly node: NodeDescription
+      readonly template: ClusterTemplate
     }
   /** Adds the record of a standalone node whose cluster began in a version without records. */
   | { readonly kind: 'adoptNode'; readonly cluster: string; readonly node: NodeDescription }

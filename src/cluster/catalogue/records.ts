@@ -61,6 +61,16 @@ export interface ContextRecord {
   readonly balanced?: readonly { readonly name: string; readonly tokenStoreIdentifier: string }[]
 }
 
+/** A role from the cluster template, which waits until its node joins. */
+export interface PlannedRole {
+  readonly group: string
+  readonly node: string
+  /** Absent: the node is to leave the group. */
+  readonly role?: string
+  /** The node is the founder, and stays PRIMARY until a planned one joins. */
+  readonly isStandIn?: true
+}
+
 /** The wanted configuration of a cluster, as JSON. */
 export interface CatalogueState {
   readonly initialised: boolean
@@ -76,6 +86,8 @@ export interface CatalogueState {
   readonly adminSettled: number
   /** Absent: there are no applications and users yet. */
   readonly access?: AccessState
+  /** Absent: the cluster was formed without a template. */
+  readonly planned?: readonly PlannedRole[]
   /** How many contexts of a name there have been: their directories must differ. */
   readonly generations: Readonly<Record<string, number>>
 }

@@ -31,6 +31,8 @@ const NODE = {
 const ROLE = { node: 1, role: 1 }
 const GRANT = { context: 1, roles: 1 }
 const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
+const APPLICATION = { name: 1, description: 1, grants: GRANT, metaData: 1, ...TOKEN }
+const USER = { name: 1, password: 1, grants: GRANT }
 
 /**
  * What the log of `_admin` may contain, by version of the rules. Release 0.2.0 knows version 1. Give new words the version after that of
@@ -38,6 +40,16 @@ const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
  */
 export const VOCABULARY: Since<CatalogueChange> = {
   initialise: { kind: 1, cluster: 1, node: NODE, contexts: 1, dcbContexts: 2 },
+  applyTemplate: {
+    kind: 2,
+    cluster: 2,
+    node: NODE,
+    template: {
+      groups: { name: 2, roles: ROLE },
+      contexts: { name: 2, replicationGroup: 2, metaData: 2, dcb: 2 },
+      access: { applications: APPLICATION, users: USER }
+    }
+  },
   adoptNode: { kind: 1, cluster: 1, node: NODE },
   registerNode: { kind: 1, node: NODE, contexts: 1, atMs: 1 },
   describeNode: { kind: 1, name: 1, node: NODE },
@@ -57,11 +69,11 @@ export const VOCABULARY: Since<CatalogueChange> = {
     change: {
       saveApplication: {
         kind: 1,
-        application: { name: 1, description: 1, grants: GRANT, metaData: 1, ...TOKEN }
+        application: APPLICATION
       },
       renewToken: { kind: 1, name: 1, ...TOKEN },
       deleteApplication: { kind: 1, name: 1 },
-      saveUser: { kind: 1, user: { name: 1, password: 1, grants: GRANT } },
+      saveUser: { kind: 1, user: USER },
       deleteUser: { kind: 1, name: 1 }
     }
   },

@@ -10,6 +10,8 @@ export interface AutoclusterOptions {
   readonly contexts: readonly string[]
   /** `autocluster.dcb`: those that it creates as DCB contexts. */
   readonly dcbContexts?: readonly string[]
+  /** Begins the cluster in another way than with `contexts`. */
+  readonly found?: () => Promise<void>
   /** Where other nodes reach this one. */
   readonly own: PeerAddress
   readonly administration: Pick<Administration, 'node' | 'isInitialised' | 'initialise' | 'join'>
@@ -39,7 +41,12 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
     if (caller === undefined) {
       const names = contexts.filter(name => name !== ADMIN_CONTEXT)
       // All others wait for this node, so it tries again after a failure: its disk may be full for a while.
-      return untilInside(options, first, 'warn', () => administration.initialise(names, options.dcbContexts))
+      return untilInside(
+        options,
+        first,
+        'warn',
+        () => options.found?.() ?? administration.initialise(names, options.dcbContexts)
+      )
     }
     options.log.warn(
       { through: caller.node },

@@ -18,6 +18,7 @@ t.test('a node that forms its cluster by itself says so before its first attempt
     clock,
     log: silentLogger,
     own: { ...address, name: 'node-1', internalHost: 'node-1', internalPort: 8224, tags: {}, disk: 1 },
+    applyTemplate: () => Promise.reject(new Error('there is no template')),
     hasLeft: false,
     wait
   })

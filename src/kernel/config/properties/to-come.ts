@@ -7,7 +7,6 @@ const TO_COME: readonly (readonly [reason: string, names: readonly string[]])[] 
   [
     'This version does not use it.',
     [
-      '.clustertemplate.path',
       '.cluster.connection-check-delay',
       '.cluster.connection-check-interval',
       '.cluster.connection-wait-time',

@@ -1,0 +1,83 @@
+import t from 'tap'
+import { clusterTemplate } from '../../plugins/rest/cluster-template.js'
+import { hashToken, Passwords } from '../../src/access/index.js'
+import { type ClusterAdministration, readTemplate } from '../../src/cluster/index.js'
+import { ServerProcess } from '../support/server-process.js'
+import { join, nodesOf, rolesOf, until } from './memory/memory-nodes.js'
+
+const TEMPLATE = `axoniq.axonserver:
+  cluster-template:
+    first: a
+    replicationsGroups:
+      - { name: _admin, roles: [{ node: a, role: PRIMARY }], contexts: [{ name: _admin }] }
+      - name: shop
+        roles:
+          - { node: c, role: PASSIVE_BACKUP }
+          - { node: b, role: PRIMARY }
+        contexts:
+          - { name: orders, metaData: { code: 007 }, dcbContext: true }
+      - { name: spare, roles: [{ node: a, role: MESSAGING_ONLY }, { node: c, role: PRIMARY }] }
+    applications:
+      - name: till
+        token: a-token-that-is-long-enough
+        roles: [{ context: '*', roles: [USE_CONTEXT] }]
+    users:
+      - { userName: root, password: secret, roles: [{ context: _admin, roles: [ADMIN] }] }
+`
+const read = (text: string) =>
+  readTemplate('t.yml', text, { name: 'a', internalHost: 'a', internalPort: 8224 })
+
+t.test('a template forms its cluster in any order of joining, and its export forms the same one', async t => {
+  const form = async (text: string, order: string[]) => {
+    const nodes = nodesOf(t)
+    const a = await nodes.start('a')
+    await (a.administration as ClusterAdministration).applyTemplate((await read(text))!.template)
+    for (const name of order) await join(await nodes.start(name), a, [])
+    await nodes.settled()
+    await until('the founder has handed the context over', () => !a.eventStore.has('orders'))
+    const { access } = a.cluster.admin.catalogue
+    const result = {
+      access,
+      roles: rolesOf(a.administration, 'orders'),
+      exported: await clusterTemplate(a.administration, access)
+    }
+    await nodes.remove()
+    return result
+  }
+  const { access, roles, exported } = await form(TEMPLATE, ['c', 'b'])
+  t.same(roles, { b: 'PRIMARY', c: 'PASSIVE_BACKUP' })
+  t.equal(access.applications[0]!.tokenHash, hashToken('a-token-that-is-long-enough'))
+  t.ok(await new Passwords().verify('secret', access.users[0]!.password))
+  t.match(exported, /code: "007".*dcbContext: true.*MESSAGING_ONLY.*till.*USE_CONTEXT.*root.*ADMIN/s)
+  t.notMatch(exported, /token|password/)
+  t.equal((await form(exported, ['b', 'c'])).exported, exported)
+})
+
+t.test('a mistake is named with its line and key', async t => {
+  for (const [right, wrong, words] of [
+    ['first: a', 'frist: a', /t.yml, line 3, .*\.frist: the key is none of/],
+    ['first: a', 'first:', /line 3, .*first: it is missing/],
+    ['first: a', 'first: a: b', /line 3: /],
+    ['node: a', 'node: z', /line 3, .*must be a PRIMARY of _admin/],
+    ['name: shop', 'name: _admin', /line 6, .*name: _admin is named twice/],
+    ['b, role: PRIMARY', 'b, role: ACTIVE_BACKUP', /line 7, .*needs a PRIMARY/],
+    ['PASSIVE_BACKUP', 'BOSS', /line 8, .*\[1\]\.roles\[0\]\.role: .*no role BOSS/],
+    ['name: orders', 'name: ../x', /line 11, .*is no name/],
+    ['-that-is-long-enough', '', /line 15, .*token: .*at least 16/],
+    ['[USE_CONTEXT]', 'USE_CONTEXT', /line 16, .*must be a list/],
+    ['context: _admin', 'context: nowhere', /line 18, .*users\[0\]: .*no context nowhere/]
+  ] as const)
+    await t.rejects(read(TEMPLATE.replace(right, wrong)), words)
+})
+
+t.test('a server applies the template in its directory', async t => {
+  const directory = t.testdir({ 'cluster-template.yml': TEMPLATE })
+  const server = await ServerProcess.start({
+    directory,
+    standalone: false,
+    properties: { 'axoniq.axonserver.name': 'a' }
+  })
+  t.teardown(() => server.stop('SIGKILL'))
+  await server.waitFor(/shop: context orders created/, 30_000)
+  t.match(await (await fetch(`${server.url}/v1/cluster/download-template`)).text(), /userName: root/)
+})
