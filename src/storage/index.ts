@@ -40,6 +40,7 @@ export {
 } from './segments/event-segments.js'
 export { findLaterTransactions, type LaterTransactions } from './segments/later-transactions.js'
 export { partKey, ReadCache } from './segments/read-cache.js'
+export { ReadSlots } from './segments/read-slots.js'
 export { RECORD_HEADER_BYTES } from './segments/record-header.js'
 export { parseSegmentFileName, segmentFileName } from './segments/segment.js'
 export { decodePart, encodePart, PART_BYTES, type SegmentPart } from './segments/segment-part.js'

@@ -1,4 +1,4 @@
-import type { KeyValueBatch, KeyValueStore } from '../../storage/index.js'
+import { type KeyValueBatch, type KeyValueStore, ReadSlots } from '../../storage/index.js'
 import { prefixEnd } from './keys.js'
 
 /** A deletion is kept as null until the checkpoint has written it. */
@@ -23,6 +23,9 @@ export interface StateItem {
 }
 
 const ENTRY_OVERHEAD_BYTES = 120
+/** A store refuses iterations beyond its limit, and a refusal in `prepare` stops a group. So all contexts of a store share these. */
+const RANGES_AT_ONCE_MAX = 128
+const rangeSlots = new WeakMap<KeyValueStore, ReadSlots>()
 
 /**
  * Keeps the changes since the last checkpoint in memory, in layers over the key-value store. Reads see both, the newest value first. A
@@ -31,8 +34,12 @@ const ENTRY_OVERHEAD_BYTES = 120
  */
 export class StateOverlay {
   #layers: Layer[] = [newLayer()]
+  readonly #slots: ReadSlots
 
-  constructor(private readonly store: KeyValueStore) {}
+  constructor(private readonly store: KeyValueStore) {
+    this.#slots = rangeSlots.get(store) ?? new ReadSlots(RANGES_AT_ONCE_MAX)
+    rangeSlots.set(store, this.#slots)
+  }
 
   /** Bytes in memory that a checkpoint would write. */
   get bytes(): number {
@@ -68,10 +75,13 @@ export class StateOverlay {
     return this.store.get(Buffer.concat([bucket, suffix]))
   }
 
-  /**
-   * Items of one bucket in order of their suffixes. Memory is read before the store, so that no item is missed when a checkpoint moves it.
-   */
-  async range(bucket: Buffer, range: StateRange): Promise<StateItem[]> {
+  /** Items of one bucket in order of their suffixes. Waits while many other ranges are being read. */
+  range(bucket: Buffer, range: StateRange): Promise<StateItem[]> {
+    return this.#slots.run(() => this.#readRange(bucket, range))
+  }
+
+  /** Memory is read before the store, so that no item is missed when a checkpoint moves it. */
+  async #readRange(bucket: Buffer, range: StateRange): Promise<StateItem[]> {
     const inMemory = this.#memoryItems(bucket, range)
     const limit = range.limit ?? Number.POSITIVE_INFINITY
     const found = new Map<string, Buffer>()

@@ -72,7 +72,10 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
     } finally {
       pace.release()
     }
-    return new TagSearch(this, criteria, pace).first(Math.max(from, checked.head), head)
+    const { segments, index, changes } = this
+    // Events that came after a check were also changed after it, so the loop above has seen all tags that they gained.
+    const searched = { segments, index, changes, skipsGained: checked.head > 0 }
+    return new TagSearch(searched, criteria, pace).first(Math.max(from, checked.head), head)
   }
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {

@@ -14,6 +14,8 @@ export interface Searched {
   readonly index: TagIndex
   /** Absent: events count with the tags with which they were stored. */
   readonly changes?: TagChanges
+  /** True: events that match only with an added tag are left out, which saves a read of the state store for each tag of the criteria. */
+  readonly skipsGained?: boolean
 }
 
 /** All matches from the beginning of a range up to `next`. There may be none. */
@@ -128,7 +130,8 @@ export class TagSearch {
   async #withChanges(changes: TagChanges, stored: readonly Match[], range: SearchRange): Promise<Page> {
     const { criteria, pace } = this
     let candidates = stored
-    for (const tag of new Set(criteria.flatMap(({ tags }) => tags))) {
+    const wanted = this.searched.skipsGained ? [] : criteria.flatMap(({ tags }) => tags)
+    for (const tag of new Set(wanted)) {
       const gained = await changes.gained(tag, { ...range, to: completeUpTo(candidates, range) })
       candidates = unite(
         candidates,

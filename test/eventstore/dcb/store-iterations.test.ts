@@ -1,0 +1,52 @@
+import t from 'tap'
+import { type KeyRange, MemoryKeyValueStore } from '../../../src/storage/index.js'
+import { tagsRequest } from '../../support/dcb-messages.js'
+import { GroupHistory, Member } from '../transfer-fixture.js'
+import { append, dcbDisk } from './dcb-fixture.js'
+
+const ITERATIONS_MAX = 200
+const UNTAGGED = { id: 'old', name: 'A', tags: [] }
+
+/** Like the store on disk, it takes time for an iteration, and refuses too many at once. */
+class LimitedStore extends MemoryKeyValueStore {
+  #open = 0
+
+  override async *iterate(range: KeyRange) {
+    if (this.#open === ITERATIONS_MAX) throw new Error('too many iterations are open')
+    const entries = super.iterate(range)
+    this.#open++
+    await new Promise(resolve => setImmediate(resolve))
+    this.#open--
+    yield* entries
+  }
+}
+
+function reserve({ store }: Member, seat: number) {
+  const tags = [`seat=${seat}`]
+  return append(store, [{ id: `${seat}`, name: 'Reserved', tags }], { from: 0, criteria: [{ tags }] })
+}
+
+t.test('many checks among changed tags do not use up the iterations of the state store', async t => {
+  const member = await Member.open({ ...dcbDisk(), store: new LimitedStore() })
+  await append(member.store, [UNTAGGED])
+  await member.store.parts.dcb.tags.add(tagsRequest(0, ['seat=7']))
+  const verdicts = await Promise.all(
+    Array.from({ length: ITERATIONS_MAX + 50 }, (_, seat) => reserve(member, seat))
+  )
+  t.same(
+    verdicts.flatMap((verdict, seat) => (verdict === 'conflict' ? seat : [])),
+    [7]
+  )
+})
+
+t.test('apply needs no iteration for an event that was stored and changed after the check', async t => {
+  for (const seat of [7, 8]) {
+    const history = new GroupHistory()
+    const [former, leader] = [await Member.open(dcbDisk(history)), await Member.open(dcbDisk(history))]
+    await append(leader.store, [UNTAGGED])
+    await append(former.store, [UNTAGGED])
+    await former.store.parts.dcb.tags.add(tagsRequest(1, ['seat=7']))
+    leader.store.state.overlay.range = () => Promise.reject(new Error('a range was read'))
+    t.equal(await reserve(leader, seat), seat === 7 ? 'conflict' : 2)
+  }
+})
