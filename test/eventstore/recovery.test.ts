@@ -3,7 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { MemoryKeyValueStore, NodeFileSystem, type OpenFile } from '../../src/storage/index.js'
+import { append as appendTagged, dcbDisk } from './dcb/dcb-fixture.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
+import { Member } from './transfer-fixture.js'
 
 let identities = 0
 
@@ -188,6 +190,18 @@ t.test(
     await holds(t, { ...options, store, event: { ...options.event, takeOverUnknown: true } }, 9)
   }
 )
+
+t.test('a classic context does not take over the events of a DCB context', async t => {
+  const options = newNode(t)
+  const former = await Member.open({
+    ...dcbDisk(),
+    fs: options.fs,
+    directory: join(options.directory, 'events')
+  })
+  await appendTagged(former.store, [{ id: 'a', name: 'A', tags: ['seat=1'] }])
+  await former.close()
+  await refuses(t, { ...options, event: { takeOverUnknown: true } }, /events of a DCB context.* with --dcb/)
+})
 
 t.test('when a refused context is deleted, the event files stay', async t => {
   const options = await killed(t)

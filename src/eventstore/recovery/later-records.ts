@@ -1,4 +1,5 @@
-import { RECORD_HEADER_BYTES, type TransactionRecord } from '../../storage/index.js'
+import { iterateEvents, RECORD_HEADER_BYTES, type TransactionRecord } from '../../storage/index.js'
+import { isTagged } from '../append/stored-event.js'
 
 /** Limit for lost transactions, which are held in memory. By default a checkpoint leaves less than this to the log. */
 const LOST_BYTES_MAX = 256 * 1024 * 1024
@@ -6,6 +7,8 @@ const LOST_BYTES_MAX = 256 * 1024 * 1024
 /** The transactions that the event files have after the checkpoint, compared with the end of the log. */
 export class LaterRecords {
   firstIndex: number | undefined
+  /** Whether the newest transaction is one of a DCB context. */
+  hasTags: boolean | undefined
   /** The newest transaction that is not after the end of the log, so that the log must contain it. */
   newestKnown: TransactionRecord | undefined
   /** Transactions after the end of the log. Empty when the log has nothing after the checkpoint either. */
@@ -24,6 +27,8 @@ export class LaterRecords {
 
   add(record: TransactionRecord): void {
     this.firstIndex ??= record.logIndex
+    const [event] = iterateEvents(record.events)
+    this.hasTags = event && isTagged(event)
     if (record.logIndex <= this.lastIndex) this.newestKnown = record
     else if (this.lastIndex > this.checkpointIndex) this.#addLost(record)
   }

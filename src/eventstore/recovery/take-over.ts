@@ -108,10 +108,12 @@ class TakeOver {
 
   #checkCertain({ gap, newest }: LaterTransactions, records: LaterRecords): void {
     const { definition, place, takeOverUnknown } = this.options
-    if (this.restored === undefined && this.#lastIndex === 0 && !takeOverUnknown)
+    const isUnknown = this.restored === undefined && this.#lastIndex === 0
+    if (isUnknown && !takeOverUnknown)
       throw new StorageDamagedError(
         `${place.directory} holds events that neither the state store nor the journal knows. Stop this node and restore axoniq.axonserver.controldb-path and myelin.journal.directory from a backup taken together with the events. Or start it with myelin.event.take-over-unknown=true, and ${definition.name} continues with these events, without their snapshots. Or move the directory away to start without the events`
       )
+    if (isUnknown) this.#checkKind(records)
     const lost = `the journal in ${this.#journal} ends at entry ${this.#lastIndex}, but the events end at entry ${newest.logIndex}: the journal was lost, or is an older copy`
     if (!this.found.isAlone(this.#position))
       throw this.#refusal(`${lost}. Votes and promises of this node to other members may be lost too`)
@@ -121,6 +123,15 @@ class TakeOver {
       )
     if (records.isTooMuch)
       throw this.#refusal(`${lost}. It lacks too many events to restore them from the event files`)
+  }
+
+  /** The kind of the context was lost with the state. With the wrong one, no client could read the events, and no append would see them. */
+  #checkKind({ hasTags }: LaterRecords): void {
+    const { definition, place } = this.options
+    if (hasTags === undefined || hasTags === (definition.dcb === true)) return
+    throw new StorageDamagedError(
+      `${place.directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${definition.name} was created as the other kind. Nothing was changed. Stop this node, move state and journal away again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb`
+    )
   }
 
   #refusal(what: string): StorageDamagedError {
