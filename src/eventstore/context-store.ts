@@ -8,7 +8,7 @@ import type { EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
 import { PARTS, type PartCalls } from './parts/all-parts.js'
 import { EventTracker, type TrackerSink } from './read/event-tracker.js'
-import { ReadersAhead } from './read/readers-ahead.js'
+import { type EventReader, ReadersAhead } from './read/readers-ahead.js'
 import { searchToken } from './read/token-search.js'
 import { ReplaceableState } from './state/replaceable-state.js'
 import { readError, throwIfRefused, writeError } from './storage-error.js'
@@ -57,6 +57,11 @@ export class ContextStore {
     return this.#trackers
   }
 
+  /** The open event streams of both kinds. */
+  get readers(): EventReader[] {
+    return [...this.#trackers, ...this.parts.dcb.reads.readers]
+  }
+
   /** Aborted when all streams must end, because the node stops or the context is removed. */
   get streamsEnded(): AbortSignal {
     return this.#streams.signal
@@ -103,7 +108,7 @@ export class ContextStore {
       this.#trackers.delete(tracker)
     )
     this.#trackers.add(tracker)
-    void this.readersAhead.check(tracker)
+    void this.readersAhead.check(tracker, start)
     if (this.#state.isBeingReplaced) tracker.hold()
     // The call was opened before `endStreams`, but its first request arrives only now.
     if (this.streamsEnded.aborted) tracker.close()

@@ -65,7 +65,7 @@ function pinNewest(eventStore: EventStore, unsure: readonly string[]): NodeState
       `The node could not catch up with a leader of ${unsure.join(', ')}: other nodes may have had newer data.`
     )
   const readersOf = (name: string) =>
-    [...new Set([...eventStore.get(name).trackers].map(({ reader }) => reader))].slice(0, READERS_MAX)
+    [...new Set(eventStore.get(name).readers.map(({ reader }) => reader))].slice(0, READERS_MAX)
   const pinned = eventStore.pin(stored)
   return {
     owner: `${saved.state.cluster}/${saved.member}`,

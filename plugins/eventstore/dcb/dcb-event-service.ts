@@ -142,7 +142,7 @@ function stream(store: ContextStore, call: StreamCall, options: PacedStreamOptio
   const { reads } = store.parts.dcb
   const life = new AbortController()
   const paced = new PacedStream(call, { ...options, isEndless: true }, async function* (request) {
-    for await (const piece of reads.stream(reads.selectionOf(request), life))
+    for await (const piece of reads.stream(reads.selectionOf(request), life, `an application (${call.peer})`))
       yield 'until' in piece ? piece : sequenced(piece, SourceField.event)
   })
   const fail = () => call.fail(life.signal.reason)

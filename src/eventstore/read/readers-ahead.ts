@@ -1,5 +1,10 @@
 import type { ContextStore } from '../context-store.js'
-import type { EventTracker } from './event-tracker.js'
+
+/** An open stream of a classic or a DCB context. */
+export interface EventReader {
+  /** Names its client for operators. */
+  readonly reader: string
+}
 
 /** An open stream that asked for a token beyond the end of the store. */
 export interface ReaderAhead {
@@ -14,20 +19,20 @@ const READERS_MAX = 100
 
 /** Names projections that remember more events than the store has, as after a restore. They would wait in silence, and skip new events. */
 export class ReadersAhead {
-  readonly #found = new WeakMap<EventTracker, ReaderAhead>()
+  readonly #found = new WeakMap<EventReader, ReaderAhead>()
   readonly #logged = new Set<string>()
 
   constructor(private readonly store: ContextStore) {}
 
   /** Looks at a stream that was just opened. Never rejects. */
-  async check(tracker: EventTracker): Promise<void> {
+  async check(stream: EventReader, fromToken: number): Promise<void> {
     const { store } = this
-    const { nextToken: fromToken, reader } = tracker
+    const { reader } = stream
     if (fromToken <= store.lastToken() + 1) return
     // This node may only be behind its leader. Without a leader, the end is unknown.
     const lastToken = await store.currentLastToken().catch(() => Number.POSITIVE_INFINITY)
     if (fromToken <= lastToken + 1) return
-    this.#found.set(tracker, { reader, fromToken, lastToken })
+    this.#found.set(stream, { reader, fromToken, lastToken })
     if (this.#logged.has(reader) || this.#logged.size === READERS_MAX) return
     this.#logged.add(reader)
     store.options.log.warn(
@@ -37,6 +42,6 @@ export class ReadersAhead {
   }
 
   list(): ReaderAhead[] {
-    return [...this.store.trackers].flatMap(tracker => this.#found.get(tracker) ?? []).slice(0, READERS_MAX)
+    return this.store.readers.flatMap(stream => this.#found.get(stream) ?? []).slice(0, READERS_MAX)
   }
 }

@@ -201,3 +201,16 @@ t.test('a stream delivers each match once while events arrive and a transfer rep
   t.match(life.signal.reason, { code: 'AXONIQ-1400' })
   t.same([reads.openStreams, follower.store.options.tail.size], [0, 0])
 })
+
+t.test('a stream beyond the head is named for as long as it is open', async t => {
+  const { store } = await Member.open(dcbDisk())
+  await append(store, [SEAT])
+  const streams = [1, 2].map(from =>
+    store.parts.dcb.reads.stream({ from, criteria: [] }, new AbortController(), `from ${from}`)
+  )
+  for (const stream of streams) await stream.next()
+  await eventually(() => store.readersAhead.list().length > 0, 'the stream is found')
+  t.same(store.readersAhead.list(), [{ reader: 'from 2', fromToken: 2, lastToken: 0 }])
+  for (const stream of streams) await stream.return(undefined)
+  t.same(store.readersAhead.list(), [])
+})

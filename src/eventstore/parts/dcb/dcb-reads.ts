@@ -2,6 +2,7 @@ import { ServerError } from '../../../wire/index.js'
 import { scanStored } from '../../append/stored-event.js'
 import { requireDcb } from '../../context-kind.js'
 import type { ContextStore } from '../../context-store.js'
+import type { EventReader } from '../../read/readers-ahead.js'
 import { searchToken } from '../../read/token-search.js'
 import { readSelection, type Selection } from './criteria.js'
 import { eventAt, type FoundEvent } from './match-reader.js'
@@ -15,19 +16,23 @@ interface Idle {
 
 /** The reading operations of the service DcbEventStore. Positions are tokens. */
 export class DcbReads {
-  readonly #streams = new Set<AbortController>()
+  readonly #streams = new Map<AbortController, EventReader>()
 
   constructor(
     private readonly store: ContextStore,
     private readonly turns: SearchTurns
   ) {
     store.streamsEnded.addEventListener('abort', () => {
-      for (const stream of this.#streams) stream.abort(this.#ended())
+      for (const stream of this.#streams.keys()) stream.abort(this.#ended())
     })
   }
 
   get openStreams(): number {
     return this.#streams.size
+  }
+
+  get readers(): Iterable<EventReader> {
+    return this.#streams.values()
   }
 
   /** Position and criteria of an encoded request for events. Throws when they are beyond the limit. */
@@ -75,7 +80,11 @@ export class DcbReads {
    * Stream: Source, again and again up to the newest event, so stored and new events have no seam between them. It goes on until `life` is
    * aborted: by the caller, or with the error for the client when this node ends its streams.
    */
-  async *stream({ from, criteria }: Selection, life: AbortController): AsyncGenerator<FoundEvent[] | Idle> {
+  async *stream(
+    { from, criteria }: Selection,
+    life: AbortController,
+    reader = 'an application'
+  ): AsyncGenerator<FoundEvent[] | Idle> {
     const { store } = this
     if (store.streamsEnded.aborted) throw this.#ended()
     const caller = { cancelled: life.signal.aborted }
@@ -84,7 +93,9 @@ export class DcbReads {
       caller.cancelled = true
       wake()
     })
-    this.#streams.add(life)
+    const open = { reader }
+    this.#streams.set(life, open)
+    void store.readersAhead.check(open, from)
     try {
       // The stream must know all tag changes that were confirmed. Without a leader it still delivers what this node has.
       await store.caughtUp()?.catch(() => {})
