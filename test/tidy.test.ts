@@ -51,7 +51,7 @@ t.test('files are short enough to read', t => {
     if (lines > 500) t.fail(`${file} has ${lines} lines`)
     else if (lines > 300) t.comment(`${file} has ${lines} lines: look whether it has more than one duty`)
   }
-  for (const file of files) {
+  for (const file of files.filter(file => !file.startsWith('test/upgrade/releases/'))) {
     if (statSync(join(repository, file)).size > 512 * 1024) t.fail(`${file} is larger than 512 KiB`)
   }
   t.end()

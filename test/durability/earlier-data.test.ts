@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import t from 'tap'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { repository } from '../support/repository.js'
-import { checkContent } from './earlier-data/content.js'
+import { checkContent } from '../upgrade/content.js'
 
-/** Data of the last build before clusters, made by earlier-data/write.ts. Its node had no name and knew no other node. */
+/** Data of the last build before clusters. Its node had no name and knew no other node. */
 const LONE_NODE = '16d989d'
 
 for (const ending of ['stopped', 'killed']) {

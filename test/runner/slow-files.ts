@@ -29,6 +29,7 @@ export const SLOW_FILES = [
   'test/storage/journal/raft-traffic-damage.test.ts',
   'test/storage/segments/segment-crash.test.ts',
   'test/storage/segments/segment-damage.test.ts',
+  'test/upgrade/rolling-upgrade.test.ts',
   'test/wire/http2/h2spec.test.ts',
   'test/wire/scan.test.ts',
   'test/plugins/rocksdb/newest-lts.test.ts'

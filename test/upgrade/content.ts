@@ -1,9 +1,9 @@
 import type { Test } from 'tap'
-import { Event, ScheduleEventRequest } from '../../../src/wire/generated/event.js'
-import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
-import { until } from '../../support/cluster-processes.js'
-import { EventClient, testEvent } from '../../support/event-client.js'
-import type { ServerProcess } from '../../support/server-process.js'
+import { Event, ScheduleEventRequest } from '../../src/wire/generated/event.js'
+import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
+import { until } from '../support/cluster-processes.js'
+import { EventClient, testEvent } from '../support/event-client.js'
+import type { ServerProcess } from '../support/server-process.js'
 
 const CONTEXTS = ['default', 'orders']
 const AGGREGATES = ['a', 'b']

@@ -1,0 +1,56 @@
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type ClusterProcesses, until } from '../support/cluster-processes.js'
+import { repository } from '../support/repository.js'
+
+/** The release whose data this version opens, and with which it runs in one cluster. */
+export const LAST_RELEASE = '0.2.0'
+
+export const NODES = ['node-1', 'node-2', 'node-3'] as const
+
+/** Where `save-release.ts` keeps a part of a release. */
+export function archiveOf(name: string, version = LAST_RELEASE): string {
+  return join(repository, 'test/upgrade/releases', version, `${name}.tar.gz`)
+}
+
+/** Unpacks a part of the last release into a directory that is removed when this process ends. */
+export function unpack(name: string): string {
+  const directory = mkdtempSync(join(tmpdir(), 'myelin-release-'))
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
+  execFileSync('tar', ['xzf', archiveOf(name), '-C', directory])
+  return directory
+}
+
+/** The server of the last release, for the option `checkout` of `ServerProcess`. It uses the storage engines of this checkout. */
+export function lastReleaseServer(): string {
+  const directory = unpack('server')
+  for (const path of ['node_modules', 'dist/engines'])
+    symlinkSync(join(repository, path), join(directory, path))
+  return directory
+}
+
+/** The data of a cluster contains the internal ports, so these are fixed. They lie below those of `freePorts`. */
+export function savedAddress(node: string): Record<string, string> {
+  return { 'axoniq.axonserver.internal-port': `971${node.at(-1)}` }
+}
+
+/** Properties with which the nodes form a cluster by themselves. */
+export function autocluster(firstPort: number | string): Record<string, string> {
+  return {
+    'axoniq.axonserver.autocluster.first': `localhost:${firstPort}`,
+    'axoniq.axonserver.autocluster.contexts': '_admin,default'
+  }
+}
+
+/** Waits until every node sees all nodes in all contexts, and their leaders. */
+export async function formed(nodes: ClusterProcesses): Promise<void> {
+  for (const name of NODES) {
+    await until(`${name} sees all members`, async () => {
+      const contexts = await nodes.contexts(name)
+      return contexts.length > 0 && contexts.every(({ roles }) => roles.length === NODES.length)
+    })
+    await nodes.settled(name)
+  }
+}

@@ -1,0 +1,28 @@
+import t from 'tap'
+import { ClusterProcesses } from '../support/cluster-processes.js'
+import { EventClient } from '../support/event-client.js'
+import { ServerProcess } from '../support/server-process.js'
+import { checkContent } from './content.js'
+import { formed, NODES, savedAddress, unpack } from './last-release.js'
+
+for (const ending of ['stopped', 'killed'])
+  t.test(`data of one node of the last release that was ${ending} opens unchanged`, async t => {
+    const server = await ServerProcess.start({ directory: unpack(ending) })
+    t.teardown(() => server.stop('SIGKILL'))
+    await checkContent(t, server)
+  })
+
+t.test('data of three nodes of the last release opens unchanged, and aggregates continue', async t => {
+  const nodes = new ClusterProcesses()
+  t.teardown(() => nodes.remove())
+  await Promise.all(
+    NODES.map(name => nodes.start(name, { directory: unpack(name), properties: savedAddress(name) }))
+  )
+  await formed(nodes)
+  for (const name of NODES) await checkContent(t, nodes.server(name))
+
+  const client = new EventClient(nodes.server('node-2').address, 'orders')
+  t.teardown(() => client.close())
+  await t.rejects(client.append('a', 0, 1), /expected 60/)
+  await client.append('a', 60, 1)
+})
