@@ -17,6 +17,7 @@ export const SLOW_FILES = [
   'test/plugins/backup/',
   'test/kernel/examples.test.ts',
   'test/plugins/grpc/over-grpc-js.test.ts',
+  'test/plugins/rest/swagger-ui.test.ts',
   'test/plugins/rocksdb/classic-level.test.ts',
   'test/plugins/rocksdb/damage.test.ts',
   'test/plugins/rocksdb/rocksdb.test.ts',

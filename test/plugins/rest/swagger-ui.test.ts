@@ -1,0 +1,47 @@
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { createServer, request } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { chromium } from 'playwright-core'
+import t from 'tap'
+import { missingProgram } from '../../support/client-checks.js'
+import { ServerProcess } from '../../support/server-process.js'
+
+t.test(
+  'Swagger UI creates a context under a context path, behind a proxy that adds another',
+  { skip: missingProgram('chromium') ?? false, timeout: 400_000 },
+  async t => {
+    const server = await ServerProcess.start({ properties: { 'server.servlet.context-path': '/store' } })
+    const proxy = createServer((asked, answer) => {
+      const { url = '', method, headers } = asked
+      const passed = request(server.url + url.replace('/outer', ''), { method, headers }, got =>
+        got.pipe(answer.writeHead(got.statusCode!, got.headers))
+      )
+      asked.pipe(passed.on('error', () => answer.destroy()))
+    }).listen(0, '127.0.0.1')
+    t.teardown(async () => {
+      proxy.close().closeAllConnections()
+      await server.stop()
+      server.remove()
+    })
+    await once(proxy, 'listening')
+    const root = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/outer/store/`
+    const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim()
+    const browser = await chromium.launch({ executablePath, args: ['--disable-gpu'] })
+    t.teardown(() => browser.close())
+    const page = await browser.newPage()
+    page.setDefaultTimeout(120_000)
+    const faults: string[] = []
+    page.on('pageerror', error => faults.push(String(error)))
+    page.on('console', message => message.type() === 'error' && faults.push(message.text()))
+    page.on('request', sent => sent.url().startsWith(root) || faults.push(sent.url()))
+
+    await page.goto(`${root}swagger-ui.html`)
+    t.match(await page.locator('h3[data-tag="Internal"]').textContent(), /No public API/)
+    await page.locator('[data-path="/v1/context"]').click()
+    await page.locator('.try-out__btn').click()
+    await page.locator('.execute').click()
+    t.match(await page.locator('.live-responses-table').textContent(), /202.*Context orders created/s)
+    t.same(faults, [], 'no breach of the policy, no error, no request elsewhere')
+  }
+)
