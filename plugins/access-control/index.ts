@@ -5,6 +5,7 @@ import { GrpcService } from '../../src/wire/grpc/index.js'
 import { AccessGate, Interceptor } from '../../src/wire/index.js'
 import { accessMetrics } from './access-metrics.js'
 import { applicationAdminService } from './application-admin-service.js'
+import { authenticationService } from './authentication-service.js'
 import { FixedTokens } from './fixed-tokens.js'
 import { messageAudit } from './message-audit.js'
 import { userAdminService } from './user-admin-service.js'
@@ -43,6 +44,7 @@ export default definePlugin({
     services.add(Authenticator, bound => bound.get(FixedTokensToken))
     if (settings.boolean('myelin.audit.messages'))
       services.add(Interceptor, bound => messageAudit(bound.get(Logger).child({ logger: 'AUDIT.messages' })))
+    services.add(GrpcService, bound => authenticationService(bound.get(AccessControlToken), settings))
     services.add(GrpcService, bound => applicationAdminService(bound.get(AccessAdministration)))
     services.add(GrpcService, bound => userAdminService(bound.get(AccessAdministration)))
     services.add(MetricsSource, bound =>

@@ -35,6 +35,7 @@ import { contextAdminService } from './context-admin-service.js'
 import { warnOfEvenPrimaries } from './even-primaries.js'
 import { startFormation } from './formation.js'
 import { groupAdminService } from './group-admin-service.js'
+import { licenseService } from './license-service.js'
 import { nodeDescription } from './node-description.js'
 import { raftHealth } from './raft-health.js'
 import { raftRoutes } from './raft-routes.js'
@@ -79,6 +80,7 @@ export default definePlugin({
     services.bind(ContextGate, bound => bound.get(ClusterToken).places)
     services.bind(ContextPlaces, bound => bound.get(ClusterToken).places)
     services.add(NodeService, bound => bound.get(ClusterToken).service)
+    services.add(GrpcService, licenseService)
     services.add(GrpcService, bound => contextAdminService(bound.get(Administration)))
     services.add(GrpcService, bound => groupAdminService(bound.get(Administration)))
     services.add(HttpRoutes, bound => raftRoutes(bound.get(Administration)))

@@ -7,6 +7,7 @@ import { interceptionOf } from '../../src/wire/index.js'
 import { commandHealth } from './command-health.js'
 import { commandMetrics } from './command-metrics.js'
 import { commandService } from './command-service.js'
+import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
 import { connectionMetrics } from './connection-metrics.js'
 import { messagingNode } from './node.js'
@@ -45,6 +46,7 @@ export default definePlugin({
       logConnections(messaging, bound.get(Logger).child({ logger: 'io.axoniq.axonserver.logging' }))
       return messaging
     })
+    services.add(GrpcService, bound => connectedApplicationsService(bound.get(MessagingToken)))
     services.add(GrpcService, bound =>
       commandService(
         bound.get(MessagingToken),

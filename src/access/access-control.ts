@@ -124,13 +124,18 @@ export class AccessControl implements AccessGate {
   }
 
   may(identity: Identity, operation: Operation, context: string | undefined): boolean {
-    const grants = this.#grantsOf(identity)
+    const grants = this.grantsOf(identity)
     return grants !== undefined && allows(grants, operation, context)
   }
 
   check(identity: Identity, operation: Operation, context: string | undefined): void {
     if (this.may(identity, operation, context)) return
     throw this.#lackOf(identity, operation, context)
+  }
+
+  /** Undefined: the identity is no longer valid. */
+  grantsOf(identity: Identity): Grants | undefined {
+    return (identity.roles === undefined ? this.#callers() : this.authenticated).grantsOf(identity)
   }
 
   hold(call: HeldCall): () => void {
@@ -166,10 +171,6 @@ export class AccessControl implements AccessGate {
     throw this.#refuse('no token', { from }, 'This server wants an access token', 'AXONIQ-1000')
   }
 
-  #grantsOf(identity: Identity): Grants | undefined {
-    return (identity.roles === undefined ? this.#callers() : this.authenticated).grantsOf(identity)
-  }
-
   #callers(): KnownCallers {
     const state = this.options.state()
     if (this.#known.state !== state) this.#known = new KnownCallers(state)
@@ -178,7 +179,7 @@ export class AccessControl implements AccessGate {
 
   #lackOf(identity: Identity, operation: Operation, context = 'any'): ServerError {
     const { name } = identity
-    if (this.#grantsOf(identity) === undefined)
+    if (this.grantsOf(identity) === undefined)
       return this.#refuse(
         'unknown token',
         { user: name },

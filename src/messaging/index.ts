@@ -24,10 +24,7 @@ export type { ClientSession } from './platform/client-session.js'
 export type { InstructionOutcome } from './platform/instructions.js'
 export type { Platform } from './platform/platform.js'
 export { platformInfo } from './platform/platform-info.js'
-export {
-  BALANCING_STRATEGIES,
-  type EventProcessors
-} from './processor/event-processors.js'
+export { BALANCING_STRATEGIES } from './processor/event-processors.js'
 export { type BalancingPlan, STRATEGY_NAMES } from './processor/processor-balancer.js'
 export { processorOverview } from './processor/processor-overview.js'
 export type {

@@ -61,12 +61,10 @@ t.test('only open methods and routes work without access rights', { timeout: 120
     const rpcs = await readRpcs(reflecting as never)
     t.ok(rpcs.length > 40, `${rpcs.length} methods`)
     const open = new Set(['/grpc.health.v1.Health/Check', '/grpc.health.v1.Health/Watch'])
-    /** Methods that the protocol describes, but this version does not serve. */
-    const absent = /\/GetConnectedApplicationsByContext$/
     const forEverybodyKnown =
-      /PlatformService|ServerReflection|ContextAdminService\/(GetContexts?|SubscribeContextUpdates)$/
+      /LicenseService|PlatformService|ServerReflection|ContextAdminService\/(GetContexts?|SubscribeContextUpdates)$/
     for (const { path } of rpcs) {
-      if (open.has(path) || absent.test(path)) continue
+      if (open.has(path)) continue
       t.equal(await call(path), 'AXONIQ-1000', path)
       t.equal(await call(path, 'unknown'), 'AXONIQ-1001', path)
       if (!forEverybodyKnown.test(path))

@@ -1,0 +1,61 @@
+import { type AccessControl, hashToken } from '../../src/access/index.js'
+import type { Settings } from '../../src/kernel/index.js'
+import {
+  ApplicationRoles,
+  AuthenticateUserRequest,
+  type ContextRole,
+  Token,
+  UserRoles
+} from '../../src/wire/generated/admin.js'
+import { type GrpcService, unaryMethod } from '../../src/wire/grpc/index.js'
+import { decodeMessage, encodeMessage, type Identity, ServerError } from '../../src/wire/index.js'
+
+const SERVICE = '/io.axoniq.axonserver.grpc.admin.AuthenticationService'
+const FOR_ADMINISTRATORS = { anyContext: true, operation: 'ADMINISTER_NODE' } as const
+
+/** What clients expect for the two tokens of the properties, which have no registered roles. */
+const CONFIGURED = [
+  ['admin-token', { applicationName: 'Admin', applicationRole: [{ role: 'ADMIN', context: 'default' }] }],
+  ['token', { applicationName: 'User', applicationRole: [] }]
+] as const satisfies readonly [string, ApplicationRoles][]
+
+/** Lets other programs verify passwords and tokens, also while access control is off. Wrong guesses are slowed down as at the login. */
+export function authenticationService(control: AccessControl, settings: Settings): GrpcService {
+  const rolesOf = (identity: Identity): ContextRole[] =>
+    (control.grantsOf(identity) ?? []).flatMap(({ context, roles }) => roles.map(role => ({ role, context })))
+  return {
+    methods: [
+      unaryMethod(
+        `${SERVICE}/AuthenticateUser`,
+        async (request, { peer }) => {
+          const { userName, password } = decodeMessage(AuthenticateUserRequest, request)
+          const user = await control.login(userName, password, addressOf(peer))
+          return encodeMessage(UserRoles, { userName: user.name, userRoles: rolesOf(user) })
+        },
+        FOR_ADMINISTRATORS
+      ),
+      unaryMethod(
+        `${SERVICE}/AuthenticateToken`,
+        async (request, { peer }) => {
+          const { token } = decodeMessage(Token, request)
+          if (token === '') throw new ServerError('AXONIQ-1001', 'The token to verify is empty')
+          for (const [property, answer] of CONFIGURED) {
+            const configured = settings.string(`axoniq.axonserver.accesscontrol.${property}`) ?? ''
+            if (hashToken(configured) === hashToken(token)) return encodeMessage(ApplicationRoles, answer)
+          }
+          const application = await control.identify({ token, from: addressOf(peer) })
+          return encodeMessage(ApplicationRoles, {
+            applicationName: application.name,
+            applicationRole: rolesOf(application)
+          })
+        },
+        FOR_ADMINISTRATORS
+      )
+    ]
+  }
+}
+
+/** Without the port, so that a new connection does not start the count of wrong guesses again. */
+function addressOf(peer: string): string {
+  return peer.replace(/:\d+$/, '')
+}
