@@ -1,27 +1,75 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
-import { ClusterProcesses } from '../support/cluster-processes.js'
+import { BytesClient } from '../../bench/client.js'
+import { listContexts, runMyelin } from '../support/cluster-processes.js'
+import { appendRequest, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
+import { ServerProcess } from '../support/server-process.js'
+
+const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore'
 
 t.test(
-  'the command line creates DCB contexts, which keep their kind after a kill',
-  { timeout: 120_000 },
+  'the command line creates, searches, saves and restores DCB contexts',
+  { timeout: 400_000 },
   async t => {
-    const nodes = new ClusterProcesses()
-    t.teardown(() => nodes.remove())
-    await nodes.start('one')
-    for (const command of [
-      'init-cluster --dcb',
-      'register-context -c courses --dcb',
-      'register-context -c orders'
-    ])
-      t.match(await nodes.run('one', ...command.split(' ')), { exitCode: 0 }, command)
-    await nodes.kill('one')
-    const { url } = await nodes.start('one')
-    const listed = (await nodes.contexts('one')).filter(context => 'dcbContext' in context)
+    const root = t.testdir({ node: {}, restored: {} })
+    const start = (name: string) => ServerProcess.start({ directory: join(root, name), standalone: false })
+    let server = await start('node')
+    const myelin = async (...args: string[]) => {
+      const { exitCode, output, errors } = await runMyelin([...args, '-S', server.url])
+      t.equal(exitCode, 0, `${args.join(' ')} ${errors}`)
+      return output
+    }
+    const connect = () => {
+      const client = new BytesClient(server.address)
+      t.teardown(() => client.close())
+      return client
+    }
+    const append = () =>
+      new Promise(resolve =>
+        connect()
+          .clientStream(`${SERVICE}/Append`, resolve)
+          .end(appendRequest([{ id: '1', name: 'Opened', tags: ['course=logic'] }]))
+      )
+    const count = async (tag: string) =>
+      (
+        await connect()
+          .serverStream(`${SERVICE}/Source`, sourceRequest({ from: 0, criteria: [{ tags: [tag] }] }))
+          .toArray()
+      ).length - 1
+    t.teardown(() => server.stop('SIGKILL'))
+
+    await myelin('init-cluster', '--dcb')
+    await myelin('register-context', '-c', 'courses', '--dcb')
+    await myelin('register-context', '-c', 'orders')
+    await append()
+    await connect().unary(`${SERVICE}/AddTags`, tagsRequest(0, ['room=1']))
+    t.match(await myelin('events'), /course=logic.*Opened/)
+    await myelin('backup', 'create', 'saved')
+    await append()
+    t.equal(await count('course=logic'), 2)
+
+    await server.stop('SIGKILL')
+    server = await start('node')
+    t.same([await count('course=logic'), await count('room=1')], [2, 1], 'after a kill')
+    const listed = (await listContexts(server.url)).filter(context => 'dcbContext' in context)
     t.same(
       listed.map(({ context }) => context),
       ['courses', 'default']
     )
-    const metrics = await (await fetch(`${url}/actuator/prometheus`)).text()
+    const metrics = await (await fetch(`${server.url}/actuator/prometheus`)).text()
     t.equal(metrics.match(/^myelin_dcb_conflicts/gm)?.length, 2)
+
+    await server.stop('SIGKILL')
+    rmSync(join(root, 'node', 'data', '_journal'), { recursive: true })
+    server = await start('node')
+    t.same([await count('course=logic'), await count('room=1')], [2, 1], 'after the loss of the journal')
+
+    await server.stop('SIGKILL')
+    t.match(await runMyelin(['backup', 'restore', join(root, 'node', 'saved')], join(root, 'restored')), {
+      exitCode: 0
+    })
+    server = await start('restored')
+    t.same([await count('course=logic'), await count('room=1')], [1, 1], 'from the backup')
   }
 )

@@ -4,6 +4,7 @@
  */
 export const SLOW_FILES = [
   'test/cli/admin-commands.test.ts',
+  'test/cli/dcb-contexts.test.ts',
   'test/cluster/deployments/',
   'test/cluster/processes/',
   'test/cluster/secured/',

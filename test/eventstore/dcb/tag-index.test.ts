@@ -126,6 +126,8 @@ t.test('long checks take turns, let other appends pass, and end with their calle
   await eventually(() => turns.waiting === 4, 'four checks wait')
   t.equal(turns.running, 8)
   t.equal(await append(store, [{ id: 'fast', name: 'A', ...never }], { ...ODD, from: 2000 }), 2000)
+  t.equal((await source(store, ODD)).length, 1001)
+  t.equal(turns.waiting, 4, 'a read with many matches has not waited for them')
   leaving.cancelled = true
   t.ok((await left).every(({ status }) => status === 'rejected'))
   t.equal(await staying, 'conflict', 'an event that came during the check counts')

@@ -4,6 +4,8 @@ import { ServerError } from '../../../wire/index.js'
 export const Cost = { posting: 2, term: 4, event: 30, block: 100, key: 200 } as const
 
 const SLICE_COST = 10_000
+/** An append needs several turns of the event loop, and waits for one slice of the long searches in each. */
+const LONG_SLICE_COST = 2500
 /** Each running search holds blocks of the index, so their number bounds the memory. */
 const LONG_SEARCHES_MAX = 8
 
@@ -37,18 +39,27 @@ export class Pace {
   /** Throws when the caller is gone. */
   async pause(): Promise<void> {
     const { turns } = this
-    if (turns !== undefined && !this.#hasPlace) {
-      await turns.enter()
-      this.#hasPlace = true
-    }
-    await (turns?.next() ?? new Promise(resolve => setImmediate(resolve)))
-    if (this.caller.cancelled) throw new ServerError('AXONIQ-0001', 'The search for events was cancelled')
-    this.#left = SLICE_COST
+    if (turns === undefined) return this.rest()
+    if (!this.#hasPlace) await turns.enter()
+    this.#hasPlace = true
+    await turns.next()
+    this.#beginSlice(LONG_SLICE_COST)
+  }
+
+  /** Like `pause`, but it waits only for the next turn of the event loop, and for no other search. */
+  async rest(): Promise<void> {
+    await new Promise(resolve => setImmediate(resolve))
+    this.#beginSlice(SLICE_COST)
   }
 
   release(): void {
     if (this.#hasPlace) this.turns?.leave()
     this.#hasPlace = false
+  }
+
+  #beginSlice(cost: number): void {
+    if (this.caller.cancelled) throw new ServerError('AXONIQ-0001', 'The search for events was cancelled')
+    this.#left = cost
   }
 }
 

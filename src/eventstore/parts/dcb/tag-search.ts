@@ -25,6 +25,7 @@ interface Page {
 }
 
 const MATCHES_PER_PAGE = 1024
+const EVENTS_PER_TURN = 512
 
 /** Finds the events that match criteria, in order. Ranges are `from` ≤ token < `to`, and `to` is at most the head. */
 export class TagSearch {
@@ -47,6 +48,7 @@ export class TagSearch {
   /** All matches, in pieces. An empty piece announces a large event, so that the caller can wait for memory. */
   async *events(from: number, to: number): AsyncGenerator<FoundEvent[]> {
     const { segments } = this.searched
+    let delivered = 0
     for (let at = Math.max(from, segments.firstToken); at < to; ) {
       const { found, next } = await this.#page({ from: at, to, limit: MATCHES_PER_PAGE })
       for (let read = 0; read < found.length; ) {
@@ -54,8 +56,11 @@ export class TagSearch {
         const events = await readMatches(segments, found, read)
         read += events.length
         yield events
-        if (this.pace.spend(events.length * Cost.event))
-          await this.pace.pause().finally(() => this.pace.release())
+        delivered += events.length
+        if (delivered < EVENTS_PER_TURN) continue
+        // Readers that find many events share no turns. Otherwise many projections together could not keep up with the appends.
+        delivered = 0
+        await this.pace.rest()
       }
       at = next
     }
