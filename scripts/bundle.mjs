@@ -5,6 +5,7 @@ import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
+import { bundleDashboard, dashboardSources } from './bundle-dashboard.mjs'
 import { carryEngines } from './packaging/carry-engines.mjs'
 import { librariesOf, licenceTexts } from './packaging/libraries.mjs'
 import { copySwaggerUi } from './packaging/swagger-ui.mjs'
@@ -16,7 +17,11 @@ const target = process.argv[2] ?? join(compiled, 'bundle')
 await carryEngines(root)
 
 const changedMs = path => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
-const madeOf = [join(compiled, '.tsbuildinfo'), join(root, 'node_modules/.package-lock.json')]
+const madeOf = [
+  join(compiled, '.tsbuildinfo'),
+  join(root, 'node_modules/.package-lock.json'),
+  ...dashboardSources(root)
+]
 if (madeOf.some(path => changedMs(path) >= changedMs(join(target, 'src/main.js')))) await bundle()
 
 async function bundle() {
@@ -32,6 +37,7 @@ async function bundle() {
     ...plugins.map(({ name }) => `plugins/${name}/index`)
   ]
   rmSync(target, { recursive: true, force: true })
+  const pageLibraries = librariesOf(await bundleDashboard(root, target), root)
   const { metafile } = await build({
     absWorkingDir: root,
     metafile: true,
@@ -54,5 +60,8 @@ async function bundle() {
   const libraries = librariesOf(metafile, root)
   const versions = Object.fromEntries(libraries.map(({ path, manifest }) => [path, manifest.version]))
   writeFileSync(join(target, 'libraries.json'), JSON.stringify(versions, undefined, 2))
-  writeFileSync(join(target, 'THIRD-PARTY-LICENSES.txt'), licenceTexts([...libraries, copySwaggerUi(target)]))
+  writeFileSync(
+    join(target, 'THIRD-PARTY-LICENSES.txt'),
+    licenceTexts([...libraries, ...pageLibraries, copySwaggerUi(target)])
+  )
 }

@@ -11,7 +11,7 @@ const files = execFileSync('git', ['ls-files', '--cached', '--others', '--exclud
   .split('\n')
   .filter(file => file !== '' && existsSync(join(repository, file)))
 const isCode = (file: string) =>
-  /^(src|plugins)\/.*\.ts$/.test(file) && !file.startsWith('src/wire/generated/')
+  /^(src|plugins)\/.*\.tsx?$/.test(file) && !file.startsWith('src/wire/generated/')
 const code = files.filter(isCode).map(file => ({ file, text: readFileSync(join(repository, file), 'utf8') }))
 
 t.test('time and randomness come in through ports', t => {

@@ -1,8 +1,7 @@
 import { STATUS_CODES } from 'node:http'
 import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify'
 import type { Logger } from '../../src/kernel/index.js'
-import { ERROR_CODES, ServerError } from '../../src/wire/index.js'
-import { html } from './overview-page/html.js'
+import { ERROR_CODES, html, ServerError } from '../../src/wire/index.js'
 
 export interface ErrorRepliesOptions {
   readonly product: string

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import { AccessAdministration } from '../../src/access/index.js'
-import { Administration, ClusterWait } from '../../src/cluster/index.js'
+import { Administration } from '../../src/cluster/index.js'
 import { EventStoreToken } from '../../src/eventstore/index.js'
 import {
   Clock,
@@ -18,10 +18,18 @@ import {
 import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeService } from '../../src/peers/index.js'
 import { journalDirectory } from '../../src/storage/index.js'
-import { AccessGate, closedGate, HttpRoutes, Interceptor, Tls, tlsOfPort } from '../../src/wire/index.js'
+import {
+  AccessGate,
+  BrowserPages,
+  closedGate,
+  HttpRoutes,
+  Interceptor,
+  Tls,
+  tlsOfPort
+} from '../../src/wire/index.js'
 import { accountRoutes } from './access/account-routes.js'
 import { guard } from './access/guard.js'
-import { loginRoutes } from './access/login-routes.js'
+import { loginRoutes, plainLoginPage } from './access/login-routes.js'
 import { Sessions } from './access/sessions.js'
 import { actuatorRoutes } from './actuator/actuator-routes.js'
 import { auditProtection } from './audit.js'
@@ -43,8 +51,8 @@ import { always, diskSpace } from './node-health.js'
 import { nodeRoutes } from './node-routes.js'
 import { documentRoutes } from './openapi/document-routes.js'
 import { swaggerRoutes } from './openapi/swagger-routes.js'
-import { pageRoute } from './overview-page/page-route.js'
 import { overviewRoutes } from './overview-routes.js'
+import { NO_PAGES, pageRoute } from './page-route.js'
 import { processorRoutes } from './processor-routes.js'
 import { readiness } from './readiness.js'
 import { type RestOptions, restOptions } from './rest-options.js'
@@ -68,7 +76,7 @@ export default definePlugin({
     LoggerControl,
     ConfigurationReport
   ],
-  optional: [Tls, AccessGate, ClusterWait],
+  optional: [Tls, AccessGate, BrowserPages],
   collects: [Interceptor, HttpRoutes, HealthCheck, MetricsSource],
   extends: [NodeService],
   register: ({ services }) =>
@@ -100,11 +108,15 @@ export default definePlugin({
     }
     const main = new HttpListener({ ...common, tls, hosts, port, portProperty: 'server.port', contextPath })
     open.push(main)
+    const { product } = services.get(KernelInfo)
+    const pages = services.find(BrowserPages)
+    if (pages === undefined) log.info({}, NO_PAGES)
     const routes = [
       documentRoutes(common),
       swaggerRoutes(),
+      pageRoute(product, pages),
       ...apiRoutes(services, settings, () => main.port),
-      ...(gate === undefined ? [] : [loginRoutes(services.get(KernelInfo).product, gate, sessions)])
+      ...(gate === undefined ? [] : [loginRoutes(pages ?? plainLoginPage(product), gate, sessions)])
     ]
     routes.push(contributedRoutes(services.all(HttpRoutes), { log: common.log }))
     await main.listen(actuatorPort === undefined ? [actuator, ...routes] : routes)
@@ -193,13 +205,6 @@ function apiRoutes(services: Services, settings: Settings, port: () => number): 
       pluginsEnabled: settings.boolean(`${PREFIX}.plugins-enabled`),
       product: productName(services, settings),
       version: productVersion(services, settings)
-    }),
-    pageRoute({
-      product: services.get(KernelInfo).product,
-      administration,
-      nodes,
-      wait: services.find(ClusterWait),
-      clock: services.get(Clock)
     }),
     overviewRoutes(messaging, administration),
     statusRoutes({ messaging, eventStore: services.get(EventStoreToken), contexts: contextNames }),

@@ -1,6 +1,5 @@
-import { ServerError } from '../wire/index.js'
+import { readEventContent, ServerError } from '../wire/index.js'
 import { EVENT_COLUMNS, eventCells } from './expressions/event-columns.js'
-import { readEventContent } from './expressions/event-content.js'
 import type { RowSink } from './pipeline/row.js'
 import { type Scope, scopeOf } from './pipeline/scope.js'
 import { compileStage, limit } from './pipeline/stages.js'

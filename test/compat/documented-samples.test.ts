@@ -108,7 +108,7 @@ t.test('the samples of the documentation work with a protected node', async t =>
           `${url}/login`
         )
         t.match(page, /JSESSIONID=.*; Secure/)
-        t.match(page, /<th scope="row">default/)
+        t.match(page, /<div id="app">/)
         await server.waitFor(new RegExp(`\\[${name}\\] logged in.*127\\.0\\.0\\.7`), 10_000)
         t.match(await client(grpc!), APPENDED)
       }

@@ -32,6 +32,12 @@ export class EventClient {
 
   /** Appends these events in one transaction. Rejects with the gRPC error. */
   append(aggregate: string, first: number, count: number, payloadBytes = 100): Promise<void> {
+    return this.appendEncoded(
+      Array.from({ length: count }, (_, i) => testEvent(aggregate, first + i, payloadBytes))
+    )
+  }
+
+  appendEncoded(events: readonly Buffer[]): Promise<void> {
     return new Promise((resolve, reject) => {
       const call = this.#client.makeClientStreamRequest(
         `${SERVICE}/AppendEvent`,
@@ -41,7 +47,7 @@ export class EventClient {
         error => (error ? reject(error) : resolve())
       )
       call.on('error', () => {})
-      for (let i = 0; i < count; i++) call.write(testEvent(aggregate, first + i, payloadBytes))
+      for (const event of events) call.write(event)
       call.end()
     })
   }

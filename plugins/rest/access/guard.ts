@@ -10,6 +10,7 @@ import {
   ServerError
 } from '../../../src/wire/index.js'
 import { isBrowser } from '../error-replies.js'
+import { relativeBase } from '../page-route.js'
 import { BadRequest, query } from '../parameters.js'
 import { basicOf, tokenOf } from './credentials.js'
 import { refuseForeignPage } from './foreign-page.js'
@@ -120,16 +121,18 @@ function isPage({ routeOptions }: FastifyRequest): boolean {
 
 /** Redirects browsers from a page to the login. Other requests get a 401, for which browsers ask for name and password. */
 function sendAway(request: FastifyRequest, reply: FastifyReply, wrong?: string): FastifyReply {
-  if (isPage(request)) return reply.redirect('login', 302)
+  if (isPage(request)) return reply.redirect(`${relativeBase(request)}login`, 302)
   if (isBrowser(request) && request.routeOptions.url?.endsWith('.html')) {
     const depth = request.routeOptions.url.slice(request.server.prefix.length).split('/').length - 2
     return reply.redirect(`${'../'.repeat(depth)}login`, 302)
   }
   const code = wrong === undefined ? 'AXONIQ-1000' : 'AXONIQ-1001'
   const wanted = 'This server wants an access token (header AxonIQ-Access-Token), or a user name and password'
+  // The script of a page leads to the login itself, so the browser must not ask.
+  const scheme = request.headers['x-requested-with'] === 'XMLHttpRequest' ? 'Form' : 'Basic'
   return reply
     .code(401)
-    .header('WWW-Authenticate', 'Basic realm="Realm"')
+    .header('WWW-Authenticate', `${scheme} realm="Realm"`)
     .header('AxonIQ-ErrorCode', code)
     .type('text/plain; charset=utf-8')
     .send(`[${code}] ${wrong ?? wanted}`)

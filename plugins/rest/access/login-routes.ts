@@ -1,10 +1,10 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { RefusalReason } from '../../../src/access/index.js'
-import { type AccessGate, ServerError } from '../../../src/wire/index.js'
+import { type AccessGate, type BrowserPages, html, ServerError } from '../../../src/wire/index.js'
 import { ACCESS } from '../descriptions/access.js'
 import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
-import { html } from '../overview-page/html.js'
+import { sendPage } from '../page-route.js'
 import { FOREIGN_PAGE, isForeignPage } from './foreign-page.js'
 import type { Sessions } from './sessions.js'
 
@@ -21,12 +21,14 @@ const MESSAGES: ReadonlyMap<string, string> = new Map([
   ['logout', 'You are logged out.']
 ])
 
+type LoginPage = Pick<BrowserPages, 'policy' | 'login'>
+
 /** Login and logout for browsers. */
-export function loginRoutes(product: string, gate: AccessGate, sessions: Sessions): Routes {
+export function loginRoutes(pages: LoginPage, gate: AccessGate, sessions: Sessions): Routes {
   return app => {
     app.get('/login', needs('OPEN', ACCESS.loginPage), async (request, reply) => {
       const [reason = ''] = Object.keys(request.query as object)
-      return page(reply, product, MESSAGES.get(reason))
+      return sendPage(reply, pages.policy, pages.login(MESSAGES.get(reason) ?? ''))
     })
 
     app.post('/login', needs('OPEN', ACCESS.login), async (request, reply) => {
@@ -57,12 +59,11 @@ function refusalOf({ code, cause }: ServerError): string {
   return code === 'AXONIQ-1900' ? 'busy' : 'error'
 }
 
-function page(reply: FastifyReply, product: string, message = ''): FastifyReply {
-  return reply
-    .type('text/html; charset=utf-8')
-    .header('Content-Security-Policy', POLICY)
-    .header('Cache-Control', 'no-store')
-    .send(
+/** For a server without the plugin `dashboard`. */
+export function plainLoginPage(product: string): LoginPage {
+  return {
+    policy: POLICY,
+    login: message =>
       html`<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -82,5 +83,5 @@ input, button { margin: .25rem 0 1rem; padding: .5rem }
 </form>
 </html>
 `.text
-    )
+  }
 }

@@ -28,8 +28,16 @@ export class CommandStats {
   }
 
   answered(pending: PendingCommand, target: string, durationMs: number, isError: boolean): void {
-    if (isError) this.handlerErrors++
-    this.timers.record(pending.context, pending.head.name, pending.head.clientId, target, durationMs)
+    const timer = this.timers.record(
+      pending.context,
+      pending.head.name,
+      pending.head.clientId,
+      target,
+      durationMs
+    )
+    if (!isError) return
+    this.handlerErrors++
+    if (timer !== undefined) timer.errors++
   }
 
   failed(code: ErrorCode): void {

@@ -8,6 +8,8 @@ export interface MessageTimer {
   readonly source: string
   readonly target: string
   count: number
+  /** Of `count`, the messages that the handler answered with an error. */
+  errors: number
   totalMs: number
   /** For percentiles and the maximum of the last window. */
   readonly durations: DurationWindow
@@ -36,13 +38,21 @@ export class TimerTable {
     return this.#evicted
   }
 
-  record(context: string, request: string, source: string, target: string, durationMs: number): void {
+  /** Returns the timer, so that the caller can count an error; undefined if the names are too long to keep. */
+  record(
+    context: string,
+    request: string,
+    source: string,
+    target: string,
+    durationMs: number
+  ): MessageTimer | undefined {
     const key = `${context}\n${request}\n${source}\n${target}`
-    if (key.length > KEY_CHARACTERS_MAX) return
+    if (key.length > KEY_CHARACTERS_MAX) return undefined
     const timer = this.#timers.get(key) ?? this.#create(key, context, request, source, target)
     timer.count++
     timer.totalMs += durationMs
     timer.durations.record(durationMs)
+    return timer
   }
 
   /** Called whenever a third of the window has passed, see DurationWindow. */
@@ -69,7 +79,16 @@ export class TimerTable {
   #create(key: string, context: string, request: string, source: string, target: string): MessageTimer {
     if (this.#timers.size >= this.max) this.#evictOldest()
     const durations = new DurationWindow()
-    const timer: MessageTimer = { context, request, source, target, count: 0, totalMs: 0, durations }
+    const timer: MessageTimer = {
+      context,
+      request,
+      source,
+      target,
+      count: 0,
+      errors: 0,
+      totalMs: 0,
+      durations
+    }
     this.#timers.set(key, timer)
     return timer
   }

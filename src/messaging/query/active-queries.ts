@@ -10,6 +10,7 @@ import type { AwaitedHandlers } from '../clients/awaited-handlers.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { ActiveQuery, type QueryOwner } from './active-query.js'
+import type { HandlerTarget } from './handler-target.js'
 import { queryError } from './query-error.js'
 import { noHandler, type QueryFailure, tooMany } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
@@ -125,15 +126,16 @@ export class ActiveQueries implements QueryOwner {
     return this.shared.randomId()
   }
 
-  answered({ head }: ActiveQuery, registration: QueryRegistration, durationMs: number): void {
+  answered({ head }: ActiveQuery, { registration, hasFailed }: HandlerTarget, durationMs: number): void {
     registration.recordDuration(durationMs)
-    this.shared.stats.timers.record(
+    const timer = this.shared.stats.timers.record(
       this.context,
       head.query,
       head.clientId,
       registration.stream.clientId,
       durationMs
     )
+    if (hasFailed && timer !== undefined) timer.errors++
   }
 
   handlerFailed(query: ActiveQuery, response: Buffer): Buffer {

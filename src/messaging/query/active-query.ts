@@ -13,7 +13,7 @@ export interface QueryOwner {
   now(): number
   randomId(): string
   /** A handler has completed the query. */
-  answered(query: ActiveQuery, registration: QueryRegistration, durationMs: number): void
+  answered(query: ActiveQuery, target: HandlerTarget, durationMs: number): void
   /** A handler has answered with an error. Returns the response that the query may keep for its caller. */
   handlerFailed(query: ActiveQuery, response: Buffer): Buffer
   /** The server has answered with an error. */
@@ -98,6 +98,8 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
     if (this.#isEnded) return false
     if (this.isStreaming && !this.#isFromSource(stream, isError)) return false
     if (isError) {
+      const target = this.#targetOf(stream)
+      if (target !== undefined) target.hasFailed = true
       this.#heldError = this.#owner.handlerFailed(this, response)
       return true
     }
@@ -112,7 +114,7 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
     const target = this.#targetOf(stream)
     if (target === undefined || target.isFinished) return
     target.finish()
-    this.#owner.answered(this, target.registration, this.#owner.now() - this.receivedAtMs)
+    this.#owner.answered(this, target, this.#owner.now() - this.receivedAtMs)
     this.#targetFinished()
   }
 

@@ -22,6 +22,8 @@ type TargetState = 'waiting' | 'delivered' | 'finished'
 
 /** One query for one handler, from the offer until the handler has finished it. */
 export class HandlerTarget implements QueuedInstruction, HandlerTask {
+  /** The handler has answered with an error. */
+  hasFailed = false
   #state: TargetState = 'waiting'
   #isOffering = false
   #flowControl: FlowControlInstruction

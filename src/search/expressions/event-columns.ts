@@ -1,7 +1,6 @@
-import type { TypedValue } from '../../wire/index.js'
+import type { EventContent, TypedValue } from '../../wire/index.js'
 import { numeric, parseNumber } from '../values/numbers.js'
 import type { Value } from '../values/value.js'
-import type { EventContent } from './event-content.js'
 
 /** The value of each column of a row, by name. */
 export type Cells = (column: string) => Value

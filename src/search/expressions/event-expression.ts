@@ -1,8 +1,8 @@
+import { readEventContent } from '../../wire/index.js'
 import { Parser } from '../syntax/parser.js'
 import type { Value } from '../values/value.js'
 import { Compiler } from './compiler.js'
 import { EVENT_COLUMNS, eventCells } from './event-columns.js'
-import { readEventContent } from './event-content.js'
 
 /**
  * One expression over a stored event, such as `payloadType = "Paid"`. Compiling and evaluating throw AXONIQ-2511. It runs on the caller's

@@ -43,8 +43,8 @@ t.test('the access check of a request can not be bypassed', { timeout: 60_000 },
 
   await t.test('the page shows only the contexts in which the caller has a role', async t => {
     const contexts = async (headers: Record<string, string>) => {
-      const page = await (await ask('/', 'GET', { Accept: 'text/html', ...headers })).text()
-      return ['_admin', 'default', 'own'].filter(name => page.includes(`<th scope="row">${name}<`))
+      const state = await (await ask('/internal/dashboard/state?details=true', 'GET', headers)).text()
+      return ['_admin', 'default', 'own'].filter(name => state.includes(`"${name}"`))
     }
     t.same(await contexts(asSystem), ['_admin', 'default', 'own'])
     t.same(await contexts(token), ['own'])

@@ -32,11 +32,7 @@ export const NODE_PROPERTIES = group('Node', 'axoniq.axonserver', [
     null,
     'Labels of this node. A client is placed on the node that shares most labels with it.'
   ),
-  onUnlessFalse(
-    '.devmode.enabled',
-    false,
-    'Development mode: events can be deleted through REST and the dashboard.'
-  ),
+  onUnlessFalse('.devmode.enabled', false, 'Development mode: events can be deleted through REST.'),
   flag('.standalone', false, 'An empty node starts a cluster of its own, with a context named default.'),
   flag('.standalone-dcb', false, 'Like standalone, with a context that has dynamic consistency boundaries.'),
   flag(

@@ -72,7 +72,8 @@ export const DEFAULT_PLUGINS: readonly string[] = [
   'cluster',
   'backup',
   'access-control',
-  'rest'
+  'rest',
+  'dashboard'
 ]
 
 export const OWN_PROPERTIES = group('Myelin', 'myelin', [

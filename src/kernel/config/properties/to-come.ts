@@ -16,7 +16,10 @@ const TO_COME: readonly (readonly [reason: string, names: readonly string[]])[] 
     ]
   ],
   ['No other page may show the dashboard in a frame.', ['.accesscontrol.same-origin']],
-  ['This version has no dashboard.', ['.websocket-update.rate', '.websocket-update.initial-delay']],
+  [
+    'The dashboard gets the newest state once a second.',
+    ['.websocket-update.rate', '.websocket-update.initial-delay']
+  ],
   [
     'This version does not accept uploaded plugins.',
     [

@@ -1,0 +1,77 @@
+import { type ProcessorStatus, processorOverview } from '../../src/messaging/index.js'
+import type { EventPosition, NodeFigures } from './node-figures.js'
+import type { Client, Connection, Handler, Processor, Store } from './state.js'
+import { sumConnections, sumHandlers } from './sums.js'
+
+/** The figures of all nodes that have answered, before they are filtered by the rights of a user. */
+export interface ClusterFigures {
+  readonly byNode: ReadonlyMap<string, NodeFigures>
+  /** By context: the copy that has the most events. */
+  readonly stores: ReadonlyMap<string, Store>
+  readonly clients: readonly Client[]
+  readonly connections: readonly Connection[]
+  readonly handlers: readonly Handler[]
+  readonly processors: readonly Processor[]
+}
+
+export function clusterFigures(
+  byNode: ReadonlyMap<string, NodeFigures>,
+  statuses: readonly ProcessorStatus[],
+  nowMs: number
+): ClusterFigures {
+  const nodes = [...byNode.values()]
+  const copies = nodes.flatMap(node => node.stores).sort((one, other) => one.lastToken - other.lastToken)
+  const stores = new Map(copies.map(store => [store.context, store]))
+  const timestamps = nodes.flatMap(node => node.timestamps)
+  const processors = statuses.map(status => {
+    const next = nextPosition(status)
+    const found = timestamps.find(({ context, token }) => context === next?.context && token === next.token)
+    return processorOf(status, stores.get(status.context), found && Math.max(0, nowMs - found.timestampMs))
+  })
+  return {
+    byNode,
+    stores,
+    clients: nodes
+      .flatMap(node => node.clients)
+      .sort((one, other) => (one.id + one.context < other.id + other.context ? -1 : 1)),
+    connections: sumConnections(nodes.flatMap(node => node.connections)).filter(row => row.instances > 0),
+    handlers: sumHandlers(nodes.flatMap(node => node.handlers)).filter(row => row.instances > 0),
+    processors: processors.sort((one, other) =>
+      one.name + one.context < other.name + other.context ? -1 : 1
+    )
+  }
+}
+
+/** The first event that the slowest segment has not handled; undefined if no segment is claimed. */
+export function nextPosition({ context, instances }: ProcessorStatus): EventPosition | undefined {
+  const tokens = instances.flatMap(({ segments }) => segments.map(segment => segment.tokenPosition))
+  if (tokens.length === 0) return undefined
+  return { context, token: Math.max(0, tokens.reduce((one, other) => Math.min(one, other)) + 1) }
+}
+
+function processorOf(
+  status: ProcessorStatus,
+  store: Store | undefined,
+  behindMs: number | undefined
+): Processor {
+  const { name, context, tokenStoreIdentifier, mode, isStreaming, instances } = status
+  const { trackers, warnings, ...overview } = processorOverview(status)
+  const eventsAfter = (token: number) => store && Math.max(0, store.lastToken - token)
+  const next = nextPosition(status)
+  const behindEvents = next && eventsAfter(next.token - 1)
+  return {
+    ...overview,
+    name,
+    context,
+    tokenStoreIdentifier,
+    mode,
+    isStreaming,
+    applications: [...new Set(instances.map(({ client }) => client.componentName))].sort(),
+    isInError:
+      instances.some(({ isInError }) => isInError) || trackers.some(({ errorState }) => errorState !== ''),
+    warnings: isStreaming ? warnings : [],
+    segments: trackers.map(segment => ({ ...segment, behindEvents: eventsAfter(segment.tokenPosition) })),
+    behindEvents,
+    behindMs: behindEvents === 0 ? 0 : behindMs
+  }
+}

@@ -1,0 +1,59 @@
+import { type BrowserPages, type Html, html } from '../../src/wire/index.js'
+
+/** Nothing inline and nothing from elsewhere, so that markup in a name or payload could not run even if it reached the page. */
+const POLICY = [
+  "default-src 'none'",
+  "script-src 'self'",
+  "style-src 'self'",
+  "img-src 'self'",
+  "connect-src 'self'",
+  "form-action 'self'",
+  "base-uri 'none'",
+  "frame-ancestors 'none'"
+].join('; ')
+
+/** The two HTML documents: the frame that the script fills, and the login form, which also works without one. */
+export const documents: BrowserPages = {
+  policy: POLICY,
+  start: () =>
+    frame(
+      'Myelin',
+      html`<div id="app"></div>
+<noscript>The dashboard needs JavaScript. In a shell, <code>myelin cluster</code> gives the same verdict.</noscript>
+<script type="module" src="dashboard/main.js"></script>`
+    ),
+  login: message =>
+    frame(
+      'Log in – Myelin',
+      html`<main class="login">
+<p class="brand"><img src="dashboard/icon.svg" alt="">Myelin</p>
+<form method="post" action="login" class="sheet padded">
+<h1>Log in</h1>
+<p role="status">${message}</p>
+<label>User name <input name="username" autocomplete="username" required autofocus></label>
+<label>Password <input name="password" type="password" autocomplete="current-password" required></label>
+<button class="primary">Log in</button>
+</form>
+<p class="soft">No user yet? Make the first one in the working directory of the server. A node that is in no cluster needs <code>myelin init-cluster</code> before that.</p>
+<pre>myelin register-user -u NAME -r ADMIN</pre>
+</main>
+<script type="module" src="dashboard/login.js"></script>`
+    )
+}
+
+function frame(title: string, body: Html): string {
+  return html`<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>${title}</title>
+<link rel="icon" href="dashboard/icon.svg">
+<link rel="stylesheet" href="dashboard/style.css">
+</head>
+<body>
+${body}
+</body>
+</html>
+`.text
+}

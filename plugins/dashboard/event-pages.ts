@@ -1,0 +1,101 @@
+import type { ContextStore } from '../../src/eventstore/index.js'
+import { readEventContent } from '../../src/wire/index.js'
+import type { EventPage, StoredEvent } from './state.js'
+
+const PREVIEW_BYTES = 160
+/** In Base64 this still fits into one message between nodes. */
+const PAYLOAD_BYTES_MAX = 2 * 1024 * 1024
+const BYTES_PER_READ = 1024 * 1024
+
+export interface PageRequest {
+  readonly context: string
+  /** Undefined: all events of the context. */
+  readonly aggregate: string | undefined
+  /** The first position. Without it and `sinceMs`, the page holds the newest events. */
+  readonly from: number | undefined
+  /** Begins at the first event with this timestamp or a later one. Not for aggregates. */
+  readonly sinceMs: number | undefined
+  /** A page of one event has its metadata and payload. Longer pages have only the beginning of each payload. */
+  readonly count: number
+}
+
+/** Reads events with their payloads as bytes. `/v1/events` and `/v1/search` give them as text, which damages binary ones. */
+export async function readPage(store: ContextStore, request: PageRequest): Promise<EventPage> {
+  const { aggregate, count } = request
+  const firstPosition = aggregate === undefined ? store.firstToken() : 0
+  const lastPosition = await (aggregate === undefined
+    ? store.currentLastToken()
+    : store.parts.aggregates.highestSequence(aggregate))
+  const wanted = (await startOf(store, request)) ?? lastPosition - count + 1
+  const from = Math.max(firstPosition, wanted)
+  const to = Math.min(lastPosition, wanted + count - 1)
+  const events: StoredEvent[] = []
+  const pieces =
+    aggregate === undefined
+      ? byToken(store, from, to)
+      : store.parts.aggregates.events({
+          aggregateId: aggregate,
+          initialSequence: from,
+          maxSequence: Math.max(1, to),
+          allowSnapshots: false
+        })
+  for await (const piece of pieces) {
+    for (const bytes of piece) {
+      const event = describe(bytes, count === 1)
+      const position = aggregate === undefined ? from + events.length : event.sequence
+      if (position <= to) events.push({ position, ...event })
+    }
+  }
+  return { firstPosition, lastPosition, events }
+}
+
+/** Milliseconds since the epoch; undefined if there is no such event yet. */
+export async function timestampAt(store: ContextStore, token: number): Promise<number | undefined> {
+  if (token > store.lastToken()) return undefined
+  const [event] = await readRun(store, token, 1)
+  return event && readEventContent(event).event.timestamp
+}
+
+async function startOf(store: ContextStore, { aggregate, from, sinceMs }: PageRequest) {
+  return from ?? (aggregate === undefined && sinceMs !== undefined ? store.tokenAt(sinceMs) : undefined)
+}
+
+async function* byToken(store: ContextStore, from: number, to: number): AsyncGenerator<readonly Buffer[]> {
+  for (let token = from; token <= to; ) {
+    const events = await readRun(store, token, to - token + 1)
+    if (events.length === 0) return
+    yield events
+    token += events.length
+  }
+}
+
+function readRun(store: ContextStore, token: number, countMax: number): Promise<readonly Buffer[]> {
+  return store.read(async ({ segments }) => {
+    const cursor = segments.cursor(token)
+    try {
+      return (await cursor.next(countMax, BYTES_PER_READ)).events
+    } finally {
+      cursor.close()
+    }
+  })
+}
+
+function describe(bytes: Buffer, isWhole: boolean): Omit<StoredEvent, 'position'> {
+  const { event, metaData, tags } = readEventContent(bytes)
+  const { type = '', revision = '', data = Buffer.alloc(0) } = event.payload ?? {}
+  return {
+    id: event.messageIdentifier,
+    aggregate: event.aggregateIdentifier,
+    aggregateType: event.aggregateType,
+    sequence: event.aggregateSequenceNumber,
+    timestampMs: event.timestamp,
+    type,
+    revision,
+    tags,
+    metaData: isWhole ? [...metaData()].map(([key, value]) => [key, String(value)]) : [],
+    payloadBytes: data.length,
+    payloadBase64: Buffer.from(data.subarray(0, isWhole ? PAYLOAD_BYTES_MAX : PREVIEW_BYTES)).toString(
+      'base64'
+    )
+  }
+}

@@ -1,0 +1,50 @@
+import { Administration, ClusterWait } from '../../src/cluster/index.js'
+import { EventStoreToken } from '../../src/eventstore/index.js'
+import { Clock, definePlugin, KernelInfo, MetricsSource, type Services } from '../../src/kernel/index.js'
+import { MessagingToken } from '../../src/messaging/index.js'
+import { NodeCalls, NodeService } from '../../src/peers/index.js'
+import { BrowserPages, HttpRoutes } from '../../src/wire/index.js'
+import { ClusterReader } from './cluster-reader.js'
+import { documents } from './documents.js'
+import { eventRoute } from './event-route.js'
+import { fileRoutes } from './file-routes.js'
+import { Gatherer } from './gatherer.js'
+import { StateRoutes } from './state-routes.js'
+
+/** The pages for browsers, and the data behind them. */
+export default definePlugin({
+  name: 'dashboard',
+  version: '1.0.0',
+  kernel: '^0.2.0',
+  provides: [BrowserPages],
+  requires: [Administration, EventStoreToken, MessagingToken, NodeCalls, Clock, KernelInfo],
+  optional: [ClusterWait],
+  extends: [HttpRoutes, NodeService, MetricsSource],
+  register: ({ services }) => {
+    let made: ReturnType<typeof assemble> | undefined
+    const parts = (bound: Services) => (made ??= assemble(bound))
+    services.bind(BrowserPages, () => documents)
+    services.add(HttpRoutes, bound => ({ routes: [...fileRoutes(), eventRoute(parts(bound).reader)] }))
+    services.add(HttpRoutes, bound => parts(bound).states)
+    services.add(MetricsSource, bound => parts(bound).states)
+    services.add(NodeService, bound => parts(bound).reader)
+  }
+})
+
+function assemble(services: Services) {
+  const sources = {
+    administration: services.get(Administration),
+    messaging: services.get(MessagingToken),
+    eventStore: services.get(EventStoreToken),
+    info: services.get(KernelInfo),
+    clock: services.get(Clock),
+    wait: services.find(ClusterWait)
+  }
+  const reader = new ClusterReader(sources, services.get(NodeCalls))
+  const gatherer = new Gatherer({
+    figures: positions => reader.figures(positions),
+    processors: () => sources.messaging.processors.list(),
+    clock: sources.clock
+  })
+  return { reader, states: new StateRoutes(sources, gatherer) }
+}

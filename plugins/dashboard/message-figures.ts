@@ -1,0 +1,100 @@
+import { type Clock, DurationWindow } from '../../src/kernel/index.js'
+import type { Messaging } from '../../src/messaging/index.js'
+import { Rates } from './rates.js'
+import type { Client, Connection, Handler } from './state.js'
+import { sumConnections, sumHandlers } from './sums.js'
+
+const NO_TRAFFIC = { instances: 0, sentPerSecond: 0, handledPerSecond: 0, errorsPerSecond: 0 }
+const UNUSED = { instances: 0, waiting: 0, count: 0, errors: 0, perSecond: 0, totalMs: 0, p99Ms: 0 }
+
+type Place = Pick<Connection, 'application' | 'context' | 'node'>
+
+/**
+ * This node's share of the figures about applications. An instance is counted by its own node, and a message by the node of its sender,
+ * so the shares of all nodes add up.
+ */
+export class MessageFigures {
+  readonly #rates: Rates
+  readonly #errorRates: Rates
+
+  constructor(
+    private readonly messaging: Messaging,
+    clock: Clock
+  ) {
+    this.#rates = new Rates(clock)
+    this.#errorRates = new Rates(clock)
+  }
+
+  read(): { clients: Client[]; connections: Connection[]; handlers: Handler[] } {
+    const { commands, queries, node: self } = this.messaging
+    const clients = this.#clients()
+    const connections: Connection[] = []
+    const handlers: Handler[] = []
+    const places = new Map<string, Place>()
+
+    for (const { id, application, context, node } of clients) {
+      places.set(`${context}\n${id}`, { application, context, node })
+      connections.push({ application, context, node, ...NO_TRAFFIC, instances: 1 })
+    }
+    for (const { kind, name, stream } of this.#registrations()) {
+      const { componentName: application, context, clientId, node = self.name, queue } = stream
+      places.set(`${context}\n${clientId}`, { application, context, node })
+      if (node === self.name)
+        handlers.push({ kind, name, application, context, ...UNUSED, instances: 1, waiting: queue.waiting })
+    }
+    for (const [kind, { stats }] of [
+      ['command', commands],
+      ['query', queries]
+    ] as const) {
+      for (const timer of stats.timers.values()) {
+        const { context, request: name, count, errors, totalMs } = timer
+        const perSecond = this.#rates.perSecond(timer, count)
+        const errorsPerSecond = this.#errorRates.perSecond(timer, errors)
+        const source = places.get(`${context}\n${timer.source}`)
+        const target = places.get(`${context}\n${timer.target}`)
+        if (source !== undefined) connections.push({ ...source, ...NO_TRAFFIC, sentPerSecond: perSecond })
+        if (target === undefined) continue
+        connections.push({ ...target, ...NO_TRAFFIC, handledPerSecond: perSecond, errorsPerSecond })
+        const [p99Ms = 0] = DurationWindow.percentilesMs([timer.durations], [0.99])
+        const { application } = target
+        handlers.push({
+          kind,
+          name,
+          application,
+          context,
+          ...UNUSED,
+          count,
+          errors,
+          perSecond,
+          totalMs,
+          p99Ms
+        })
+      }
+    }
+    return { clients, connections: sumConnections(connections), handlers: sumHandlers(handlers) }
+  }
+
+  #clients(): Client[] {
+    const { clients, node } = this.messaging
+    // A client that reconnects has two streams for a moment.
+    const newest = new Map(
+      [...clients.all()].map(client => [`${client.context}\n${client.clientId}`, client])
+    )
+    return [...newest.values()].map(({ clientId, componentName, context, version, tags }) => ({
+      id: clientId,
+      application: componentName,
+      context,
+      node: node.name,
+      version,
+      tags: Object.fromEntries(tags)
+    }))
+  }
+
+  *#registrations() {
+    const { commands, queries } = this.messaging
+    for (const stream of commands.allHandlers())
+      for (const { name } of stream.registrations) yield { kind: 'command' as const, name, stream }
+    for (const { query, stream } of queries.handledQueries())
+      yield { kind: 'query' as const, name: query, stream }
+  }
+}

@@ -1,0 +1,71 @@
+import type { Administration, ReplicaStatus } from '../../src/cluster/index.js'
+import type { EventStore } from '../../src/eventstore/index.js'
+import type { Clock, KernelInfo } from '../../src/kernel/index.js'
+import type { Messaging } from '../../src/messaging/index.js'
+import { timestampAt } from './event-pages.js'
+import { MessageFigures } from './message-figures.js'
+import { Rates } from './rates.js'
+import type { Client, Connection, Handler, NodeProcess, Store } from './state.js'
+
+export interface EventPosition {
+  readonly context: string
+  readonly token: number
+}
+
+/** What only one node knows. Nodes of different versions exchange it as JSON, so new members must be optional. */
+export interface NodeFigures {
+  readonly process: NodeProcess
+  readonly clients: readonly Client[]
+  readonly connections: readonly Connection[]
+  readonly handlers: readonly Handler[]
+  readonly stores: readonly Store[]
+  /** The contexts that the node leads. */
+  readonly led: readonly Pick<ReplicaStatus, 'context' | 'followers'>[]
+  /** Of the positions in the question, those in contexts that the node leads. */
+  readonly timestamps: readonly (EventPosition & { readonly timestampMs: number })[]
+}
+
+export interface FigureSources {
+  readonly administration: Administration
+  readonly messaging: Messaging
+  readonly eventStore: EventStore
+  readonly info: KernelInfo
+  readonly clock: Clock
+}
+
+/** Returns the function that reads the figures of this node, with the timestamps of the events at `positions`. */
+export function nodeFigures({ administration, messaging, eventStore, info, clock }: FigureSources) {
+  const messages = new MessageFigures(messaging, clock)
+  const rates = new Rates(clock)
+  return async (positions: readonly EventPosition[]): Promise<NodeFigures> => {
+    const led = administration.replicas().filter(({ state }) => state === 'leader')
+    const timestamps = []
+    for (const store of eventStore
+      .stores()
+      .filter(({ name }) => led.some(({ context }) => context === name))) {
+      for (const position of positions.filter(({ context }) => context === store.name)) {
+        // Health reports damaged events. Here the time is only left out.
+        const timestampMs = await timestampAt(store, position.token).catch(() => undefined)
+        if (timestampMs !== undefined) timestamps.push({ ...position, timestampMs })
+      }
+    }
+    return {
+      process: {
+        version: info.version,
+        startedAtMs: info.startedAtMs,
+        isAdminNode: administration.isAdminNode,
+        plugins: info.plugins.map(({ name }) => name)
+      },
+      ...messages.read(),
+      stores: eventStore.stores().map(store => ({
+        context: store.name,
+        firstToken: store.firstToken(),
+        lastToken: store.lastToken(),
+        bytes: store.state.segments.stats.bytes,
+        eventsPerSecond: rates.perSecond(store, store.lastToken())
+      })),
+      led,
+      timestamps
+    }
+  }
+}

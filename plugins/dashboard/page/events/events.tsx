@@ -1,0 +1,135 @@
+import { useState } from 'preact/hooks'
+import type { EventPage, State, StoredEvent } from '../../state.js'
+import { bytes, MISSING, shorten } from '../format.js'
+import { submitted } from '../parts/form.js'
+import { Heading, Refusal, TypeName } from '../parts/layout.js'
+import { Table } from '../parts/table.js'
+import { isUtc, Time, wallClock } from '../parts/time.js'
+import { go, link, queryText, route } from '../route.js'
+import { useAnswer } from '../server.js'
+import { ContextChoice, chosenContext, NoContext } from './in-context.js'
+import { OneEvent, relatedLinks } from './one-event.js'
+import { decodeBase64, guessFormat, payloadText } from './payload-text.js'
+import { quote } from './query-text.js'
+
+const COUNT = 25
+
+/** Browses the events of a context or of an aggregate, in the order in which they were stored. */
+export function Events({ state }: { state: State }) {
+  const context = chosenContext(state)
+  const { aggregate, at } = route.value.parameters
+  if (context === undefined) return <NoContext />
+  const key = queryText({ context, aggregate })
+  if (at !== undefined) return <OneEvent key={key} context={context} aggregate={aggregate} at={at} />
+  return (
+    <>
+      <Heading title="Events" note="In the order in which they were stored." />
+      <Filters key={location.hash} state={state} />
+      <EventList key={key} context={context} />
+    </>
+  )
+}
+
+function Filters({ state }: { state: State }) {
+  const { aggregate = '', token = '', since } = route.value.parameters
+  return (
+    <form class="row sheet padded filters" onSubmit={browse}>
+      <ContextChoice state={state} />
+      <label>
+        Aggregate
+        <input name="aggregate" defaultValue={aggregate} />
+      </label>
+      <label>
+        Type contains
+        <input name="type" />
+      </label>
+      <label>
+        Since ({isUtc() ? 'UTC' : 'local time'})
+        <input name="time" type="datetime-local" step="1" defaultValue={wallClock(Number(since))} />
+      </label>
+      <label>
+        From token
+        <input name="token" type="number" min="0" defaultValue={token} />
+      </label>
+      <button type="submit" class="primary">
+        Show
+      </button>
+    </form>
+  )
+}
+
+/** An aggregate, a time or a token alone is found by an index. A type, or a combination, needs a search. */
+function browse(event: Event): void {
+  const { context, aggregate, type, time, token } = submitted(event)
+  const since = time ? Date.parse(isUtc() ? `${time}Z` : time) : undefined
+  const conditions = [
+    // With `=`, the search would read only this aggregate and know no tokens.
+    aggregate && `aggregateIdentifier in [${quote(aggregate)}]`,
+    type && `payloadType contains ${quote(type)}`,
+    time && `timestamp >= ${since}`,
+    token && `token >= ${token}`
+  ].filter(Boolean)
+  if (type || conditions.length > 1) go('search', { context, query: conditions.join(' | ') })
+  else go('events', { context, aggregate: aggregate || undefined, since, token: token || undefined })
+}
+
+function EventList({ context }: { context: string }) {
+  const { aggregate, token, sequence, since } = route.value.parameters
+  const [reloads, setReloads] = useState(0)
+  const query = queryText({ context, aggregate, from: aggregate ? sequence : token, since, count: COUNT })
+  const { value: page, error } = useAnswer<EventPage>(`internal/dashboard/events?${query}`, reloads)
+  if (page === undefined) return error ? <Refusal words={error} /> : <p class="empty">Loading…</p>
+  const { events, firstPosition, lastPosition } = page
+  const first = events[0]?.position ?? lastPosition + 1
+  const showFrom = (position?: number) =>
+    go('events', { context, aggregate, [aggregate ? 'sequence' : 'token']: position })
+  const showNewest = () => {
+    showFrom(undefined)
+    setReloads(reloads + 1)
+  }
+  return (
+    <Table
+      title={`Events of ${aggregate ?? context}`}
+      rows={events}
+      textOf={row => String(row.position)}
+      isExcerpt
+      empty="There are no such events."
+      columns={[
+        {
+          title: aggregate ? 'Sequence' : 'Token',
+          cell: row => <a href={link('events', { context, aggregate, at: row.position })}>{row.position}</a>
+        },
+        { title: 'Time', cell: row => <Time ms={row.timestampMs} /> },
+        { title: 'Type', cell: row => <TypeName name={row.type} /> },
+        {
+          title: events.some(row => row.tags.length > 0) ? 'Tags' : 'Aggregate',
+          cell: row => relatedLinks(context, row)
+        },
+        { title: 'Payload', kind: 'code', cell: preview },
+        { title: 'Size', kind: 'figure', cell: row => bytes(row.payloadBytes) }
+      ]}
+    >
+      <button type="button" disabled={first <= firstPosition} onClick={() => showFrom(firstPosition)}>
+        Oldest
+      </button>
+      <button
+        type="button"
+        disabled={first <= firstPosition}
+        onClick={() => showFrom(Math.max(firstPosition, first - COUNT))}
+      >
+        Previous
+      </button>
+      <button type="button" disabled={first + COUNT > lastPosition} onClick={() => showFrom(first + COUNT)}>
+        Next
+      </button>
+      <button type="button" onClick={showNewest}>
+        Newest
+      </button>
+    </Table>
+  )
+}
+
+function preview({ payloadBase64 }: StoredEvent): string {
+  const payload = decodeBase64(payloadBase64)
+  return guessFormat(payload) === 'Hex' ? '(binary)' : shorten(payloadText(payload, 'Text'), 100) || MISSING
+}

@@ -1,0 +1,141 @@
+import { useMemo, useState } from 'preact/hooks'
+import type { EventPage, StoredEvent } from '../../state.js'
+import { bytes, MISSING } from '../format.js'
+import { Facts, Heading, Refusal } from '../parts/layout.js'
+import { Scroller, Table } from '../parts/table.js'
+import { Time } from '../parts/time.js'
+import { amend, go, link, queryText, route } from '../route.js'
+import { useAnswer } from '../server.js'
+import { decodeBase64, FORMATS, guessFormat, payloadText } from './payload-text.js'
+import { quote } from './query-text.js'
+
+/** A browser needs seconds to lay out a megabyte of text, so the rest is shown on request. */
+const FIRST_BYTES = 32 * 1024
+
+/** One event. `at` is its token, or its sequence number in `aggregate`. */
+export function OneEvent({
+  context,
+  aggregate,
+  at
+}: {
+  context: string
+  aggregate: string | undefined
+  at: string
+}) {
+  const { value: page, error } = useAnswer<EventPage>(
+    `internal/dashboard/events?${queryText({ context, aggregate, from: at, count: 1 })}`
+  )
+  const event = page?.events[0]
+  const position = Number(at)
+  const step = (by: number) => go('events', { ...route.value.parameters, at: position + by })
+  return (
+    <>
+      <Heading
+        title={`Event ${event?.position ?? at}`}
+        note={aggregate ? `Of ${aggregate} in ${context}` : `In ${context}`}
+      >
+        <a
+          class="button"
+          href={link('events', { context, aggregate, [aggregate ? 'sequence' : 'token']: at })}
+        >
+          Show in the list
+        </a>
+        <button type="button" disabled={!page || position <= page.firstPosition} onClick={() => step(-1)}>
+          Previous
+        </button>
+        <button type="button" disabled={!page || position >= page.lastPosition} onClick={() => step(1)}>
+          Next
+        </button>
+      </Heading>
+      <Refusal
+        words={
+          error ??
+          (page && !event ? 'There is no such event. It is not stored yet, or it was removed.' : undefined)
+        }
+      />
+      {event && (
+        <>
+          <Facts
+            facts={[
+              ['Type', event.revision ? `${event.type}, revision ${event.revision}` : event.type],
+              ['Time', <Time key="time" ms={event.timestampMs} />],
+              [event.tags.length > 0 ? 'Appended with tags' : 'Aggregate', relatedLinks(context, event)],
+              ['Identifier', event.id]
+            ]}
+          />
+          <Payload key={event.position} event={event} />
+          <Table
+            title="Metadata"
+            rows={event.metaData}
+            textOf={String}
+            columns={[
+              { title: 'Key', cell: ([key]) => key },
+              { title: 'Value', kind: 'code', cell: ([, value]) => value }
+            ]}
+          />
+        </>
+      )}
+    </>
+  )
+}
+
+/** Links to the other events of the same aggregate, or with the same tags. */
+export function relatedLinks(context: string, { aggregate, aggregateType, sequence, tags }: StoredEvent) {
+  if (tags.length > 0)
+    return tags.map(tag => (
+      <a key={tag} class="chip" href={link('search', { context, query: `tags contains ${quote(tag)}` })}>
+        {tag}
+      </a>
+    ))
+  if (aggregateType === '' || aggregate === '') return aggregate || MISSING
+  return (
+    <>
+      <a href={link('events', { context, aggregate })}>{aggregate}</a>
+      <small>
+        {aggregateType}, sequence {sequence}
+      </small>
+    </>
+  )
+}
+
+function Payload({ event }: { event: StoredEvent }) {
+  const [showsAll, setShowsAll] = useState(false)
+  const payload = useMemo(() => decodeBase64(event.payloadBase64), [event])
+  const shown = useMemo(() => (showsAll ? payload : payload.subarray(0, FIRST_BYTES)), [payload, showsAll])
+  const format =
+    FORMATS.find(name => name === route.value.parameters.as) ?? guessFormat(payload.subarray(0, FIRST_BYTES))
+  const text = useMemo(() => payloadText(shown, format), [shown, format])
+  return (
+    <div class="block">
+      <div class="heading">
+        <h2>
+          Payload{' '}
+          <span class="soft">
+            {shown.length < event.payloadBytes && `first ${bytes(shown.length)} of `}
+            {bytes(event.payloadBytes)}
+          </span>
+        </h2>
+        <div class="row">
+          {shown.length < payload.length && (
+            <button type="button" onClick={() => setShowsAll(true)}>
+              Show {bytes(payload.length)}
+            </button>
+          )}
+          {FORMATS.map(name => (
+            <button
+              key={name}
+              type="button"
+              aria-pressed={name === format}
+              onClick={() => amend({ as: name })}
+            >
+              {name}
+            </button>
+          ))}
+        </div>
+      </div>
+      <Scroller label="Payload">
+        <pre class={format === 'Hex' ? 'payload hex' : 'payload'}>{text}</pre>
+      </Scroller>
+    </div>
+  )
+}

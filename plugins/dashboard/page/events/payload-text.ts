@@ -1,0 +1,62 @@
+export const FORMATS = ['JSON', 'XML', 'Text', 'Hex'] as const
+type Format = (typeof FORMATS)[number]
+
+/** Without a bound, a payload of opening brackets would grow with the square of its length. */
+const DEPTH_MAX = 20
+const BYTES_PER_LINE = 16
+
+export function decodeBase64(text: string): Uint8Array {
+  return Uint8Array.from(atob(text), character => character.charCodeAt(0))
+}
+
+/** `payload` may be cut off anywhere, also within a character. */
+export function guessFormat(payload: Uint8Array): Format {
+  const text = new TextDecoder().decode(payload, { stream: true })
+  if (/\uFFFD|[^\P{Cc}\t\n\r]/u.test(text)) return 'Hex'
+  if (/^\s*[{[]/.test(text)) return 'JSON'
+  return /^\s*</.test(text) ? 'XML' : 'Text'
+}
+
+/** Changes only white space and parses no values, so that 64-bit numbers stay exact and broken documents can be read too. */
+export function payloadText(payload: Uint8Array, format: Format): string {
+  if (format === 'Hex') return hexDump(payload)
+  const text = new TextDecoder().decode(payload)
+  if (format !== guessFormat(payload)) return text
+  if (format === 'JSON') return indentJson(text)
+  return format === 'XML' ? indentXml(text) : text
+}
+
+function indentJson(text: string): string {
+  let depth = 0
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"?|\{\}|\[\]|[{}[\],:]|\s+/g, token => {
+    if (token === '{' || token === '[') return token + newLine(++depth)
+    if (token === '}' || token === ']') return newLine(--depth) + token
+    if (token === ',') return token + newLine(depth)
+    return token === ':' ? ': ' : token.trim()
+  })
+}
+
+function indentXml(text: string): string {
+  let depth = 0
+  return text.replace(/<!\[CDATA\[.*?(?:\]\]>|$)|<[^<>]*>/gs, (tag, at: number) => {
+    if (tag.startsWith('</')) depth--
+    const before = text[at - 1] === '>' ? newLine(depth) : ''
+    if (!/^<[/?!]|\/>$/.test(tag)) depth++
+    return before + tag
+  })
+}
+
+function newLine(depth: number): string {
+  return `\n${'  '.repeat(Math.max(0, Math.min(depth, DEPTH_MAX)))}`
+}
+
+function hexDump(payload: Uint8Array): string {
+  const lines: string[] = []
+  for (let at = 0; at < payload.length; at += BYTES_PER_LINE) {
+    const line = [...payload.subarray(at, at + BYTES_PER_LINE)]
+    const hex = line.map(byte => byte.toString(16).padStart(2, '0')).join(' ')
+    const text = String.fromCharCode(...line).replace(/[^ -~]/g, '.')
+    lines.push(`${at.toString(16).padStart(6, '0')}  ${hex.padEnd(3 * BYTES_PER_LINE)} ${text}`)
+  }
+  return lines.join('\n')
+}

@@ -1,0 +1,39 @@
+const COLUMNS =
+  'token eventIdentifier aggregateIdentifier aggregateSequenceNumber aggregateType payloadType payloadRevision payloadData timestamp metaData tags'
+const OPERATORS = 'and or not in contains last as'
+const FUNCTIONS =
+  'select groupby sortby limit count min max avg match jsonpath xpath substring left right length upper lower concat formatDate year month week day hour minute'
+const WORDS = [...`${COLUMNS} ${OPERATORS}`.split(' '), ...FUNCTIONS.split(' ').map(name => `${name}(`)]
+
+export function quote(text: string): string {
+  return `"${text.replaceAll('"', '\\"')}"`
+}
+
+/** Text that has no operator of the query language is an identifier, and is looked for wherever an event can hold one. */
+export function queryOf(input: string): string {
+  const text = input.trim()
+  // Identifiers in Base64 end with `=`.
+  if (text === '' || /["(<>|]|=[^=]|\s=|^last\s|\s(in|contains)\s/i.test(text)) return text
+  const places = [
+    'eventIdentifier =',
+    'aggregateIdentifier =',
+    'payloadType contains',
+    'payloadData contains',
+    'metaData contains',
+    'concat(tags, " ") contains'
+  ]
+  return [
+    ...places.map(place => `${place} ${quote(text)}`),
+    ...(/^\d+$/.test(text) ? [`token = ${text}`] : [])
+  ].join(' or ')
+}
+
+/** The input with its last word completed, in each possible way. */
+export function completions(input: string): string[] {
+  const isInString = input.replaceAll('\\"', '').split('"').length % 2 === 0
+  const begun = /\w*$/.exec(input)![0].toLowerCase()
+  if (isInString || begun === '') return []
+  return WORDS.filter(word => word.length > begun.length && word.toLowerCase().startsWith(begun)).map(
+    word => input.slice(0, -begun.length) + word
+  )
+}

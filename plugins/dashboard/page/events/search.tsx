@@ -1,0 +1,152 @@
+import { useLayoutEffect, useState } from 'preact/hooks'
+import type { State } from '../../state.js'
+import { count, MISSING, shorten } from '../format.js'
+import { submitted } from '../parts/form.js'
+import { Facts, Heading, Refusal, TypeName } from '../parts/layout.js'
+import { type Column, Table } from '../parts/table.js'
+import { Time } from '../parts/time.js'
+import { go, link, queryText, route } from '../route.js'
+import { ContextChoice, chosenContext, NoContext } from './in-context.js'
+import { completions, queryOf } from './query-text.js'
+import { type Row, useSearch } from './use-search.js'
+
+const EXAMPLES = {
+  'Recent events of a type': 'payloadType contains "Order" | last hour',
+  'Events by type': 'groupby(payloadType, count())',
+  'A value in JSON payloads': 'jsonpath(payloadData, "$.amount") > 100',
+  'Chosen columns': 'select(token, payloadType, metaData.traceId) | limit(50)'
+}
+/** Of whole events, the list leaves these to the view of one event. */
+const MINOR_COLUMNS = ['eventIdentifier', 'aggregateType', 'payloadRevision', 'metaData']
+
+/** Searches stored and new events, with the query language or for a pasted identifier. */
+export function Search({ state }: { state: State }) {
+  const context = chosenContext(state)
+  const { query, live } = route.value.parameters
+  const [input, setInput] = useState(query ?? '')
+  const [repeats, setRepeats] = useState(0)
+  useLayoutEffect(() => setInput(query ?? ''), [query])
+  if (context === undefined) return <NoContext />
+  const start = (event: Event) => {
+    const values = submitted(event)
+    if (values.query === query && values.live === live) setRepeats(repeats + 1)
+    else go('search', values)
+  }
+  return (
+    <>
+      <Heading
+        title="Search"
+        note="Paste any identifier, or write a query. Without limit(…), a search keeps only its newest matches."
+      />
+      <form class="row sheet padded filters" onSubmit={start}>
+        <ContextChoice state={state} />
+        <label class="wide">
+          Identifier or query
+          <input
+            name="query"
+            list="completions"
+            autocomplete="off"
+            spellcheck={false}
+            value={input}
+            onInput={event => setInput(event.currentTarget.value)}
+          />
+        </label>
+        <datalist id="completions">
+          {completions(input).map(text => (
+            <option key={text} value={text} />
+          ))}
+        </datalist>
+        <label class="check">
+          <input key={live} type="checkbox" name="live" defaultChecked={live !== undefined} />
+          Live
+        </label>
+        <button type="submit" class="primary">
+          Search
+        </button>
+      </form>
+      {query === undefined ? (
+        <Facts
+          facts={Object.entries(EXAMPLES).map(([name, query]) => [
+            name,
+            <a key={name} href={link('search', { context, query })}>
+              <code>{query}</code>
+            </a>
+          ])}
+        />
+      ) : (
+        <Matches
+          key={queryText({ context, query, live, repeats })}
+          context={context}
+          query={queryOf(query)}
+          isLive={live !== undefined}
+        />
+      )}
+    </>
+  )
+}
+
+function Matches({ context, query, isLive }: { context: string; query: string; isLive: boolean }) {
+  const [isStopped, setStopped] = useState(false)
+  const { columns, rows, phase, error } = useSearch(
+    queryText({ context, query, liveupdates: String(isLive) }),
+    isStopped
+  )
+  const areEvents = MINOR_COLUMNS.every(name => columns.includes(name))
+  const ended = isStopped || isLive || error ? 'Stopped' : 'Done'
+  const progress = { searching: 'Searching…', following: 'Following new events', ended }[phase]
+  return (
+    <>
+      <Refusal words={error} />
+      <Table
+        title="Matches"
+        rows={rows}
+        textOf={row => JSON.stringify(row.idValues)}
+        isExcerpt
+        empty={phase === 'searching' ? 'Nothing yet.' : 'Nothing was found.'}
+        columns={columns
+          .filter(name => !areEvents || !MINOR_COLUMNS.includes(name))
+          .map(name => columnOf(name, areEvents ? context : undefined))}
+      >
+        <span class="soft" role="status">
+          {count(rows.length, 'row')}. {progress}
+        </span>
+        <button type="button" disabled={phase === 'ended'} onClick={() => setStopped(true)}>
+          Stop
+        </button>
+      </Table>
+    </>
+  )
+}
+
+/** With `context`, the rows are whole events and link to them. */
+function columnOf(title: string, context: string | undefined): Column<Row> {
+  const text = ({ value }: Row) =>
+    shorten(String(value[title] ?? MISSING), context === undefined ? 2000 : 120)
+  const inAggregate = (row: Row, at?: string) =>
+    row.value.aggregateType ? (
+      <a href={link('events', { context, aggregate: String(row.value.aggregateIdentifier), at })}>
+        {text(row)}
+      </a>
+    ) : (
+      text(row)
+    )
+  switch (context && title) {
+    case 'token':
+      return {
+        title: 'Token',
+        cell: row => <a href={link('events', { context, at: text(row) })}>{text(row)}</a>
+      }
+    case 'aggregateIdentifier':
+      return { title: 'Aggregate', cell: inAggregate }
+    case 'aggregateSequenceNumber':
+      return { title: 'Sequence', cell: row => inAggregate(row, text(row)) }
+    case 'payloadType':
+      return { title: 'Type', cell: row => <TypeName name={text(row)} /> }
+    case 'timestamp':
+      return { title: 'Time', cell: row => <Time ms={Date.parse(text(row))} /> }
+    case 'payloadData':
+      return { title: 'Payload', kind: 'code', cell: text }
+    default:
+      return { title, cell: text }
+  }
+}

@@ -1,0 +1,93 @@
+import { useEffect, useState } from 'preact/hooks'
+import { events } from '../server.js'
+
+const ROWS_MAX = 10_000
+const DRAW_MS = 200
+/** The server ends the previous search that has the same token. */
+const CLIENT_TOKEN = crypto.getRandomValues(new Uint32Array(4)).join('-')
+
+type Value = string | number | boolean | null
+
+export interface Row {
+  readonly idValues: readonly Value[]
+  readonly sortValues?: readonly Value[]
+  readonly value: Readonly<Record<string, Value>>
+  readonly deleted?: boolean
+}
+
+export interface Results {
+  readonly columns: readonly string[]
+  /** The highest sort values come first. */
+  readonly rows: readonly Row[]
+  /** `following`: all stored events are searched, and the stream is still open. */
+  readonly phase: 'searching' | 'following' | 'ended'
+  readonly error?: string
+}
+
+const BEGUN: Results = { columns: [], rows: [], phase: 'searching' }
+
+/** Runs `/v1/search` with these URL parameters until the view is left or `isStopped`. */
+export function useSearch(parameters: string, isStopped: boolean): Results {
+  const [results, setResults] = useState(BEGUN)
+  useEffect(() => {
+    const left = new AbortController()
+    if (!isStopped) void search(parameters, left, setResults)
+    return () => left.abort()
+  }, [parameters, isStopped])
+  return results
+}
+
+async function search(
+  parameters: string,
+  left: AbortController,
+  show: (results: Results) => void
+): Promise<void> {
+  const rows = new Map<string, Row>()
+  let results = BEGUN
+  let timer: number | undefined
+  const draw = () => {
+    clearTimeout(timer)
+    timer = undefined
+    show({ ...results, rows: [...rows.values()].sort(descending) })
+  }
+  try {
+    for await (const { name, data } of events(
+      `v1/search?${parameters}&clientToken=${CLIENT_TOKEN}`,
+      left.signal
+    )) {
+      if (name === 'error') throw new Error(data)
+      if (name === 'metadata') results = { ...results, columns: JSON.parse(data) }
+      if (name === 'done') results = { ...results, phase: 'following' }
+      if (name === 'row') keep(rows, JSON.parse(data, exactIntegers))
+      timer ??= setTimeout(draw, DRAW_MS)
+    }
+    if (results.phase === 'searching')
+      throw new Error(
+        'The search ended before it had read all events. Narrow it, for example with "last hour".'
+      )
+  } catch (error) {
+    if (!left.signal.aborted) results = { ...results, error: (error as Error).message }
+  }
+  left.abort()
+  results = { ...results, phase: 'ended' }
+  draw()
+}
+
+function keep(rows: Map<string, Row>, row: Row): void {
+  const id = JSON.stringify(row.idValues)
+  if (row.deleted) rows.delete(id)
+  else rows.set(id, row)
+  if (rows.size > ROWS_MAX)
+    throw new Error(`The page holds at most ${ROWS_MAX} rows. Lower the limit of the query.`)
+}
+
+/** Keeps the digits of integers beyond 2^53 as text. */
+function exactIntegers(_key: string, value: unknown, context?: { source?: string }): unknown {
+  return Number.isInteger(value) && !Number.isSafeInteger(value) ? (context?.source ?? value) : value
+}
+
+function descending({ sortValues: one = [] }: Row, { sortValues: other = [] }: Row): number {
+  const at = one.findIndex((value, i) => value !== other[i])
+  if (at < 0) return 0
+  return (one[at] ?? '') < (other[at] ?? '') ? 1 : -1
+}

@@ -1,0 +1,65 @@
+import { batch, effect, type ReadonlySignal, signal } from '@preact/signals'
+import type { State } from '../state.js'
+import { remember } from './memory.js'
+import { events, read } from './server.js'
+
+const POLL_MS = 5000
+/** A node that hangs, or a proxy that buffers, leaves a stream open and silent. */
+const SILENCE_MS_MAX = 5000
+
+/** The newest state; undefined until the first one arrives. */
+export const current = signal<State | undefined>(undefined)
+/** Why the state is old; undefined while the node answers. */
+export const failure = signal<string | undefined>(undefined)
+
+/** Keeps `current` up to date while the tab is visible. */
+export function follow(wantsDetails: ReadonlySignal<boolean>): void {
+  const isHidden = signal(document.hidden)
+  document.addEventListener('visibilitychange', () => {
+    isHidden.value = document.hidden
+  })
+  effect(() => {
+    const ended = new AbortController()
+    if (!isHidden.value) void keepReading(`?details=${wantsDetails.value}`, ended.signal)
+    return () => ended.abort()
+  })
+}
+
+async function keepReading(query: string, ended: AbortSignal): Promise<void> {
+  while (!ended.aborted) {
+    const pause = new Promise(resolve => setTimeout(resolve, POLL_MS))
+    await stream(query, ended).catch(() => poll(query, ended))
+    await pause
+  }
+}
+
+async function stream(query: string, ended: AbortSignal): Promise<void> {
+  const silent = new AbortController()
+  const watch = () => setTimeout(() => silent.abort(), SILENCE_MS_MAX)
+  let timer = watch()
+  for await (const { data } of events(
+    `internal/dashboard/stream${query}`,
+    AbortSignal.any([ended, silent.signal])
+  )) {
+    clearTimeout(timer)
+    timer = watch()
+    show(JSON.parse(data))
+  }
+}
+
+async function poll(query: string, ended: AbortSignal): Promise<void> {
+  try {
+    const signal = AbortSignal.any([ended, AbortSignal.timeout(SILENCE_MS_MAX)])
+    show(await read(`internal/dashboard/state${query}`, signal))
+  } catch (error) {
+    if (!ended.aborted) failure.value = (error as Error).message
+  }
+}
+
+function show(state: State): void {
+  batch(() => {
+    remember(state)
+    current.value = state
+    failure.value = undefined
+  })
+}

@@ -1,0 +1,121 @@
+import { computed } from '@preact/signals'
+import { render } from 'preact'
+import { useEffect } from 'preact/hooks'
+import type { State } from '../state.js'
+import { Events } from './events/events.js'
+import { Search } from './events/search.js'
+import { current, failure, follow } from './live.js'
+import { Notice } from './parts/action.js'
+import { Dialog } from './parts/dialog.js'
+import { Missing } from './parts/layout.js'
+import { Time, TimeChoice } from './parts/time.js'
+import { link, route } from './route.js'
+import { Applications } from './views/applications.js'
+import { Contexts } from './views/contexts.js'
+import { Commands, Queries } from './views/handlers.js'
+import { Overview } from './views/overview.js'
+import { Processors } from './views/processors.js'
+import { Settings } from './views/settings.js'
+
+const mayReadEvents = ({ contexts }: State) => contexts.some(context => context.mayReadEvents)
+const isInitialised = (state: State) => state.isInitialised
+
+const VIEWS = [
+  { name: 'overview', title: 'Overview', View: Overview },
+  { name: 'contexts', title: 'Contexts', View: Contexts, isOffered: isInitialised },
+  {
+    name: 'applications',
+    title: 'Applications',
+    View: Applications,
+    isOffered: isInitialised,
+    hasDetails: true
+  },
+  { name: 'commands', title: 'Commands', View: Commands, isOffered: isInitialised, hasDetails: true },
+  { name: 'queries', title: 'Queries', View: Queries, isOffered: isInitialised, hasDetails: true },
+  { name: 'processors', title: 'Processors', View: Processors, isOffered: isInitialised },
+  { name: 'events', title: 'Events', View: Events, isOffered: mayReadEvents },
+  { name: 'search', title: 'Search', View: Search, isOffered: mayReadEvents },
+  { name: 'settings', title: 'Settings', View: Settings }
+]
+const VERDICTS = { works: 'Well', degraded: 'Degraded', broken: 'Broken' }
+
+const shown = computed(() => VIEWS.find(({ name }) => name === route.value.view))
+
+follow(computed(() => shown.value?.hasDetails === true))
+render(<App />, document.getElementById('app')!)
+
+function App() {
+  const state = current.value
+  const view = shown.value
+  const title = [route.value.parameters.name, view?.title, state?.node, 'Myelin'].filter(Boolean).join(' – ')
+  useEffect(() => {
+    document.title = title
+    // Keyboards and screen readers continue in the new view.
+    if (!document.activeElement?.closest('main, dialog'))
+      document.querySelector('main')?.focus({ preventScroll: true })
+    scrollTo(0, 0)
+  }, [title])
+  if (state === undefined)
+    return (
+      <main>
+        <p role="status">{failure.value ?? 'Loading…'}</p>
+      </main>
+    )
+  const isOld = failure.value !== undefined
+  return (
+    <>
+      <Header state={state} isOld={isOld} />
+      {isOld && (
+        <p class="outage" role="alert">
+          No answer from {state.node} since <Time ms={state.nowMs} isAbsolute />. Everything below is as it
+          was then. The page keeps trying.
+        </p>
+      )}
+      <main class={isOld ? 'old' : ''} tabIndex={-1}>
+        {view ? (
+          <view.View state={state} />
+        ) : (
+          <Missing
+            what={`page ${route.value.view}`}
+            why="The link may be from another version."
+            back="overview"
+          />
+        )}
+      </main>
+      <Dialog />
+      <Notice />
+    </>
+  )
+}
+
+function Header({ state, isOld }: { state: State; isOld: boolean }) {
+  const { severity } = state.verdict
+  return (
+    <header>
+      <a class="brand" href="#overview">
+        <img src="dashboard/icon.svg" alt="" />
+        Myelin <small>{state.node}</small>
+      </a>
+      <nav aria-label="Pages">
+        {VIEWS.filter(({ isOffered }) => isOffered?.(state) ?? true).map(view => (
+          <a key={view.name} href={link(view.name)} aria-current={view === shown.value && 'page'}>
+            {view.title}
+          </a>
+        ))}
+      </nav>
+      <div class="row">
+        {state.isInitialised && !isOld && (
+          <a href="#overview" class={`status ${severity}`}>
+            {VERDICTS[severity]}
+          </a>
+        )}
+        <TimeChoice />
+        {state.user !== undefined && (
+          <form method="post" action="logout">
+            <button type="submit">Log out {state.user}</button>
+          </form>
+        )}
+      </div>
+    </header>
+  )
+}

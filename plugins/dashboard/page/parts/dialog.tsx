@@ -1,0 +1,46 @@
+import { signal } from '@preact/signals'
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import { Form, type FormProps } from './form.js'
+
+interface Question extends FormProps {
+  readonly title: string
+}
+
+/** It is held outside the views, so that no new state of the cluster disturbs a form. */
+const open = signal<Question | undefined>(undefined)
+
+/** A button that opens a form in a dialog. The children are its fields. */
+export function Ask({ label, ...question }: Question & { label: string }) {
+  return (
+    <button
+      type="button"
+      class={question.confirm === undefined ? '' : 'danger'}
+      onClick={() => {
+        open.value = question
+      }}
+    >
+      {label}
+    </button>
+  )
+}
+
+export function Dialog() {
+  const element = useRef<HTMLDialogElement>(null)
+  const question = open.value
+  useLayoutEffect(() => element.current?.showModal(), [question])
+  if (question === undefined) return null
+  // A slow change may end after the user has opened another dialog.
+  const close = () => open.value === question && element.current?.close()
+  return (
+    <dialog
+      ref={element}
+      aria-label={question.title}
+      onClose={() => {
+        open.value = undefined
+      }}
+    >
+      <h2>{question.title}</h2>
+      <Form {...question} close={close} />
+    </dialog>
+  )
+}

@@ -1,0 +1,99 @@
+import type { ComponentChildren } from 'preact'
+import type { Severity, State } from '../../state.js'
+import { names } from '../format.js'
+import { link } from '../route.js'
+
+/** The title of a view. The children are its buttons. */
+export function Heading({
+  title,
+  note,
+  children
+}: {
+  title: string
+  note?: ComponentChildren
+  children?: ComponentChildren
+}) {
+  return (
+    <div class="heading">
+      <div>
+        <h1>{title}</h1>
+        {note && <p class="soft">{note}</p>}
+      </div>
+      <div class="row">{children}</div>
+    </div>
+  )
+}
+
+/** A state as a word, with a shape and a colour. */
+export function Status({ is, children }: { is: Severity; children: ComponentChildren }) {
+  return <span class={`status ${is}`}>{children}</span>
+}
+
+export function Tile({
+  label,
+  value,
+  children
+}: {
+  label: string
+  value: ComponentChildren
+  children?: ComponentChildren
+}) {
+  return (
+    <div class="sheet tile">
+      <small>{label}</small>
+      <strong>{value}</strong>
+      {children}
+    </div>
+  )
+}
+
+export function Facts({ facts }: { facts: readonly (readonly [string, ComponentChildren])[] }) {
+  return (
+    <dl class="sheet">
+      {facts.map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  )
+}
+
+export function Refusal({ words }: { words: string | undefined }) {
+  return words ? (
+    <p class="callout broken words" role="alert">
+      {words}
+    </p>
+  ) : null
+}
+
+/** Stands in for something that a link names and that is not there. */
+export function Missing({ what, why, back }: { what: string; why: string; back: string }) {
+  return (
+    <>
+      <Heading title={`There is no ${what}`} note={why} />
+      <a href={link(back)}>Go to {back}</a>
+    </>
+  )
+}
+
+export function SilentNodes({ state }: { state: State }) {
+  const silent = state.nodes.filter(node => node.process === undefined).map(node => node.name)
+  return silent.length === 0 ? null : (
+    <p class="callout degraded">
+      No figures from {names(silent)}. Applications that are connected there are missing here.
+    </p>
+  )
+}
+
+/** The name of a class, with its package in small print. */
+export function TypeName({ name }: { name: string }) {
+  const prefix = /^(?:[a-z]\w*\.)+(?=[A-Z])/.exec(name)?.[0] ?? ''
+  return (
+    <span title={name}>
+      {name.slice(prefix.length)}
+      <small>{prefix.slice(0, -1)}</small>
+    </span>
+  )
+}

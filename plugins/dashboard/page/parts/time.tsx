@@ -1,0 +1,58 @@
+import { signal } from '@preact/signals'
+import { duration } from '../format.js'
+import { current } from '../live.js'
+
+const KEY = 'myelin.time'
+const style = signal(localStorage.getItem(KEY) ?? 'local')
+
+/** An instant, in the style that the user has chosen. Today's date is left out. `isAbsolute` is for a time after the word "since". */
+export function Time({ ms, isAbsolute }: { ms: number; isAbsolute?: boolean }) {
+  // Applications choose the timestamps of their events, and some are no dates.
+  if (!(Math.abs(ms) < Date.UTC(9999, 0))) return <span>{ms}</span>
+  const nowMs = current.value!.nowMs
+  const exact = new Date(ms).toISOString()
+  const text = style.value === 'relative' && !isAbsolute ? relative(nowMs - ms) : absolute(ms, nowMs)
+  return (
+    <time dateTime={exact} title={exact}>
+      {text}
+    </time>
+  )
+}
+
+export function TimeChoice() {
+  const choose = (value: string) => {
+    style.value = value
+    localStorage.setItem(KEY, value)
+  }
+  return (
+    <select
+      aria-label="Show times as"
+      value={style.value}
+      onChange={event => choose(event.currentTarget.value)}
+    >
+      <option value="local">Local time</option>
+      <option value="utc">UTC</option>
+      <option value="relative">Relative</option>
+    </select>
+  )
+}
+
+export function isUtc(): boolean {
+  return style.value === 'utc'
+}
+
+/** `2030-01-31T14:03:00` in the chosen zone, as an input for date and time takes it. */
+export function wallClock(ms: number): string {
+  const offsetMs = isUtc() ? 0 : new Date(ms).getTimezoneOffset() * 60_000
+  return new Date(ms - offsetMs).toJSON()?.slice(0, -5) ?? ''
+}
+
+function absolute(ms: number, nowMs: number): string {
+  const [day, time] = wallClock(ms).split('T')
+  return `${wallClock(nowMs).startsWith(day!) ? '' : `${day} `}${time}${isUtc() ? ' UTC' : ''}`
+}
+
+function relative(ageMs: number): string {
+  const text = duration(Math.round(Math.abs(ageMs) / 1000) * 1000)
+  return ageMs < -2000 ? `in ${text}` : `${text} ago`
+}

@@ -1,0 +1,109 @@
+import type { Client, Connection, State } from '../../state.js'
+import { MISSING, names, number, pairs } from '../format.js'
+import { type Application, applications, sum } from '../memory.js'
+import { Action } from '../parts/action.js'
+import { Heading, Missing, SilentNodes, Status } from '../parts/layout.js'
+import { Table } from '../parts/table.js'
+import { Time } from '../parts/time.js'
+import { link, route } from '../route.js'
+import { change, url } from '../server.js'
+import { HandlerTable } from './handlers.js'
+import { ProcessorTable } from './processor-table.js'
+
+/** All connected applications, or the one that the link names. */
+export function Applications({ state }: { state: State }) {
+  const { name } = route.value.parameters
+  if (name === undefined)
+    return (
+      <>
+        <Heading title="Applications" note="Who is connected, to any node of the cluster." />
+        <SilentNodes state={state} />
+        <ApplicationTable />
+        <InstanceTable clients={state.details?.clients} state={state} />
+      </>
+    )
+  const isOwn = (row: { application: string }) => row.application === name
+  if (!state.connections.some(isOwn))
+    return (
+      <Missing
+        what={`application ${name}`}
+        why="None of its instances is connected to a node that answers. It appears here when one connects."
+        back="applications"
+      />
+    )
+  return (
+    <>
+      <Heading title={name} note="Application" />
+      <SilentNodes state={state} />
+      <InstanceTable clients={state.details?.clients.filter(isOwn)} state={state} />
+      <HandlerTable kind="command" handlers={state.details?.handlers.filter(isOwn)} />
+      <HandlerTable kind="query" handlers={state.details?.handlers.filter(isOwn)} />
+      <ProcessorTable processors={state.processors.filter(row => row.applications.includes(name))} />
+    </>
+  )
+}
+
+export function ApplicationTable() {
+  const total =
+    (figure: (row: Connection) => number) =>
+    ({ connections }: Application) =>
+      connections.length === 0 ? MISSING : number(sum(connections, figure))
+  return (
+    <Table
+      title="Applications"
+      rows={applications.value}
+      textOf={({ name, connections }) => `${name} ${connections.map(row => `${row.context} ${row.node}`)}`}
+      empty="No application is connected. In Axon Framework, set axon.axonserver.servers to the addresses for applications."
+      columns={[
+        {
+          title: 'Application',
+          cell: ({ name }) => <a href={link('applications', { name })}>{name || '(no name)'}</a>
+        },
+        {
+          title: 'State',
+          cell: ({ connections, seenMs }) =>
+            connections.length > 0 ? (
+              <Status is="works">Connected</Status>
+            ) : (
+              <Status is="degraded">
+                Gone, last seen <Time ms={seenMs} />
+              </Status>
+            )
+        },
+        { title: 'Contexts', cell: ({ connections }) => names(connections.map(row => row.context)) },
+        { title: 'Nodes', cell: ({ connections }) => names(connections.map(row => row.node)) },
+        { title: 'Instances', kind: 'figure', cell: total(row => row.instances) },
+        { title: 'Sent/s', kind: 'figure', cell: total(row => row.sentPerSecond) },
+        { title: 'Handled/s', kind: 'figure', cell: total(row => row.handledPerSecond) },
+        { title: 'Errors/s', kind: 'figure', cell: total(row => row.errorsPerSecond) }
+      ]}
+    />
+  )
+}
+
+function InstanceTable({ clients, state }: { clients: readonly Client[] | undefined; state: State }) {
+  const steerable = new Set(state.contexts.filter(row => row.maySteer).map(row => row.name))
+  const reconnect = ({ id, context }: Client) =>
+    change('PATCH', url`v1/instructions?client=${id}&context=${context}`)
+  return (
+    <Table
+      title="Instances"
+      rows={clients ?? []}
+      textOf={row => `${row.id} ${row.application} ${row.context} ${row.node} ${pairs(row.tags)}`}
+      empty={clients ? 'None.' : 'Loading…'}
+      columns={[
+        { title: 'Client', cell: row => row.id },
+        { title: 'Application', cell: row => row.application },
+        { title: 'Context', cell: row => row.context },
+        { title: 'Node', cell: row => row.node },
+        { title: 'Tags', cell: row => pairs(row.tags) || MISSING },
+        { title: 'Library', cell: row => row.version || MISSING },
+        steerable.size > 0 && {
+          title: 'Actions',
+          kind: 'actions',
+          cell: row => steerable.has(row.context) && <Action label="Reconnect" run={() => reconnect(row)} />
+        }
+      ]}
+    />
+  )
+}

@@ -1,0 +1,174 @@
+import { useState } from 'preact/hooks'
+import type { ContextState, Group, State } from '../../state.js'
+import { names, pairs, roleName } from '../format.js'
+import { Ask } from '../parts/dialog.js'
+import { Choice, type Values } from '../parts/form.js'
+import { go } from '../route.js'
+import { change, url } from '../server.js'
+import { ROLES } from './member-forms.js'
+
+const ROLE_FIELD = 'role:'
+
+/** Only nodes of `_admin` take changes of the cluster. */
+export function mayChange({ mayAdminister, isAdminNode }: State): boolean {
+  return mayAdminister && isAdminNode
+}
+
+export function CreateContext({ state }: { state: State }) {
+  const run = (values: Values) =>
+    change('POST', 'v1/context', {
+      context: values.name,
+      dcbContext: 'dcb' in values,
+      ...(values.group ? { replicationGroup: values.group } : { roles: rolesOf(values) }),
+      metaData: propertiesOf(values)
+    })
+  return (
+    <Ask label="New context" title="New context" submit="Create" run={run}>
+      <label>
+        Name
+        <input name="name" required autocomplete="off" />
+      </label>
+      <DcbField />
+      <GroupFields state={state} />
+      <PropertyField properties={{}} />
+    </Ask>
+  )
+}
+
+export function CreateGroup({ state }: { state: State }) {
+  const run = (values: Values) =>
+    change('POST', 'v1/replicationgroups', { name: values.name, roles: rolesOf(values) })
+  return (
+    <Ask label="New group" title="New replication group" submit="Create" run={run}>
+      <label>
+        Name
+        <input name="name" required autocomplete="off" />
+      </label>
+      <RoleFields state={state} />
+    </Ask>
+  )
+}
+
+export function EditProperties({ context: { name, metaData } }: { context: ContextState }) {
+  const run = (values: Values) => {
+    const changed = Object.entries(propertiesOf(values)).filter(([key, value]) => metaData[key] !== value)
+    return change('PATCH', url`v1/context/${name}`, Object.fromEntries(changed))
+  }
+  return (
+    <Ask label="Change properties" title={`Properties of ${name}`} submit="Save" run={run}>
+      <PropertyField properties={metaData} />
+      <p class="soft">A property that you leave out keeps its value.</p>
+    </Ask>
+  )
+}
+
+export function DeleteContext({ name }: { name: string }) {
+  return (
+    <Ask
+      label="Delete"
+      title={`Delete the context ${name}`}
+      submit="Delete context"
+      confirm={name}
+      run={() => deleteAndLeave(url`v1/context/${name}`)}
+    >
+      <p>All its events and snapshots are deleted on every node. This cannot be undone.</p>
+    </Ask>
+  )
+}
+
+export function DeleteGroup({ group: { name, contexts } }: { group: Group }) {
+  return (
+    <Ask
+      label="Delete"
+      title={`Delete the group ${name}`}
+      submit="Delete group"
+      confirm={name}
+      run={() => deleteAndLeave(url`v1/replicationgroups/${name}`)}
+    >
+      <p>
+        {contexts.length === 0
+          ? 'It has no contexts.'
+          : `Its contexts are deleted with all their events: ${names(contexts)}. This cannot be undone.`}
+      </p>
+    </Ask>
+  )
+}
+
+export function DcbField() {
+  return (
+    <label class="check">
+      <input type="checkbox" name="dcb" />
+      DCB: events have tags instead of aggregates (Axon Framework 5)
+    </label>
+  )
+}
+
+async function deleteAndLeave(path: string): Promise<string> {
+  const message = await change('DELETE', path)
+  go('contexts')
+  return message
+}
+
+function GroupFields({ state }: { state: State }) {
+  const [group, setGroup] = useState('')
+  const groups = state.groups.map(({ name }) => name).filter(name => name !== '_admin')
+  return (
+    <>
+      <Choice
+        label="Replication group"
+        name="group"
+        options={['', ...groups]}
+        textOf={name => name || 'A new one'}
+        onChoice={setGroup}
+      />
+      {group === '' && <RoleFields state={state} />}
+    </>
+  )
+}
+
+function RoleFields({ state }: { state: State }) {
+  const admins = state.groups.find(({ name }) => name === '_admin')?.roles ?? []
+  return (
+    <div class="row">
+      {state.nodes.map(({ name }) => (
+        <Choice
+          key={name}
+          label={name}
+          name={ROLE_FIELD + name}
+          options={['', ...ROLES]}
+          initial={admins.find(({ node }) => node === name)?.role}
+          textOf={role => roleName(role) || 'No member'}
+        />
+      ))}
+    </div>
+  )
+}
+
+function PropertyField({ properties }: { properties: Values }) {
+  return (
+    <label>
+      Properties, one key=value on each line
+      <textarea name="properties" rows={3} defaultValue={pairs(properties, '\n')} />
+    </label>
+  )
+}
+
+function rolesOf(values: Values) {
+  const roles = Object.entries(values)
+    .filter(([field, role]) => field.startsWith(ROLE_FIELD) && role !== '')
+    .map(([field, role]) => ({ node: field.slice(ROLE_FIELD.length), role }))
+  // The server would take an empty list for the default members.
+  if (roles.length === 0) throw new Error('Make at least one node a primary.')
+  return roles
+}
+
+function propertiesOf({ properties = '' }: Values): Values {
+  const lines = properties.split('\n').filter(line => line.trim() !== '')
+  return Object.fromEntries(
+    lines.map(line => {
+      const at = line.indexOf('=')
+      if (at < 1) throw new Error(`Write the property "${line}" as key=value.`)
+      return [line.slice(0, at).trim(), line.slice(at + 1).trim()]
+    })
+  )
+}

@@ -1,0 +1,108 @@
+import type { ContextState, Replicated, State } from '../../state.js'
+import { address, bytes, count, duration, MISSING, number, roleName } from '../format.js'
+import { Status } from '../parts/layout.js'
+import { Table } from '../parts/table.js'
+import { link } from '../route.js'
+import { processorLink } from './processor-table.js'
+
+export function ContextTable({ state }: { state: State }) {
+  return (
+    <Table
+      title="Contexts"
+      rows={state.contexts}
+      textOf={row => `${row.name} ${row.replicationGroup} ${row.roles.map(({ node }) => node)}`}
+      columns={[
+        { title: 'Context', cell: nameOf },
+        { title: 'Members', cell: row => <Members of={row} leader={row.leader} state={state} /> },
+        { title: 'Slowest copy', cell: row => copyLag(row, state) },
+        {
+          title: 'Events',
+          kind: 'figure',
+          cell: ({ store }) => number(store && store.lastToken - store.firstToken + 1)
+        },
+        { title: 'Size', kind: 'figure', cell: ({ store }) => bytes(store?.bytes) },
+        { title: 'Slowest processor', cell: row => slowestProcessor(row, state) }
+      ]}
+    />
+  )
+}
+
+export function Members({ of, leader, state }: { of: Replicated; leader?: string | null; state: State }) {
+  return (
+    <>
+      {of.roles.map(({ node, role }) =>
+        isDown(node, state) ? (
+          <span key={node} class="chip broken">
+            <b>{node}</b> {roleName(role)}, down
+          </span>
+        ) : (
+          <span key={node} class={node === leader ? 'chip leader' : 'chip'}>
+            <b>{node}</b> {node === leader ? 'Leader' : roleName(role)}
+          </span>
+        )
+      )}
+      {leader === null && <Status is="broken">No leader</Status>}
+      <Progress of={of} state={state} />
+    </>
+  )
+}
+
+export function Progress({ of, state }: { of: Replicated; state: State }) {
+  if (!of.changePending) return null
+  return (
+    <p>
+      <Status is="degraded">
+        Changing for {duration(state.nowMs - of.pendingSince)}
+        {of.waitsFor && `: ${of.waitsFor}`}
+      </Status>
+    </p>
+  )
+}
+
+/** On a node outside `_admin`: says where the whole cluster can be seen and changed. */
+export function AdminNodes({ state }: { state: State }) {
+  if (state.isAdminNode || !state.isInitialised) return null
+  const admins = state.nodes
+    .filter(node => node.process?.isAdminNode)
+    .map(node => `${node.name} (${address(node.hostName, node.httpPort)})`)
+  return (
+    <p class="callout">
+      {state.node} is not in _admin, so it shows only the contexts that it belongs to. To see all or change
+      them, open an admin node: {admins.join(', ') || 'none answers now'}.
+    </p>
+  )
+}
+
+export function isDown(node: string, { nodes }: State): boolean {
+  return nodes.some(({ name, connected }) => name === node && !connected)
+}
+
+function nameOf({ name, replicationGroup }: ContextState) {
+  return (
+    <>
+      <a href={link('contexts', { name })}>{name}</a>
+      {replicationGroup !== name && <small>group {replicationGroup}</small>}
+    </>
+  )
+}
+
+function copyLag({ roles }: ContextState, state: State) {
+  const [slowest] = roles.toSorted((one, other) => (other.behindEntries ?? -1) - (one.behindEntries ?? -1))
+  if (slowest?.behindEntries === undefined || roles.some(({ node }) => isDown(node, state))) return MISSING
+  return slowest.behindEntries === 0
+    ? 'Up to date'
+    : `${count(slowest.behindEntries, 'entry', 'entries')}, ${duration(slowest.behindMs)}`
+}
+
+function slowestProcessor({ name }: ContextState, { processors }: State) {
+  const [slowest] = processors
+    .filter(row => row.context === name && row.behindEvents !== undefined)
+    .sort((one, other) => other.behindEvents! - one.behindEvents!)
+  if (slowest === undefined) return MISSING
+  return (
+    <>
+      {processorLink(slowest)}
+      <small>{count(slowest.behindEvents!, 'event')} behind</small>
+    </>
+  )
+}

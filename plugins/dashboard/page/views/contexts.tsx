@@ -1,0 +1,188 @@
+import type { ContextState, Group, Replicated, State } from '../../state.js'
+import { bytes, duration, names, number, roleName } from '../format.js'
+import { Heading, Missing, Status, Tile } from '../parts/layout.js'
+import { Table } from '../parts/table.js'
+import { link, route } from '../route.js'
+import {
+  CreateContext,
+  CreateGroup,
+  DeleteContext,
+  DeleteGroup,
+  EditProperties,
+  mayChange
+} from './context-forms.js'
+import { AdminNodes, ContextTable, isDown, Members, Progress } from './context-table.js'
+import { AddMember, MemberActions } from './member-forms.js'
+import { ProcessorTable } from './processor-table.js'
+
+const WHY_MISSING = 'Somebody may have deleted it, or you may have no role in it.'
+
+/** All contexts and replication groups, or the one that the link names. */
+export function Contexts({ state }: { state: State }) {
+  const { name, group } = route.value.parameters
+  if (name !== undefined) {
+    const found = state.contexts.find(row => row.name === name)
+    return found ? (
+      <OneContext context={found} state={state} />
+    ) : (
+      <Missing what={`context ${name}`} why={WHY_MISSING} back="contexts" />
+    )
+  }
+  if (group !== undefined) {
+    const found = state.groups.find(row => row.name === group)
+    return found ? (
+      <OneGroup group={found} state={state} />
+    ) : (
+      <Missing what={`group ${group}`} why={WHY_MISSING} back="contexts" />
+    )
+  }
+  return (
+    <>
+      <Heading
+        title="Contexts and groups"
+        note="Each context has its own events and handlers. Its replication group says which nodes hold it."
+      >
+        {mayChange(state) && (
+          <>
+            <CreateContext state={state} />
+            <CreateGroup state={state} />
+          </>
+        )}
+      </Heading>
+      <AdminNodes state={state} />
+      <ContextTable state={state} />
+      {state.groups.length > 0 && (
+        <Table
+          title="Replication groups"
+          rows={state.groups}
+          textOf={row => `${row.name} ${row.contexts}`}
+          columns={[
+            { title: 'Group', cell: row => <a href={link('contexts', { group: row.name })}>{row.name}</a> },
+            { title: 'Members', cell: row => <Members of={row} state={state} /> },
+            { title: 'Contexts', cell: row => names(row.contexts) }
+          ]}
+        />
+      )}
+    </>
+  )
+}
+
+function OneContext({ context, state }: { context: ContextState; state: State }) {
+  const { name, store, leader, replicationGroup } = context
+  const isEditable = mayChange(state) && name !== '_admin'
+  return (
+    <>
+      <Heading
+        title={name}
+        note={`${context.dcbContext ? 'DCB context' : 'Context'} in the replication group ${replicationGroup}`}
+      >
+        {context.mayReadEvents && (
+          <a class="button" href={link('events', { context: name })}>
+            Browse events
+          </a>
+        )}
+        {isEditable && <DeleteContext name={name} />}
+      </Heading>
+      <div class="tiles">
+        <Tile label="Leader" value={leader ?? 'None'} />
+        <Tile label="Events" value={number(store && store.lastToken - store.firstToken + 1)} />
+        <Tile label="Events per second" value={number(store?.eventsPerSecond)} />
+        <Tile label="Size of one copy" value={bytes(store?.bytes)} />
+      </div>
+      <MemberTable
+        of={context}
+        group={state.groups.find(group => group.name === replicationGroup)}
+        leader={leader}
+        state={state}
+      />
+      <ProcessorTable processors={state.processors.filter(row => row.context === name)} />
+      <Table
+        title="Properties"
+        rows={Object.entries(context.metaData)}
+        textOf={String}
+        columns={[
+          { title: 'Property', cell: ([key]) => key },
+          { title: 'Value', cell: ([, value]) => value }
+        ]}
+      >
+        {isEditable && <EditProperties context={context} />}
+      </Table>
+    </>
+  )
+}
+
+function OneGroup({ group, state }: { group: Group; state: State }) {
+  return (
+    <>
+      <Heading title={group.name} note="Replication group">
+        {mayChange(state) && group.name !== '_admin' && <DeleteGroup group={group} />}
+      </Heading>
+      <MemberTable of={group} group={group} state={state} />
+      <ContextTable
+        state={{ ...state, contexts: state.contexts.filter(row => row.replicationGroup === group.name) }}
+      />
+    </>
+  )
+}
+
+interface MemberTableProps {
+  readonly of: Replicated
+  /** Undefined: the user may not see groups. */
+  readonly group: Group | undefined
+  /** Absent for a group, which has no leader and no log of its own. */
+  readonly leader?: string | null
+  readonly state: State
+}
+
+function MemberTable({ of, group, leader, state }: MemberTableProps) {
+  const isEditable = mayChange(state) && group !== undefined
+  return (
+    <>
+      <Progress of={of} state={state} />
+      <Table
+        title="Members"
+        rows={of.roles}
+        textOf={row => row.node}
+        columns={[
+          { title: 'Node', cell: row => row.node },
+          {
+            title: 'Role',
+            cell: row => (row.node === leader ? <span class="chip leader">Leader</span> : roleName(row.role))
+          },
+          {
+            title: 'State',
+            cell: row =>
+              isDown(row.node, state) ? (
+                <Status is="broken">Not connected</Status>
+              ) : (
+                <Status is="works">Connected</Status>
+              )
+          },
+          leader !== undefined && {
+            title: 'Entries behind',
+            kind: 'figure',
+            cell: row => number(row.behindEntries)
+          },
+          leader !== undefined && {
+            title: 'Time behind',
+            kind: 'figure',
+            cell: row => duration(row.behindMs)
+          },
+          isEditable && {
+            title: 'Actions',
+            kind: 'actions',
+            cell: row => (
+              <MemberActions
+                group={group}
+                member={row}
+                couldLead={row.role === 'PRIMARY' && row.node !== leader && !isDown(row.node, state)}
+              />
+            )
+          }
+        ]}
+      >
+        {isEditable && <AddMember group={group} state={state} />}
+      </Table>
+    </>
+  )
+}

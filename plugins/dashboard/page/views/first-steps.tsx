@@ -1,0 +1,66 @@
+import type { State } from '../../state.js'
+import { Form, type Values } from '../parts/form.js'
+import { change, url } from '../server.js'
+import { DcbField } from './context-forms.js'
+
+/** The overview of a node that is in no cluster. */
+export function FirstSteps({ state: { node, notJoined, mayAdminister } }: { state: State }) {
+  const server = location.origin + location.pathname.replace(/\/$/, '')
+  const initialise = ({ context, dcb }: Values) =>
+    change('POST', url`v2/cluster/init?context=${context!}&dcb=${String(dcb !== undefined)}`)
+  const join = ({ host, port }: Values) =>
+    change('POST', 'v1/cluster', { internalHostName: host, internalGrpcPort: Number(port) })
+  return (
+    <>
+      <div class="verdict degraded">
+        <h1>{node} is in no cluster yet.</h1>
+        <p class="soft">It has no contexts, so applications cannot use it.</p>
+      </div>
+      {notJoined !== undefined ? (
+        <div class="sheet padded">
+          <p>
+            This node enters its cluster by itself, because <code>axoniq.axonserver.autocluster.first</code>{' '}
+            is set. It needs no command, and keeps trying. Why it is not in the cluster yet:
+          </p>
+          <pre>{notJoined}</pre>
+        </div>
+      ) : (
+        <div class="halves">
+          <div class="sheet padded">
+            <h2>Begin a new cluster</h2>
+            <p class="soft">Do this on the first node only. One node is enough to start with.</p>
+            {mayAdminister && (
+              <Form submit="Initialise" run={initialise}>
+                <label>
+                  First context
+                  <input name="context" defaultValue="default" required />
+                </label>
+                <DcbField />
+              </Form>
+            )}
+            <pre class="command">myelin init-cluster -S {server}</pre>
+          </div>
+          <div class="sheet padded">
+            <h2>Join a cluster</h2>
+            <p class="soft">This node becomes a primary of all its contexts.</p>
+            {mayAdminister && (
+              <Form submit="Join" run={join}>
+                <div class="row">
+                  <label>
+                    Host of a node in the cluster
+                    <input name="host" required />
+                  </label>
+                  <label>
+                    Its internal port
+                    <input name="port" type="number" min="1" max="65535" defaultValue="8224" required />
+                  </label>
+                </div>
+              </Form>
+            )}
+            <pre class="command">myelin register-node -S {server} -h OTHER-NODE</pre>
+          </div>
+        </div>
+      )}
+    </>
+  )
+}

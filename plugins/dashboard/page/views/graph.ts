@@ -1,0 +1,111 @@
+import type { ContextState, NodeState, Severity, State } from '../../state.js'
+import { count } from '../format.js'
+import { type Application, sum } from '../memory.js'
+import { link } from '../route.js'
+
+const BOXES_MAX = 7
+
+export interface Box {
+  readonly name: string
+  readonly note: string
+  readonly href: string
+  readonly severity: Severity
+}
+
+/** From a row of one column to a row of the next. */
+export interface Edge {
+  readonly column: number
+  readonly from: number
+  readonly to: number
+  readonly perSecond: number
+  readonly kind: (typeof EDGE_KINDS)[number]
+}
+
+/** Where edges are combined, the later kind wins. */
+const EDGE_KINDS = ['plain', 'leads', 'down', 'failing'] as const
+
+/** The three columns of the overview's picture: applications, nodes and contexts. */
+export function graphOf(state: State, applications: readonly Application[]) {
+  const columns = [
+    fold(applications.map(applicationBox), 'application', '#applications'),
+    fold(
+      state.nodes.map(node => nodeBox(node, state)),
+      'node',
+      '#settings'
+    ),
+    fold(
+      state.contexts.map(context => contextBox(context, state)),
+      'context',
+      '#contexts'
+    )
+  ]
+  const edges = new Map<string, Edge>()
+  const connect = (
+    column: number,
+    [left, right]: [string, string],
+    traffic: Pick<Edge, 'perSecond' | 'kind'>
+  ) => {
+    const from = columns[column]!.rows.get(left)
+    const to = columns[column + 1]!.rows.get(right)
+    if (from === undefined || to === undefined) return
+    const key = `${column} ${from} ${to}`
+    const known = edges.get(key)
+    const kind = EDGE_KINDS.findLast(kind => kind === known?.kind || kind === traffic.kind)!
+    edges.set(key, { column, from, to, kind, perSecond: (known?.perSecond ?? 0) + traffic.perSecond })
+  }
+  for (const row of state.connections)
+    connect(0, [row.application, row.node], {
+      perSecond: row.sentPerSecond + row.handledPerSecond,
+      kind: row.errorsPerSecond > 0 ? 'failing' : 'plain'
+    })
+  const down = new Set(state.nodes.filter(node => !node.connected).map(node => node.name))
+  for (const { name, roles, leader, store } of state.contexts) {
+    for (const { node, role } of roles) {
+      const perSecond = role === 'MESSAGING_ONLY' ? 0 : (store?.eventsPerSecond ?? 0)
+      if (down.has(node)) connect(1, [node, name], { perSecond: 0, kind: 'down' })
+      else connect(1, [node, name], { perSecond, kind: node === leader ? 'leads' : 'plain' })
+    }
+  }
+  return { columns: columns.map(({ boxes }) => boxes), edges }
+}
+
+/** Combines the healthy boxes that do not fit into one. `rows` says where each name is drawn. */
+function fold(all: readonly Box[], noun: string, href: string) {
+  const healthy = all.filter(({ severity }) => severity === 'works')
+  const room = Math.max(0, BOXES_MAX - 1 - (all.length - healthy.length))
+  const folded = new Set(healthy.length > room + 1 ? healthy.slice(room) : [])
+  const boxes = all.filter(box => !folded.has(box))
+  const rows = new Map(boxes.map(({ name }, row) => [name, row]))
+  for (const { name } of folded) rows.set(name, boxes.length)
+  if (folded.size > 0)
+    boxes.push({ name: count(folded.size, `more ${noun}`), note: 'All well', href, severity: 'works' })
+  return { boxes, rows }
+}
+
+function applicationBox({ name, connections }: Application): Box {
+  const href = link('applications', { name })
+  if (connections.length === 0) return { name, href, note: 'Gone', severity: 'degraded' }
+  const note = count(
+    sum(connections, row => row.instances),
+    'instance'
+  )
+  if (connections.every(row => row.errorsPerSecond === 0)) return { name, href, note, severity: 'works' }
+  return { name, href, note: `${note}, errors`, severity: 'degraded' }
+}
+
+function nodeBox({ name, connected }: NodeState, { contexts, verdict }: State): Box {
+  const href = link('settings', { nodes: name })
+  if (!connected) return { name, href, note: 'Not connected', severity: 'broken' }
+  const finding = verdict.findings.find(({ nodes }) => nodes.includes(name))
+  if (finding !== undefined) return { name, href, note: 'Needs attention', severity: finding.severity }
+  const led = contexts.filter(({ leader }) => leader === name).length
+  return { name, href, note: led === 0 ? 'Connected' : `Leads ${count(led, 'context')}`, severity: 'works' }
+}
+
+function contextBox({ name, store }: ContextState, { verdict }: State): Box {
+  const severity = verdict.findings.find(({ contexts }) => contexts.includes(name))?.severity ?? 'works'
+  const size = store === undefined ? 'No figures' : count(store.lastToken - store.firstToken + 1, 'event')
+  const content = name === '_admin' ? 'Configuration' : size
+  const note = { works: content, degraded: `${content}, degraded`, broken: 'Stores nothing' }[severity]
+  return { name, href: link('contexts', { name }), note, severity }
+}

@@ -1,0 +1,68 @@
+import type { Handler, State } from '../../state.js'
+import { duration, number } from '../format.js'
+import { Heading, SilentNodes, Status, TypeName } from '../parts/layout.js'
+import { Table } from '../parts/table.js'
+import { link } from '../route.js'
+
+const NOTE = 'Counted between the instances that are connected now. Durations include the wait in the server.'
+
+export function Commands({ state }: { state: State }) {
+  return (
+    <>
+      <Heading title="Commands" note={NOTE} />
+      <SilentNodes state={state} />
+      <HandlerTable kind="command" handlers={state.details?.handlers} />
+    </>
+  )
+}
+
+export function Queries({ state }: { state: State }) {
+  return (
+    <>
+      <Heading title="Queries" note={NOTE} />
+      <SilentNodes state={state} />
+      <HandlerTable kind="query" handlers={state.details?.handlers} />
+    </>
+  )
+}
+
+export function HandlerTable({
+  kind,
+  handlers
+}: {
+  kind: Handler['kind']
+  handlers: readonly Handler[] | undefined
+}) {
+  const title = kind === 'command' ? 'Command' : 'Query'
+  return (
+    <Table
+      title={`${title} handlers`}
+      rows={handlers?.filter(row => row.kind === kind) ?? []}
+      textOf={row => `${row.name} ${row.application} ${row.context}`}
+      empty={handlers ? `No ${kind} handler is registered.` : 'Loading…'}
+      columns={[
+        { title, cell: row => <TypeName name={row.name} /> },
+        {
+          title: 'Application',
+          cell: row => (
+            <>
+              <a href={link('applications', { name: row.application })}>{row.application || '(no name)'}</a>
+              <small>in {row.context}</small>
+            </>
+          )
+        },
+        { title: 'Instances', kind: 'figure', cell: row => number(row.instances) },
+        { title: 'Per second', kind: 'figure', cell: row => number(row.perSecond) },
+        { title: 'Handled', kind: 'figure', cell: row => number(row.count) },
+        {
+          title: 'Errors',
+          kind: 'figure',
+          cell: row => (row.errors > 0 ? <Status is="broken">{number(row.errors)}</Status> : 0)
+        },
+        { title: 'Mean', kind: 'figure', cell: row => duration(row.totalMs / row.count || undefined) },
+        { title: 'Worst p99', kind: 'figure', cell: row => duration(row.p99Ms || undefined) },
+        { title: 'Waiting at its instances', kind: 'figure', cell: row => number(row.waiting) }
+      ]}
+    />
+  )
+}

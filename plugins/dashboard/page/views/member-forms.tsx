@@ -1,0 +1,78 @@
+import type { Group, Member, State } from '../../state.js'
+import { names, roleName } from '../format.js'
+import { Ask } from '../parts/dialog.js'
+import { Choice } from '../parts/form.js'
+import { change, url } from '../server.js'
+
+export const ROLES = ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'MESSAGING_ONLY', 'SECONDARY']
+
+export function AddMember({ group, state }: { group: Group; state: State }) {
+  const others = state.nodes
+    .map(({ name }) => name)
+    .filter(name => !group.roles.some(({ node }) => node === name))
+  if (others.length === 0) return null
+  return (
+    <Ask
+      label="Add node"
+      title={`Add a node to ${group.name}`}
+      submit="Add"
+      run={({ node, role }) => setRole(group, node!, role!)}
+    >
+      <Choice label="Node" name="node" options={others} />
+      <Choice label="Role" name="role" options={ROLES} textOf={roleName} />
+      <Scope group={group} />
+    </Ask>
+  )
+}
+
+export function MemberActions({
+  group,
+  member: { node, role },
+  couldLead
+}: {
+  group: Group
+  member: Member
+  couldLead: boolean
+}) {
+  const lead = () => change('POST', url`v1/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
+  const remove = () => change('DELETE', url`v1/replicationgroups/${group.name}/${node}`)
+  return (
+    <>
+      {couldLead && (
+        <Ask label="Make leader" title={`Let ${node} lead`} submit="Hand over" run={lead}>
+          <p>Appends wait for a moment while the leader changes.</p>
+          <Scope group={group} />
+        </Ask>
+      )}
+      <Ask
+        label="Change role"
+        title={`Role of ${node} in ${group.name}`}
+        submit="Save"
+        run={values => setRole(group, node, values.role!)}
+      >
+        <Choice label="Role" name="role" options={ROLES} initial={role} textOf={roleName} />
+        <Scope group={group} />
+      </Ask>
+      <Ask
+        label="Remove"
+        title={`Remove ${node} from ${group.name}`}
+        submit="Remove node"
+        confirm={node}
+        run={remove}
+      >
+        <p>The node deletes its copy of the events.</p>
+        <Scope group={group} />
+      </Ask>
+    </>
+  )
+}
+
+function Scope({ group: { contexts } }: { group: Group }) {
+  return contexts.length > 1 ? (
+    <p class="callout degraded">This applies to all contexts of the group: {names(contexts)}.</p>
+  ) : null
+}
+
+function setRole({ name }: Group, node: string, role: string): Promise<string> {
+  return change('POST', url`v1/replicationgroups/${name}/${node}?role=${role}`)
+}

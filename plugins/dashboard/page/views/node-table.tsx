@@ -1,0 +1,63 @@
+import type { NodeState, State } from '../../state.js'
+import { address, MISSING, number, pairs } from '../format.js'
+import { sum } from '../memory.js'
+import { Ask } from '../parts/dialog.js'
+import { Status } from '../parts/layout.js'
+import { Table } from '../parts/table.js'
+import { change, url } from '../server.js'
+
+export function NodeTable({ state, offersRemoval = false }: { state: State; offersRemoval?: boolean }) {
+  const { contexts, connections } = state
+  const noteOf = ({ name, tags }: NodeState) =>
+    [name === state.node && 'shows this page', pairs(tags)].filter(Boolean).join(', ')
+  const instancesOn = (name: string) => sum(connections, row => (row.node === name ? row.instances : 0))
+  return (
+    <Table
+      title="Nodes"
+      rows={state.nodes}
+      textOf={node => `${node.name} ${node.hostName} ${pairs(node.tags)}`}
+      columns={[
+        {
+          title: 'Node',
+          cell: node => (
+            <>
+              {node.name}
+              <small>{noteOf(node)}</small>
+            </>
+          )
+        },
+        { title: 'State', cell: stateOf },
+        {
+          title: 'Leads',
+          cell: ({ name }) =>
+            `${contexts.filter(({ leader }) => leader === name).length} of ${contexts.length}`
+        },
+        { title: 'Instances', kind: 'figure', cell: node => number(node.process && instancesOn(node.name)) },
+        { title: 'For applications', cell: node => address(node.hostName, node.grpcPort) },
+        { title: 'For other nodes', cell: node => address(node.internalHostName, node.grpcInternalPort) },
+        { title: 'HTTP', cell: node => node.httpPort || MISSING },
+        { title: 'Version', cell: node => node.process?.version ?? MISSING },
+        offersRemoval && { title: 'Actions', kind: 'actions', cell: removal }
+      ]}
+    />
+  )
+}
+
+function stateOf({ connected, process }: NodeState) {
+  if (!connected) return <Status is="broken">Not connected</Status>
+  return process ? <Status is="works">Connected</Status> : <Status is="degraded">Sends no figures</Status>
+}
+
+function removal({ name }: NodeState) {
+  return (
+    <Ask
+      label="Remove"
+      title={`Remove ${name} from the cluster`}
+      submit="Remove node"
+      confirm={name}
+      run={() => change('DELETE', url`v1/cluster/${name}`)}
+    >
+      <p>The node leaves all its contexts, and loses its copies of their events.</p>
+    </Ask>
+  )
+}

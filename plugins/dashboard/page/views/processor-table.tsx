@@ -1,0 +1,77 @@
+import type { Processor } from '../../state.js'
+import { count, duration, MISSING, names, number } from '../format.js'
+import { Status } from '../parts/layout.js'
+import { Table } from '../parts/table.js'
+import { link } from '../route.js'
+
+export function ProcessorTable({ processors }: { processors: readonly Processor[] }) {
+  return (
+    <Table
+      title="Processors"
+      rows={processors}
+      textOf={row => `${row.name} ${row.context} ${row.applications} ${row.tokenStoreIdentifier}`}
+      empty="No event processor is reported."
+      columns={[
+        {
+          title: 'Processor',
+          cell: row => (
+            <>
+              {processorLink(row)}
+              <small>{row.mode}</small>
+            </>
+          )
+        },
+        {
+          title: 'Application',
+          cell: row => (
+            <>
+              {names(row.applications)}
+              <small>in {row.context}</small>
+            </>
+          )
+        },
+        { title: 'State', cell: processorStatus },
+        { title: 'Segments', cell: row => (row.isStreaming ? <SegmentBar processor={row} /> : MISSING) },
+        { title: 'Events behind', kind: 'figure', cell: row => number(row.behindEvents) },
+        { title: 'Time behind', kind: 'figure', cell: row => duration(row.behindMs) }
+      ]}
+    />
+  )
+}
+
+export function processorLink({ name, context, tokenStoreIdentifier }: Processor) {
+  return <a href={link('processors', { name, context, store: tokenStoreIdentifier })}>{name}</a>
+}
+
+export function processorStatus({
+  isInError,
+  isStreaming,
+  canPause,
+  canPlay,
+  warnings,
+  segments
+}: Processor) {
+  if (isInError) return <Status is="broken">Error</Status>
+  if (isStreaming && canPlay) return <Status is="degraded">{canPause ? 'Partly paused' : 'Paused'}</Status>
+  if (warnings.length > 0) return <Status is="degraded">{count(warnings.length, 'warning')}</Status>
+  return <Status is="works">{segments.some(row => row.replaying) ? 'Replaying' : 'Running'}</Status>
+}
+
+/** Each claimed segment is as wide as its share of the events. What nobody has claimed stays hatched. */
+export function SegmentBar({ processor: { segments } }: { processor: Processor }) {
+  const distinct = [...new Map(segments.map(segment => [segment.segmentId, segment])).values()]
+  return (
+    <div class="segments" role="img" aria-label={`${count(distinct.length, 'segment')} claimed`}>
+      {distinct.map(({ segmentId, clientId, onePartOf, errorState }) => (
+        <span
+          key={segmentId}
+          class={errorState ? 'broken' : 'works'}
+          style={{ width: `${100 / Math.max(1, onePartOf)}%` }}
+          title={`Segment ${segmentId} on ${clientId}`}
+        >
+          {onePartOf <= 8 && segmentId}
+        </span>
+      ))}
+    </div>
+  )
+}

@@ -1,0 +1,155 @@
+import type { Processor, Segment, State } from '../../state.js'
+import { duration, names, number } from '../format.js'
+import { Action } from '../parts/action.js'
+import { Ask } from '../parts/dialog.js'
+import { Choice } from '../parts/form.js'
+import { Heading, Missing, SilentNodes, Status, Tile } from '../parts/layout.js'
+import { Table } from '../parts/table.js'
+import { type Parameters, queryText, route } from '../route.js'
+import { change, url } from '../server.js'
+import { ProcessorTable, processorStatus, SegmentBar } from './processor-table.js'
+
+/** All event processors, or the one that the link names. */
+export function Processors({ state }: { state: State }) {
+  const { name, context, store } = route.value.parameters
+  if (name === undefined)
+    return (
+      <>
+        <Heading
+          title="Event processors"
+          note="How far projections and sagas are, as their applications report it."
+        />
+        <SilentNodes state={state} />
+        <ProcessorTable processors={state.processors} />
+      </>
+    )
+  const found = state.processors.find(
+    row => row.name === name && row.context === context && row.tokenStoreIdentifier === store
+  )
+  if (found === undefined)
+    return (
+      <Missing
+        what={`processor ${name}`}
+        why="No connected application reports it. It appears here when one does."
+        back="processors"
+      />
+    )
+  return (
+    <OneProcessor
+      processor={found}
+      maySteer={found.isStreaming && state.contexts.some(row => row.name === context && row.maySteer)}
+    />
+  )
+}
+
+function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer: boolean }) {
+  const { name, context, tokenStoreIdentifier, canPause, warnings } = processor
+  const balance = () =>
+    change(
+      'PATCH',
+      url`v1/processors/${name}/loadbalance?` +
+        queryText({ context, tokenStoreIdentifier, strategy: 'threadNumber' })
+    )
+  return (
+    <>
+      <Heading
+        title={name}
+        note={`${processor.mode} processor of ${names(processor.applications)} in ${context}`}
+      >
+        {maySteer && (
+          <>
+            <Action label="Start" isPossible={processor.canPlay} run={() => instruct(processor, 'start')} />
+            <Action label="Pause" isPossible={canPause} run={() => instruct(processor, 'pause')} />
+            <Action
+              label="Split"
+              isPossible={processor.canSplit}
+              run={() => instruct(processor, 'segments/split')}
+            />
+            <Action
+              label="Merge"
+              isPossible={processor.canMerge}
+              run={() => instruct(processor, 'segments/merge')}
+            />
+            <Action label="Balance" isPossible={canPause} run={balance} />
+          </>
+        )}
+      </Heading>
+      <div class="tiles">
+        <Tile label="State" value={processorStatus(processor)} />
+        <Tile label="Events behind" value={number(processor.behindEvents)} />
+        <Tile label="Time behind" value={duration(processor.behindMs)} />
+      </div>
+      {processor.isStreaming && <SegmentBar processor={processor} />}
+      {processor.isInError && (
+        <p class="callout broken">
+          <strong>The processor has failed.</strong> The log of the application has the cause. Remove it, and
+          start the processor if it has stopped.
+        </p>
+      )}
+      {warnings.length > 0 && (
+        <p class="callout degraded">
+          <strong>{warnings.join('. ')}.</strong> {remedyOf(processor)}
+        </p>
+      )}
+      <Table
+        title="Segments"
+        rows={processor.segments}
+        textOf={row => `${row.segmentId} ${row.clientId}`}
+        empty="No segment is claimed."
+        columns={[
+          { title: 'Segment', cell: row => row.segmentId },
+          { title: 'Share', cell: row => `1/${row.onePartOf}` },
+          { title: 'Instance', cell: row => row.clientId },
+          {
+            title: 'State',
+            cell: row => (
+              <Status is={row.errorState ? 'broken' : 'works'}>
+                {row.errorState || (row.replaying ? 'Replaying' : 'Running')}
+              </Status>
+            )
+          },
+          { title: 'Token', kind: 'figure', cell: row => row.tokenPosition },
+          { title: 'Events behind', kind: 'figure', cell: row => number(row.behindEvents) },
+          maySteer && {
+            title: 'Actions',
+            kind: 'actions',
+            cell: row => <Move processor={processor} segment={row} />
+          }
+        ]}
+      />
+    </>
+  )
+}
+
+function Move({ processor, segment: { segmentId, clientId } }: { processor: Processor; segment: Segment }) {
+  const targets = processor.freeThreadInstances.filter(id => id !== clientId)
+  if (targets.length === 0) return <small>No other instance has room</small>
+  return (
+    <Ask
+      label="Move"
+      title={`Move segment ${segmentId}`}
+      submit="Move"
+      run={({ target }) => instruct(processor, `segments/${segmentId}/move`, { target })}
+    >
+      <Choice label="To the instance" name="target" options={targets} />
+    </Ask>
+  )
+}
+
+function remedyOf({ segments, canPause, freeThreadInstances }: Processor): string {
+  if (!canPause) return 'Start the processor: a paused one releases its segments.'
+  if (new Set(segments.map(row => row.segmentId)).size < segments.length)
+    return 'If this lasts, events are handled twice: give all instances the same token store.'
+  if (freeThreadInstances.length === 0)
+    return 'No instance has a free thread: add threads or instances, or merge segments.'
+  return 'Free segments are claimed within seconds. If this lasts, check that all nodes answer, and read the log of the application.'
+}
+
+function instruct(
+  { applications, name, context, tokenStoreIdentifier }: Processor,
+  instruction: string,
+  more: Parameters = {}
+): Promise<string> {
+  const path = url`v1/components/${applications[0] || '-'}/processors/${name}`
+  return change('PATCH', `${path}/${instruction}?${queryText({ context, tokenStoreIdentifier, ...more })}`)
+}

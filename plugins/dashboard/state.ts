@@ -1,0 +1,187 @@
+// What the server sends to the page. Both sides compile this file, so it imports nothing. A figure that is not known is undefined, never 0.
+
+export interface State {
+  readonly nowMs: number
+  /** Name of the node that serves the page. */
+  readonly node: string
+  readonly isInitialised: boolean
+  readonly isAdminNode: boolean
+  /** Why this node, which is to enter a cluster by itself, is not in it yet. */
+  readonly notJoined: string | undefined
+  /** Undefined: access control is off. */
+  readonly user: string | undefined
+  readonly mayAdminister: boolean
+  readonly verdict: { readonly severity: Severity; readonly findings: readonly Finding[] }
+  readonly nodes: readonly NodeState[]
+  readonly contexts: readonly ContextState[]
+  readonly groups: readonly Group[]
+  readonly connections: readonly Connection[]
+  readonly processors: readonly Processor[]
+  /** The long lists, if the page has asked for them. */
+  readonly details: { readonly clients: readonly Client[]; readonly handlers: readonly Handler[] } | undefined
+}
+
+export type Severity = 'works' | 'degraded' | 'broken'
+
+export interface Finding {
+  readonly severity: Severity
+  readonly contexts: readonly string[]
+  readonly nodes: readonly string[]
+  /** Milliseconds since the epoch. */
+  readonly since: number
+  readonly title: string
+  readonly meaning: string
+  readonly remedy: string
+}
+
+export interface NodeState {
+  readonly name: string
+  readonly hostName: string
+  readonly grpcPort: number
+  readonly httpPort: number
+  readonly internalHostName: string
+  readonly grpcInternalPort: number
+  readonly connected: boolean
+  readonly tags: Readonly<Record<string, string>>
+  /** Undefined: the node has not answered, so its applications and figures are missing in all lists. */
+  readonly process: NodeProcess | undefined
+}
+
+export interface NodeProcess {
+  readonly version: string
+  readonly startedAtMs: number
+  readonly isAdminNode: boolean
+  readonly plugins: readonly string[]
+}
+
+export interface Member {
+  readonly node: string
+  readonly role: string
+  readonly behindEntries?: number | undefined
+  readonly behindMs?: number | undefined
+}
+
+/** What a context and a replication group have in common. */
+export interface Replicated {
+  readonly name: string
+  readonly roles: readonly Member[]
+  readonly changePending: boolean
+  /** Milliseconds since the epoch. */
+  readonly pendingSince: number
+  readonly waitsFor?: string | undefined
+}
+
+export interface Group extends Replicated {
+  readonly contexts: readonly string[]
+}
+
+export interface ContextState extends Replicated {
+  readonly replicationGroup: string
+  readonly dcbContext?: true
+  readonly leader: string | null
+  readonly metaData: Readonly<Record<string, string>>
+  readonly store: Store | undefined
+  readonly mayReadEvents: boolean
+  /** The user may control processors, and ask clients to reconnect. */
+  readonly maySteer: boolean
+}
+
+export interface Store {
+  readonly context: string
+  readonly firstToken: number
+  readonly lastToken: number
+  readonly bytes: number
+  readonly eventsPerSecond: number
+}
+
+/** The instances of one application in one context on one node, with the commands and queries that they send and handle. */
+export interface Connection {
+  readonly application: string
+  readonly context: string
+  readonly node: string
+  readonly instances: number
+  readonly sentPerSecond: number
+  readonly handledPerSecond: number
+  readonly errorsPerSecond: number
+}
+
+export interface Client {
+  readonly id: string
+  readonly application: string
+  readonly context: string
+  readonly node: string
+  readonly version: string
+  readonly tags: Readonly<Record<string, string>>
+}
+
+/** One command or query in all instances of one application. */
+export interface Handler {
+  readonly kind: 'command' | 'query'
+  readonly name: string
+  readonly application: string
+  readonly context: string
+  readonly instances: number
+  /** An instance has one queue for all its commands and one for all its queries, so this counts other names too. */
+  readonly waiting: number | undefined
+  readonly count: number
+  readonly errors: number
+  readonly perSecond: number
+  readonly totalMs: number
+  /** The highest 99th percentile between any sender and any instance. */
+  readonly p99Ms: number
+}
+
+export interface Processor {
+  readonly name: string
+  readonly context: string
+  readonly tokenStoreIdentifier: string
+  readonly applications: readonly string[]
+  readonly mode: string
+  readonly isStreaming: boolean
+  readonly isInError: boolean
+  readonly warnings: readonly string[]
+  readonly freeThreadInstances: readonly string[]
+  readonly canPause: boolean
+  readonly canPlay: boolean
+  readonly canSplit: boolean
+  readonly canMerge: boolean
+  readonly segments: readonly Segment[]
+  /** Of the slowest segment. */
+  readonly behindEvents: number | undefined
+  /** Age of the first event that the slowest segment has not handled. */
+  readonly behindMs: number | undefined
+}
+
+export interface Segment {
+  readonly segmentId: number
+  readonly clientId: string
+  readonly onePartOf: number
+  readonly tokenPosition: number
+  readonly replaying: boolean
+  readonly errorState: string
+  readonly behindEvents: number | undefined
+}
+
+/** Consecutive events of a context or of an aggregate. A position is a token in a context, and a sequence number in an aggregate. */
+export interface EventPage {
+  readonly firstPosition: number
+  readonly lastPosition: number
+  readonly events: readonly StoredEvent[]
+}
+
+export interface StoredEvent {
+  readonly position: number
+  readonly id: string
+  readonly aggregate: string
+  readonly aggregateType: string
+  readonly sequence: number
+  readonly timestampMs: number
+  readonly type: string
+  readonly revision: string
+  /** In a DCB context: the tags with which the event was appended, each as `key=value`. */
+  readonly tags: readonly string[]
+  readonly metaData: readonly (readonly [key: string, value: string])[]
+  /** Size of the whole payload. `payloadBase64` may hold only its beginning. */
+  readonly payloadBytes: number
+  readonly payloadBase64: string
+}

@@ -1,0 +1,45 @@
+import type { Connection, Handler } from './state.js'
+
+/** Adds up the rows that have the same application, context and node. */
+export function sumConnections(rows: readonly Connection[]): Connection[] {
+  return combine(
+    rows,
+    row => `${row.application}\n${row.context}\n${row.node}`,
+    (one, other) => ({
+      ...one,
+      instances: one.instances + other.instances,
+      sentPerSecond: one.sentPerSecond + other.sentPerSecond,
+      handledPerSecond: one.handledPerSecond + other.handledPerSecond,
+      errorsPerSecond: one.errorsPerSecond + other.errorsPerSecond
+    })
+  )
+}
+
+/** Adds up the rows that have the same message, application and context. */
+export function sumHandlers(rows: readonly Handler[]): Handler[] {
+  return combine(
+    rows,
+    row => `${row.name}\n${row.kind}\n${row.application}\n${row.context}`,
+    (one, other) => ({
+      ...one,
+      instances: one.instances + other.instances,
+      waiting: (one.waiting ?? 0) + (other.waiting ?? 0),
+      count: one.count + other.count,
+      errors: one.errors + other.errors,
+      perSecond: one.perSecond + other.perSecond,
+      totalMs: one.totalMs + other.totalMs,
+      p99Ms: Math.max(one.p99Ms, other.p99Ms)
+    })
+  )
+}
+
+/** Sorted by key, so that rows keep their place on the page. */
+function combine<T>(rows: readonly T[], keyOf: (row: T) => string, add: (one: T, other: T) => T): T[] {
+  const sums = new Map<string, T>()
+  for (const row of rows) {
+    const key = keyOf(row)
+    const sum = sums.get(key)
+    sums.set(key, sum === undefined ? row : add(sum, row))
+  }
+  return [...sums.keys()].sort().map(key => sums.get(key)!)
+}

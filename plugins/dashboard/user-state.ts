@@ -1,0 +1,81 @@
+import {
+  ADMIN_CONTEXT,
+  type Administration,
+  type ClusterWait,
+  type ContextDescription
+} from '../../src/cluster/index.js'
+import type { Clock } from '../../src/kernel/index.js'
+import { ALL_RIGHTS, type CallRights } from '../../src/wire/index.js'
+import type { ClusterFigures } from './cluster-figures.js'
+import type { ContextState, State } from './state.js'
+
+export interface StateSources {
+  readonly administration: Administration
+  readonly wait: Readonly<ClusterWait> | undefined
+  readonly clock: Clock
+}
+
+export interface Viewer {
+  readonly rights: CallRights
+  readonly wantsDetails: boolean
+}
+
+/** What one user may see. Each list needs the same right as the REST path that has the same data. */
+export function userState(
+  { administration, wait, clock }: StateSources,
+  figures: ClusterFigures,
+  { rights, wantsDetails }: Viewer
+): State {
+  const contexts = administration.contexts().filter(({ context }) => rights.sees(context))
+  const visible = new Set(contexts.map(({ context }) => context))
+  const isVisible = ({ context }: { context: string }) => visible.has(context)
+  const details = () => ({
+    clients: figures.clients.filter(isVisible),
+    handlers: figures.handlers
+      .filter(isVisible)
+      .map(row => (rights.may(row.context, 'GET_COMMANDS_QUEUE') ? row : { ...row, waiting: undefined }))
+  })
+  return {
+    nowMs: clock.now(),
+    node: administration.node,
+    isInitialised: administration.isInitialised,
+    isAdminNode: administration.isAdminNode,
+    notJoined: wait?.reason,
+    user: rights === ALL_RIGHTS ? undefined : rights.identity.name,
+    mayAdminister: rights.may(ADMIN_CONTEXT, 'CREATE_CONTEXT'),
+    verdict: administration.verdict(context => rights.sees(context)),
+    nodes: administration
+      .nodes()
+      .map(node => ({ ...node, process: figures.byNode.get(node.name)?.process }))
+      .sort((one, other) => (one.name < other.name ? -1 : 1)),
+    contexts: contexts.map(context => contextState(context, figures, rights)),
+    groups: rights.may(undefined, 'LIST_REPLICATION_GROUPS') ? administration.groups() : [],
+    connections: figures.connections.filter(isVisible),
+    processors: figures.processors.filter(
+      row => isVisible(row) && rights.may(row.context, 'GET_EVENT_PROCESSORS')
+    ),
+    details: wantsDetails ? details() : undefined
+  }
+}
+
+function contextState(
+  { context: name, ...description }: ContextDescription,
+  figures: ClusterFigures,
+  rights: CallRights
+): ContextState {
+  const leader = rights.may(name, 'RAFT_GET_STATUS')
+    ? figures.byNode.get(description.leader ?? '')
+    : undefined
+  const followers = leader?.led.find(({ context }) => context === name)?.followers ?? []
+  return {
+    ...description,
+    name,
+    roles: description.roles.map(member => {
+      const follower = followers.find(({ node, isAnswering }) => node === member.node && isAnswering)
+      return { ...member, behindEntries: follower?.behindEntries, behindMs: follower?.behindMs }
+    }),
+    store: figures.stores.get(name),
+    mayReadEvents: name !== ADMIN_CONTEXT && rights.may(name, 'LIST_EVENTS'),
+    maySteer: rights.may(name, 'PAUSE_EVENT_PROCESSOR')
+  }
+}

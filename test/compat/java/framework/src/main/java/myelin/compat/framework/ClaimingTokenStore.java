@@ -1,0 +1,36 @@
+package myelin.compat.framework;
+
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Proxy;
+import java.util.Map;
+import org.axonframework.eventhandling.Segment;
+import org.axonframework.eventhandling.tokenstore.TokenStore;
+import org.axonframework.eventhandling.tokenstore.UnableToClaimTokenException;
+
+/** Adds claims to a token store in memory, which has none, so that instances can share one processor as they do in a database. */
+final class ClaimingTokenStore {
+
+    static TokenStore of(TokenStore tokens, Map<Integer, String> owners, String owner) {
+        InvocationHandler handler = (proxy, method, arguments) -> {
+            String name = method.getName();
+            if (name.equals("fetchToken") && !owners.computeIfAbsent(idOf(arguments[1]), id -> owner).equals(owner)) {
+                throw new UnableToClaimTokenException("Another instance has claimed the segment");
+            }
+            try {
+                return method.invoke(tokens, arguments);
+            } catch (InvocationTargetException failure) {
+                throw failure.getCause();
+            } finally {
+                if (name.equals("releaseClaim") || name.equals("deleteToken")) {
+                    owners.remove(idOf(arguments[1]), owner);
+                }
+            }
+        };
+        return (TokenStore) Proxy.newProxyInstance(TokenStore.class.getClassLoader(), new Class<?>[] {TokenStore.class}, handler);
+    }
+
+    private static int idOf(Object segment) {
+        return segment instanceof Segment whole ? whole.getSegmentId() : (Integer) segment;
+    }
+}

@@ -1,0 +1,145 @@
+import t, { type Test } from 'tap'
+import { documents } from '../../../plugins/dashboard/documents.js'
+import { fileRoutes } from '../../../plugins/dashboard/file-routes.js'
+import { Gatherer } from '../../../plugins/dashboard/gatherer.js'
+import { StateRoutes } from '../../../plugins/dashboard/state-routes.js'
+import { pageRoute } from '../../../plugins/rest/page-route.js'
+import type { ClusterWait } from '../../../src/cluster/index.js'
+import { ManualClock, systemClock } from '../../../src/kernel/index.js'
+import { Tab, withBrowser } from '../../support/browser.js'
+import { until } from '../../support/cluster-processes.js'
+import { MemoryAdministration } from '../../support/memory-administration.js'
+import { shippedServer } from '../../support/shipped-server.js'
+import { contributed, listener } from '../rest/fixtures.js'
+import { figuresOf } from './fixtures.js'
+
+const first = { host: 'node-1', port: 8224 }
+
+/** The dashboard over a cluster in memory, for states that real nodes do not hold still in. */
+async function start(t: Test, { streamsMax = 10, figures = figuresOf() } = {}) {
+  const network = new Map<string, MemoryAdministration>()
+  const clock = new ManualClock()
+  const wait: ClusterWait = {}
+  const administration = new MemoryAdministration('node-1', network, clock)
+  const gatherer = new Gatherer({
+    figures: async () => new Map([['node-1', figures]]),
+    processors: async () => [],
+    clock: systemClock
+  })
+  const states = new StateRoutes({ administration, wait, clock }, gatherer, streamsMax)
+  const http = listener(t, { contextPath: '/axon' })
+  await http.listen([
+    pageRoute('Myelin', documents),
+    contributed({ routes: [...fileRoutes(), ...states.routes] })
+  ])
+  const streams = () => [...states.measurements()][0]!.value
+  return { administration, network, clock, wait, streams, url: `http://127.0.0.1:${http.port}/axon` }
+}
+
+t.test('the overview', withBrowser(), async t => {
+  shippedServer()
+  const tab = await Tab.open(t)
+  const { page } = tab
+
+  await t.test(
+    'a node in no cluster shows how to create or join one, unless it enters one by itself',
+    async t => {
+      const { url, wait } = await start(t)
+      wait.reason = 'No node answers at node-1:8224'
+      await page.goto(url)
+      await tab.shows(/node-1 is in no cluster yet\..*No node answers at node-1:8224/)
+      t.notMatch(await tab.text(), /init-cluster|register-node/)
+      wait.reason = undefined
+      await tab.shows(`myelin init-cluster -S ${url} `)
+      await tab.shows(`myelin register-node -S ${url} -h OTHER-NODE`)
+      const bytes = await page.evaluate<number>(
+        'performance.getEntries().reduce((sum, entry) => sum + (entry.encodedBodySize ?? 0), 0)'
+      )
+      t.ok(bytes < 100_000, `the first view has ${bytes} bytes`)
+    }
+  )
+
+  await t.test('it shows every state of nodes, contexts and changes', async t => {
+    const { administration, network, clock, url } = await start(t)
+    await administration.initialise(['default'])
+    await new MemoryAdministration('node-2', network).join({ first, contexts: 'all' })
+    await new MemoryAdministration('node-3', network).join({ first, contexts: [] })
+    await administration.setMember('default', { node: 'node-3', role: 'ACTIVE_BACKUP' })
+    await page.goto(url)
+    await page.getByLabel('Show times as').selectOption('Relative')
+    await tab.shows('All is well. 3 nodes, 2 contexts')
+    await tab.shows(/default node-1 Leader ?node-2 Primary ?node-3 Active backup/)
+    await tab.shows(/_admin node-1 Leader ?node-2 Primary –/)
+    administration.connect('node-2', false)
+    await tab.shows(/Degraded: .*node-2 does not answer.*Everything works, but if one more/)
+    const pending = {
+      changePending: true,
+      pendingSince: clock.now() - 300_000,
+      waitsFor: 'node-3 fetches the events'
+    }
+    administration.disturb('default', { leader: null, pending })
+    await tab.shows(/Nothing can be stored in default Began 0 s ago.*Start node-2 again\./)
+    await tab.shows(/node-2 Not connected.*Changing for 5 min: node-3 fetches the events/)
+    clock.advance(300_000)
+    await page.reload()
+    await tab.shows('Nothing can be stored in default Began 5 min ago')
+    t.same(await tab.barriers(), [])
+  })
+
+  await t.test('a long list of problems is shortened, also without the stream', async t => {
+    const { administration, url } = await start(t, { streamsMax: 0 })
+    await administration.initialise(['a', 'b', 'c', 'd', 'e', 'f', 'g'])
+    for (const { name } of administration.groups()) administration.disturb(name, { leader: null })
+    await page.goto(url)
+    await tab.shows('Nothing can be stored in a, b, c, d, e and 2 more, since')
+    t.match(tab.errors.join(), '429')
+  })
+
+  await t.test('markup in a name is shown as text, and a hidden tab has no stream', async t => {
+    const { administration, network, url, streams } = await start(t)
+    await administration.initialise(['default'])
+    const evil = `<img src=x onerror='alert("1")'>&`
+    await new MemoryAdministration(evil, network).join({ first, contexts: 'all' })
+    await page.goto(url)
+    await tab.shows(evil)
+    t.equal(await page.locator('main img').count(), 0)
+    t.equal(streams(), 1)
+    await page.evaluate(
+      "Object.defineProperty(document, 'hidden', { value: true }).dispatchEvent(new Event('visibilitychange'))"
+    )
+    await until('the stream has ended', () => streams() === 0, 20_000)
+  })
+
+  await t.test('of 50 nodes, 200 contexts and 5,000 clients, those with a finding stay visible', async t => {
+    const clients = Array.from({ length: 5000 }, (_, i) => ({
+      id: `client-${i}`,
+      application: `application-${i % 200}`,
+      context: `context-${i % 200}`,
+      node: `node-${1 + (i % 49)}`,
+      version: '',
+      tags: {}
+    }))
+    const connections = clients.map(({ application, context, node }) => ({
+      application,
+      context,
+      node,
+      instances: 1,
+      sentPerSecond: 1,
+      handledPerSecond: 1,
+      errorsPerSecond: 0
+    }))
+    const { administration, network, url } = await start(t, { figures: figuresOf({ clients, connections }) })
+    await administration.initialise(clients.slice(0, 200).map(({ context }) => context))
+    for (let i = 2; i <= 50; i++)
+      await new MemoryAdministration(`node-${i}`, network).join({ first, contexts: i <= 3 ? 'all' : [] })
+    administration.connect('node-47', false)
+    await page.goto(url)
+    await tab.shows('200 applications with 5,000 instances')
+    t.match(
+      await page.getByLabel('Topology').textContent(),
+      /194 more applications.*node-47.*44 more nodes.*195 more contexts/
+    )
+    await tab.go('applications?instances=client-499')
+    await tab.shows(/Instances 11 .*client-4999/)
+  })
+})

@@ -1,0 +1,65 @@
+// `npm run pictures`: takes the pictures in docs/images, of three real nodes and a Java application. It needs Chromium, Java and Maven.
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import t from 'tap'
+import { javaApplication } from '../../compat/support/cluster-application.js'
+import { Tab, withBrowser } from '../../support/browser.js'
+import { ClientProgram } from '../../support/client-program.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
+import { javaProject } from '../../support/java-project.js'
+import { repository } from '../../support/repository.js'
+
+/** The curves of the overview need some seconds of history. */
+const CURVES_MS = 15_000
+const VIEWS = [
+  ['contexts', 'contexts', 'Replication groups'],
+  ['context', 'contexts?name=default', 'Size of one copy'],
+  ['applications', 'applications', 'reporting-2'],
+  ['commands', 'commands', 'Ledger$Write'],
+  ['queries', 'queries', 'Echo'],
+  ['events', 'events', 'ledgerId'],
+  ['event', 'events?at=12', 'Metadata'],
+  ['search', 'search?query=ledger-3', 'Done'],
+  ['settings', 'settings', 'ROOT']
+] as const
+
+t.test('pictures', withBrowser('java', 'mvn'), async t => {
+  const classPath = await javaProject('framework')
+  const cluster = new ClusterProcesses({ 'axoniq.axonserver.hostname': 'localhost' })
+  t.teardown(() => cluster.remove())
+  const [first] = await Promise.all(['node-1', 'node-2', 'node-3'].map(name => cluster.start(name)))
+  const tab = await Tab.open(t)
+  const take = async (name: string, text: string | RegExp) => {
+    await tab.shows(text)
+    await tab.page.mouse.move(0, 0)
+    for (const colorScheme of ['dark', 'light'] as const) {
+      await tab.page.emulateMedia({ colorScheme })
+      await tab.page.screenshot({ path: join(repository, 'docs/images', `${name}-${colorScheme}.png`) })
+    }
+  }
+  await tab.page.goto(first!.url)
+  await take('first-steps', 'in no cluster')
+  await cluster.run('node-1', 'init-cluster')
+  const { internal } = await cluster.ports('node-1')
+  for (const name of ['node-2', 'node-3'])
+    await cluster.run(name, 'register-node', '-h', 'localhost', '-p', String(internal))
+  await cluster.run('node-1', 'register-context', '-c', 'billing', '-n', 'node-2,node-3,node-1')
+  await cluster.settled('node-1')
+  const application = new ClientProgram(javaApplication(classPath, [first!.address], 'SteeredMain'))
+  t.teardown(() => application.kill())
+  await application.printed('ready', 1, 200_000)
+  await tab.page.reload()
+  await delay(CURVES_MS)
+  await take('overview', 'All is well')
+  await tab.page.getByRole('link', { name: 'ledgers' }).click()
+  await tab.button('Split').click()
+  await tab.button('Dismiss').click()
+  await take('processor', /1\/2.*1\/2/)
+  for (const [name, hash, text] of VIEWS) {
+    await tab.go(hash)
+    await take(name, text)
+  }
+  await tab.go('overview')
+  await cluster.kill('node-3')
+  await take('degraded', /Degraded: .*node-3 does not answer/)
+})
