@@ -44,7 +44,8 @@ t.test('users can log in with the login page or with basic authentication', { ti
   const cookie = right.headers.get('set-cookie') ?? ''
   t.match(cookie, /^JSESSIONID=[\w-]{32}; Path=\/; HttpOnly; SameSite=Strict$/)
   const session = { Cookie: cookie.split(';')[0]! }
-  t.match(await (await ask('/', { ...page, ...session })).text(), /default/, 'the overview')
+  t.match(await (await ask('/', { ...page, ...session })).text(), /<div id="app">/, 'the dashboard')
+  t.match(await (await ask('/internal/dashboard/state', session)).text(), /default/, 'its data')
   t.same(await (await ask('/v1/public/user', session)).json(), { user: 'ann' })
 
   const create = (headers: Record<string, string>) =>
