@@ -1,4 +1,7 @@
+import { ReadSlots } from '../../storage/index.js'
 import { RunCache } from './run-cache.js'
+
+const SEARCHES_AT_ONCE_MAX = 128
 
 export interface IndexMemoryOptions {
   /** myelin.event.index-cache-size. Default 32 MiB. */
@@ -12,6 +15,8 @@ export interface IndexMemoryOptions {
 /** The memory that the aggregate indexes of all contexts of a node share. Nothing is allocated before it is needed. */
 export class IndexMemory {
   readonly cache: RunCache
+  /** A store refuses iterations beyond its limit. Readers of aggregates wait here, so that they leave enough for applying entries. */
+  readonly searchSlots = new ReadSlots(SEARCHES_AT_ONCE_MAX)
   readonly filterBytesMax: number
   readonly searchesBeforeFilter: number
   readonly stats = {

@@ -38,7 +38,7 @@ export class StoredIndex {
    * store must have all of these parts. A cached answer for another `beforePart` is not used, so nothing needs to be invalidated.
    */
   async runs(aggregateId: string, from: number, beforePart: number): Promise<readonly AggregateRun[]> {
-    const { cache, stats } = this.options.indexMemory
+    const { cache, stats, searchSlots } = this.options.indexMemory
     const key = this.#keyPrefix + aggregateId
     const cached = cache.get(key)
     if (cached?.beforePart === beforePart && cached.from <= from) {
@@ -46,7 +46,7 @@ export class StoredIndex {
       return cached.runs
     }
     stats.cacheMisses++
-    const found = await this.#readRuns(aggregateId, from, beforePart)
+    const found = await searchSlots.run(() => this.#readRuns(aggregateId, from, beforePart))
     cache.set(key, found)
     return found.runs
   }

@@ -1,4 +1,6 @@
 import t from 'tap'
+import { IndexMemory } from '../../../src/eventstore/index/index-memory.js'
+import { StoredIndex } from '../../../src/eventstore/index/stored-index.js'
 import { type KeyRange, MemoryKeyValueStore } from '../../../src/storage/index.js'
 import { tagsRequest } from '../../support/dcb-messages.js'
 import { GroupHistory, Member } from '../transfer-fixture.js'
@@ -37,6 +39,15 @@ t.test('many checks among changed tags do not use up the iterations of the state
     verdicts.flatMap((verdict, seat) => (verdict === 'conflict' ? seat : [])),
     [7]
   )
+})
+
+t.test('neither do many readers of old aggregates in other contexts', async t => {
+  const node = { store: new LimitedStore(), indexMemory: new IndexMemory() }
+  await node.store.open()
+  const reads = Array.from({ length: ITERATIONS_MAX + 50 }, (_, keySpace) =>
+    new StoredIndex({ ...node, keySpace }).runs('order', 0, 1)
+  )
+  await t.resolves(Promise.all(reads))
 })
 
 t.test('apply needs no iteration for an event that was stored and changed after the check', async t => {
