@@ -2,6 +2,7 @@ import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import semver from 'semver'
+import { SavedCluster } from '../../src/cluster/index.js'
 import { readProduct, reasonOf } from '../../src/kernel/index.js'
 import { disk, type Pause, piecesOf, sha256OfPieces } from './files.js'
 import {
@@ -48,7 +49,23 @@ export async function openBackup(folder: string): Promise<OpenedBackup> {
     throw new Error(
       `Myelin ${manifest.version} wrote the backup in ${folder}, and this is ${version}: use that version or a later one`
     )
+  const [unsafe] = unsafeNames(manifest)
+  if (unsafe !== undefined)
+    throw new Error(
+      `The manifest in ${folder} was altered: ${JSON.stringify(unsafe)} could lead out of the backup or the node. Use another backup`
+    )
   return { manifest, problems }
+}
+
+/** Checks everything that becomes part of a path, because whoever alters a manifest can also compute its checksum. */
+function unsafeNames({ admin, contexts }: Manifest): string[] {
+  const isPlain = (name: string) => /^[^./\\][^/\\]*$/.test(name)
+  const read = contexts.flatMap(filesOf).map(({ path }) => path)
+  const written = [
+    ...new SavedCluster(admin).state.contexts.map(({ directory }) => directory),
+    ...contexts.flatMap(({ segments }) => segments.map(({ summary }) => String(summary.segment)))
+  ]
+  return [...read.filter(path => !path.split('/').every(isPlain)), ...written.filter(name => !isPlain(name))]
 }
 
 /** Reads all files of a context. Returns a sentence for each one that is not as it was written. */

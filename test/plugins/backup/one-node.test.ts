@@ -146,6 +146,16 @@ t.test('backups of one node', async t => {
     await t.rejects(verifyCommand(copy), /come from different backups/)
   })
 
+  await t.test('a manifest cannot name paths outside the backup and the node', async t => {
+    const copy = copyOf('b/good')
+    const json = JSON.stringify((await openBackup(copy)).manifest)
+    for (const key of ['path', 'directory', 'segment']) {
+      const altered = JSON.parse(json, (name, value) => (name === key ? 'a/../../outside' : value))
+      await writeManifest(copy, altered)
+      await t.rejects(openBackup(copy), /was altered: "a.*outside"/, key)
+    }
+  })
+
   await t.test('the routes of Axon Server list a whole backup, for administrators only', async t => {
     const folder = await (await ask('/v1/backup/createControlDbBackup', {})).text()
     const events = await get<{ lastClosedSegment: number; filenames: string[] }>(
