@@ -64,6 +64,8 @@ t.test('a mistake is named with its line and key', async t => {
     ['PASSIVE_BACKUP', 'BOSS', /line 8, .*\[1\]\.roles\[0\]\.role: .*no role BOSS/],
     ['name: orders', 'name: ../x', /line 11, .*is no name/],
     ['-that-is-long-enough', '', /line 15, .*token: .*at least 16/],
+    ['a-token-that-is-long-enough', `\${TOKEN_OF_THE_TILL}`, /line 15, .*token: placeholders are not/],
+    ['secret', `"\${PASSWORD}"`, /line 18, .*password: placeholders are not/],
     ['[USE_CONTEXT]', 'USE_CONTEXT', /line 16, .*must be a list/],
     ['context: _admin', 'context: nowhere', /line 18, .*users\[0\]: .*no context nowhere/]
   ] as const)

@@ -129,14 +129,14 @@ async function readAccess(
       description: description.text(''),
       grants: readGrants(roles),
       metaData: readMap(metaData),
-      ...token.check(() => keptOf(token.text('') || newToken()))
+      ...token.check(() => keptOf(readSecret(token) || newToken()))
     }
     change(item, { kind: 'saveApplication', application })
   }
   for (const item of users.items()) {
     const { userName, password, roles } = item.fields('userName', 'password', 'roles')
     const hash =
-      password.text('') &&
+      readSecret(password) &&
       (await new Passwords()
         .hash(password.text())
         .catch((error: Error) => Promise.reject(password.mistake(error.message))))
@@ -148,6 +148,13 @@ async function readAccess(
     change(item, { kind: 'saveUser', user })
   }
   return access
+}
+
+/** Empty if absent. A placeholder, as properties may have it, would become a secret that anybody can guess. */
+function readSecret(value: TemplateValue): string {
+  const secret = value.text('')
+  if (/^\$\{.+\}$/.test(secret)) throw value.mistake('placeholders are not replaced in a template')
+  return secret
 }
 
 function readGrants(list: TemplateValue): Grants {
