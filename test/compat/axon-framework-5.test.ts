@@ -80,7 +80,7 @@ async function enrolling(t: Test, serverLists: readonly string[]) {
     await tell('stop')
     for (const finished of await Promise.all(programs.map(program => program.end(120_000)))) {
       t.comment(/^# (.*)/m.exec(finished.output)?.[1])
-      reportChecks(t, finished, 4)
+      reportChecks(t, finished, 5)
     }
   }
   return { tell, check }

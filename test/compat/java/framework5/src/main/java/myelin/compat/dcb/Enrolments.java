@@ -11,6 +11,7 @@ import myelin.compat.dcb.Courses.Enrol;
 import myelin.compat.dcb.Courses.Enrolled;
 import org.axonframework.axonserver.connector.AxonServerConfiguration;
 import org.axonframework.axonserver.connector.AxonServerConnectionManager;
+import org.axonframework.axonserver.connector.ManagedChannelCustomizer;
 import org.axonframework.common.configuration.AxonConfiguration;
 import org.axonframework.messaging.commandhandling.gateway.CommandGateway;
 import org.axonframework.messaging.eventhandling.annotation.EventHandler;
@@ -26,6 +27,7 @@ public final class Enrolments {
     private final AtomicInteger openCourse = new AtomicInteger();
     private final AtomicInteger failures = new AtomicInteger();
     private final ExecutorService threads = Executors.newCachedThreadPool();
+    private final StreamWatch streams = new StreamWatch();
     private volatile Exception lastFailure;
 
     public static void main(String[] arguments) {
@@ -48,7 +50,8 @@ public final class Enrolments {
         server.setServers(servers);
         server.setReconnectInterval(200);
         AxonConfiguration application = Courses.configurer()
-                .componentRegistry(registry -> registry.registerComponent(AxonServerConfiguration.class, c -> server))
+                .componentRegistry(registry -> registry.registerComponent(AxonServerConfiguration.class, c -> server)
+                        .registerComponent(ManagedChannelCustomizer.class, c -> channel -> channel.intercept(streams)))
                 .messaging(messaging -> messaging.eventProcessing(processing -> processing.pooledStreaming(
                         pooled -> pooled.defaultProcessor("projection", handlers -> handlers.autodetected(c -> this)))))
                 .start();
@@ -100,6 +103,9 @@ public final class Enrolments {
         check("no course is overbooked", courses.stream().allMatch(students -> students.size() <= Courses.PLACES));
         check("no confirmed enrolment is missing", stored.containsAll(confirmed));
         check("no enrolment is stored twice", Set.copyOf(stored).size() == stored.size());
+        check("the streams of the projection have brought every event, each stream in order and without a gap",
+                eventually(() -> streams.delivered.size() == stored.size()) && streams.isInOrder);
+        // If only this check fails, the framework has skipped events that it received. See "Projections" in docs/dcb.md.
         check("the projection agrees with the events", eventually(() -> projected.size() == stored.size()) && projected.containsAll(stored));
         System.out.printf("# %d stored, %d projected, %d confirmed here, %s failed%n", stored.size(), projected.size(), confirmed.size(), failures);
     }
