@@ -9,7 +9,7 @@ export interface StartingGroup {
   readonly parts: {
     readonly replica: Pick<
       Replica,
-      'core' | 'applied' | 'isSoleVoter' | 'failure' | 'isRunning' | 'tell' | 'wake' | 'watch'
+      'core' | 'applied' | 'isSoleVoter' | 'membership' | 'failure' | 'isRunning' | 'tell' | 'wake' | 'watch'
     >
     readonly gate: Pick<CommitGate, 'isDecidedHere'>
     readonly appender: Pick<Appender, 'writeFounding'>
@@ -30,11 +30,16 @@ export function startGroup(group: StartingGroup, log: Pick<LogStorage, 'lastInde
   const { committed, lastIndex } = raft.log
   // Entries that other members send from now on do not delay the start: under load, new ones always follow.
   const isFollowing = () => !replica.isSoleVoter && log.lastIndex(group.id) >= lastIndex
+  // A lone founder is no voter until it has applied its first entry.
+  const isAlone = () => {
+    const { members, self } = replica.membership
+    return replica.isSoleVoter || (members.length === 1 && members[0]!.id === self)
+  }
   return new Promise((resolve, reject) => {
     let hasCampaigned = false
     const check = () => {
       if (replica.failure !== undefined) return finish(() => reject(replica.failure))
-      if (!replica.isSoleVoter && group.isStuck) return finish(resolve)
+      if (!isAlone() && group.isStuck) return finish(resolve)
       // The core must know it, too: it does not campaign while a committed configuration change is not applied.
       if (replica.applied.index < committed || raft.log.applied < committed) return
       if (replica.isSoleVoter && raft.role !== Role.leader && !hasCampaigned) {
