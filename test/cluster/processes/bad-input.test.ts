@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
 import { PeerNetwork } from '../../../plugins/peers/peer-network.js'
+import { newestRules, VOCABULARY } from '../../../src/cluster/catalogue/vocabulary.js'
 import { CLUSTER_PROTOCOL, ClusterCalls, type JoinCall } from '../../../src/cluster/nodes/node-protocol.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { call, json } from '../../plugins/rest/http-client.js'
@@ -65,7 +66,12 @@ async function strangerOf(t: Test, name: string) {
     tags: {},
     disk: 1
   }
-  const call = { protocol: CLUSTER_PROTOCOL, contexts: [], cluster: undefined }
+  const call = {
+    protocol: CLUSTER_PROTOCOL,
+    rulesMax: newestRules(VOCABULARY),
+    contexts: [],
+    cluster: undefined
+  }
   return (changes: Partial<JoinCall>, description: object = {}) =>
     new ClusterCalls(network.calls).join(
       { host: 'localhost', port: internal },
