@@ -71,8 +71,8 @@ export class EventCalls {
     })
   }
 
-  /** Up to `count` events from a token on, as the node has them now. */
-  stream(from: number, count: number, deadlineMs: number): Promise<LoggedValue[]> {
+  /** Up to `count` events from a token on, as the node has them now. With `needsAll`, a stream that fails before that rejects. */
+  stream(from: number, count: number, deadlineMs: number, needsAll = false): Promise<LoggedValue[]> {
     return new Promise((resolve, reject) => {
       const values: LoggedValue[] = []
       const call = this.#client.makeBidiStreamRequest<Buffer, Buffer>(
@@ -82,7 +82,7 @@ export class EventCalls {
         this.#metadata,
         { deadline: Date.now() + deadlineMs }
       )
-      call.on('error', error => (values.length === 0 ? reject(error) : resolve(values)))
+      call.on('error', error => (values.length < (needsAll ? count : 1) ? reject(error) : resolve(values)))
       call.on('end', () => resolve(values))
       call.on('data', (message: Buffer) => {
         const { token, event } = decodeMessage(EventWithToken, message)

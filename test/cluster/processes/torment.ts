@@ -57,7 +57,9 @@ export async function torment(processes: RaftProcesses, options: NemesisOptions)
   }
   await processes.serving(AGREE_DEADLINE_MS)
   await settled(processes, AGREE_DEADLINE_MS)
-  const logs = await Promise.all(processes.nodes.map(node => wholeLog(node)))
+  // One after the other: a client that decodes five long streams at once may answer pings too late, and is disconnected.
+  const logs: LoggedValue[][] = []
+  for (const node of processes.nodes) logs.push(await wholeLog(node))
   const digests = await digestsOf(processes)
   const term = await checkAlive(processes)
   const checker = history.judge(logs[0]!)
@@ -104,7 +106,7 @@ async function wholeLog(node: RaftProcess): Promise<LoggedValue[]> {
   const calls = new EventCalls(node.grpcAddress, node.entry)
   try {
     const length = (await calls.lastToken(READ_DEADLINE_MS)) + 1
-    const values = length === 0 ? [] : await calls.stream(0, length, READ_DEADLINE_MS)
+    const values = length === 0 ? [] : await calls.stream(0, length, READ_DEADLINE_MS, true)
     demand(
       values.length === length,
       'scan without holes',
