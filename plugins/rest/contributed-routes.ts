@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { type ParsedUrlQuery, stringify } from 'node:querystring'
 import { Readable } from 'node:stream'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { type Logger, reasonOf } from '../../src/kernel/index.js'
@@ -53,8 +55,13 @@ export function contributedRoutes(
 async function serve(route: HttpRoute, reply: FastifyReply, log: Logger): Promise<FastifyReply> {
   const { request, raw: response } = reply
   const { rights } = request
+  // A pipelined request waits for its turn: until then its response gets no `close`, so nothing would end its work.
+  if (response.socket === null) {
+    await once(response, 'socket')
+    if (route.operation !== 'OPEN') rights.check(checkedContext(route, request))
+  }
   // The caller has gone while it was identified, so no `close` would follow.
-  if (response.destroyed) return reply.hijack()
+  if (response.destroyed || request.socket.destroyed) return reply.hijack()
   const closed = new AbortController()
   const { signal } = closed
   response.once('close', () => closed.abort())
@@ -108,7 +115,7 @@ async function answerOf(route: HttpRoute, request: HttpRequest): Promise<HttpAns
 function requestOf(request: FastifyRequest, rights: CallRights, signal: AbortSignal): HttpRequest {
   return {
     params: request.params as Record<string, string>,
-    query: new URLSearchParams(/\?.*/.exec(request.url)?.[0]),
+    query: new URLSearchParams(stringify(request.query as ParsedUrlQuery)),
     headers: request.headers,
     context: contextOf(request),
     rights,

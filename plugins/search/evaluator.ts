@@ -82,7 +82,8 @@ export class Evaluator {
   }
 
   kill(): void {
-    this.#child.kill('SIGKILL')
+    // Right after a failed start, Node would send the signal to process 0, which is the whole group of this node.
+    if (this.#child.pid !== undefined) this.#child.kill('SIGKILL')
   }
 
   #fail(error: ServerError): void {

@@ -32,6 +32,8 @@ interface RunningSearch {
 
 /** People search several times in a row, so one evaluator stays for this long. */
 const SPARE_MS = 60_000
+/** Starting a process blocks the node for milliseconds, and a caller can cancel and repeat a search without end. */
+const RESTARTS_PER_SECOND_MAX = 10
 
 /** The searches of a node: admits them, gives each an evaluator, and counts. */
 export class Searches implements MetricsSource {
@@ -39,6 +41,7 @@ export class Searches implements MetricsSource {
   readonly #running = new Map<RunningSearch, Evaluator>()
   #spare: { readonly evaluator: Evaluator; readonly timer: Timer } | undefined
   #isStopped = false
+  #starts = { second: 0, count: 0 }
 
   constructor(
     readonly limits: SearchLimits,
@@ -57,7 +60,7 @@ export class Searches implements MetricsSource {
       )
     }
     const spare = this.#takeSpare()
-    const evaluator = spare?.isReusable ? spare : new Evaluator(this.limits)
+    const evaluator = spare?.isReusable ? spare : this.#startEvaluator()
     this.#running.set(search, evaluator)
     this.counts.started++
     return evaluator
@@ -93,6 +96,18 @@ export class Searches implements MetricsSource {
       counts.largestRowBytes,
       {},
       'bytes'
+    )
+  }
+
+  #startEvaluator(): Evaluator {
+    const second = Math.floor(this.clock.monotonicMs() / 1000)
+    if (second !== this.#starts.second) this.#starts = { second, count: 0 }
+    if (++this.#starts.count <= this.#running.size + RESTARTS_PER_SECOND_MAX)
+      return new Evaluator(this.limits)
+    this.counts.refused++
+    throw new ServerError(
+      'AXONIQ-1900',
+      'Too many searches have just begun on this node. Try again in a second'
     )
   }
 

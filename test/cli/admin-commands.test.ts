@@ -104,6 +104,7 @@ t.test('a server that takes the connection and hangs is named after a while', as
     call.list('/v1/public', String),
     new RegExp(`${url} has not answered within 0.1 s. It hangs`)
   )
+  await t.rejects(call.get('/v1/backups', 200), /within 0.2 s/, 'a command can wait longer')
 })
 
 t.test('context commands pass every option to the server', async t => {

@@ -4,6 +4,8 @@ import type { BackupProgress, BackupReport, BackupStatus } from '../backup-statu
 import { describeContext, lines } from './texts.js'
 
 const POLL_MS = 250
+/** A backup loads the disk, so a node that answers late has not failed. */
+const POLL_TIMEOUT_MS = 120_000
 const POLLS_PER_LINE = 40
 const ADVICE = 'The same command continues the backup'
 
@@ -14,9 +16,11 @@ export const createCommand: NamedCommand['run'] = async (given, server, warn) =>
   const { folder } = JSON.parse(await server.change('POST', '/v1/backups', request)) as { folder: string }
   for (let polls = 1; ; polls++) {
     await setTimeout(POLL_MS)
-    const { running, last, failed } = await server.get<BackupStatus>('/v1/backups').catch((error: Error) => {
-      throw new Error(`${error.message}. ${ADVICE}`, { cause: error })
-    })
+    const { running, last, failed } = await server
+      .get<BackupStatus>('/v1/backups', POLL_TIMEOUT_MS)
+      .catch((error: Error) => {
+        throw new Error(`${error.message}. ${ADVICE}`, { cause: error })
+      })
     if (running?.folder === folder) {
       if (polls % POLLS_PER_LINE === 0) warn(`${describeBytes(running)} so far`)
       continue

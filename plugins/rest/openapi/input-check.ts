@@ -3,9 +3,13 @@ import type { BodyDescription, JsonSchema, ParameterDescription } from '../../..
 import { BadRequest, jsonBody } from '../parameters.js'
 import { lenient } from './lenient.js'
 
+/** The spellings of flags that Spring accepts, and that scripts therefore use. */
+const TRUE = /^(true|yes|on|1)$/i
+const FALSE = /^(false|no|off|0)$/i
+
 const bodySchemas = new WeakMap<JsonSchema, JsonSchema>()
 
-/** Checks each request against the description of its route: after the guard, and before the route runs. It changes no value. */
+/** Checks each request against the description of its route: after the guard, and before the route runs. Routes get a flag as `true` or `false`. */
 export function checkInput(app: FastifyInstance): void {
   app.addHook('preHandler', async request => {
     const { parameters = [], body } = request.routeOptions.config?.description ?? {}
@@ -18,7 +22,9 @@ async function checkParameter(request: FastifyRequest, parameter: ParameterDescr
   const { name, schema, required = parameter.in === 'path' } = parameter
   const kind = parameter.in === 'header' ? 'header' : 'parameter'
   // Scripts send an empty text for an option that they do not need.
-  const texts = textsOf(request, parameter).filter(text => required || text !== '')
+  const texts = [partOf(request, parameter)[keyOf(parameter)] ?? []]
+    .flat()
+    .filter(text => required || text !== '')
   if (required && texts.length === 0)
     throw new BadRequest(`Required request ${kind} '${name}' is missing. ${parameter.description}`)
   const isAnyText =
@@ -32,6 +38,7 @@ async function checkParameter(request: FastifyRequest, parameter: ParameterDescr
     const mismatch = await mismatchOf(schema, value)
     if (mismatch !== undefined) throw new BadRequest(`The ${kind} '${name}' ${mismatch.complaint}`)
   }
+  if (typeof values[0] === 'boolean') partOf(request, parameter)[keyOf(parameter)] = String(values[0])
 }
 
 async function checkBody(
@@ -51,15 +58,12 @@ async function mismatchOf(schema: JsonSchema, value: unknown) {
   return (await import('./schema-check.js')).mismatchOf(schema, value)
 }
 
-function textsOf(
-  { params, query, headers }: FastifyRequest,
-  { name, in: place }: ParameterDescription
-): string[] {
-  const given = { path: params, query, header: headers }[place] as Record<
-    string,
-    string | string[] | undefined
-  >
-  return [given[place === 'header' ? name.toLowerCase() : name] ?? []].flat()
+function partOf({ params, query, headers }: FastifyRequest, { in: place }: ParameterDescription) {
+  return { path: params, query, header: headers }[place] as Record<string, string | string[] | undefined>
+}
+
+function keyOf({ name, in: place }: ParameterDescription): string {
+  return place === 'header' ? name.toLowerCase() : name
 }
 
 /** The value that the text stands for. A text that stands for none is returned, and so fails the check. */
@@ -67,7 +71,6 @@ function parse(text: string, { type }: JsonSchema): unknown {
   const types = [type].flat()
   if (types.includes('integer') && /^-?\d+$/.test(text)) return Number(text)
   if (types.includes('number') && /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i.test(text)) return Number(text)
-  // Routes compare with `true`, so they would take `TRUE` for false.
-  if (types.includes('boolean') && (text === 'true' || /^false$/i.test(text))) return text === 'true'
+  if (types.includes('boolean') && (TRUE.test(text) || FALSE.test(text))) return TRUE.test(text)
   return text
 }

@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { request } from 'node:http'
+import { connect } from 'node:net'
 import { Readable } from 'node:stream'
 import t, { type Test } from 'tap'
 import { guard } from '../../../plugins/rest/access/guard.js'
@@ -8,7 +9,7 @@ import { contributedRoutes } from '../../../plugins/rest/contributed-routes.js'
 import { systemClock } from '../../../src/kernel/index.js'
 import type { HttpRoute } from '../../../src/wire/index.js'
 import { accessControl } from '../../support/access-control.js'
-import { ErrorLog, listener } from './fixtures.js'
+import { contributed, ErrorLog, listener, serve } from './fixtures.js'
 
 const ROUTE: HttpRoute = {
   method: 'GET',
@@ -119,4 +120,49 @@ t.test('a caller that is deleted while its route prepares a stream does not get 
     }
   })
   t.equal((await ask('/a?context=own')).status, 403)
+})
+
+t.test(
+  'pipelined requests are answered in turn, and leave nothing behind when their caller goes',
+  async t => {
+    const signals: AbortSignal[] = []
+    const handle: HttpRoute['handle'] = ({ signal }) => {
+      signals.push(signal)
+      const body = new Readable({ read() {} })
+      body.push('begun')
+      return { body }
+    }
+    const { http, gate } = await start(t, {}, { path: '/endless', handle })
+    const socket = connect(http.port, '127.0.0.1')
+    const get = (path: string) =>
+      `GET /base/${path}?context=own HTTP/1.1\r\nHost: a\r\nAxonIQ-Access-Token: shop\r\n\r\n`
+    socket.write(get('a') + get('endless').repeat(3))
+    for await (const piece of socket) if (piece.includes('begun')) break
+    if (!signals[0]!.aborted) await once(signals[0]!, 'abort')
+    t.same([signals.filter(({ aborted }) => !aborted).length, gate.held], [0, 0])
+  }
+)
+
+t.test('a route gets every spelling of a flag as true or false', async t => {
+  const flag = { name: 'all', in: 'query', description: 'All', schema: { type: 'boolean' } } as const
+  const { ask } = await start(t, {
+    description: { summary: 'List', parameters: [flag], answers: {} },
+    handle: ({ query }) => ({ body: query.get('all')! })
+  })
+  for (const [given, got] of Object.entries({ TRUE: true, yes: true, 1: true, False: false, off: false }))
+    t.equal(await (await ask(`/a?context=own&all=${given}`)).json(), got, given)
+  t.equal((await ask('/a?context=own&all=perhaps')).status, 400)
+})
+
+t.test('without access control, a foreign page starts neither a backup nor a search', async t => {
+  for (const operation of ['CREATE_CONTROLDB_BACKUP', 'SEARCH_EVENTS'] as const) {
+    const app = await serve(t, [contributed({ routes: [{ ...ROUTE, operation }] })])
+    for (const [headers, status] of [
+      [{ 'sec-fetch-site': 'cross-site' }, 403],
+      [{ referer: 'http://elsewhere/' }, 403],
+      [{ referer: 'http://localhost/swagger-ui/index.html' }, 200],
+      [{}, 200]
+    ] as const)
+      t.equal((await app.inject({ url: '/a', headers })).statusCode, status)
+  }
 })

@@ -21,6 +21,7 @@ export interface AdminCallOptions {
 interface Content {
   readonly headers?: Record<string, string>
   readonly body?: Buffer
+  readonly timeoutMs?: number | undefined
 }
 
 const LIST_MS_MAX = 4000
@@ -66,9 +67,9 @@ export class AdminCall {
     return this.options.isJson ? `${text}\n` : show(JSON.parse(text) as Entry[])
   }
 
-  /** Gets an object for the command itself, whatever the user wants printed. */
-  async get<T>(path: string): Promise<T> {
-    return JSON.parse(await this.#get(path)) as T
+  /** Gets an object for the command itself, whatever the user wants printed. Without `timeoutMs` it waits as long as for a list. */
+  async get<T>(path: string, timeoutMs?: number): Promise<T> {
+    return JSON.parse(await this.#get(path, timeoutMs)) as T
   }
 
   /** Gets server-sent events, for as long as the server sends them. */
@@ -116,20 +117,26 @@ export class AdminCall {
     }
   }
 
-  #get(path: string): Promise<string> {
-    return this.#send('GET', path, { headers: { Accept: 'application/json' } })
+  #get(path: string, timeoutMs?: number): Promise<string> {
+    return this.#send('GET', path, { headers: { Accept: 'application/json' }, timeoutMs })
   }
 
   async #send(method: string, path: string, content: Content): Promise<string> {
     return textOf(await this.#open(method, path, content))
   }
 
-  async #open(method: string, path: string, { headers = {}, body }: Content): Promise<IncomingMessage> {
+  async #open(
+    method: string,
+    path: string,
+    { headers = {}, body, timeoutMs }: Content
+  ): Promise<IncomingMessage> {
     // Without the slash, the path could change the host that gets the token.
     if (!path.startsWith('/')) throw new Error(`The path ${path} must begin with a slash`)
     const url = new URL(this.options.server.replace(/\/+$/, '') + path)
     const { token, tls, listMsMax = LIST_MS_MAX } = this.options
-    const readMsMax = headers.Accept?.startsWith(EVENT_STREAM) ? STREAM_START_MS_MAX : listMsMax
+    const readMsMax = headers.Accept?.startsWith(EVENT_STREAM)
+      ? STREAM_START_MS_MAX
+      : (timeoutMs ?? listMsMax)
     const response = await request(url, body, method === 'GET' ? readMsMax : CHANGE_MS_MAX, {
       method,
       lookup: lookupHost,
