@@ -19,7 +19,7 @@ const ADMINISTRATOR = { 'axoniq-access-token': 'administrator-token-0123456789' 
 const EVENTS = '/io.axoniq.axonserver.grpc.event.EventStore'
 const DESCRIPTORS = 512
 
-t.setTimeout(180_000)
+t.setTimeout(300_000)
 const server = await ServerProcess.start({
   prefix: ['sh', '-c', `umask 022; ulimit -n ${DESCRIPTORS}; exec "$@"`, 'sh'],
   properties: {

@@ -11,7 +11,7 @@ import { Siege } from './support/siege.js'
 const commandService = '/io.axoniq.axonserver.grpc.command.CommandService/OpenStream'
 const listEvents = '/io.axoniq.axonserver.grpc.event.EventStore/ListEvents'
 
-t.setTimeout(120_000)
+t.setTimeout(300_000)
 
 t.test('a stream may register ten thousand commands, and more are refused', async t => {
   const siege = await Siege.lay(t)

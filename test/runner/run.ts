@@ -15,10 +15,11 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     all: { type: 'boolean', default: false },
-    // One more than there are cores, because many tests wait for disks and elections.
-    jobs: { type: 'string', default: String(availableParallelism() + 1) }
+    jobs: { type: 'string' }
   }
 })
+// Many quick tests wait for disks and elections, so one more of them runs. The slow ones start several processes each.
+const jobs = Number(values.jobs ?? availableParallelism() + (values.all ? 0 : 1))
 const TIMEOUT_SECONDS = Number(process.env.TAP_TIMEOUT ?? (process.env.CI_FULL === '1' ? 7200 : 900))
 
 const files = readdirSync(join(repository, 'test'), { recursive: true, encoding: 'utf8' })
@@ -32,7 +33,7 @@ const waiting = [...chosen]
 const totals = { passed: 0, failed: 0, skipped: 0 }
 const failedFiles: string[] = []
 
-await Promise.all(Array.from({ length: Number(values.jobs) }, work))
+await Promise.all(Array.from({ length: jobs }, work))
 for (const file of failedFiles) console.log(`FAILED ${file}`)
 if (chosen.length < files.length)
   console.log(`${chosen.length} of ${files.length} files ran; npm run test:all runs all`)

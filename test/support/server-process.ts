@@ -23,6 +23,11 @@ export interface ServerProcessOptions {
   readonly checkout?: string
 }
 
+/** Without the settings of the tests, which a server would report as unknown properties. */
+const inherited = Object.fromEntries(
+  Object.entries(process.env).filter(([name]) => !/^MYELIN_(TEST_|FUZZ_|REQUIRE_|RAFT_TESTDATA)/.test(name))
+)
+
 const running = new Set<ServerProcess>()
 // A test that dies must not leave servers behind.
 process.once('exit', () => {
@@ -85,7 +90,7 @@ export class ServerProcess {
     const [file, ...args] = command
     const child = spawn(file!, args, {
       cwd: directory,
-      env: { ...process.env, ...options.env },
+      env: { ...inherited, ...options.env },
       stdio: ['ignore', 'pipe', 'pipe'],
       // A process group of its own, so that a prefix command such as strace ends together with the server.
       detached: true

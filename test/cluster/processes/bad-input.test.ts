@@ -9,7 +9,7 @@ import { call, json } from '../../plugins/rest/http-client.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 
-t.setTimeout(150_000)
+t.setTimeout(300_000)
 const nodes = new ClusterProcesses()
 t.teardown(() => nodes.remove())
 

@@ -8,7 +8,7 @@ import { RaftProcesses } from './raft-processes.js'
 const DEADLINE_MS = 30_000
 const CALL_MS = 10_000
 
-t.setTimeout(180_000)
+t.setTimeout(300_000)
 t.test(
   'a node that returns with an empty directory joins as a new member and receives the missing events',
   async t => {

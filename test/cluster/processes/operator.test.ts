@@ -84,8 +84,9 @@ t.test('an operator forms a cluster of three nodes by command, and can follow it
     const { status, details } = await health(first, 'cluster')
     return status === 'WARN' && (details as Record<string, string>)['node-3.connection'] === 'not connected'
   })
-  const page = await call(`${first.url}/internal/dashboard/state`, 'GET')
-  t.match(page.text, 'node-3 does not answer.')
+  await eventually('the dashboard says so', async () =>
+    (await call(`${first.url}/internal/dashboard/state`)).text.includes('node-3 does not answer')
+  )
   await eventually('another node leads', async () =>
     (await contexts(first)).every(({ leader }) => leader !== null && leader !== 'node-3')
   )

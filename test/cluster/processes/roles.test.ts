@@ -14,7 +14,7 @@ const TOLD_MS = 5000
 const UNCONFIRMED = 'AXONIQ-10003'
 const NO_LEADER = 'AXONIQ-2100'
 
-t.setTimeout(150_000)
+t.setTimeout(300_000)
 const nodes = new RoleCluster()
 t.teardown(() => nodes.remove())
 

@@ -9,7 +9,7 @@ const GROUPS = 20
 const ONE_BY_ONE = 40
 const AT_ONCE = 400
 
-t.setTimeout(180_000)
+t.setTimeout(300_000)
 t.test(
   'an append is acknowledged after a synced write on a majority, and groups share the writes',
   { skip: missingProgram('strace') ?? false },

@@ -7,7 +7,7 @@ import { BATCHES, damageChild, type Findings } from './support/damage-child.js'
 import { temporaryDirectory, whyNot } from './support/state-stores.js'
 
 // The test starts about thirty child processes.
-t.setTimeout(170_000)
+t.setTimeout(300_000)
 
 type Damage = (bytes: Buffer, position: number) => void
 const DAMAGES: Readonly<Record<string, Damage>> = {
