@@ -51,7 +51,7 @@ t.test(
     t.ok(stored > 20, `${stored} transactions fitted`)
     t.equal((await client.read(stored * 10)).length, stored * 10, 'reads go on')
 
-    t.test('reads go on when another program fills the rest of the disk', async t => {
+    await t.test('reads go on when another program fills the rest of the disk', async t => {
       const ballast = join(disk!, 'ballast')
       takeAll(ballast)
       await t.rejects(client.append('more', 0, 1))

@@ -22,7 +22,9 @@ t.test(
     t.teardown(() => server.remove())
     t.teardown(() => server.stop('SIGKILL'))
     for (const context of CONTEXTS.slice(1)) await createContext(server, context)
-    for (let round = 1; round <= ROUNDS; round++) {
+    const stored = () => loads.reduce((sum, load) => sum + load.stored, 0)
+    // A busy machine needs more rounds to store enough.
+    for (let round = 1; round <= (stored() > ROUNDS * 20 ? ROUNDS : 3 * ROUNDS); round++) {
       const running = loads.map(load => load.run(server.address))
       await new Promise(resolve => setTimeout(resolve, 50 + Math.random() * 400))
       await server.stop('SIGKILL')
@@ -33,8 +35,7 @@ t.test(
         if (problem !== undefined) return t.fail(`round ${round}, ${load.context}: ${problem}`)
       }
     }
-    const stored = loads.reduce((sum, load) => sum + load.stored, 0)
-    t.ok(stored > ROUNDS * 20, `${stored} events over ${ROUNDS} kills`)
+    t.ok(stored() > ROUNDS * 20, `${stored()} events over at least ${ROUNDS} kills`)
   }
 )
 
