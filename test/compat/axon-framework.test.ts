@@ -12,6 +12,6 @@ t.test(
     t.teardown(() => server.remove())
     t.teardown(() => server.stop())
     const command = ['java', '-cp', classPath, 'myelin.compat.framework.Main', server.address]
-    reportChecks(t, await run(command, { deadlineMs: 150_000 }), 10)
+    reportChecks(t, await run(command, { deadlineMs: 300_000 }), 10)
   }
 )

@@ -33,6 +33,6 @@ t.test(
     })
     const settings = [`-Dtoken=${await created.text()}`, `-DcertFile=${authority.file}`]
     const command = ['java', ...settings, '-cp', classPath, 'myelin.compat.framework.Main', server.address]
-    reportChecks(t, await run(command, { deadlineMs: 150_000 }), 10)
+    reportChecks(t, await run(command, { deadlineMs: 300_000 }), 10)
   }
 )

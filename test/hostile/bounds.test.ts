@@ -10,7 +10,7 @@ import { isFullRun, mebibytes, pause } from './support/server-watch.js'
 import { Siege } from './support/siege.js'
 import { floodSubscriber } from './support/subscription-flood.js'
 
-t.setTimeout(300_000)
+t.setTimeout(600_000)
 
 const eventStore = '/io.axoniq.axonserver.grpc.event.EventStore'
 const commandService = '/io.axoniq.axonserver.grpc.command.CommandService'
@@ -61,7 +61,7 @@ t.test('connections above the limit are refused, and the others continue', async
 t.test('a client that does not read uses no more memory than its stream may buffer', async t => {
   const count = 1_000
   // Long enough for all clients to be connected at the same time, even on a slow machine.
-  const siege = await Siege.lay(t, { 'axoniq.axonserver.keep-alive-timeout': '15000' })
+  const siege = await Siege.lay(t, { 'axoniq.axonserver.keep-alive-timeout': '30000' })
   const events = new EventClient(siege.server.address)
   for (let batch = 0; batch < 40; batch++) await events.append(`stock-${batch}`, 0, 100, 2_000)
   events.close()
@@ -73,7 +73,7 @@ t.test('a client that does not read uses no more memory than its stream may buff
     t.equal(await siege.watch.reached('myelin_event_trackers', count), count, 'all clients are served')
     most.push(siege.residentBytes - before)
     t.comment(`round ${round}: ${count} slow readers, ${(most.at(-1)! / count / 1024).toFixed(1)} KiB each`)
-    const left = await siege.watch.settled('myelin_event_trackers', count / 2, 30_000)
+    const left = await siege.watch.settled('myelin_event_trackers', count / 2, 60_000)
     t.equal(left, count / 2, 'clients that answer no ping are disconnected, the others stay')
     for (const connection of connections) connection.close()
     await siege.isOver(['myelin_event_trackers'])

@@ -16,7 +16,7 @@ t.test('unfinished HTTP bodies take at most 64 MiB, keep no other caller out, an
   const http = listener(t, {
     guard: app =>
       app.addHook('onRequest', async request => {
-        request.rights = { identity: { id: request.headers.from } } as CallRights
+        request.rights = { isIdentified: true, identity: { id: request.headers.from } } as CallRights
       })
   })
   await http.listen([app => app.post('/', needs('AUTHENTICATED'), async () => 'taken')])
