@@ -29,7 +29,10 @@ export class WrittenPlaces {
   #watched(file: OpenFile): OpenFile {
     const note = (buffers: readonly Buffer[], position: number) => {
       const isContent = buffers.some(buffer => buffer.subarray(0, 8).some(byte => byte !== 0))
-      if (isContent) this.#last = [...this.#last, { path: file.path, position }].slice(-KEPT)
+      // On a full disk, repeated attempts and the reserve must not push the last write that succeeded out of the list.
+      if (!isContent || file.path.endsWith('reserve')) return
+      const others = this.#last.filter(place => place.path !== file.path || place.position !== position)
+      this.#last = [...others, { path: file.path, position }].slice(-KEPT)
     }
     return Object.assign(Object.create(file) as OpenFile, {
       write: (buffers: readonly Buffer[], position: number) => {
