@@ -5,6 +5,7 @@
 export const SLOW_FILES = [
   'test/cli/admin-commands.test.ts',
   'test/cli/dcb-contexts.test.ts',
+  'test/cli/start-scripts.test.ts',
   'test/cluster/deployments/',
   'test/cluster/processes/',
   'test/cluster/secured/',
@@ -13,18 +14,24 @@ export const SLOW_FILES = [
   'test/durability/',
   'test/eventstore/crash.test.ts',
   'test/eventstore/transfer-crash.test.ts',
+  'test/eventstore/transfer-ranges.test.ts',
   'test/eventstore/transfer-stream.test.ts',
+  'test/eventstore/transfer.test.ts',
   'test/hostile/',
-  'test/plugins/backup/',
   'test/kernel/examples.test.ts',
+  'test/kernel/plugin-recipes.test.ts',
+  'test/plugins/backup/',
   'test/plugins/dashboard/application.test.ts',
   'test/plugins/dashboard/behind-proxy.test.ts',
   'test/plugins/dashboard/cluster.test.ts',
   'test/plugins/dashboard/overview.test.ts',
   'test/plugins/grpc/over-grpc-js.test.ts',
+  'test/plugins/rest/operations.test.ts',
   'test/plugins/rest/swagger-ui.test.ts',
   'test/plugins/rocksdb/classic-level.test.ts',
   'test/plugins/rocksdb/damage.test.ts',
+  'test/plugins/rocksdb/newest-lts.test.ts',
+  'test/plugins/rocksdb/nxtedition.test.ts',
   'test/plugins/rocksdb/rocksdb.test.ts',
   'test/plugins/tls/files.test.ts',
   'test/plugins/tls/nodes.test.ts',
@@ -37,8 +44,7 @@ export const SLOW_FILES = [
   'test/storage/segments/segment-damage.test.ts',
   'test/upgrade/rolling-upgrade.test.ts',
   'test/wire/http2/h2spec.test.ts',
-  'test/wire/scan.test.ts',
-  'test/plugins/rocksdb/newest-lts.test.ts'
+  'test/wire/scan.test.ts'
 ]
 
 /** These run anyway, so that `npm test` sees a real client, a restart and a cluster of processes. */
