@@ -27,9 +27,19 @@ t.test(
     const inside = (file: string) => join(folder, file)
     const trust = (...authorities: readonly TestAuthority[]) =>
       writeFileSync(inside('trust.pem'), authorities.map(({ issued }) => issued.certificate).join(''))
+    // Made in advance: making keys blocks this process, and clients that answer no pings meanwhile are disconnected.
+    const issued = new Map(
+      [old, young].map(authority => [
+        authority,
+        {
+          nodes: names.map(name => authority.write(name)),
+          client: authority.issue({ name: 'app', use: 'client' })
+        }
+      ])
+    )
     const give = (authority: TestAuthority) => {
-      for (const name of names) {
-        const { certificate, key } = authority.write(name)
+      for (const [i, name] of names.entries()) {
+        const { certificate, key } = issued.get(authority)!.nodes[i]!
         copyFileSync(key, inside(`${name}.key`))
         copyFileSync(certificate, inside(`${name}.pem`))
       }
@@ -66,7 +76,7 @@ t.test(
     await until('the cluster is formed', formed)
 
     const client = (authority: TestAuthority, node: string) => {
-      const { certificate, key } = authority.issue({ name: 'app', use: 'client' })
+      const { certificate, key } = issued.get(authority)!.client
       const ca = readFileSync(inside('trust.pem'))
       const channel = credentials.createSsl(ca, Buffer.from(key), Buffer.from(certificate))
       const made = new EventClient(nodes.server(node).address, 'default', undefined, channel)
