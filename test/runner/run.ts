@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util'
 import { endWithThisProcess } from '../support/process-guard.js'
 import { repository } from '../support/repository.js'
 import { type Report, readReport } from './report.js'
-import { isSlow } from './slow-files.js'
+import { isSlow, RUN_ALONE } from './slow-files.js'
 
 // `run.js [--all] [--jobs N] [PART_OF_A_PATH…]` runs test files, each in a plain Node process. The command `tap` would add loaders to
 // each process, which take longer than most files do.
@@ -29,11 +29,13 @@ const files = readdirSync(join(repository, 'test'), { recursive: true, encoding:
 const chosen = files.filter(file =>
   positionals.length > 0 ? positionals.some(part => file.includes(part)) : values.all || !isSlow(file)
 )
-const waiting = [...chosen]
+const waiting = chosen.filter(file => !RUN_ALONE.includes(file))
 const totals = { passed: 0, failed: 0, skipped: 0 }
 const failedFiles: string[] = []
 
 await Promise.all(Array.from({ length: jobs }, work))
+waiting.push(...chosen.filter(file => RUN_ALONE.includes(file)))
+await work()
 for (const file of failedFiles) console.log(`FAILED ${file}`)
 if (chosen.length < files.length)
   console.log(`${chosen.length} of ${files.length} files ran; npm run test:all runs all`)

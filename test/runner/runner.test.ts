@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { repository } from '../support/repository.js'
 import { readReport } from './report.js'
-import { ALWAYS_RUN, SLOW_FILES } from './slow-files.js'
+import { ALWAYS_RUN, RUN_ALONE, SLOW_FILES } from './slow-files.js'
 
 t.test('top-level tests are counted, and failures keep their diagnostics', async t => {
   const failure = '    not ok 1 - inner\n      ---\n      found: 2\n      ...\n'
@@ -27,7 +27,7 @@ t.test('a file that crashes, is killed or ends early has failed', async t => {
 
 t.test('the lists of files name only what exists', async t => {
   t.same(
-    [...SLOW_FILES, ...ALWAYS_RUN].filter(path => !existsSync(join(repository, path))),
+    [...SLOW_FILES, ...ALWAYS_RUN, ...RUN_ALONE].filter(path => !existsSync(join(repository, path))),
     []
   )
 })

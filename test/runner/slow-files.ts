@@ -54,6 +54,13 @@ export const ALWAYS_RUN = [
   'test/durability/restart.test.ts'
 ]
 
+/** These need two cores for themselves, because their clients must react within the server's time limits. They run last, one at a time. */
+export const RUN_ALONE = [
+  'test/cluster/processes/roaming.test.ts',
+  'test/compat/axon-framework-5.test.ts',
+  'test/hostile/bounds.test.ts'
+]
+
 export function isSlow(file: string): boolean {
   return SLOW_FILES.some(start => file.startsWith(start)) && !ALWAYS_RUN.includes(file)
 }
