@@ -34,6 +34,8 @@ export interface Sequencer {
   /** The checkpoint is durable: entries up to it are not needed any more. */
   checkpointed(group: number, position: GroupPosition): void
   applied(group: number): GroupPosition
+  /** True while the first entries of a new group count as applied, and are not on disk yet. */
+  isUnwritten?(group: number): boolean
   /** Resolves when this node has applied everything that any node confirmed before the call. Absent where there are no other nodes. */
   readBarrier?(group: number): Promise<void>
   /** True on a backup node that has had no leader for as long as a read waits for one. It then answers reads from its own copy. */

@@ -189,6 +189,11 @@ export class Consensus {
     return this.#groups.get(group)?.parts.replica.position ?? { index: 0, term: 0 }
   }
 
+  /** True while a founder with peers has not stored the founding entries, for example on a full disk. They count as applied before. */
+  isUnwritten(group: number): boolean {
+    return this.found.hasLost(group, this.applied(group))
+  }
+
   /** Hands the leadership over, to the best member unless one is named. Resolves with the name of the new leader's node. */
   transferLeadership(group: number, node?: string): Promise<string> {
     return this.#running(group).leadership.transfer(node)

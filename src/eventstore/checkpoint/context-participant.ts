@@ -41,6 +41,8 @@ export class ContextParticipant implements CheckpointParticipant {
     // After a replacement, the sequencer may still report the position of the old state.
     if (this.#held || position.index < this.#lastIndex) return undefined
     if (position.index === this.#lastIndex && pending.length === 0) return undefined
+    // After a crash, a checkpoint without any log would look like a lost journal.
+    if (this.#lastIndex === 0 && this.sequencer.isUnwritten?.(this.group)) return undefined
     const { state } = this
     const { keySpace, segments, overlay, index, times } = state
     // Only parts of the active segment are stored: a full segment has this data in its footer.

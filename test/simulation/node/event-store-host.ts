@@ -198,6 +198,7 @@ class EventStoreHost implements Host {
       ...(this.#isDcb && { readBarrier: (group: number) => consensus.readBarrier(group) }),
       remove: group => consensus.remove(group),
       checkpointed: (group, position) => consensus.checkpointed(group, position as GroupPosition),
+      isUnwritten: group => consensus.isUnwritten(group),
       applied: group => consensus.applied(group),
       get replayBytes() {
         return consensus.replayBytes
