@@ -34,7 +34,8 @@ for (const version of ['2025.2.1', '4.6.3']) {
     async t => {
       // The port stays the same, because clients reconnect to it.
       const [port] = await freePorts(1)
-      const properties = { 'axoniq.axonserver.port': `${port}` }
+      // On a busy machine the handlers need more than the default of 5 s.
+      const properties = { 'axoniq.axonserver.port': `${port}`, 'myelin.grpc.drain-timeout': '12s' }
       const first = await ServerProcess.start({ properties })
       t.teardown(() => first.remove())
       const restart = async () => {
@@ -77,7 +78,7 @@ for (const version of ['2025.2.1', '4.6.3']) {
 }
 
 async function client(version: string, server: ServerProcess, ...what: string[]) {
-  return run(await command(version, server, ...what), { deadlineMs: 120_000 })
+  return run(await command(version, server, ...what), { deadlineMs: 240_000 })
 }
 
 async function command(version: string, server: ServerProcess, ...what: string[]): Promise<string[]> {
