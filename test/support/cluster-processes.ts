@@ -118,9 +118,11 @@ export function hasPrimaries(output: string, context: string, count: number): bo
   return line.split('[PRIMARY]').length === count + 1 && !line.includes('changing')
 }
 
-export function runMyelin(args: readonly string[], cwd?: string) {
+export function runMyelin(args: readonly string[], cwd?: string, input = '') {
   return new Promise<{ exitCode: number; output: string; errors: string }>(resolve => {
     const child = spawn(process.execPath, [shippedServer(), ...args], { cwd })
+    // The command may end without reading.
+    child.stdin.on('error', () => {}).end(input)
     let output = ''
     let errors = ''
     child.stdout.on('data', chunk => (output += chunk))

@@ -1,9 +1,8 @@
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { ClusterProcesses, runMyelin, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
-import { repository } from '../../support/repository.js'
+import { Manual } from '../../support/manual.js'
 
 const OLD = ['node-1', 'node-2', 'node-3']
 const NEW = ['new-1', 'new-2', 'new-3']
@@ -18,17 +17,15 @@ t.test('the commands of the manual bring a wiped cluster back on other hosts', a
   })
   const fresh = new ClusterProcesses({ ...SMALL_SEGMENTS, 'axoniq.axonserver.hostname': '127.0.0.1' })
   t.teardown(() => Promise.all([old.remove(), fresh.remove()]))
-  const steps = stepsOfManual()
-  const runNext = async (directory = root) => {
-    const { command, printed } = steps.shift()!
-    const local = command
-      .replace(/http:\/\/(.+):8024/, (_, name) => (OLD.includes(name) ? old : fresh).server(name).url)
-      .replace('-h new-1 -p 8224', `-h 127.0.0.1 -p ${(await fresh.ports('new-1')).internal}`)
-      .replace(' /backups', directory === root ? ' backups' : ' ../backups')
-    const { exitCode, output, errors } = await runMyelin(local.split(' '), directory)
-    if (exitCode !== 0) throw new Error(`${command}: ${errors}`)
-    if (printed !== '') t.equal(withoutNumbers(output.replace(root, '')), withoutNumbers(printed), command)
-  }
+  const manual = new Manual(['Back up', 'Restore'], {
+    urlOf: name => (OLD.includes(name) ? old : fresh).server(name).url,
+    localise: async command =>
+      command
+        .replace('-h new-1 -p 8224', `-h 127.0.0.1 -p ${(await fresh.ports('new-1')).internal}`)
+        .replace(' /backups', command.includes('restore') ? ' ../backups' : ' backups')
+  })
+  const runNext = (directory = root) =>
+    manual.runNext({ directory, generalise: output => output.replace(root, '') })
   const clientOf = (nodes: ClusterProcesses, name: string, context?: string) => {
     const client = new EventClient(nodes.server(name).address, context)
     t.teardown(() => client.close())
@@ -106,19 +103,5 @@ t.test('the commands of the manual bring a wiped cluster back on other hosts', a
     ['_admin', 'monday']
   )
   t.equal(await clientOf(fresh, 'single', 'monday').lastToken(), count - 1)
-  t.same(steps, [], 'every command was run')
+  t.same(manual.left, [], 'every command was run')
 })
-
-/** The commands in the sections on backups, each with the lines below it. */
-function stepsOfManual(): { command: string; printed: string }[] {
-  const sections = readFileSync(join(repository, 'docs', 'operations.md'), 'utf8').split(/^## /m)
-  const text = sections.filter(section => /^(Back up|Restore)\n/.test(section)).join('')
-  return [...text.matchAll(/^ {4}\$ myelin (.*)\n((?: {4}[^$].*\n)*)/gm)].map(([, command, printed]) => ({
-    command: command!,
-    printed: printed!.replace(/^ {4}/gm, '')
-  }))
-}
-
-function withoutNumbers(text: string): string {
-  return text.replace(/\d+/g, '0')
-}
