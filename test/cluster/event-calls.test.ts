@@ -191,6 +191,11 @@ t.test('a node whose replication group has stopped forwards reads and streams to
     throw new Error('a rule does not hold')
   }
   await until('the group has stopped there', () => stopped.consensus.status(group)?.role === 'fatal')
+  await t.rejects(
+    stopped.consensus.readBarrier(group),
+    { code: 'AXONIQ-1100' },
+    'a read may be repeated elsewhere'
+  )
   t.equal(await port.append('x', 1), 'OK')
   await until('the stream has ended: no event would come any more', () => tracking.outcome !== undefined)
   t.equal(tracking.outcome, 'OK')

@@ -8,7 +8,8 @@ import {
   GroupFailedError,
   NotLeaderError,
   NotStoredError,
-  RetryReadError
+  RetryReadError,
+  readRefusal
 } from './errors.js'
 import { Group } from './group/group.js'
 import type { Parts } from './group/parts.js'
@@ -157,7 +158,8 @@ export class Consensus {
     const target = this.#groups.get(group)?.parts
     if (target === undefined) return Promise.reject(new RetryReadError(group, NOT_HERE))
     if (this.#isClosed) return Promise.reject(new RetryReadError(group, 'this node is being stopped'))
-    if (target.replica.failure !== undefined) return Promise.reject(target.replica.failure)
+    const { failure, isSoleVoter } = target.replica
+    if (failure !== undefined) return Promise.reject(readRefusal(group, failure, isSoleVoter))
     if (target.replica.isCurrent) return Promise.resolve()
     return target.reader.wait()
   }

@@ -58,6 +58,11 @@ export class RetryReadError extends ServerError {
   }
 }
 
+/** The group has stopped on this node. If it has other members, the caller may repeat the read there. */
+export function readRefusal(group: number, failure: Error, isSoleVoter: boolean): Error {
+  return isSoleVoter ? failure : new RetryReadError(group, failure.message)
+}
+
 /** A change of members or leader was refused, or has failed. */
 export class MembershipError extends ServerError {
   constructor(code: ErrorCode, message: string) {

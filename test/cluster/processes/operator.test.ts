@@ -95,6 +95,9 @@ t.test('an operator forms a cluster of three nodes by command, and can follow it
     'node-3 is in no context any more',
     async () => !(await run(first, 'contexts')).includes('node-3')
   )
-  t.notMatch(await run(first, 'cluster'), 'node-3')
-  t.match(await health(first, 'cluster'), { status: 'UP' })
+  await eventually('the cluster is well again', async () => (await health(first, 'cluster')).status === 'UP')
+  await eventually('the command says so too', async () => {
+    const { exitCode, printed } = await myelin(first.directory, 'cluster', '-S', first.url)
+    return exitCode === 0 && !printed.includes('node-3')
+  })
 })

@@ -1,6 +1,6 @@
 import { type Index, type MemberId, NONE, Role, type SoftState } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../../ports.js'
-import { GroupFailedError } from '../errors.js'
+import { GroupFailedError, readRefusal } from '../errors.js'
 import type { Shared } from '../shared.js'
 import { createParts, type GroupOrigin, type Parts } from './parts.js'
 
@@ -87,7 +87,7 @@ export class Group {
     commits.cancel()
     view.close()
     pending.rejectAll(error)
-    reads.rejectAll(error)
+    reads.rejectAll(readRefusal(this.id, error, replica.isSoleVoter))
     replica.changed()
   }
 
