@@ -1,100 +1,146 @@
 import { randomUUID } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { runMyelin } from '../../test/support/cluster-processes.js'
 import { ServerProcess } from '../../test/support/server-process.js'
 import { BytesClient } from '../client.js'
 import { measure, residentMegabytes } from '../measure.js'
-import { median } from '../raft/figures.js'
 import { cpuMicros } from '../raft/process-cpu.js'
 import { Appender } from '../scenarios/append.js'
+import { compare, microsEach, type Operation, wallMicros } from './compare.js'
+import { fillClassic, MyelinStore } from './myelin-store.js'
 import { RARE_EVERY, STRETCH, TaggedClient } from './tagged-client.js'
-
-type Operation = (worker: number) => Promise<void>
+import { UmaStore } from './uma-store.js'
 
 const { values } = parseArgs({
-  options: { events: { type: 'string', default: '10000000' }, rounds: { type: 'string', default: '9' } }
+  options: {
+    events: { type: 'string', default: '10000000' },
+    rounds: { type: 'string', default: '9' },
+    only: { type: 'string', default: 'appends,size,checks,names,bytes' },
+    umadb: { type: 'string' }
+  }
 })
-const largeEvents = Math.ceil(Number(values.events) / STRETCH) * STRETCH
+const rounds = Number(values.rounds)
 const server = await ServerProcess.start()
-const clients = ['default', 'small', 'large'].map(context => new BytesClient(server.address, context))
+const serverMicros = () => cpuMicros([server.pid])
+const clients = [new BytesClient(server.address)]
 try {
-  for (const name of ['small', 'large'])
-    await runMyelin(['register-context', '-c', name, '--dcb', '-S', server.url])
-  await compareAll(new TaggedClient(clients[1]!), new TaggedClient(clients[2]!))
+  if (values.umadb !== undefined) await besideUmaDb(values.umadb)
+  else {
+    const small = await filled('small', STRETCH)
+    for (const [name, run] of Object.entries({ appends, size, checks, names, bytes }))
+      if (values.only.split(',').includes(name)) await run(small)
+  }
 } finally {
   for (const client of clients) client.close()
   await server.stop()
   server.remove()
 }
 
-async function compareAll(small: TaggedClient, large: TaggedClient): Promise<void> {
-  await small.fill(STRETCH)
-  const fillMicros = await serverMicros(() => large.fill(largeEvents), 1, 1)
-  console.log(
-    `filling: ${(fillMicros / largeEvents).toFixed(1)} us an event, ${residentMegabytes(server.pid).toFixed(0)} MB`
-  )
-  const all = await serverMicros(() => small.source({}, STRETCH), 1, 1)
-  const rare = await serverMicros(() => small.source({ names: ['Rare'] }, STRETCH / RARE_EVERY), 100, 1)
-  print('read a rare name, to everything', rare, all)
+async function appends(small: TaggedClient): Promise<void> {
   const classic = Array.from({ length: 64 }, () => new Appender(clients[0]!, 1))
   const plain = () => small.append()
   const others = () => Array.from({ length: 19 }, () => ({ tags: [`course=${randomUUID()}`] }))
-  await compare(
-    'conditional to classic append, 64 in flight',
-    [plain, worker => classic[worker]!.append()],
-    64
-  )
-  await compare('conditional to classic append, 1 in flight', [plain, () => classic[0]!.append()], 1)
-  await compare('20 alternatives to one', [() => small.append(others()), plain], 1)
-  await compare('frequent to rare tag', [() => small.append([{ tags: ['tenant=acme'] }]), plain], 1)
-  await compare('append, large to small', [() => large.append(), plain], 64)
-  await compare(
-    'source 20 events, large to small',
-    [() => large.sourceCourse(), () => small.sourceCourse()],
-    1
-  )
-  const p99 = async () =>
-    (
-      await measure('', '', { inFlight: 1, seconds: 3, warmUpSeconds: 0.2, serverPid: undefined }, () =>
-        large.append()
-      )
-    ).p99Ms! * 1000
-  const alone = await p99()
-  let isWalking = true
-  const walks = Array.from({ length: 2 }, async () => {
-    while (isWalking) await large.append([{ tags: ['half=0', 'half=1'] }], -1)
-  })
-  print('p99 of appends, during long checks to without', await p99(), alone)
-  isWalking = false
-  await Promise.all(walks)
+  for (const inFlight of [64, 1])
+    await inTurn('conditional to classic append', [plain, worker => classic[worker]!.append()], inFlight)
+  await inTurn('20 alternatives to one', [() => small.append(others()), plain])
+  await inTurn('frequent to rare tag', [() => small.append([{ tags: ['tenant=acme'] }]), plain])
 }
 
-/** The first round warms up. */
-async function compare(
-  name: string,
-  operations: readonly [Operation, Operation],
-  inFlight: number
-): Promise<void> {
-  const micros: [number[], number[]] = [[], []]
-  for (let round = 0; round <= Number(values.rounds); round++) {
-    for (const side of round % 2 === 0 ? [0, 1] : [1, 0])
-      micros[side]!.push(await serverMicros(operations[side]!, inFlight === 1 ? 600 : 3000, inFlight))
+async function size(small: TaggedClient): Promise<void> {
+  const large = await filled('large', Math.ceil(Number(values.events) / STRETCH) * STRETCH)
+  console.log(`after filling: ${residentMegabytes(server.pid).toFixed(0)} MB`)
+  await inTurn('append, large to small', [() => large.append(), () => small.append()], 64)
+  const sources = [() => large.sourceCourse(), () => small.sourceCourse()]
+  await inTurn('source 20 events, large to small', sources)
+  await inTurn('the same as the client sees it', sources, 1, wallMicros)
+}
+
+/** No event has both halves, so each long check walks through all events. */
+async function checks(small: TaggedClient): Promise<void> {
+  const load = { inFlight: 1, seconds: 1, warmUpSeconds: 0.1, serverPid: undefined }
+  const p99Micros = async (longChecks: number) => {
+    let isWalking = true
+    const walks = Array.from({ length: longChecks }, async () => {
+      while (isWalking) await small.append([{ tags: ['half=0', 'half=1'] }], -1)
+    })
+    const { p99Ms } = await measure('', '', load, () => small.append())
+    isWalking = false
+    await Promise.all(walks)
+    return p99Ms! * 1000
   }
-  print(name, median(micros[0].slice(1)), median(micros[1].slice(1)))
+  await compare(
+    'p99 of appends, during long checks to without',
+    [() => p99Micros(2), () => p99Micros(0)],
+    rounds
+  )
 }
 
-async function serverMicros(operation: Operation, count: number, inFlight: number): Promise<number> {
-  const before = cpuMicros([server.pid])
-  let left = count
-  const work = async (worker: number) => {
-    while (left-- > 0) await operation(worker)
+async function names(small: TaggedClient): Promise<void> {
+  const reads = [
+    () => small.source({ names: ['Rare'] }, STRETCH / RARE_EVERY),
+    () => small.source({}, small.head)
+  ]
+  const sides = reads.map(read => () => microsEach(wallMicros, read, { count: 1 }))
+  await compare('time to the head, a rare name to everything', sides, 1)
+}
+
+/** Counts journal, event files, index and state. Both kinds of events have the same payload. */
+async function bytes(): Promise<void> {
+  const events = 5 * STRETCH
+  const bytesEach = async (write: () => Promise<unknown>) => {
+    const written = () =>
+      Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${server.pid}/io`, 'utf8'))![1])
+    const before = written()
+    await write()
+    return Math.round((written() - before) / events)
   }
-  await Promise.all(Array.from({ length: inFlight }, (_, worker) => work(worker)))
-  return (cpuMicros([server.pid]) - before) / count
-}
-
-function print(name: string, micros: number, baseMicros: number): void {
+  const tagged = await bytesEach(() => filled('bytes', events))
+  const classic = await bytesEach(() => fillClassic(clients[0]!, events))
   console.log(
-    `${name}: ${micros.toFixed(0)} / ${baseMicros.toFixed(0)} us = ${(micros / baseMicros).toFixed(3)}`
+    `bytes written, tagged to classic event: ${tagged} / ${classic}, ratio ${(tagged / classic).toFixed(3)}`
   )
+}
+
+async function besideUmaDb(program: string): Promise<void> {
+  const uma = await UmaStore.start(program)
+  try {
+    const both = [await filled('beside', 2 * STRETCH), new TaggedClient(uma)]
+    await both[1]!.fill(2 * STRETCH)
+    for (const inFlight of [1, 64])
+      await inTurn(
+        'time for an append, to UmaDB',
+        both.map(side => () => side.append()),
+        inFlight,
+        wallMicros
+      )
+    await inTurn(
+      'time to source 20 events, to UmaDB',
+      both.map(side => () => side.sourceCourse()),
+      1,
+      wallMicros
+    )
+  } finally {
+    await uma.stop()
+  }
+}
+
+async function filled(context: string, events: number): Promise<TaggedClient> {
+  await runMyelin(['register-context', '-c', context, '--dcb', '-S', server.url])
+  const connection = new BytesClient(server.address, context)
+  clients.push(connection)
+  const client = new TaggedClient(new MyelinStore(connection))
+  await client.fill(events)
+  return client
+}
+
+function inTurn(
+  name: string,
+  operations: readonly Operation[],
+  inFlight = 1,
+  readMicros = serverMicros
+): Promise<void> {
+  const load = { count: inFlight === 1 ? 600 : 3000, inFlight }
+  const sides = operations.map(operation => () => microsEach(readMicros, operation, load))
+  return compare(`${name}, ${inFlight} in flight`, sides, rounds)
 }

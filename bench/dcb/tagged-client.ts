@@ -1,15 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import { AppendEventsResponse } from '../../src/wire/generated/dcb.js'
-import { decodeMessage } from '../../src/wire/index.js'
-import {
-  appendRequest,
-  type PlainEvent,
-  sourceRequest,
-  type Wanted
-} from '../../test/support/dcb-messages.js'
-import type { BytesClient } from '../client.js'
+import type { PlainEvent, PlainSelection, Wanted } from '../../test/support/dcb-messages.js'
 
-const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore'
 const EVENTS_PER_FILLING = 1000
 const EVENTS_PER_COURSE = 20
 /** The events of a course are spread over a stretch of so many events. A context is filled with whole stretches. */
@@ -17,25 +8,33 @@ export const STRETCH = 100_000
 const COURSES_PER_STRETCH = STRETCH / EVENTS_PER_COURSE
 export const RARE_EVERY = 10_000
 
-/** Fills and uses one DCB context. Each event has three tags: a course, one of two halves, and a tenant that all events share. */
+export interface TaggedStore {
+  /** Resolves with the number of events up to and including these. */
+  append(events: readonly PlainEvent[], unless?: PlainSelection): Promise<number>
+  /** Reads all matching events. */
+  count(wanted: Wanted): Promise<number>
+}
+
+/** Fills and uses one store. Each event has three tags: a course, one of two halves, and a tenant that all events share. */
 export class TaggedClient {
   head = 0
   #courses = 0
 
-  constructor(private readonly client: BytesClient) {}
+  constructor(private readonly store: TaggedStore) {}
 
   async fill(events: number): Promise<void> {
-    while (this.head < events)
-      await this.#send(
-        appendRequest(Array.from({ length: EVENTS_PER_FILLING }, (_, i) => filling(this.head + i)))
-      )
+    while (this.head < events) this.head = await this.store.append(fillingFrom(this.head))
     this.#courses = events / EVENTS_PER_COURSE
   }
 
   /** Appends the first event of a new course, unless the course has one or an event meets `others`. */
-  append(others: readonly Wanted[] = [], from = this.head): Promise<void> {
+  async append(others: readonly Wanted[] = [], from = this.head): Promise<void> {
     const course = `course=${randomUUID()}`
-    return this.#send(appendRequest([event(course, 0)], { from, criteria: [{ tags: [course] }, ...others] }))
+    const head = await this.store.append([event(course, 0)], {
+      from,
+      criteria: [{ tags: [course] }, ...others]
+    })
+    this.head = Math.max(this.head, head)
   }
 
   sourceCourse(): Promise<void> {
@@ -43,23 +42,14 @@ export class TaggedClient {
   }
 
   async source(wanted: Wanted, expected: number): Promise<void> {
-    let messages = 0
-    for await (const _ of this.client.serverStream(
-      `${SERVICE}/Source`,
-      sourceRequest({ from: 0, criteria: [wanted] })
-    ))
-      messages++
-    if (messages !== expected + 1) throw new Error(`${messages - 1} events came instead of ${expected}`)
+    const events = await this.store.count(wanted)
+    if (events !== expected) throw new Error(`${events} events came instead of ${expected}`)
   }
+}
 
-  async #send(request: Buffer): Promise<void> {
-    const answer = await new Promise<Buffer>((resolve, reject) =>
-      this.client
-        .clientStream(`${SERVICE}/Append`, (error, reply) => (error ? reject(error) : resolve(reply!)))
-        .end(request)
-    )
-    this.head = Math.max(this.head, decodeMessage(AppendEventsResponse, answer).consistencyMarker)
-  }
+/** The events of one transaction that fills a store. */
+export function fillingFrom(token: number): PlainEvent[] {
+  return Array.from({ length: EVENTS_PER_FILLING }, (_, i) => filling(token + i))
 }
 
 function filling(token: number): PlainEvent {
