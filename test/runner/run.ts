@@ -21,6 +21,7 @@ const { values, positionals } = parseArgs({
 // Many quick tests wait for disks and elections, so one more of them runs. The slow ones start several processes each.
 const jobs = Number(values.jobs ?? availableParallelism() + (values.all ? 0 : 1))
 const TIMEOUT_SECONDS = Number(process.env.TAP_TIMEOUT ?? (process.env.CI_FULL === '1' ? 7200 : 900))
+const REPEATED_CHARACTERS = 500
 
 const files = readdirSync(join(repository, 'test'), { recursive: true, encoding: 'utf8' })
   .map(file => `test/${file.replaceAll('\\', '/')}`)
@@ -31,12 +32,13 @@ const chosen = files.filter(file =>
 )
 const waiting = chosen.filter(file => !RUN_ALONE.includes(file))
 const totals = { passed: 0, failed: 0, skipped: 0 }
-const failedFiles: string[] = []
+/** The beginning of each failure is repeated at the end, because a long log is often shown only in part. */
+const failures: string[] = []
 
 await Promise.all(Array.from({ length: jobs }, work))
 waiting.push(...chosen.filter(file => RUN_ALONE.includes(file)))
 await work()
-for (const file of failedFiles) console.log(`FAILED ${file}`)
+for (const failure of failures) console.log(failure)
 if (chosen.length < files.length)
   console.log(`${chosen.length} of ${files.length} files ran; npm run test:all runs all`)
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`)
@@ -54,7 +56,7 @@ async function work(): Promise<void> {
     )
     for (const name of skipped) console.log(`  skipped: ${name}`)
     if (failed === 0) continue
-    failedFiles.push(file)
+    failures.push(`FAILED ${file}\n${details.slice(0, REPEATED_CHARACTERS)}`)
     console.log(details)
   }
 }
