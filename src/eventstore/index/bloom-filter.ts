@@ -7,7 +7,7 @@ const LAYER_BYTES_MAX = 128 * 1024 * 1024
 
 /**
  * A set of ids that may wrongly say that it has an id, but never that it lacks one. It doubles its size with a new layer whenever it is full,
- * so it takes 2 to 4 bytes for each id (Almeida et al., Scalable Bloom Filters, 2007). It is never stored, so its hashes may change.
+ * so it takes 2 to 4 bytes for each id (Almeida et al., Scalable Bloom Filters, 2007).
  */
 export class BloomFilter {
   readonly #layers: Uint8Array[] = []
@@ -28,11 +28,7 @@ export class BloomFilter {
     const hashes = hashesOf(id)
     if (this.#mayHave(hashes)) return true
     if (this.#room === 0 && !this.#grow(freeBytes)) return false
-    const layer = this.#layers.at(-1)!
-    for (let probe = 0; probe < PROBES; probe++) {
-      const bit = bitOf(layer, hashes, probe)
-      layer[bit >>> 3]! |= 1 << (bit & 7)
-    }
+    setBits(this.#layers.at(-1)!, hashes)
     this.#room--
     return true
   }
@@ -57,7 +53,14 @@ interface Hashes {
   readonly step: number
 }
 
-function hasAllBits(layer: Uint8Array, hashes: Hashes): boolean {
+export function setBits(layer: Uint8Array, hashes: Hashes): void {
+  for (let probe = 0; probe < PROBES; probe++) {
+    const bit = bitOf(layer, hashes, probe)
+    layer[bit >>> 3]! |= 1 << (bit & 7)
+  }
+}
+
+export function hasAllBits(layer: Uint8Array, hashes: Hashes): boolean {
   for (let probe = 0; probe < PROBES; probe++) {
     const bit = bitOf(layer, hashes, probe)
     if ((layer[bit >>> 3]! & (1 << (bit & 7))) === 0) return false
@@ -69,8 +72,8 @@ function bitOf(layer: Uint8Array, { first, step }: Hashes, probe: number): numbe
   return ((first + Math.imul(probe, step)) >>> 1) % (layer.length * 8)
 }
 
-/** FNV-1a with two different multipliers. */
-function hashesOf(id: string): Hashes {
+/** FNV-1a with two different multipliers. Tables of tags store these bits, so other hashes or probes need a new `FORMAT` of tables. */
+export function hashesOf(id: string): Hashes {
   let first = 0x811c9dc5 | 0
   let step = first
   for (let i = 0; i < id.length; i++) {

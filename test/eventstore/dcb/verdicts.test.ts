@@ -123,6 +123,8 @@ for (let seed = 1; seed <= (process.env.CI_FULL ? 40 : 2); seed++) {
       await leader.close()
       leader = await Member.open({ ...options, known: load.history.entries.length })
     }
+    // How many races a round has depends on how fast the checks are.
+    for (let round = 0; round < 500 && load.refusedInApply <= 10; round++) await load.round(leader)
     await load.compare(t, leader, 'after a restart')
     t.ok(load.refusedInApply > 10, `apply has refused ${load.refusedInApply} appends`)
   })

@@ -1,7 +1,7 @@
 import type { EventSegments } from '../../../storage/index.js'
 import { type Criteria, matches, matchesTerms, termCount } from './criteria.js'
 import { completeUpTo, locationOf, type Match, type SearchRange, unite } from './index/postings.js'
-import { SourceSearch } from './index/source-search.js'
+import { possibleIn, SourceSearch } from './index/source-search.js'
 import type { TagIndex } from './index/tag-index.js'
 import { UnusableTableError } from './index/tag-table.js'
 import { BYTES_PER_READ, EVENTS_PER_READ, type FoundEvent, isLarge, readMatches } from './match-reader.js'
@@ -84,6 +84,7 @@ export class TagSearch {
     let source = this.criteria.length === 0 ? undefined : index.sourceOf(range.from)
     if (source === undefined) return this.#scan(range)
     const found: Match[] = []
+    const filterCost = Cost.term * termCount(this.criteria)
     let next = range.from
     try {
       do {
@@ -92,7 +93,10 @@ export class TagSearch {
           to: Math.min(range.to, source.nextToken),
           limit: range.limit - found.length
         }
-        const more = await new SourceSearch(source, this.pace).find(this.criteria, within)
+        const possible = possibleIn(source, this.criteria)
+        if (this.pace.spend(filterCost)) await this.pace.pause()
+        const more =
+          possible.length === 0 ? [] : await new SourceSearch(source, this.pace).find(possible, within)
         found.push(...more)
         next = completeUpTo(more, within)
         source = index.sourceOf(next)

@@ -27,6 +27,8 @@ export interface PostingSource {
   readonly nextToken: number
   /** What a call of `postings` costs (`pace.ts`). */
   readonly cost: number
+  /** Answers from memory. False: certainly no event has the term. */
+  mayHave(term: Term): boolean
   /** Postings that include the first event with this term at or after `from`; undefined when there is none. */
   postings(term: Term, from: number): Postings | undefined | Promise<Postings | undefined>
 }

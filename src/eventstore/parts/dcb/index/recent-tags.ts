@@ -45,6 +45,10 @@ export class RecentTags implements PostingSource {
     return events !== undefined && this.firstToken + events[events.length - 1]! >= from
   }
 
+  mayHave(term: Term): boolean {
+    return this.#events.has(term)
+  }
+
   postings(term: Term, from: number): Postings | undefined {
     if (!this.has(term, from)) return undefined
     const events = this.#events.get(term)!

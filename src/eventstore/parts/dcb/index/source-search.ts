@@ -1,4 +1,4 @@
-import type { Criteria, Criterion } from '../criteria.js'
+import { type Criteria, type Criterion, matches } from '../criteria.js'
 import { Cost, type Pace } from '../pace.js'
 import type { Term } from '../terms.js'
 import {
@@ -11,6 +11,11 @@ import {
 } from './postings.js'
 
 const END = Number.POSITIVE_INFINITY
+
+/** Leaves out the criteria that certainly no event of this piece of the index meets. */
+export function possibleIn(source: PostingSource, criteria: Criteria): Criteria {
+  return criteria.filter(criterion => matches([criterion], term => source.mayHave(term)))
+}
 
 /** Searches one piece of the index. */
 export class SourceSearch {

@@ -10,7 +10,7 @@ import { TableWriter } from './table-writer.js'
 import { type TableRange, TagTable, UnusableTableError } from './tag-table.js'
 
 /** Part of every checksum, so that tables of another format are built again. */
-const FORMAT = 1
+const FORMAT = 2
 const FOLDER = 'tags'
 /** First token, next token, level, number of blocks. */
 const TABLE_NAME = /^(\d+)-(\d+)-(\d+)-(\d+)\.tags$/

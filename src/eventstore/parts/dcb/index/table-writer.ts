@@ -5,6 +5,7 @@ import { encodePostings } from './postings.js'
 import type { RecentTags } from './recent-tags.js'
 import { BLOCK_BYTES, TableBlock } from './table-block.js'
 import { ROOT_BLOCK, type TagTable } from './tag-table.js'
+import { TermFilter } from './term-filter.js'
 
 const BLOCKS_PER_WRITE = 64
 
@@ -13,6 +14,7 @@ export class TableWriter {
   readonly #open = [TableBlock.empty(0)]
   #unwritten: Buffer[] = []
   #nextBlock = ROOT_BLOCK + 1
+  #filter = TermFilter.forTerms(0)
 
   constructor(
     private readonly file: OpenFile,
@@ -21,13 +23,16 @@ export class TableWriter {
   ) {}
 
   async addRecent(recent: RecentTags): Promise<void> {
-    for (const term of await recent.sortedTerms(this.pace)) {
+    const terms = await recent.sortedTerms(this.pace)
+    this.#filter = TermFilter.forTerms(terms.length)
+    for (const term of terms) {
       if (this.#addLeaf(term, encodePostings(recent.postings(term, 0)!))) await this.#pause()
     }
   }
 
   /** The tables must follow each other: then the postings of a term stay in order when they are taken table by table. */
   async addMerged(tables: readonly TagTable[]): Promise<void> {
+    this.#filter = TermFilter.forTerms(tables.reduce((sum, { filter }) => sum + filter.termsMax, 0))
     const walks = tables.map(table => new EntryWalk(table.leaves()))
     for (const walk of walks) await walk.nextBlock()
     for (;;) {
@@ -41,10 +46,11 @@ export class TableWriter {
     }
   }
 
-  /** Writes the remaining blocks and the root, and syncs the file. Returns the number of blocks. */
+  /** Writes the remaining blocks, the filter and the root, and syncs the file. Returns the number of blocks. */
   async finish(): Promise<number> {
     for (let height = 0; height < this.#open.length - 1; height++) this.#closeBlock(height)
     await this.#write()
+    await this.file.write(this.#filter.encode(this.seed), this.#nextBlock * BLOCK_BYTES)
     const root = this.#open.at(-1)!
     root.seal(this.seed + ROOT_BLOCK)
     await this.file.write([root.bytes], ROOT_BLOCK * BLOCK_BYTES)
@@ -54,6 +60,7 @@ export class TableWriter {
 
   /** True: the slice is over. */
   #addLeaf(term: Term, postings: Buffer): boolean {
+    this.#filter.add(term)
     this.#add(0, term, postings)
     return this.pace.spend(Cost.event + (Cost.block * postings.length) / BLOCK_BYTES)
   }

@@ -76,7 +76,9 @@ export class TagIndex {
     return {
       tables: this.#tables.length,
       tableBytes: bytesOf(this.#tables),
-      memoryBytes: this.#waiting.reduce((sum, recent) => sum + recent.memoryBytes, this.#active.memoryBytes),
+      memoryBytes:
+        this.#waiting.reduce((sum, recent) => sum + recent.memoryBytes, this.#active.memoryBytes) +
+        this.#tables.reduce((sum, { filter }) => sum + filter.bytes, 0),
       unindexedEvents: this.#unindexed,
       isBusy: this.#tasks.some(task => task.isRunning)
     }

@@ -4,6 +4,7 @@ import { Cost } from '../pace.js'
 import type { Term } from '../terms.js'
 import type { PostingSource, Postings } from './postings.js'
 import { BLOCK_BYTES, TableBlock } from './table-block.js'
+import { TermFilter } from './term-filter.js'
 
 export const ROOT_BLOCK = 0
 const BLOCKS_PER_READ = 64
@@ -44,6 +45,7 @@ export class TagTable implements PostingSource, TableRange {
   readonly #cacheId: number
   readonly #reads = new Set<Promise<unknown>>()
   #root!: TableBlock
+  #filter!: TermFilter
   #isClosed = false
 
   private constructor(private readonly options: TableOptions) {
@@ -56,7 +58,14 @@ export class TagTable implements PostingSource, TableRange {
   static async open(options: TableOptions): Promise<TagTable> {
     const table = new TagTable(options)
     table.#root = await table.#readBlock(ROOT_BLOCK)
+    table.#filter = await TermFilter.read(options.file, table.bytes, options.seed).catch((error: unknown) => {
+      throw new UnusableTableError(table, error)
+    })
     return table
+  }
+
+  get filter(): TermFilter {
+    return this.#filter
   }
 
   get path(): string {
@@ -65,6 +74,10 @@ export class TagTable implements PostingSource, TableRange {
 
   get bytes(): number {
     return this.options.blocks * BLOCK_BYTES
+  }
+
+  mayHave(term: Term): boolean {
+    return this.#filter.mayHave(term)
   }
 
   postings(
