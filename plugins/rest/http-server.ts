@@ -1,6 +1,7 @@
 import Fastify, { type FastifyError, type FastifyInstance, type FastifyRequest } from 'fastify'
 import { type Logger, systemClock } from '../../src/kernel/index.js'
 import { ALL_RIGHTS, type CallRights, NO_RIGHTS, type PortTls } from '../../src/wire/index.js'
+import { refuseForeignHost } from './access/foreign-host.js'
 import { refuseForeignPage } from './access/foreign-page.js'
 import { auditRequests } from './audit.js'
 import { ErrorReplies } from './error-replies.js'
@@ -34,6 +35,8 @@ export interface HttpServerOptions {
   readonly log: Logger
   /** Absent: access control is off. */
   readonly guard?: ((app: FastifyInstance) => void) | undefined
+  /** Without access control: the public names under which browsers may call this node over plain HTTP. */
+  readonly allowedHosts?: readonly string[]
   /** How long a client may take to send the headers of a request, also the first one on a new connection. */
   readonly headersTimeoutMs?: number
 }
@@ -73,9 +76,11 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ro
   const table = new RouteTable(app)
   options.requests?.watch(app)
   if (options.audit !== undefined) auditRequests(app, options.audit, options.guard !== undefined)
-  const { guard = trustEverybody } = options
-  if (options.guard !== undefined) limitRequests(app, systemClock, options.limitMeters)
-  guard(app)
+  if (options.guard === undefined) trustEverybody(app, options.allowedHosts ?? [])
+  else {
+    limitRequests(app, systemClock, options.limitMeters)
+    options.guard(app)
+  }
   checkInput(app)
   app.setErrorHandler((error, request, reply) => replies.send(error as FastifyError, request, reply))
   app.setNotFoundHandler((request, reply) => {
@@ -102,8 +107,11 @@ function startWithRights(app: FastifyInstance, rights: CallRights): void {
 }
 
 /** Without access control every client may do everything, except for pages of other servers in the browser of a user. */
-function trustEverybody(app: FastifyInstance): void {
-  app.addHook('onRequest', async request => refuseForeignPage(request))
+function trustEverybody(app: FastifyInstance, allowedHosts: readonly string[]): void {
+  app.addHook('onRequest', async request => {
+    refuseForeignHost(request.headers, allowedHosts)
+    refuseForeignPage(request)
+  })
 }
 
 /** Leaves bodies unparsed until a route calls `objectBody`: clients also send empty bodies, and types that no route reads. */

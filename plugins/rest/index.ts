@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { hostname } from 'node:os'
 import type { FastifyInstance } from 'fastify'
 import { AccessAdministration } from '../../src/access/index.js'
 import { Administration } from '../../src/cluster/index.js'
@@ -96,7 +97,9 @@ export default definePlugin({
     const sessions = new Sessions(services.get(Clock), options.sessionTimeoutMs)
     const tls = tlsOfPort(services, settings, 'http')
     const clientOf = (socket: Socket) => tls?.clientOf(socket)
+    const { hostName, internalHostName } = services.get(MessagingToken).node
     const common = {
+      allowedHosts: [hostName, internalHostName, hostname(), ...settings.list('myelin.http.allowed-hosts')],
       guard: gate && ((app: FastifyInstance) => guard(app, { gate, sessions, clientOf })),
       product: productName(services, settings),
       version: productVersion(services, settings),

@@ -5,14 +5,7 @@ import { needs } from './needs.js'
 import { visible } from './parameters.js'
 
 /** The description of a node for clients and scripts. */
-export interface NodeDescription {
-  readonly name: string
-  readonly hostName: string
-  readonly grpcPort: number
-  readonly httpPort: number
-  readonly internalHostName: string
-  readonly grpcInternalPort: number
-}
+export type NodeDescription = Omit<NodeInfo, 'connected' | 'tags'>
 
 /** The nodes of the cluster. This node has the HTTP port in use, also if the configured one is 0. */
 export type NodeList = () => readonly NodeInfo[]

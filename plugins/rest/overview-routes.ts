@@ -1,5 +1,6 @@
 import { ADMIN_CONTEXT, type Administration } from '../../src/cluster/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
+import type { CallRights } from '../../src/wire/index.js'
 import { visibleRows } from './cluster-rows.js'
 import { ACCESS } from './descriptions/access.js'
 import { CLIENTS } from './descriptions/clients.js'
@@ -23,7 +24,7 @@ export function overviewRoutes({ activity }: Messaging, administration: Administ
 
     // Empty without access control.
     app.get('/v1/public/user', needs('AUTHENTICATED', ACCESS.caller), async (request, reply) =>
-      reply.send(request.rights.isIdentified ? { user: request.rights.identity.name } : undefined)
+      reply.send(request.rights.isIdentified ? describeCaller(request.rights) : undefined)
     )
 
     app.get('/v1/public/visiblecontexts', needs('AUTHENTICATED', CONTEXTS.names), async request => {
@@ -64,4 +65,10 @@ export function overviewRoutes({ activity }: Messaging, administration: Administ
       }
     )
   }
+}
+
+function describeCaller({ identity, roles }: CallRights) {
+  const has = (role: string) =>
+    [role, `${role}@*`, `${role}@${ADMIN_CONTEXT}`].some(text => roles.includes(text))
+  return { user: identity.name, roles, adminUser: has('ADMIN'), readOnlyAdminUser: has('VIEW_CONFIGURATION') }
 }

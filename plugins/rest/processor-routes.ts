@@ -96,6 +96,12 @@ export function processorRoutes({ processors, processorBalancer, served }: Messa
       keepBalanced
     )
     // Older scripts use these paths.
+    app.get(
+      `${PROCESSOR}/loadbalance`,
+      needs('GET_EVENT_PROCESSORS_STRATEGIES', PROCESSORS.strategy),
+      async request =>
+        BALANCING_STRATEGIES.find(({ name }) => name === processorBalancer.strategyOf(identityOf(request)))
+    )
     app.patch(`${PROCESSOR}/loadbalance`, needs('REBALANCE_PROCESSOR', PROCESSORS.balance), balance)
     app.put(
       `${PROCESSOR}/loadbalance`,

@@ -43,6 +43,7 @@ function limitsOf(settings: Settings): SearchLimits {
     defaultLimit: settings.number('axoniq.axonserver.query.limit'),
     timeoutMs: settings.number('axoniq.axonserver.query.timeout'),
     concurrentMax: settings.number('myelin.search.concurrent-max'),
+    concurrentPerCallerMax: settings.number('myelin.search.concurrent-per-caller-max'),
     waitingRowsMax: settings.number('myelin.search.waiting-rows-max'),
     rowsMax: settings.number('myelin.search.rows-max'),
     rowBytesMax: Math.min(settings.number('myelin.search.row-size-max'), messageBytesMax(settings)),

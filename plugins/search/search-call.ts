@@ -38,6 +38,11 @@ export class SearchCall implements StreamListener {
     private readonly searches: Searches
   ) {}
 
+  get caller(): string | undefined {
+    const { rights } = this.call
+    return rights.isIdentified ? rights.identity.id : undefined
+  }
+
   get waitingRows(): number {
     return this.#backlog.rows
   }

@@ -13,6 +13,8 @@ import { Evaluator, type EvaluatorLimits } from './evaluator.js'
 export interface SearchLimits extends EvaluatorLimits {
   /** myelin.search.concurrent-max */
   readonly concurrentMax: number
+  /** myelin.search.concurrent-per-caller-max */
+  readonly concurrentPerCallerMax: number
   /** myelin.search.waiting-rows-max */
   readonly waitingRowsMax: number
   /** myelin.search.rows-max */
@@ -26,6 +28,8 @@ export interface SearchLimits extends EvaluatorLimits {
 }
 
 interface RunningSearch {
+  /** Id of the identity. Undefined without access control, where callers cannot be told apart. */
+  readonly caller?: string | undefined
   readonly waitingRows: number
   end(): void
 }
@@ -50,15 +54,17 @@ export class Searches implements MetricsSource {
 
   /** Throws AXONIQ-1900 if too many searches run. */
   admit(search: RunningSearch): Evaluator {
-    const { concurrentMax } = this.limits
+    const { concurrentMax, concurrentPerCallerMax } = this.limits
     if (this.#isStopped) throw new ServerError('AXONIQ-1500', 'This node is stopping. Search on another one')
-    if (this.#running.size >= concurrentMax) {
-      this.counts.refused++
-      throw new ServerError(
-        'AXONIQ-1900',
+    if (this.#running.size >= concurrentMax)
+      throw this.#refuse(
         `This node runs at most ${concurrentMax} searches at once. Try again later, or raise myelin.search.concurrent-max`
       )
-    }
+    const ofCaller = [...this.#running.keys()].filter(({ caller }) => caller === search.caller)
+    if (search.caller !== undefined && ofCaller.length >= concurrentPerCallerMax)
+      throw this.#refuse(
+        `This node runs at most ${concurrentPerCallerMax} searches at once for one caller. End one of yours, or raise myelin.search.concurrent-per-caller-max`
+      )
     const spare = this.#takeSpare()
     const evaluator = spare?.isReusable ? spare : this.#startEvaluator()
     this.#running.set(search, evaluator)
@@ -104,11 +110,12 @@ export class Searches implements MetricsSource {
     if (second !== this.#starts.second) this.#starts = { second, count: 0 }
     if (++this.#starts.count <= this.#running.size + RESTARTS_PER_SECOND_MAX)
       return new Evaluator(this.limits)
+    throw this.#refuse('Too many searches have just begun on this node. Try again in a second')
+  }
+
+  #refuse(message: string): ServerError {
     this.counts.refused++
-    throw new ServerError(
-      'AXONIQ-1900',
-      'Too many searches have just begun on this node. Try again in a second'
-    )
+    return new ServerError('AXONIQ-1900', message)
   }
 
   #takeSpare(): Evaluator | undefined {

@@ -65,7 +65,11 @@ async function* ofAggregate(store: ContextStore, aggregateId: string): Source {
 }
 
 /** Snapshots have no tokens, so they are numbered as they are read. */
-export async function* snapshotSource(store: ContextStore, { aggregateId }: Scope): Source {
+export async function* snapshotSource(
+  store: ContextStore,
+  { aggregateId }: Pick<Scope, 'aggregateId'>,
+  addedMax = NEW_SNAPSHOTS_MAX
+): Source {
   if (store.options.dcb)
     throw new ServerError(
       'AXONIQ-2311',
@@ -75,8 +79,7 @@ export async function* snapshotSource(store: ContextStore, { aggregateId }: Scop
   const watched = store.state.parts.snapshots.stored
   const added = new Map<string, { id: string; sequence: number }>()
   const unwatch = watched.watch((id, sequence) => {
-    if ((aggregateId ?? id) === id && added.size <= NEW_SNAPSHOTS_MAX)
-      added.set(`${sequence} ${id}`, { id, sequence })
+    if ((aggregateId ?? id) === id && added.size <= addedMax) added.set(`${sequence} ${id}`, { id, sequence })
   })
   let count = 0
   try {
@@ -89,7 +92,7 @@ export async function* snapshotSource(store: ContextStore, { aggregateId }: Scop
     }
     do {
       yield 'caughtUp'
-      if (added.size > NEW_SNAPSHOTS_MAX)
+      if (added.size > addedMax)
         throw new ServerError(
           'AXONIQ-2002',
           'Snapshots are stored faster than the search reads them. Search one aggregate, or not live'

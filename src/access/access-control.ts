@@ -14,7 +14,7 @@ import { Attempts } from './attempts.js'
 import { AuthenticatedCallers } from './authenticated-callers.js'
 import type { Authenticator } from './authenticator.js'
 import { AuthenticatorChain } from './authenticator-chain.js'
-import { allows, type Grants } from './grants.js'
+import { allows, formatGrants, type Grants } from './grants.js'
 import { GuessedNames } from './guessed-names.js'
 import { KnownCallers } from './known-callers.js'
 import { LoginMemory } from './login-memory.js'
@@ -136,6 +136,10 @@ export class AccessControl implements AccessGate {
   /** Undefined: the identity is no longer valid. */
   grantsOf(identity: Identity): Grants | undefined {
     return (identity.roles === undefined ? this.#callers() : this.authenticated).grantsOf(identity)
+  }
+
+  rolesOf(identity: Identity): readonly string[] {
+    return formatGrants(this.grantsOf(identity) ?? [])
   }
 
   hold(call: HeldCall): () => void {

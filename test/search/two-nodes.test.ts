@@ -27,7 +27,7 @@ const cluster = new ClusterProcesses({
 })
 t.teardown(() => cluster.remove())
 const first = { 'axoniq.axonserver.autocluster.first': `localhost:${(await cluster.ports('a')).internal}` }
-const a = await cluster.start('a', { properties: first })
+let a = await cluster.start('a', { properties: first })
 const b = await cluster.start('b', { properties: first })
 const systemToken = readFileSync(join(a.directory, 'security', '.token'), 'utf8').trim()
 const client = new BytesClient(b.address, 'shop', { token: USER })
@@ -272,6 +272,26 @@ t.test('the events of a DCB context are found and shown with their tags', async 
   t.match(output, /^Token +Time +Tags +Type +Payload\n1 +1970\S+ +\["course=2"\] +Joined/)
   t.equal(await new SearchClient(school, { query: 'aggregateIdentifier = "x"' }).ended, 'OK')
   t.match(await new SearchClient(school, { querySnapshots: true }).ended, /AXONIQ-2311/)
+})
+
+t.test('a caller has a share of the places, and few large rows count as many small ones', async t => {
+  await a.stop()
+  a = await cluster.start('a', {
+    properties: { 'myelin.search.concurrent-per-caller-max': '1', 'myelin.search.memory-max': '256MB' }
+  })
+  await until('a searches again', async () => /event:done/.test(await search('limit(1)')))
+  await allEnded()
+  const live = new SearchClient(client, { query: 'count()', liveEvents: true })
+  await live.gets('filesCompleted')
+  t.match(await search(''), /AXONIQ-1900.*concurrent-per-caller-max/)
+  live.call.cancel()
+  await allEnded()
+  const query = `token < 20 | select("ab" as s)${' | select(s + s as s)'.repeat(19)}`
+  t.match(
+    await new SearchClient(client, { query, numberOfPermits: 0 }).ended,
+    /AXONIQ-2002.* (1[7-9]|20) rows wait/
+  )
+  await allEnded()
 })
 
 t.test('a search ends when its node stops, at its deadline, and when a step takes too long', async t => {

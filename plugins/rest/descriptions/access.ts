@@ -91,7 +91,14 @@ export const ACCESS = group('Access control', {
   roles: { summary: 'List the roles of callers', answers: { 200: json('Their names', ROLES) } },
   caller: {
     summary: 'Describe the caller',
-    answers: { 200: json('Without access control the answer is empty.', { user: 'operator' }) }
+    answers: {
+      200: json('Without access control the answer is empty.', {
+        user: 'operator',
+        roles: ['ADMIN@_admin'],
+        adminUser: true,
+        readOnlyAdminUser: false
+      })
+    }
   },
   loginPage: {
     summary: 'Show the login page',

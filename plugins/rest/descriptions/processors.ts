@@ -96,6 +96,11 @@ export const PROCESSORS = group('Event processors', {
     parameters: [COMPONENT, optional('context', 'Only those in this context')],
     answers: { 200: ofAllNodes('The strategy by `fullName`', mapOf('orders@4e3b', 'threadNumber')) }
   },
+  strategy: {
+    summary: 'See how a processor is balanced',
+    parameters: [COMPONENT, ...IDENTITY],
+    answers: { 200: json('Name and label of its strategy', BALANCING_STRATEGIES[1]) }
+  },
   balance: {
     summary: 'Balance the segments of a processor once',
     details: 'An unknown strategy does nothing.',

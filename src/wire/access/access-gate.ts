@@ -46,6 +46,8 @@ export interface AccessGate {
   may(identity: Identity, operation: Operation, context: string | undefined): boolean
   /** Like `may`, but throws AXONIQ-1001 instead of returning false. The message names the roles that would be enough. */
   check(identity: Identity, operation: Operation, context: string | undefined): void
+  /** The roles of a caller as `ROLE@context`, only to show them. Without this method, those of the identity are shown. */
+  rolesOf?(identity: Identity): readonly string[]
   /** Ends a long call when its caller loses the right to it. Call the returned function when the call is over. */
   hold(call: HeldCall): () => void
 }

@@ -5,7 +5,7 @@ import type { Operation } from './operation.js'
 /** The rights of a caller in the contexts that the messages of its call name. */
 export class CallRights {
   constructor(
-    private readonly gate: Pick<AccessGate, 'may' | 'check' | 'hold'>,
+    private readonly gate: Pick<AccessGate, 'may' | 'check' | 'hold' | 'rolesOf'>,
     readonly identity: Identity,
     private readonly operation: Operation
   ) {}
@@ -13,6 +13,11 @@ export class CallRights {
   /** False for a stranger, and for everybody while access control is off. It says nothing about what the caller may do. */
   get isIdentified(): boolean {
     return this.identity !== ANONYMOUS
+  }
+
+  /** `ROLE@context`, only to show them: `may` and `check` decide. */
+  get roles(): readonly string[] {
+    return this.gate.rolesOf?.(this.identity) ?? this.identity.roles ?? []
   }
 
   /** Whether the caller may do the operation of its call, or another one, in this context; undefined: in any one. */

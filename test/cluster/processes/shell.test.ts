@@ -2,6 +2,7 @@ import t from 'tap'
 import { processorInfo, processorSegment } from '../../messaging/processor-fixtures.js'
 import { GrpcClient } from '../../plugins/messaging/grpc-fixture.js'
 import { call } from '../../plugins/rest/http-client.js'
+import { TestAuthority } from '../../support/certificates.js'
 import { run } from '../../support/client-checks.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
@@ -77,6 +78,20 @@ t.test('an operator sees and steers the clients of all nodes from a shell', { ti
     'busy releaseSegment',
     'idle pauseEventProcessor'
   ])
+  for (const action of ['start', 'split', 'merge'])
+    t.match(await myelin(`processors ${action} p`), { code: 0 }, action)
+  t.same(
+    told
+      .splice(0)
+      .filter(line => !line.endsWith('releaseSegment'))
+      .sort(),
+    [
+      'busy mergeEventProcessorSegment',
+      'busy splitEventProcessorSegment',
+      'busy startEventProcessor',
+      'idle startEventProcessor'
+    ]
+  )
 
   const setting = await call(
     `${b.url}/v1/processors/p/autoloadbalance?context=default&tokenStoreIdentifier=store&strategy=threadNumber`,
@@ -87,6 +102,9 @@ t.test('an operator sees and steers the clients of all nodes from a shell', { ti
   t.same((await call(`${a.url}/v1/components/web%2Fshop/processors/loadbalance/strategies`)).body, {
     'p@store': 'threadNumber'
   })
+  const olderPath =
+    '/v1/components/web%2Fshop/processors/p/loadbalance?context=default&tokenStoreIdentifier=store'
+  t.match((await call(a.url + olderPath)).body, { name: 'threadNumber' })
 
   process.kill(b.pid, 'SIGSTOP')
   const [listed, unknown] = await Promise.all([myelin('clients'), myelin(`status -S ${b.url}`)])
@@ -98,3 +116,35 @@ t.test('an operator sees and steers the clients of all nodes from a shell', { ti
   )
   t.match(await myelin('status'), { code: 2, output: /^CRITICAL - .*default.*\n.*since/ })
 })
+
+t.test(
+  'the environment names the token and the authority of a secured node',
+  { timeout: 200_000 },
+  async t => {
+    const authority = new TestAuthority(t.testdir())
+    const { certificate, key } = authority.write('node')
+    const token = 'the-token-of-the-administrators'
+    const cluster = new ClusterProcesses({
+      'axoniq.axonserver.accesscontrol.enabled': 'true',
+      'axoniq.axonserver.accesscontrol.admin-token': token,
+      'security.require-ssl': 'true',
+      'server.ssl.certificate': certificate,
+      'server.ssl.certificate-private-key': key
+    })
+    t.teardown(() => cluster.remove())
+    const { httpPort } = await cluster.start('a', { standalone: true })
+    const contexts = (env: Record<string, string>, ...options: string[]) =>
+      run([process.execPath, shippedServer(), 'contexts', ...options], {
+        env: { MYELIN_SERVER: `https://localhost:${httpPort}`, MYELIN_TOKEN: token, ...env },
+        deadlineMs: 60_000
+      })
+    const trusting = { MYELIN_CACERT: authority.file }
+    await until('the contexts are listed', async () => /^default /m.test((await contexts(trusting)).output))
+    await until('without the authority the node is not trusted', async () =>
+      /--cacert/.test((await contexts({})).output)
+    )
+    await until('an option counts more', async () =>
+      /AXONIQ-1001/.test((await contexts(trusting, '-t', 'wrong')).output)
+    )
+  }
+)

@@ -46,7 +46,16 @@ t.test('users can log in with the login page or with basic authentication', { ti
   const session = { Cookie: cookie.split(';')[0]! }
   t.match(await (await ask('/', { ...page, ...session })).text(), /<div id="app">/, 'the dashboard')
   t.match(await (await ask('/internal/dashboard/state', session)).text(), /default/, 'its data')
-  t.same(await (await ask('/v1/public/user', session)).json(), { user: 'ann' })
+  t.same(await (await ask('/v1/public/user', session)).json(), {
+    user: 'ann',
+    roles: ['ADMIN@*'],
+    adminUser: true,
+    readOnlyAdminUser: false
+  })
+  const roles = ['ADMIN@default', 'VIEW_CONFIGURATION@_admin']
+  await ask('/v1/users', asSystem, 'POST', user('viewer', 'secret', roles))
+  const viewer = await ask('/v1/public/user', { Authorization: `Basic ${btoa('viewer:secret')}` })
+  t.same(await viewer.json(), { user: 'viewer', roles, adminUser: false, readOnlyAdminUser: true })
 
   const create = (headers: Record<string, string>) =>
     ask('/v1/context', { ...json, ...session, ...headers }, 'POST', '{"context":"foreign"}')

@@ -89,6 +89,11 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
     'The old internal-token, still accepted while the nodes change to a new one. See docs/security.md.',
     { sensitive: true }
   ),
+  list(
+    '.http.allowed-hosts',
+    null,
+    'Without access control: further names under which browsers may open this node over plain HTTP, such as that of a proxy. `*.example.com` allows a domain, `*` every name. See docs/proxies.md.'
+  ),
   flag(
     '.audit.messages',
     false,
@@ -142,6 +147,12 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
   int('.search.concurrent-max', 8, 'Searches that a node runs at once, each in a process of its own.', {
     min: 0
   }),
+  int(
+    '.search.concurrent-per-caller-max',
+    4,
+    'With access control: searches that a node runs at once for one user or application.',
+    { min: 1 }
+  ),
   dataSize('.search.memory-max', '256MB', 'Largest heap of the process of a search.', {
     min: 32 * 1024 * 1024
   }),

@@ -1,0 +1,41 @@
+import type { IncomingHttpHeaders } from 'node:http'
+import { isIP } from 'node:net'
+import { bareHost } from '../../../src/kernel/index.js'
+import { BadRequest } from '../parameters.js'
+
+/** Nobody can register a name in these domains. Kubernetes uses the last one. */
+const PRIVATE_DOMAINS = ['*.localhost', '*.local', '*.internal', '*.home.arpa', '*.svc']
+
+/**
+ * Throws if a browser calls this node by a name that a stranger may own. The owner of a name can serve a page and then point the name at
+ * this node (DNS rebinding). The browser then takes both for one origin, and only the header `Host` tells them apart.
+ *
+ * @param allowedHosts Names without a port; `*.example.com` for all in a domain; `*` for all.
+ */
+export function refuseForeignHost(headers: IncomingHttpHeaders, allowedHosts: readonly string[]): void {
+  if (!isBrowserWithoutTls(headers)) return
+  // X-Forwarded-Host does not count, because such a page can set it.
+  const name = plainName(headers.host ?? '')
+  if (!name.includes('.') || isIP(bareHost(name)) !== 0) return
+  const fits = (allowed: string) =>
+    allowed.startsWith('*') ? name.endsWith(allowed.slice(1)) : name === allowed
+  if ([...PRIVATE_DOMAINS, ...allowedHosts].map(plainName).some(fits)) return
+  throw new BadRequest(
+    `This node has no access control, so it answers browsers only under names that it knows. If ${name} is a name of this node or of its proxy, add it to myelin.http.allowed-hosts. HTTPS and the IP address work without that (docs/proxies.md).`,
+    403
+  )
+}
+
+/**
+ * A page can change `User-Agent` and hide `Referer`, but it can neither remove `Accept-Language` nor add `Sec-Fetch-Mode`. Browsers send the
+ * latter only to localhost and over HTTPS, where the certificate proves the name. Node's `fetch` sends both.
+ */
+function isBrowserWithoutTls(headers: IncomingHttpHeaders): boolean {
+  return (
+    headers['sec-fetch-mode'] === undefined && (headers['accept-language'] ?? headers.origin) !== undefined
+  )
+}
+
+function plainName(host: string): string {
+  return host.toLowerCase().replace(/\.?(:\d+)?$/, '')
+}

@@ -1,0 +1,22 @@
+import t from 'tap'
+import { snapshotSource } from '../../plugins/search/sources.js'
+import { event } from '../eventstore/store-fixture.js'
+import { GroupHistory, Member } from '../eventstore/transfer-fixture.js'
+import { disk } from '../eventstore/transfer-pair.js'
+
+t.test('a live search fails when too many new snapshots wait for it', async t => {
+  const member = await Member.open(disk(new GroupHistory(), {}))
+  t.teardown(() => member.close())
+  const { aggregates, snapshots } = member.store.parts
+  const store = async (...ids: string[]) => {
+    await aggregates.append(ids.map(id => event(id, 0)))
+    for (const id of ids) await snapshots.append(event(id, 0))
+  }
+  const source = snapshotSource(member.store, {}, 1)
+  t.equal((await source.next()).value, 'caughtUp')
+  await store('a')
+  t.match((await source.next()).value, { firstToken: 0 })
+  t.equal((await source.next()).value, 'caughtUp')
+  await store('b', 'c')
+  await t.rejects(source.next(), { code: 'AXONIQ-2002' })
+})
