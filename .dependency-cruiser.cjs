@@ -90,7 +90,8 @@ module.exports = {
     {
       name: 'areas-through-their-index',
       severity: 'error',
-      from: { path: '^(src|plugins)/([^/]+)/' },
+      // The page compiles state.ts without the types of Node, which an index would need.
+      from: { path: '^(src|plugins)/([^/]+)/', pathNot: '^plugins/dashboard/state\\.ts$' },
       to: {
         path: '^src/([^/]+)/.+',
         pathNot: [

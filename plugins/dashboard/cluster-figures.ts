@@ -1,4 +1,4 @@
-import { type ProcessorStatus, processorOverview } from '../../src/messaging/index.js'
+import { type ProcessorStatus, processorOverview, processorWarnings } from '../../src/messaging/index.js'
 import type { EventPosition, NodeFigures } from './node-figures.js'
 import type { Client, Connection, Handler, Processor, Store } from './state.js'
 import { sumConnections, sumHandlers } from './sums.js'
@@ -14,9 +14,11 @@ export interface ClusterFigures {
   readonly processors: readonly Processor[]
 }
 
+export type ListedProcessor = ProcessorStatus & Pick<Processor, 'isKeptBalanced'>
+
 export function clusterFigures(
   byNode: ReadonlyMap<string, NodeFigures>,
-  statuses: readonly ProcessorStatus[],
+  statuses: readonly ListedProcessor[],
   nowMs: number
 ): ClusterFigures {
   const nodes = [...byNode.values()]
@@ -50,12 +52,12 @@ export function nextPosition({ context, instances }: ProcessorStatus): EventPosi
 }
 
 function processorOf(
-  status: ProcessorStatus,
+  status: ListedProcessor,
   store: Store | undefined,
   behindMs: number | undefined
 ): Processor {
   const { name, context, tokenStoreIdentifier, mode, isStreaming, instances } = status
-  const { trackers, warnings, ...overview } = processorOverview(status)
+  const { trackers, ...overview } = processorOverview(status)
   const eventsAfter = (token: number) => store && Math.max(0, store.lastToken - token)
   const next = nextPosition(status)
   const behindEvents = next && eventsAfter(next.token - 1)
@@ -69,7 +71,8 @@ function processorOf(
     applications: [...new Set(instances.map(({ client }) => client.componentName))].sort(),
     isInError:
       instances.some(({ isInError }) => isInError) || trackers.some(({ errorState }) => errorState !== ''),
-    warnings: isStreaming ? warnings : [],
+    isKeptBalanced: status.isKeptBalanced,
+    warnings: isStreaming ? processorWarnings(status) : [],
     segments: trackers.map(segment => ({ ...segment, behindEvents: eventsAfter(segment.tokenPosition) })),
     behindEvents,
     behindMs: behindEvents === 0 ? 0 : behindMs

@@ -1,6 +1,5 @@
 import type { Clock } from '../../src/kernel/index.js'
-import type { ProcessorStatus } from '../../src/messaging/index.js'
-import { type ClusterFigures, clusterFigures, nextPosition } from './cluster-figures.js'
+import { type ClusterFigures, clusterFigures, type ListedProcessor, nextPosition } from './cluster-figures.js'
 import type { EventPosition, NodeFigures } from './node-figures.js'
 
 /** Figures are gathered at most this often, however many pages are open. */
@@ -11,7 +10,7 @@ const POSITIONS_MAX = 200
 
 export interface GathererPorts {
   readonly figures: (positions: readonly EventPosition[]) => Promise<ReadonlyMap<string, NodeFigures>>
-  readonly processors: () => Promise<readonly ProcessorStatus[]>
+  readonly processors: () => Promise<readonly ListedProcessor[]>
   readonly clock: Clock
 }
 
@@ -19,18 +18,27 @@ export interface GathererPorts {
 export class Gatherer {
   rounds = 0
   #round: Promise<ClusterFigures> | undefined
-  #processors: readonly ProcessorStatus[] = []
+  #roundOver = Promise.resolve()
+  #processors: readonly ListedProcessor[] = []
   #pendingProcessors: Promise<void> | undefined
 
   constructor(private readonly ports: GathererPorts) {}
 
   newest(): Promise<ClusterFigures> {
     this.#round ??= this.#gather().finally(() => {
-      this.ports.clock.after(ROUND_MS, () => {
-        this.#round = undefined
-      })
+      this.#roundOver = new Promise(resolve =>
+        this.ports.clock.after(ROUND_MS, () => {
+          this.#round = undefined
+          resolve()
+        })
+      )
     })
     return this.#round
+  }
+
+  /** Resolves when `newest` gathers again. A page that waited by a timer of its own would get figures that are up to a round older. */
+  roundOver(): Promise<void> {
+    return this.#roundOver
   }
 
   async #gather(): Promise<ClusterFigures> {
@@ -41,7 +49,7 @@ export class Gatherer {
   }
 
   /** The list waits seconds for a node that hangs. The verdict must not wait with it, so the round then takes the previous list. */
-  async #newestProcessors(): Promise<readonly ProcessorStatus[]> {
+  async #newestProcessors(): Promise<readonly ListedProcessor[]> {
     const { processors, clock } = this.ports
     this.#pendingProcessors ??= processors()
       .then(list => {

@@ -41,9 +41,14 @@ function assemble(services: Services) {
     wait: services.find(ClusterWait)
   }
   const reader = new ClusterReader(sources, services.get(NodeCalls))
+  const { processors, processorBalancer } = sources.messaging
   const gatherer = new Gatherer({
     figures: positions => reader.figures(positions),
-    processors: () => sources.messaging.processors.list(),
+    processors: async () =>
+      (await processors.list()).map(status => ({
+        ...status,
+        isKeptBalanced: processorBalancer.strategyOf(status) !== 'disabled'
+      })),
     clock: sources.clock
   })
   return { reader, states: new StateRoutes(sources, gatherer) }

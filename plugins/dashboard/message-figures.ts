@@ -1,13 +1,12 @@
 import { type Clock, DurationWindow } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 import { Rates } from './rates.js'
-import type { Client, Connection, Handler } from './state.js'
+import type { Client, Connection, Handler, Place } from './state.js'
 import { sumConnections, sumHandlers } from './sums.js'
+import { waitingMessages } from './waiting-messages.js'
 
 const NO_TRAFFIC = { instances: 0, sentPerSecond: 0, handledPerSecond: 0, errorsPerSecond: 0 }
 const UNUSED = { instances: 0, waiting: 0, count: 0, errors: 0, perSecond: 0, totalMs: 0, p99Ms: 0 }
-
-type Place = Pick<Connection, 'application' | 'context' | 'node'>
 
 /**
  * This node's share of the figures about applications. An instance is counted by its own node, and a message by the node of its sender,
@@ -31,16 +30,18 @@ export class MessageFigures {
     const connections: Connection[] = []
     const handlers: Handler[] = []
     const places = new Map<string, Place>()
+    const waitingFor = waitingMessages(this.messaging)
 
     for (const { id, application, context, node } of clients) {
       places.set(`${context}\n${id}`, { application, context, node })
       connections.push({ application, context, node, ...NO_TRAFFIC, instances: 1 })
     }
     for (const { kind, name, stream } of this.#registrations()) {
-      const { componentName: application, context, clientId, node = self.name, queue } = stream
+      const { componentName: application, context, clientId, node = self.name } = stream
       places.set(`${context}\n${clientId}`, { application, context, node })
-      if (node === self.name)
-        handlers.push({ kind, name, application, context, ...UNUSED, instances: 1, waiting: queue.waiting })
+      const share = { instances: node === self.name ? 1 : 0, waiting: waitingFor(stream, name) }
+      if (share.instances + share.waiting > 0)
+        handlers.push({ kind, name, application, context, ...UNUSED, ...share })
     }
     for (const [kind, { stats }] of [
       ['command', commands],

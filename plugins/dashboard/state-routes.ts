@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import { counter, gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
 import {
   BadRequest,
@@ -8,7 +7,7 @@ import {
   type HttpRoutes,
   type ParameterDescription
 } from '../../src/wire/index.js'
-import { type Gatherer, ROUND_MS } from './gatherer.js'
+import type { Gatherer } from './gatherer.js'
 import type { State } from './state.js'
 import { type StateSources, userState } from './user-state.js'
 
@@ -93,9 +92,9 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
 
   /** A state is made only when the connection takes it, so a slow reader skips states and nothing queues up. */
   async *#states(request: HttpRequest): AsyncGenerator<string> {
-    for (let sent = 0; sent < STATES_PER_STREAM; sent++) {
+    for (let sent = 0; sent < STATES_PER_STREAM && !request.signal.aborted; sent++) {
       yield `data:${JSON.stringify(await this.#state(request))}\n\n`
-      await delay(ROUND_MS, undefined, { signal: request.signal })
+      await this.gatherer.roundOver()
     }
   }
 

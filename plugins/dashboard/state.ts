@@ -1,4 +1,10 @@
-// What the server sends to the page. Both sides compile this file, so it imports nothing. A figure that is not known is undefined, never 0.
+// What the server sends to the page. A figure that is not known is undefined, never 0.
+// Both sides compile this file, so it imports only types, from files that need nothing of Node.
+import type { NodeInfo } from '../../src/cluster/node-info.js'
+import type { Finding, Severity, Verdict } from '../../src/cluster/verdict/verdict.js'
+import type { ProcessorWarning } from '../../src/messaging/processor/processor-warning.js'
+
+export type { Finding, ProcessorWarning, Severity }
 
 export interface State {
   readonly nowMs: number
@@ -11,7 +17,7 @@ export interface State {
   /** Undefined: access control is off. */
   readonly user: string | undefined
   readonly mayAdminister: boolean
-  readonly verdict: { readonly severity: Severity; readonly findings: readonly Finding[] }
+  readonly verdict: Verdict
   readonly nodes: readonly NodeState[]
   readonly contexts: readonly ContextState[]
   readonly groups: readonly Group[]
@@ -21,28 +27,7 @@ export interface State {
   readonly details: { readonly clients: readonly Client[]; readonly handlers: readonly Handler[] } | undefined
 }
 
-export type Severity = 'works' | 'degraded' | 'broken'
-
-export interface Finding {
-  readonly severity: Severity
-  readonly contexts: readonly string[]
-  readonly nodes: readonly string[]
-  /** Milliseconds since the epoch. */
-  readonly since: number
-  readonly title: string
-  readonly meaning: string
-  readonly remedy: string
-}
-
-export interface NodeState {
-  readonly name: string
-  readonly hostName: string
-  readonly grpcPort: number
-  readonly httpPort: number
-  readonly internalHostName: string
-  readonly grpcInternalPort: number
-  readonly connected: boolean
-  readonly tags: Readonly<Record<string, string>>
+export interface NodeState extends NodeInfo {
   /** Undefined: the node has not answered, so its applications and figures are missing in all lists. */
   readonly process: NodeProcess | undefined
 }
@@ -94,22 +79,23 @@ export interface Store {
   readonly eventsPerSecond: number
 }
 
-/** The instances of one application in one context on one node, with the commands and queries that they send and handle. */
-export interface Connection {
+/** Where an instance belongs. */
+export interface Place {
   readonly application: string
   readonly context: string
   readonly node: string
+}
+
+/** The instances of one application in one context on one node, with the commands and queries that they send and handle. */
+export interface Connection extends Place {
   readonly instances: number
   readonly sentPerSecond: number
   readonly handledPerSecond: number
   readonly errorsPerSecond: number
 }
 
-export interface Client {
+export interface Client extends Place {
   readonly id: string
-  readonly application: string
-  readonly context: string
-  readonly node: string
   readonly version: string
   readonly tags: Readonly<Record<string, string>>
 }
@@ -121,7 +107,7 @@ export interface Handler {
   readonly application: string
   readonly context: string
   readonly instances: number
-  /** An instance has one queue for all its commands and one for all its queries, so this counts other names too. */
+  /** Messages of this name that are queued in a node, because their instance takes no more at the moment. */
   readonly waiting: number | undefined
   readonly count: number
   readonly errors: number
@@ -139,7 +125,9 @@ export interface Processor {
   readonly mode: string
   readonly isStreaming: boolean
   readonly isInError: boolean
-  readonly warnings: readonly string[]
+  /** The cluster keeps its segments spread over its instances. */
+  readonly isKeptBalanced: boolean
+  readonly warnings: readonly ProcessorWarning[]
   readonly freeThreadInstances: readonly string[]
   readonly canPause: boolean
   readonly canPlay: boolean

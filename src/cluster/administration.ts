@@ -1,5 +1,6 @@
 import { token } from '../kernel/index.js'
 import type { PeerAddress } from '../peers/index.js'
+import type { NodeInfo } from './node-info.js'
 import type { Verdict } from './verdict/verdict.js'
 
 export interface NodeAndRole {
@@ -15,21 +16,6 @@ export const NODE_ROLES = [
   'PASSIVE_BACKUP',
   'SECONDARY'
 ] as const
-
-/** A node of the cluster, as operators and clients see it. */
-export interface NodeInfo {
-  readonly name: string
-  /** Address for clients. */
-  readonly hostName: string
-  readonly grpcPort: number
-  readonly httpPort: number
-  /** Address for other nodes. */
-  readonly internalHostName: string
-  readonly grpcInternalPort: number
-  /** True for this node, and for the nodes that it is connected to. False for a node that has lost its data and has not joined again. */
-  readonly connected: boolean
-  readonly tags: Readonly<Record<string, string>>
-}
 
 /** A change that was accepted, and is not carried out everywhere yet. */
 export interface PendingChange {

@@ -7,7 +7,6 @@ import type {
   GroupInfo,
   JoinRequest,
   NodeAndRole,
-  NodeInfo,
   PendingChange,
   ReplicaStatus
 } from './administration.js'
@@ -16,6 +15,7 @@ import { ADMIN_CONTEXT, checkName } from './catalogue/names.js'
 import type { ContextRecord, GroupRecord, NodeDescription } from './catalogue/records.js'
 import type { Cluster } from './cluster.js'
 import type { ClusterWait } from './joining/cluster-wait.js'
+import type { NodeInfo } from './node-info.js'
 import type { ClusterFacts } from './verdict/facts.js'
 import { Judge } from './verdict/judge.js'
 import { observe } from './verdict/observe.js'

@@ -8,7 +8,6 @@ export {
   type JoinRequest,
   NODE_ROLES,
   type NodeAndRole,
-  type NodeInfo,
   type PendingChange,
   type ReplicaStatus
 } from './administration.js'
@@ -18,10 +17,10 @@ export type { NodeDescription } from './catalogue/records.js'
 export { clientNodes } from './client-nodes.js'
 export { Cluster } from './cluster.js'
 export { ClusterAdministration } from './cluster-administration.js'
-
 export { autocluster } from './joining/autocluster.js'
 export { ClusterWait } from './joining/cluster-wait.js'
 export { RecoveryFile } from './moving/recovery-file.js'
+export type { NodeInfo } from './node-info.js'
 export { LATE_MS } from './nodes/node-reports.js'
 export { refoundedPosition, SavedCluster } from './saved-cluster.js'
 export { type ReadTemplate, readTemplate } from './template/read-template.js'

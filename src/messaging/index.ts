@@ -26,7 +26,7 @@ export type { Platform } from './platform/platform.js'
 export { platformInfo } from './platform/platform-info.js'
 export { BALANCING_STRATEGIES } from './processor/event-processors.js'
 export { type BalancingPlan, STRATEGY_NAMES } from './processor/processor-balancer.js'
-export { processorOverview } from './processor/processor-overview.js'
+export { processorOverview, processorWarnings } from './processor/processor-overview.js'
 export type {
   ProcessorIdentity,
   ProcessorInstance,

@@ -24,6 +24,8 @@ export const SLOW_FILES = [
   'test/plugins/dashboard/application.test.ts',
   'test/plugins/dashboard/behind-proxy.test.ts',
   'test/plugins/dashboard/cluster.test.ts',
+  'test/plugins/dashboard/members.test.ts',
+  'test/plugins/dashboard/one-node.test.ts',
   'test/plugins/dashboard/overview.test.ts',
   'test/plugins/grpc/over-grpc-js.test.ts',
   'test/plugins/rest/operations.test.ts',

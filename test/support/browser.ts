@@ -1,11 +1,15 @@
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { createServer, type RequestListener } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import axe from 'axe-core'
-import { chromium, type Page } from 'playwright-core'
+import { chromium, type Locator, type Page } from 'playwright-core'
 import type { Test } from 'tap'
 import { missingProgram } from './client-checks.js'
 import { until } from './cluster-processes.js'
 
 const DEADLINE_MS = 60_000
+const TAB_PRESSES_MAX = 300
 
 /** Options of a test that needs the system's Chromium, and these other programs. */
 export function withBrowser(...programs: string[]) {
@@ -25,9 +29,9 @@ export class Tab {
     page.on('request', request => this.requests.push(`${request.method()} ${request.url()}`))
   }
 
-  static async open(t: Pick<Test, 'teardown'>): Promise<Tab> {
+  static async open(t: Pick<Test, 'teardown'>, switches: readonly string[] = []): Promise<Tab> {
     const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim()
-    const browser = await chromium.launch({ executablePath, args: ['--disable-gpu'] })
+    const browser = await chromium.launch({ executablePath, args: ['--disable-gpu', ...switches] })
     t.teardown(() => browser.close())
     return new Tab(await browser.newPage({ viewport: { width: 1360, height: 860 } }))
   }
@@ -56,6 +60,30 @@ export class Tab {
     return this.page.getByRole('button', { name, exact: true }).last()
   }
 
+  /** Size of all answers that the page has got to their end, as they were sent. */
+  loadedBytes(): Promise<number> {
+    return this.page.evaluate(
+      'performance.getEntries().reduce((sum, entry) => sum + (entry.encodedBodySize ?? 0), 0)'
+    )
+  }
+
+  /** Presses Tab until the control has the focus, and types there. A line break stands for Enter. */
+  async typeAt(control: Locator, keys: string): Promise<void> {
+    await control.waitFor()
+    for (let presses = 0; !(await control.evaluate(element => element.matches(':focus'))); presses++) {
+      if (presses === TAB_PRESSES_MAX) throw new Error(`The Tab key does not reach ${control}`)
+      await this.page.keyboard.press('Tab')
+    }
+    await this.page.keyboard.type(keys)
+  }
+
+  /** A browser without a window hides no tab, so this only tells the page. */
+  async setHidden(isHidden: boolean): Promise<void> {
+    await this.page.evaluate(
+      `Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true }).dispatchEvent(new Event('visibilitychange'))`
+    )
+  }
+
   /** What axe-core finds in light and dark, and whether the page is too wide for a phone or for 400 % zoom. */
   async barriers(): Promise<string[]> {
     const { page } = this
@@ -79,4 +107,12 @@ export class Tab {
     }
     return found
   }
+}
+
+/** Resolves with the URL of a new HTTP server. */
+export async function listen(t: Test, listener: RequestListener): Promise<string> {
+  const server = createServer(listener).listen(0, '127.0.0.1')
+  t.teardown(() => server.close().closeAllConnections())
+  await once(server, 'listening')
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }

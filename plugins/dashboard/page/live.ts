@@ -12,12 +12,13 @@ export const current = signal<State | undefined>(undefined)
 /** Why the state is old; undefined while the node answers. */
 export const failure = signal<string | undefined>(undefined)
 
+export const isHidden = signal(document.hidden)
+document.addEventListener('visibilitychange', () => {
+  isHidden.value = document.hidden
+})
+
 /** Keeps `current` up to date while the tab is visible. */
 export function follow(wantsDetails: ReadonlySignal<boolean>): void {
-  const isHidden = signal(document.hidden)
-  document.addEventListener('visibilitychange', () => {
-    isHidden.value = document.hidden
-  })
   effect(() => {
     const ended = new AbortController()
     if (!isHidden.value) void keepReading(`?details=${wantsDetails.value}`, ended.signal)

@@ -10,6 +10,8 @@ export interface Application {
   /** Empty: the application is gone. */
   readonly connections: Connection[]
   readonly seenMs: number
+  /** If it is gone: those of its nodes that have sent no figures since. It may still be connected there. */
+  readonly silentNodes?: readonly string[]
 }
 
 /** Totals of the cluster per second. */
@@ -25,7 +27,9 @@ export const applications = signal<readonly Application[]>([])
 export const samples = signal<readonly Sample[]>([])
 
 /** Keeps what the page shows of the past. The server keeps none, so that it has no work while no page is open. */
-export function remember({ connections, contexts, nowMs }: State): void {
+export function remember(state: State): void {
+  const { connections, contexts, nowMs } = state
+  const silent = silentNodes(state)
   const present = new Map<string, Application>()
   for (const connection of connections) {
     const name = connection.application
@@ -35,7 +39,10 @@ export function remember({ connections, contexts, nowMs }: State): void {
   const gone = applications.value
     .filter(({ name, seenMs }) => !present.has(name) && nowMs - seenMs < GONE_MS_MAX)
     .slice(0, GONE_MAX)
-    .map(application => ({ ...application, connections: [] }))
+    .map(application => {
+      const nodes = application.silentNodes ?? application.connections.map(({ node }) => node)
+      return { ...application, connections: [], silentNodes: silent.filter(node => nodes.includes(node)) }
+    })
   applications.value = [...present.values(), ...gone].sort((one, other) => (one.name < other.name ? -1 : 1))
   samples.value = [
     ...samples.value.filter(({ atMs }) => nowMs - atMs < CURVE_MS),
@@ -46,6 +53,16 @@ export function remember({ connections, contexts, nowMs }: State): void {
       errors: sum(connections, row => row.errorsPerSecond)
     }
   ]
+}
+
+/** The nodes whose applications and figures are missing in a state. */
+export function silentNodes({ nodes }: State): string[] {
+  return nodes.filter(node => node.process === undefined).map(node => node.name)
+}
+
+/** What is known of an application that has no connections. */
+export function absence({ silentNodes = [] }: Application): string {
+  return silentNodes.length > 0 ? 'Its node sends no figures' : 'Gone'
 }
 
 export function sum<T>(rows: readonly T[], figure: (row: T) => number): number {

@@ -1,4 +1,4 @@
-import type { NodeInfo } from '../administration.js'
+import type { NodeInfo } from '../node-info.js'
 
 /** What a node knows of its cluster. The verdict depends on nothing else. */
 export interface ClusterFacts {

@@ -1,7 +1,7 @@
 import type { Member } from '../../consensus/index.js'
-import type { NodeInfo } from '../administration.js'
 import type { Catalogue } from '../catalogue/catalogue.js'
 import { type ContextRecord, storesEvents } from '../catalogue/records.js'
+import type { NodeInfo } from '../node-info.js'
 import type { GroupReport } from '../nodes/node-protocol.js'
 import type { NodeReports } from '../nodes/node-reports.js'
 import type { ClusterFacts, ContextFacts, MemberState } from './facts.js'

@@ -43,6 +43,10 @@ export class PermitQueue<T> {
     return this.#waiting.size
   }
 
+  waitingItems(): Iterable<T> {
+    return this.#waiting.items()
+  }
+
   /** Items sent since the start. */
   get sent(): number {
     return this.#sent

@@ -31,6 +31,11 @@ export class PriorityFifo<T> {
     return this.#buckets[0]?.priority ?? Number.NEGATIVE_INFINITY
   }
 
+  /** In order of arrival. */
+  items(): Iterable<T> {
+    return this.#nodes.keys()
+  }
+
   add(item: T, priority: number): void {
     assert(!this.#nodes.has(item), 'an item can wait only once')
     const bucket = this.#bucket(priority)

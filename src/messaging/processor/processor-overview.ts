@@ -1,4 +1,5 @@
 import type { ProcessorStatus, SegmentStatus } from './processor-status.js'
+import type { ProcessorWarning } from './processor-warning.js'
 
 /** A streaming processor as an operator sees it, with the operations that are possible. */
 export interface ProcessorOverview {
@@ -27,7 +28,7 @@ export function processorOverview(status: ProcessorStatus): ProcessorOverview {
   const isSomeRunning = instances.some(({ isRunning }) => isRunning)
   return {
     fullName: tokenStoreIdentifier === '' ? name : `${name}@${tokenStoreIdentifier}`,
-    warnings: [...status.silentNodes.map(silenceOf), ...warningsOf(trackers)],
+    warnings: processorWarnings(status).map(({ message }) => message),
     freeThreadInstances: instances
       .filter(({ segments, capacity }) => segments.length < capacity)
       .map(({ client }) => client.clientId),
@@ -47,23 +48,21 @@ export function claimedSegments({ instances }: ProcessorStatus): ClaimedSegment[
     .sort((one, other) => one.segmentId - other.segmentId)
 }
 
-function silenceOf(node: string): string {
-  return `${node} did not answer: its clients are missing here`
-}
-
-function warningsOf(trackers: readonly ClaimedSegment[]): string[] {
+export function processorWarnings(status: ProcessorStatus): ProcessorWarning[] {
   const owners = new Map<number, ClaimedSegment[]>()
-  for (const tracker of trackers)
+  for (const tracker of claimedSegments(status))
     owners.set(tracker.segmentId, [...(owners.get(tracker.segmentId) ?? []), tracker])
-  const warnings: string[] = []
+  const warnings = status.silentNodes.map<ProcessorWarning>(node => ({
+    kind: 'silentNode',
+    message: `${node} did not answer: its clients are missing here`
+  }))
   let claimed = 0
   for (const [segmentId, claims] of owners) {
     claimed += 1 / Math.max(1, claims[0]!.onePartOf)
     if (claims.length === 1) continue
-    warnings.push(
-      `Segment ${segmentId} is claimed by ${claims.map(({ clientId }) => clientId).join(' and ')}`
-    )
+    const clients = claims.map(({ clientId }) => clientId).join(' and ')
+    warnings.push({ kind: 'claimedTwice', message: `Segment ${segmentId} is claimed by ${clients}` })
   }
-  if (claimed !== 1) warnings.push('Not all segments are claimed')
+  if (claimed !== 1) warnings.push({ kind: 'unclaimed', message: 'Not all segments are claimed' })
   return warnings
 }

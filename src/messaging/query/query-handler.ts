@@ -35,6 +35,7 @@ export interface QueuedInstruction {
 }
 
 export interface HandlerTask {
+  readonly registration: { readonly query: string }
   /** The handler has not got it yet. */
   readonly isWaiting: boolean
   /** The handler has left before it got the query. */

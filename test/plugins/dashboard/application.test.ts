@@ -19,6 +19,8 @@ t.test('an Axon Framework application is seen and steered', withBrowser('java', 
     application.tell('fail')
     await page.goto(`${server.url}/#commands`)
     await tab.shows(/Ledger\$Write \S+ accounting in default 1 [1-9][\d.]* \d+ 1 [\d.]+ m?s/)
+    await tab.go('queries')
+    await tab.shows(/FindInvoice \S+ reporting in default 2 [\d.]+ (\d) \1 [\d.]+ m?s/)
     await tab.go('applications?name=reporting')
     await tab.shows(/reporting-1 .*reporting-2 .*Echo \S+ reporting in default 2 [1-9].*ledgers/)
     t.same(await tab.barriers(), [])
@@ -43,6 +45,20 @@ t.test('an Axon Framework application is seen and steered', withBrowser('java', 
     await tab.shows('State Running')
   })
 
+  await t.test('its segments are balanced, once and then automatically', async () => {
+    await tab.button('Split').click()
+    await tab.shows(/0 1\/2 .* 1 1\/2/)
+    // Either instance may claim a segment that the split has released, so it may be balanced already.
+    await Promise.all([
+      page.waitForResponse(answer => answer.url().includes('/loadbalance') && answer.ok()),
+      tab.button('Balance').press('Enter')
+    ])
+    await tab.button('Keep balanced').press('Enter')
+    await tab.shows(/Balancing Automatic.*0 1\/2 (reporting-\d) .* 1 1\/2 (?!\1)/)
+    await tab.button('Keep balanced').click()
+    await tab.shows('Balancing By hand')
+  })
+
   await t.test('its events are found by type, by a pasted identifier and live', async t => {
     const input = page.getByLabel('Identifier or query')
     const search = async (text: string) => {
@@ -59,7 +75,7 @@ t.test('an Axon Framework application is seen and steered', withBrowser('java', 
     await page.getByRole('link', { name: '0', exact: true }).click()
     await tab.shows('"ledgerId": "ledger-3"')
     await search(/Identifier (\S+)/.exec(await tab.text())![1]!)
-    await tab.shows(/1 row\. Done.* 3 ledger-3 0/)
+    await tab.shows(/1 row\. Done.* Payload 3 .* ledger-3 0/)
     await input.fill('select(payloadT')
     t.equal(await page.locator('datalist option').getAttribute('value'), 'select(payloadType')
     await search('token >')

@@ -1,13 +1,11 @@
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { createServer, type RequestListener, request } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { request } from 'node:http'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { Event } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
-import { Tab, withBrowser } from '../../support/browser.js'
+import { listen, Tab, withBrowser } from '../../support/browser.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
 
@@ -168,14 +166,6 @@ t.test(
     )
   }
 )
-
-/** Resolves with the URL of a new HTTP server. */
-async function listen(t: Test, listener: RequestListener): Promise<string> {
-  const server = createServer(listener).listen(0, '127.0.0.1')
-  t.teardown(() => server.close().closeAllConnections())
-  await once(server, 'listening')
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-}
 
 function eventOf(sequence: number, data: Buffer): Buffer {
   return encodeMessage(Event, {

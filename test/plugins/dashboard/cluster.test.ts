@@ -85,7 +85,9 @@ t.test('an operator forms, changes and watches a cluster of three nodes', withBr
     await cluster.start('node-1')
     await tab.shows('All is well')
     await Promise.all([cluster.kill('node-1'), cluster.kill('node-2')])
-    await tab.shows(/Nothing can be stored in default, since .*node-1 and node-2 do not answer/)
+    await tab.shows(
+      /Nothing can be stored in default: 2 of 3 nodes are down, since .*node-1 and node-2 do not answer/
+    )
   })
 
   await t.test('the page says since when its own node is gone, and comes back by itself', async t => {

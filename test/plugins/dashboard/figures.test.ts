@@ -1,12 +1,18 @@
 import t from 'tap'
-import { clusterFigures } from '../../../plugins/dashboard/cluster-figures.js'
+import { clusterFigures, type ListedProcessor } from '../../../plugins/dashboard/cluster-figures.js'
 import { Gatherer, ROUND_MS } from '../../../plugins/dashboard/gatherer.js'
+import { MessageFigures } from '../../../plugins/dashboard/message-figures.js'
 import { Rates } from '../../../plugins/dashboard/rates.js'
+import { sumHandlers } from '../../../plugins/dashboard/sums.js'
 import { ManualClock } from '../../../src/kernel/index.js'
-import type { ProcessorStatus } from '../../../src/messaging/index.js'
+import { handler } from '../../messaging/command-fixtures.js'
+import { command } from '../../messaging/fixtures.js'
+import { TestCluster } from '../../messaging/peers/cluster.js'
+import { connect } from '../../messaging/platform-fixtures.js'
+import { Caller, Handler, queryRequest } from '../../messaging/query/fixtures.js'
 import { figuresOf } from './fixtures.js'
 
-function processorAt(...tokens: number[]): ProcessorStatus {
+function processorAt(...tokens: number[]): ListedProcessor {
   const context = 'default'
   const client = {
     clientId: 'c',
@@ -41,6 +47,7 @@ function processorAt(...tokens: number[]): ProcessorStatus {
     tokenStoreIdentifier: '',
     mode: '',
     isStreaming: true,
+    isKeptBalanced: false,
     loadBalancingStrategy: '',
     silentNodes: [],
     instances
@@ -87,7 +94,7 @@ t.test(
       ],
       ['late', figuresOf({ stores: [{ ...store, lastToken: 50 }] })]
     ])
-    const lagOf = (status: ProcessorStatus, byNode = nodes) => {
+    const lagOf = (status: ListedProcessor, byNode = nodes) => {
       const { behindEvents, behindMs } = clusterFigures(byNode, [status], 9000).processors[0]!
       return [behindEvents, behindMs]
     }
@@ -109,3 +116,47 @@ t.test('a rate follows its counter, and falls to 0 when the counter stands', asy
   t.same([500, 510, 520, 520].map(afterSecond), [0, 10, 10, 8])
   t.equal(Array(60).fill(520).map(afterSecond).at(-1), 0)
 })
+
+t.test('all pages go on when their round is over, whenever they asked', async t => {
+  const clock = new ManualClock()
+  const gatherer = new Gatherer({ clock, processors: async () => [], figures: async () => new Map() })
+  await gatherer.newest()
+  clock.advance(ROUND_MS - 1)
+  await gatherer.newest()
+  const late = gatherer.roundOver().then(() => gatherer.newest())
+  await new Promise(setImmediate)
+  clock.advance(1)
+  await late
+  t.equal(gatherer.rounds, 2)
+})
+
+t.test(
+  'each name has its own count of waiting messages and errors, whichever node has the sender',
+  async t => {
+    const cluster = new TestCluster(['a', 'b'])
+    const [a, b] = [cluster.get('a'), cluster.get('b')]
+    handler(a.commands, { permits: 1, names: ['order', 'cancel'] })
+    const answering = new Handler(a.queries, { permits: 1 })
+    answering.stream.subscribe('list', 'Item', 'handler', 'answers')
+    connect(b, { clientId: 'caller' })
+    cluster.network.settle()
+    for (const name of ['order', 'order', 'order', 'cancel'])
+      b.commands.dispatch('default', command({ name }), () => {})
+    for (const query of ['find', 'list'])
+      b.queries.query('default', queryRequest({ id: query, query }), new Caller())
+    cluster.network.settle()
+    answering.fail('find')
+    answering.complete('find')
+    cluster.network.settle()
+    const rows = sumHandlers([a, b].flatMap(node => new MessageFigures(node, cluster.clock).read().handlers))
+    t.same(
+      rows.map(({ name, instances, waiting, errors }) => [name, instances, waiting, errors]),
+      [
+        ['cancel', 1, 1, 0],
+        ['find', 1, 0, 1],
+        ['list', 1, 1, 0],
+        ['order', 1, 2, 0]
+      ]
+    )
+  }
+)

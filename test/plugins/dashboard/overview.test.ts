@@ -1,40 +1,9 @@
-import t, { type Test } from 'tap'
-import { documents } from '../../../plugins/dashboard/documents.js'
-import { fileRoutes } from '../../../plugins/dashboard/file-routes.js'
-import { Gatherer } from '../../../plugins/dashboard/gatherer.js'
-import { StateRoutes } from '../../../plugins/dashboard/state-routes.js'
-import { pageRoute } from '../../../plugins/rest/page-route.js'
-import type { ClusterWait } from '../../../src/cluster/index.js'
-import { ManualClock, systemClock } from '../../../src/kernel/index.js'
+import t from 'tap'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { until } from '../../support/cluster-processes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { shippedServer } from '../../support/shipped-server.js'
-import { contributed, listener } from '../rest/fixtures.js'
-import { figuresOf } from './fixtures.js'
-
-const first = { host: 'node-1', port: 8224 }
-
-/** The dashboard over a cluster in memory, for states that real nodes do not hold still in. */
-async function start(t: Test, { streamsMax = 10, figures = figuresOf() } = {}) {
-  const network = new Map<string, MemoryAdministration>()
-  const clock = new ManualClock()
-  const wait: ClusterWait = {}
-  const administration = new MemoryAdministration('node-1', network, clock)
-  const gatherer = new Gatherer({
-    figures: async () => new Map([['node-1', figures]]),
-    processors: async () => [],
-    clock: systemClock
-  })
-  const states = new StateRoutes({ administration, wait, clock }, gatherer, streamsMax)
-  const http = listener(t, { contextPath: '/axon' })
-  await http.listen([
-    pageRoute('Myelin', documents),
-    contributed({ routes: [...fileRoutes(), ...states.routes] })
-  ])
-  const streams = () => [...states.measurements()][0]!.value
-  return { administration, network, clock, wait, streams, url: `http://127.0.0.1:${http.port}/axon` }
-}
+import { first, start, startLarge } from './simulated-cluster.js'
 
 t.test('the overview', withBrowser(), async t => {
   shippedServer()
@@ -52,9 +21,7 @@ t.test('the overview', withBrowser(), async t => {
       wait.reason = undefined
       await tab.shows(`myelin init-cluster -S ${url} `)
       await tab.shows(`myelin register-node -S ${url} -h OTHER-NODE`)
-      const bytes = await page.evaluate<number>(
-        'performance.getEntries().reduce((sum, entry) => sum + (entry.encodedBodySize ?? 0), 0)'
-      )
+      const bytes = await tab.loadedBytes()
       t.ok(bytes < 100_000, `the first view has ${bytes} bytes`)
     }
   )
@@ -104,36 +71,12 @@ t.test('the overview', withBrowser(), async t => {
     await tab.shows(evil)
     t.equal(await page.locator('main img').count(), 0)
     t.equal(streams(), 1)
-    await page.evaluate(
-      "Object.defineProperty(document, 'hidden', { value: true }).dispatchEvent(new Event('visibilitychange'))"
-    )
+    await tab.setHidden(true)
     await until('the stream has ended', () => streams() === 0, 20_000)
   })
 
   await t.test('of 50 nodes, 200 contexts and 5,000 clients, those with a finding stay visible', async t => {
-    const clients = Array.from({ length: 5000 }, (_, i) => ({
-      id: `client-${i}`,
-      application: `application-${i % 200}`,
-      context: `context-${i % 200}`,
-      node: `node-${1 + (i % 49)}`,
-      version: '',
-      tags: {}
-    }))
-    const connections = clients.map(({ application, context, node }) => ({
-      application,
-      context,
-      node,
-      instances: 1,
-      sentPerSecond: 1,
-      handledPerSecond: 1,
-      errorsPerSecond: 0
-    }))
-    const { administration, network, url } = await start(t, { figures: figuresOf({ clients, connections }) })
-    await administration.initialise(clients.slice(0, 200).map(({ context }) => context))
-    for (let i = 2; i <= 50; i++)
-      await new MemoryAdministration(`node-${i}`, network).join({ first, contexts: i <= 3 ? 'all' : [] })
-    administration.connect('node-47', false)
-    await page.goto(url)
+    await page.goto(await startLarge(t))
     await tab.shows('200 applications with 5,000 instances')
     t.match(
       await page.getByLabel('Topology').textContent(),

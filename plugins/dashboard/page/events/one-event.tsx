@@ -81,12 +81,7 @@ export function OneEvent({
 
 /** Links to the other events of the same aggregate, or with the same tags. */
 export function relatedLinks(context: string, { aggregate, aggregateType, sequence, tags }: StoredEvent) {
-  if (tags.length > 0)
-    return tags.map(tag => (
-      <a key={tag} class="chip" href={link('search', { context, query: `tags contains ${quote(tag)}` })}>
-        {tag}
-      </a>
-    ))
+  if (tags.length > 0) return tagLinks(context, tags)
   if (aggregateType === '' || aggregate === '') return aggregate || MISSING
   return (
     <>
@@ -96,6 +91,14 @@ export function relatedLinks(context: string, { aggregate, aggregateType, sequen
       </small>
     </>
   )
+}
+
+export function tagLinks(context: string, tags: readonly string[]) {
+  return tags.map(tag => (
+    <a key={tag} class="chip" href={link('search', { context, query: `tags contains ${quote(tag)}` })}>
+      {tag}
+    </a>
+  ))
 }
 
 function Payload({ event }: { event: StoredEvent }) {

@@ -7,6 +7,7 @@ import { type Column, Table } from '../parts/table.js'
 import { Time } from '../parts/time.js'
 import { go, link, queryText, route } from '../route.js'
 import { ContextChoice, chosenContext, NoContext } from './in-context.js'
+import { tagLinks } from './one-event.js'
 import { completions, queryOf } from './query-text.js'
 import { type Row, useSearch } from './use-search.js'
 
@@ -16,8 +17,9 @@ const EXAMPLES = {
   'A value in JSON payloads': 'jsonpath(payloadData, "$.amount") > 100',
   'Chosen columns': 'select(token, payloadType, metaData.traceId) | limit(50)'
 }
-/** Of whole events, the list leaves these to the view of one event. */
+/** A table that has these holds whole events. The list leaves them to the view of one event. */
 const MINOR_COLUMNS = ['eventIdentifier', 'aggregateType', 'payloadRevision', 'metaData']
+const AGGREGATE_COLUMNS = ['aggregateIdentifier', 'aggregateSequenceNumber']
 
 /** Searches stored and new events, with the query language or for a pasted identifier. */
 export function Search({ state }: { state: State }) {
@@ -87,11 +89,9 @@ export function Search({ state }: { state: State }) {
 
 function Matches({ context, query, isLive }: { context: string; query: string; isLive: boolean }) {
   const [isStopped, setStopped] = useState(false)
-  const { columns, rows, phase, error } = useSearch(
-    queryText({ context, query, liveupdates: String(isLive) }),
-    isStopped
-  )
-  const areEvents = MINOR_COLUMNS.every(name => columns.includes(name))
+  const { columns, rows, phase, error } = useSearch(queryText({ context, query }), { isLive, isStopped })
+  const areEvents =
+    MINOR_COLUMNS.every(name => columns.includes(name)) && !/\b(select|groupby)\s*\(/i.test(query)
   const ended = isStopped || isLive || error ? 'Stopped' : 'Done'
   const progress = { searching: 'Searching…', following: 'Following new events', ended }[phase]
   return (
@@ -103,9 +103,11 @@ function Matches({ context, query, isLive }: { context: string; query: string; i
         textOf={row => JSON.stringify(row.idValues)}
         isExcerpt
         empty={phase === 'searching' ? 'Nothing yet.' : 'Nothing was found.'}
-        columns={columns
-          .filter(name => !areEvents || !MINOR_COLUMNS.includes(name))
-          .map(name => columnOf(name, areEvents ? context : undefined))}
+        columns={
+          areEvents
+            ? eventColumns(columns).map(name => columnOf(name, context))
+            : columns.map(name => columnOf(name, undefined))
+        }
       >
         <span class="soft" role="status">
           {count(rows.length, 'row')}. {progress}
@@ -115,6 +117,14 @@ function Matches({ context, query, isLive }: { context: string; query: string; i
         </button>
       </Table>
     </>
+  )
+}
+
+/** In the order of the event browser. */
+function eventColumns(columns: readonly string[]): string[] {
+  const related = columns.includes('tags') ? ['tags'] : AGGREGATE_COLUMNS
+  return ['token', 'timestamp', 'payloadType', ...related, 'payloadData'].filter(name =>
+    columns.includes(name)
   )
 }
 
@@ -140,6 +150,8 @@ function columnOf(title: string, context: string | undefined): Column<Row> {
       return { title: 'Aggregate', cell: inAggregate }
     case 'aggregateSequenceNumber':
       return { title: 'Sequence', cell: row => inAggregate(row, text(row)) }
+    case 'tags':
+      return { title: 'Tags', cell: row => tagLinks(context!, tagsOf(row)) }
     case 'payloadType':
       return { title: 'Type', cell: row => <TypeName name={text(row)} /> }
     case 'timestamp':
@@ -148,5 +160,14 @@ function columnOf(title: string, context: string | undefined): Column<Row> {
       return { title: 'Payload', kind: 'code', cell: text }
     default:
       return { title, cell: text }
+  }
+}
+
+function tagsOf({ value }: Row): string[] {
+  try {
+    return JSON.parse(String(value.tags))
+  } catch {
+    // The server cuts the longest texts of a large row.
+    return []
   }
 }

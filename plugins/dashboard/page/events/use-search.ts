@@ -1,4 +1,6 @@
+import { effect } from '@preact/signals'
 import { useEffect, useState } from 'preact/hooks'
+import { isHidden } from '../live.js'
 import { events } from '../server.js'
 
 const ROWS_MAX = 10_000
@@ -26,14 +28,26 @@ export interface Results {
 
 const BEGUN: Results = { columns: [], rows: [], phase: 'searching' }
 
-/** Runs `/v1/search` with these URL parameters until the view is left or `isStopped`. */
-export function useSearch(parameters: string, isStopped: boolean): Results {
+/**
+ * Runs `/v1/search` with these URL parameters until the view is left or `isStopped`. A live search ends when its tab is hidden, because it
+ * holds one of the node's few places, and begins again when the tab is shown.
+ */
+export function useSearch(
+  parameters: string,
+  { isLive, isStopped }: { isLive: boolean; isStopped: boolean }
+): Results {
   const [results, setResults] = useState(BEGUN)
-  useEffect(() => {
-    const left = new AbortController()
-    if (!isStopped) void search(parameters, left, setResults)
-    return () => left.abort()
-  }, [parameters, isStopped])
+  useEffect(
+    () =>
+      // An effect of signals, because a hidden tab delays those of components.
+      effect(() => {
+        const left = new AbortController()
+        if (!isStopped && !(isLive && isHidden.value))
+          void search(`${parameters}&liveupdates=${isLive}`, left, setResults)
+        return () => left.abort()
+      }),
+    [parameters, isLive, isStopped]
+  )
   return results
 }
 

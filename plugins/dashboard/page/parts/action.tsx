@@ -17,11 +17,14 @@ export async function report(outcome: Promise<string>): Promise<void> {
 export function Action({
   label,
   run,
-  isPossible = true
+  isPossible = true,
+  isOn
 }: {
   label: string
   run: () => Promise<string>
   isPossible?: boolean
+  /** Makes it a switch. */
+  isOn?: boolean
 }) {
   const isBusy = useSignal(false)
   const act = async ({ detail: clicks }: MouseEvent) => {
@@ -31,7 +34,13 @@ export function Action({
     isBusy.value = false
   }
   return (
-    <button type="button" disabled={!isPossible} aria-disabled={isBusy.value} onClick={act}>
+    <button
+      type="button"
+      disabled={!isPossible}
+      aria-disabled={isBusy.value}
+      aria-pressed={isOn}
+      onClick={act}
+    >
       {label}
     </button>
   )

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import type { Severity, State } from '../../state.js'
 import { names } from '../format.js'
+import { silentNodes } from '../memory.js'
 import { link } from '../route.js'
 
 /** The title of a view. The children are its buttons. */
@@ -79,7 +80,7 @@ export function Missing({ what, why, back }: { what: string; why: string; back: 
 }
 
 export function SilentNodes({ state }: { state: State }) {
-  const silent = state.nodes.filter(node => node.process === undefined).map(node => node.name)
+  const silent = silentNodes(state)
   return silent.length === 0 ? null : (
     <p class="callout degraded">
       No figures from {names(silent)}. Applications that are connected there are missing here.

@@ -1,6 +1,6 @@
 import type { Client, Connection, State } from '../../state.js'
 import { MISSING, names, number, pairs } from '../format.js'
-import { type Application, applications, sum } from '../memory.js'
+import { type Application, absence, applications, sum } from '../memory.js'
 import { Action } from '../parts/action.js'
 import { Heading, Missing, SilentNodes, Status } from '../parts/layout.js'
 import { Table } from '../parts/table.js'
@@ -61,12 +61,12 @@ export function ApplicationTable() {
         },
         {
           title: 'State',
-          cell: ({ connections, seenMs }) =>
-            connections.length > 0 ? (
+          cell: row =>
+            row.connections.length > 0 ? (
               <Status is="works">Connected</Status>
             ) : (
               <Status is="degraded">
-                Gone, last seen <Time ms={seenMs} />
+                {absence(row)}, last seen <Time ms={row.seenMs} />
               </Status>
             )
         },

@@ -24,10 +24,7 @@ export function CreateContext({ state }: { state: State }) {
     })
   return (
     <Ask label="New context" title="New context" submit="Create" run={run}>
-      <label>
-        Name
-        <input name="name" required autocomplete="off" />
-      </label>
+      <NameField />
       <DcbField />
       <GroupFields state={state} />
       <PropertyField properties={{}} />
@@ -40,10 +37,7 @@ export function CreateGroup({ state }: { state: State }) {
     change('POST', 'v1/replicationgroups', { name: values.name, roles: rolesOf(values) })
   return (
     <Ask label="New group" title="New replication group" submit="Create" run={run}>
-      <label>
-        Name
-        <input name="name" required autocomplete="off" />
-      </label>
+      <NameField />
       <RoleFields state={state} />
     </Ask>
   )
@@ -64,33 +58,19 @@ export function EditProperties({ context: { name, metaData } }: { context: Conte
 
 export function DeleteContext({ name }: { name: string }) {
   return (
-    <Ask
-      label="Delete"
-      title={`Delete the context ${name}`}
-      submit="Delete context"
-      confirm={name}
-      run={() => deleteAndLeave(url`v1/context/${name}`)}
-    >
-      <p>All its events and snapshots are deleted on every node. This cannot be undone.</p>
-    </Ask>
+    <Delete noun="context" name={name} path={url`v1/context/${name}`}>
+      All its events and snapshots are deleted on every node. This cannot be undone.
+    </Delete>
   )
 }
 
 export function DeleteGroup({ group: { name, contexts } }: { group: Group }) {
   return (
-    <Ask
-      label="Delete"
-      title={`Delete the group ${name}`}
-      submit="Delete group"
-      confirm={name}
-      run={() => deleteAndLeave(url`v1/replicationgroups/${name}`)}
-    >
-      <p>
-        {contexts.length === 0
-          ? 'It has no contexts.'
-          : `Its contexts are deleted with all their events: ${names(contexts)}. This cannot be undone.`}
-      </p>
-    </Ask>
+    <Delete noun="group" name={name} path={url`v1/replicationgroups/${name}`}>
+      {contexts.length === 0
+        ? 'It has no contexts.'
+        : `Its contexts are deleted with all their events: ${names(contexts)}. This cannot be undone.`}
+    </Delete>
   )
 }
 
@@ -103,10 +83,33 @@ export function DcbField() {
   )
 }
 
-async function deleteAndLeave(path: string): Promise<string> {
-  const message = await change('DELETE', path)
-  go('contexts')
-  return message
+/** The children say what is lost. */
+function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' | 'children', string>) {
+  const run = async () => {
+    const message = await change('DELETE', path)
+    go('contexts')
+    return message
+  }
+  return (
+    <Ask
+      label="Delete"
+      title={`Delete the ${noun} ${name}`}
+      submit={`Delete ${noun}`}
+      confirm={name}
+      run={run}
+    >
+      <p>{children}</p>
+    </Ask>
+  )
+}
+
+function NameField() {
+  return (
+    <label>
+      Name
+      <input name="name" required autocomplete="off" />
+    </label>
+  )
 }
 
 function GroupFields({ state }: { state: State }) {

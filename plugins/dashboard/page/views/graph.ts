@@ -1,6 +1,6 @@
 import type { ContextState, NodeState, Severity, State } from '../../state.js'
 import { count } from '../format.js'
-import { type Application, sum } from '../memory.js'
+import { type Application, absence, sum } from '../memory.js'
 import { link } from '../route.js'
 
 const BOXES_MAX = 7
@@ -82,9 +82,10 @@ function fold(all: readonly Box[], noun: string, href: string) {
   return { boxes, rows }
 }
 
-function applicationBox({ name, connections }: Application): Box {
+function applicationBox(application: Application): Box {
+  const { name, connections } = application
   const href = link('applications', { name })
-  if (connections.length === 0) return { name, href, note: 'Gone', severity: 'degraded' }
+  if (connections.length === 0) return { name, href, note: absence(application), severity: 'degraded' }
   const note = count(
     sum(connections, row => row.instances),
     'instance'

@@ -61,7 +61,7 @@ export function HandlerTable({
         },
         { title: 'Mean', kind: 'figure', cell: row => duration(row.totalMs / row.count || undefined) },
         { title: 'Worst p99', kind: 'figure', cell: row => duration(row.p99Ms || undefined) },
-        { title: 'Waiting at its instances', kind: 'figure', cell: row => number(row.waiting) }
+        { title: 'Waiting', kind: 'figure', cell: row => number(row.waiting) }
       ]}
     />
   )

@@ -44,15 +44,7 @@ export function MemberActions({
           <Scope group={group} />
         </Ask>
       )}
-      <Ask
-        label="Change role"
-        title={`Role of ${node} in ${group.name}`}
-        submit="Save"
-        run={values => setRole(group, node, values.role!)}
-      >
-        <Choice label="Role" name="role" options={ROLES} initial={role} textOf={roleName} />
-        <Scope group={group} />
-      </Ask>
+      <ChangeRole label="Change role" group={group} member={{ node, role }} />
       <Ask
         label="Remove"
         title={`Remove ${node} from ${group.name}`}
@@ -64,6 +56,29 @@ export function MemberActions({
         <Scope group={group} />
       </Ask>
     </>
+  )
+}
+
+/** The role of `member` is the one that the form proposes. */
+export function ChangeRole({
+  label,
+  group,
+  member: { node, role }
+}: {
+  label: string
+  group: Group
+  member: Member
+}) {
+  return (
+    <Ask
+      label={label}
+      title={`Role of ${node} in ${group.name}`}
+      submit="Save"
+      run={values => setRole(group, node, values.role!)}
+    >
+      <Choice label="Role" name="role" options={ROLES} initial={role} textOf={roleName} />
+      <Scope group={group} />
+    </Ask>
   )
 }
 

@@ -37,7 +37,11 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
         { title: 'For other nodes', cell: node => address(node.internalHostName, node.grpcInternalPort) },
         { title: 'HTTP', cell: node => node.httpPort || MISSING },
         { title: 'Version', cell: node => node.process?.version ?? MISSING },
-        offersRemoval && { title: 'Actions', kind: 'actions', cell: removal }
+        offersRemoval && {
+          title: 'Actions',
+          kind: 'actions',
+          cell: ({ name }) => <RemoveNode label="Remove" name={name} />
+        }
       ]}
     />
   )
@@ -48,10 +52,10 @@ function stateOf({ connected, process }: NodeState) {
   return process ? <Status is="works">Connected</Status> : <Status is="degraded">Sends no figures</Status>
 }
 
-function removal({ name }: NodeState) {
+export function RemoveNode({ label, name }: { label: string; name: string }) {
   return (
     <Ask
-      label="Remove"
+      label={label}
       title={`Remove ${name} from the cluster`}
       submit="Remove node"
       confirm={name}

@@ -1,10 +1,10 @@
-import type { Finding, State } from '../../state.js'
-import { count, number } from '../format.js'
-import { applications, samples, sum } from '../memory.js'
+import type { State } from '../../state.js'
+import { count, MISSING, names, number } from '../format.js'
+import { applications, type Sample, samples, silentNodes, sum } from '../memory.js'
 import { Tile } from '../parts/layout.js'
-import { Time } from '../parts/time.js'
 import { ApplicationTable } from './applications.js'
 import { AdminNodes, ContextTable } from './context-table.js'
+import { FindingCard, Headline } from './findings.js'
 import { FirstSteps } from './first-steps.js'
 import { NodeTable } from './node-table.js'
 import { Topology } from './topology.js'
@@ -13,11 +13,15 @@ import { Topology } from './topology.js'
 export function Overview({ state }: { state: State }) {
   if (!state.isInitialised) return <FirstSteps state={state} />
   const connected = applications.value.filter(({ connections }) => connections.length > 0)
+  const silent = silentNodes(state)
+  const unmeasured = state.contexts
+    .filter(({ name, store }) => name !== '_admin' && !store)
+    .map(({ name }) => name)
   return (
     <>
       <div class={`verdict ${state.verdict.severity}`}>
         <h1 aria-live="polite">
-          <Headline worst={state.verdict.findings[0]} />
+          <Headline state={state} />
         </h1>
         <p class="soft">
           {count(state.nodes.length, 'node')}, {count(state.contexts.length, 'context')},{' '}
@@ -26,17 +30,17 @@ export function Overview({ state }: { state: State }) {
             sum(state.connections, row => row.instances),
             'instance'
           )}
-          .
+          {silent.length > 0 && `, not counting those on ${names(silent)}`}.
         </p>
       </div>
       {state.verdict.findings.map(finding => (
-        <FindingCard key={finding.title} finding={finding} />
+        <FindingCard key={finding.title} finding={finding} state={state} />
       ))}
       <AdminNodes state={state} />
       <div class="tiles">
-        <Curve label="Events stored per second" figure="events" />
-        <Curve label="Commands and queries per second" figure="messages" />
-        <Curve label="Errors of handlers per second" figure="errors" />
+        <Curve label="Events stored per second" figure="events" without={unmeasured} />
+        <Curve label="Commands and queries per second" figure="messages" without={silent} />
+        <Curve label="Errors of handlers per second" figure="errors" without={silent} />
       </div>
       <Topology state={state} />
       <NodeTable state={state} />
@@ -46,39 +50,15 @@ export function Overview({ state }: { state: State }) {
   )
 }
 
-function Headline({ worst }: { worst: Finding | undefined }) {
-  if (worst === undefined) return <>All is well.</>
-  if (worst.severity === 'degraded') return <>Degraded: applications work, but the cluster needs attention.</>
-  return (
-    <>
-      {worst.title}, since <Time ms={worst.since} isAbsolute />.
-    </>
-  )
-}
-
-function FindingCard({ finding: { severity, title, since, meaning, remedy } }: { finding: Finding }) {
-  // A remedy that has a command ends with it, after a colon.
-  const [advice, command] = remedy.split(/: (?=myelin (?:(?!\. ).)*$)/)
-  return (
-    <div class={`callout ${severity}`}>
-      <div class="heading">
-        <h2>{title}</h2>
-        <span class="soft">
-          Began <Time ms={since} />
-        </span>
-      </div>
-      <p>{meaning}.</p>
-      <p>
-        <strong>What to do:</strong> {advice}
-        {command ? ':' : '.'}
-      </p>
-      {command && <pre class="command">{command}</pre>}
-    </div>
-  )
+interface CurveProps {
+  readonly label: string
+  readonly figure: Exclude<keyof Sample, 'atMs'>
+  /** The nodes or contexts whose share is not known. */
+  readonly without: readonly string[]
 }
 
 /** A rate, with its course while the page has been open. */
-function Curve({ label, figure }: { label: string; figure: 'events' | 'messages' | 'errors' }) {
+function Curve({ label, figure, without }: CurveProps) {
   const all = samples.value
   const newest = all.at(-1)!
   const spanMs = Math.max(1, newest.atMs - all[0]!.atMs)
@@ -88,8 +68,14 @@ function Curve({ label, figure }: { label: string; figure: 'events' | 'messages'
       sample => `${100 - (100 * (newest.atMs - sample.atMs)) / spanMs},${29 - (26 * sample[figure]) / top}`
     )
     .join(' ')
+  const isPartial = without.length > 0
   return (
-    <Tile label={label} value={number(newest[figure])}>
+    <Tile
+      label={isPartial ? `${label}, without ${names(without)}` : label}
+      value={
+        isPartial && newest[figure] === 0 ? MISSING : `${isPartial ? '≥ ' : ''}${number(newest[figure])}`
+      }
+    >
       <svg
         class={figure === 'errors' && newest.errors > 0 ? 'curve broken' : 'curve works'}
         viewBox="0 0 100 30"

@@ -1,4 +1,4 @@
-import type { Processor, Segment, State } from '../../state.js'
+import type { Processor, ProcessorWarning, Segment, State } from '../../state.js'
 import { duration, names, number } from '../format.js'
 import { Action } from '../parts/action.js'
 import { Ask } from '../parts/dialog.js'
@@ -43,12 +43,11 @@ export function Processors({ state }: { state: State }) {
 }
 
 function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer: boolean }) {
-  const { name, context, tokenStoreIdentifier, canPause, warnings } = processor
-  const balance = () =>
+  const { name, context, tokenStoreIdentifier, canPause, isKeptBalanced, warnings } = processor
+  const balance = (method: string, path: string, strategy: string) =>
     change(
-      'PATCH',
-      url`v1/processors/${name}/loadbalance?` +
-        queryText({ context, tokenStoreIdentifier, strategy: 'threadNumber' })
+      method,
+      url`v1/processors/${name}/${path}?` + queryText({ context, tokenStoreIdentifier, strategy })
     )
   return (
     <>
@@ -70,7 +69,16 @@ function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer:
               isPossible={processor.canMerge}
               run={() => instruct(processor, 'segments/merge')}
             />
-            <Action label="Balance" isPossible={canPause} run={balance} />
+            <Action
+              label="Balance"
+              isPossible={canPause}
+              run={() => balance('PATCH', 'loadbalance', 'threadNumber')}
+            />
+            <Action
+              label="Keep balanced"
+              isOn={isKeptBalanced}
+              run={() => balance('PUT', 'autoloadbalance', isKeptBalanced ? 'disabled' : 'threadNumber')}
+            />
           </>
         )}
       </Heading>
@@ -78,6 +86,7 @@ function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer:
         <Tile label="State" value={processorStatus(processor)} />
         <Tile label="Events behind" value={number(processor.behindEvents)} />
         <Tile label="Time behind" value={duration(processor.behindMs)} />
+        {processor.isStreaming && <Tile label="Balancing" value={isKeptBalanced ? 'Automatic' : 'By hand'} />}
       </div>
       {processor.isStreaming && <SegmentBar processor={processor} />}
       {processor.isInError && (
@@ -86,11 +95,11 @@ function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer:
           start the processor if it has stopped.
         </p>
       )}
-      {warnings.length > 0 && (
-        <p class="callout degraded">
-          <strong>{warnings.join('. ')}.</strong> {remedyOf(processor)}
+      {warnings.map(warning => (
+        <p key={warning.message} class="callout degraded">
+          <strong>{warning.message}.</strong> {remedyOf(warning, processor)}
         </p>
-      )}
+      ))}
       <Table
         title="Segments"
         rows={processor.segments}
@@ -136,10 +145,11 @@ function Move({ processor, segment: { segmentId, clientId } }: { processor: Proc
   )
 }
 
-function remedyOf({ segments, canPause, freeThreadInstances }: Processor): string {
-  if (!canPause) return 'Start the processor: a paused one releases its segments.'
-  if (new Set(segments.map(row => row.segmentId)).size < segments.length)
+function remedyOf({ kind }: ProcessorWarning, { canPause, freeThreadInstances }: Processor): string {
+  if (kind === 'silentNode') return 'Wait with changes until it answers. If this lasts, read its log.'
+  if (kind === 'claimedTwice')
     return 'If this lasts, events are handled twice: give all instances the same token store.'
+  if (!canPause) return 'Start the processor: a paused one releases its segments.'
   if (freeThreadInstances.length === 0)
     return 'No instance has a free thread: add threads or instances, or merge segments.'
   return 'Free segments are claimed within seconds. If this lasts, check that all nodes answer, and read the log of the application.'

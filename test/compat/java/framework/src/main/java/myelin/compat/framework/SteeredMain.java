@@ -13,6 +13,7 @@ import org.axonframework.config.DefaultConfigurer;
 import org.axonframework.eventhandling.StreamingEventProcessor;
 import org.axonframework.eventhandling.tokenstore.TokenStore;
 import org.axonframework.eventhandling.tokenstore.inmemory.InMemoryTokenStore;
+import org.axonframework.queryhandling.QueryHandler;
 import org.axonframework.serialization.json.JacksonSerializer;
 
 /**
@@ -25,6 +26,16 @@ public final class SteeredMain {
     private static final long RUN_MS_MAX = 600_000;
     private static final TokenStore TOKENS = new InMemoryTokenStore();
     private static final Map<Integer, String> OWNERS = new ConcurrentHashMap<>();
+
+    record FindInvoice(int number) {
+    }
+
+    static final class Invoices {
+        @QueryHandler
+        public Integer handle(FindInvoice query) {
+            throw new IllegalArgumentException("There is no invoice " + query.number());
+        }
+    }
 
     public static void main(String[] arguments) throws Exception {
         String servers = arguments[0];
@@ -42,8 +53,9 @@ public final class SteeredMain {
             caller.commandGateway().send(new Write("ledger-" + number % LEDGERS, number));
             caller.queryGateway().query(new Echo(number), Integer.class);
             if (System.in.available() > 0 && System.in.read() == '\n') {
-                // Each line of input sends a command that fails in its handler.
+                // Each line of input sends a command and a query that fail in their handlers.
                 caller.commandGateway().send(new Write("unknown", number));
+                caller.queryGateway().query(new FindInvoice(number), Integer.class);
             }
             String segments = segmentsOf(first) + " " + segmentsOf(second);
             if (!segments.equals(printed)) {
@@ -62,6 +74,7 @@ public final class SteeredMain {
         TokenStore tokens = ClaimingTokenStore.of(TOKENS, OWNERS, "reporting-" + instance);
         Configurer configurer = client(servers, "reporting", instance)
                 .registerEventHandler(c -> new LedgerView(c.queryUpdateEmitter()))
+                .registerQueryHandler(c -> new Invoices())
                 .registerQueryHandler(c -> new LedgerView(c.queryUpdateEmitter()));
         configurer.eventProcessing().registerTokenStore(c -> tokens).usingPooledStreamingEventProcessors(
                 (c, builder) -> builder.initialSegmentCount(1).tokenClaimInterval(500));

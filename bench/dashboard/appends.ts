@@ -1,0 +1,50 @@
+// Compares appends without a dashboard and with ten open ones. Exits with 1 if they cost more than a tenth.
+import assert from 'node:assert'
+import { ServerProcess } from '../../test/support/server-process.js'
+import { BytesClient } from '../client.js'
+import { measure, type Row, table } from '../measure.js'
+import { median } from '../raft/figures.js'
+import { Appender } from '../scenarios/append.js'
+
+const DASHBOARDS = 10
+const ROUNDS = 7
+const IN_FLIGHT = 16
+const RATIO_MAX = 1.1
+
+const server = await ServerProcess.start()
+const client = new BytesClient(server.address)
+try {
+  await appends(DASHBOARDS)
+  const pairs: [alone: Row, watched: Row][] = []
+  for (let round = 0; round < ROUNDS; round++) pairs.push([await appends(0), await appends(DASHBOARDS)])
+  const time = median(pairs.map(([alone, watched]) => watched.serverMicros! / alone.serverMicros!))
+  const rate = median(pairs.map(([alone, watched]) => watched.perSecond / alone.perSecond))
+  console.log(table(pairs.flat()))
+  console.log(
+    `Medians: ${time.toFixed(2)} times the server time (at most ${RATIO_MAX}), ${rate.toFixed(2)} times the rate`
+  )
+  process.exitCode = time <= RATIO_MAX ? 0 : 1
+} finally {
+  client.close()
+  await server.stop()
+  server.remove()
+}
+
+/** The stream is all that an open page asks of a node. Real browsers would take its processors. */
+async function appends(dashboards: number): Promise<Row> {
+  const closed = new AbortController()
+  for (let i = 0; i < dashboards; i++) {
+    const answer = await fetch(`${server.url}/internal/dashboard/stream?details=true`, {
+      signal: closed.signal
+    })
+    assert(answer.ok)
+    answer.body!.pipeTo(new WritableStream()).catch(() => assert(closed.signal.aborted))
+  }
+  const free = Array.from({ length: IN_FLIGHT }, () => new Appender(client, 1))
+  const load = { inFlight: IN_FLIGHT, seconds: 2, warmUpSeconds: 0.3, serverPid: server.pid }
+  return measure('append', `${dashboards} dashboards`, load, async () => {
+    const appender = free.pop()!
+    await appender.append()
+    free.push(appender)
+  }).finally(() => closed.abort())
+}

@@ -1,0 +1,47 @@
+// Times the page in Chromium, with simulated answers for 50 nodes, 200 contexts and 5,000 clients.
+import { setTimeout as delay } from 'node:timers/promises'
+import t from 'tap'
+import { ROUND_MS } from '../../plugins/dashboard/gatherer.js'
+import { startLarge } from '../../test/plugins/dashboard/simulated-cluster.js'
+import { Tab, withBrowser } from '../../test/support/browser.js'
+import { shippedServer } from '../../test/support/shipped-server.js'
+import { median } from '../raft/figures.js'
+
+const FIRST_VIEW_MS_MAX = 1000
+const REFRESH_MS_MAX = 60
+const LOADS = 5
+const REFRESHES = 6
+/** Resolves with the time since the navigation, in the frame after the one that has drawn the topology. */
+const DRAWN = `window.drawn = new Promise(function look(resolve) {
+  requestAnimationFrame(() => document.querySelector('.topology') ? requestAnimationFrame(() => resolve(performance.now())) : look(resolve))
+})`
+
+t.test('the page of a large cluster', withBrowser(), async t => {
+  shippedServer()
+  const url = `${await startLarge(t)}/`
+  const tab = await Tab.open(t)
+  const { page } = tab
+  const tools = await page.context().newCDPSession(page)
+  await page.addInitScript(DRAWN)
+  const loadsMs: number[] = []
+  for (let i = 0; i < LOADS; i++) {
+    await tools.send('Network.clearBrowserCache')
+    await page.goto(url)
+    loadsMs.push(Math.round(await page.evaluate<number>('drawn')))
+  }
+  t.ok(median(loadsMs) < FIRST_VIEW_MS_MAX, `first view: ${loadsMs.join(', ')} ms`)
+  t.comment(`files: ${await tab.loadedBytes()} bytes`)
+
+  await tools.send('Performance.enable', { timeDomain: 'threadTicks' })
+  const busyMs = async () =>
+    1000 *
+    (await tools.send('Performance.getMetrics')).metrics.find(({ name }) => name === 'TaskDuration')!.value
+  for (const view of ['overview', 'contexts', 'applications']) {
+    await tab.go(view)
+    await delay(1.5 * ROUND_MS)
+    const beforeMs = await busyMs()
+    await delay(REFRESHES * ROUND_MS)
+    const refreshMs = ((await busyMs()) - beforeMs) / REFRESHES
+    t.ok(refreshMs < REFRESH_MS_MAX, `${view}: ${refreshMs.toFixed(0)} ms of the main thread for a refresh`)
+  }
+})

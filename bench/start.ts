@@ -1,0 +1,38 @@
+// Compares the start of a node, and its memory when it is idle, with those of the last release.
+import { rmSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import { ServerProcess, type ServerProcessOptions } from '../test/support/server-process.js'
+import { lastReleaseServer } from '../test/upgrade/last-release.js'
+import { cpuMicros, residentMegabytes } from './measure.js'
+import { median } from './raft/figures.js'
+
+const ROUNDS = 5
+/** V8 returns the garbage of the start after some seconds of rest. */
+const REST_MS = 30_000
+
+const checkout = lastReleaseServer()
+const candidates: Record<string, ServerProcessOptions> = {
+  'last release': { checkout },
+  'without pages and search': { properties: { 'myelin.plugins': '-dashboard,-search,-rest-messages' } },
+  'all plugins': {}
+}
+const started: { name: string; server: ServerProcess; cpuMs: number }[] = []
+try {
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const [name, options] of Object.entries(candidates)) {
+      const server = await ServerProcess.start(options)
+      started.push({ name, server, cpuMs: cpuMicros(server.pid)! / 1000 })
+    }
+  }
+  await delay(REST_MS)
+  for (const name of Object.keys(candidates)) {
+    const own = started.filter(start => start.name === name)
+    const megabytes = median(own.map(({ server }) => residentMegabytes(server.pid)))
+    console.log(
+      `${name}: ${median(own.map(({ cpuMs }) => cpuMs))} ms of processor time to start, ${megabytes.toFixed(1)} MB when idle`
+    )
+  }
+} finally {
+  await Promise.all(started.map(({ server }) => server.stop().then(() => server.remove())))
+  rmSync(checkout, { recursive: true })
+}
