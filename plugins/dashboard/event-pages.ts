@@ -1,5 +1,5 @@
 import type { ContextStore } from '../../src/eventstore/index.js'
-import { readEventContent } from '../../src/wire/index.js'
+import { readEventContent, scanEvent } from '../../src/wire/index.js'
 import type { EventPage, StoredEvent } from './state.js'
 
 const PREVIEW_BYTES = 160
@@ -22,6 +22,7 @@ export interface PageRequest {
 /** Reads events with their payloads as bytes. `/v1/events` and `/v1/search` give them as text, which damages binary ones. */
 export async function readPage(store: ContextStore, request: PageRequest): Promise<EventPage> {
   const { aggregate, count } = request
+  if (aggregate !== undefined && store.isDcb) return readTaggedPage(store, aggregate, request)
   const firstPosition = aggregate === undefined ? store.firstToken() : 0
   const lastPosition = await (aggregate === undefined
     ? store.currentLastToken()
@@ -41,12 +42,46 @@ export async function readPage(store: ContextStore, request: PageRequest): Promi
         })
   for await (const piece of pieces) {
     for (const bytes of piece) {
-      const event = describe(bytes, count === 1)
+      const event = await describe(store, { token: from + events.length, stored: bytes }, count === 1)
       const position = aggregate === undefined ? from + events.length : event.sequence
       if (position <= to) events.push({ position, ...event })
     }
   }
   return { firstPosition, lastPosition, events }
+}
+
+/** The sequence numbers have gaps, and the index leads only forward. So the page and its neighbours are picked from the whole aggregate. */
+async function readTaggedPage(
+  store: ContextStore,
+  aggregate: string,
+  { from, count }: PageRequest
+): Promise<EventPage> {
+  const before: { token: number; position: number }[] = []
+  const after: typeof before = []
+  let firstPosition: number | undefined
+  let lastPosition = -1
+  for await (const found of store.parts.aggregates.eventsWithTokens(aggregate, 0)) {
+    for (const { token, event } of found) {
+      const position = scanEvent(event).sequenceNumber
+      firstPosition ??= position
+      lastPosition = position
+      if (from === undefined || position < from) before.push({ token, position })
+      else if (after.length <= count) after.push({ token, position })
+    }
+    before.splice(0, before.length - 2 * count)
+  }
+  const events: StoredEvent[] = []
+  for (const { token, position } of from === undefined ? before.splice(-count) : after.splice(0, count)) {
+    const [stored] = await readRun(store, token, 1)
+    events.push({ position, ...(await describe(store, { token, stored: stored! }, count === 1)) })
+  }
+  return {
+    firstPosition: firstPosition ?? 0,
+    lastPosition,
+    previousPage: before.slice(-count)[0]?.position ?? 0,
+    nextPage: after[0]?.position ?? lastPosition + 1,
+    events
+  }
 }
 
 /** Milliseconds since the epoch; undefined if there is no such event yet. */
@@ -80,8 +115,12 @@ function readRun(store: ContextStore, token: number, countMax: number): Promise<
   })
 }
 
-function describe(bytes: Buffer, isWhole: boolean): Omit<StoredEvent, 'position'> {
-  const { event, metaData, tags } = readEventContent(bytes)
+async function describe(
+  store: ContextStore,
+  { token, stored }: { token: number; stored: Buffer },
+  isWhole: boolean
+): Promise<Omit<StoredEvent, 'position'>> {
+  const { event, metaData, tags } = readEventContent(stored, token)
   const { type = '', revision = '', data = Buffer.alloc(0) } = event.payload ?? {}
   return {
     id: event.messageIdentifier,
@@ -91,7 +130,7 @@ function describe(bytes: Buffer, isWhole: boolean): Omit<StoredEvent, 'position'
     timestampMs: event.timestamp,
     type,
     revision,
-    tags,
+    tags: store.isDcb ? ((await store.parts.dcb.tags.changed([token]))[0] ?? tags) : [],
     metaData: isWhole ? [...metaData()].map(([key, value]) => [key, String(value)]) : [],
     payloadBytes: data.length,
     payloadBase64: Buffer.from(data.subarray(0, isWhole ? PAYLOAD_BYTES_MAX : PREVIEW_BYTES)).toString(

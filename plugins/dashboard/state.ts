@@ -154,6 +154,9 @@ export interface Segment {
 export interface EventPage {
   readonly firstPosition: number
   readonly lastPosition: number
+  /** Where the pages before and after this one begin. Absent when positions have no gaps. */
+  readonly previousPage?: number
+  readonly nextPage?: number
   readonly events: readonly StoredEvent[]
 }
 
@@ -166,7 +169,7 @@ export interface StoredEvent {
   readonly timestampMs: number
   readonly type: string
   readonly revision: string
-  /** In a DCB context: the tags with which the event was appended, each as `key=value`. */
+  /** In a DCB context: the tags that the event has now, each as `key=value`. */
   readonly tags: readonly string[]
   readonly metaData: readonly (readonly [key: string, value: string])[]
   /** Size of the whole payload. `payloadBase64` may hold only its beginning. */

@@ -1,15 +1,17 @@
 import { type ContextStore, checkSize } from '../../src/eventstore/index.js'
 import type { ServerCall } from '../../src/wire/grpc/index.js'
-import type { ServerError } from '../../src/wire/index.js'
+import { int64Fields, type ServerError, wrapMessage } from '../../src/wire/index.js'
 import type { EventServiceOptions } from './event-service.js'
 import { checkReadable } from './event-size.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from './transaction-call.js'
 
 /** The encoded field 1, `success: true`. It is a valid `Confirmation` and a valid `ConfirmationWithConsistencyMarker`. */
 export const CONFIRMED = Buffer.from([0x08, 0x01])
+/** event.proto: `ConfirmationWithConsistencyMarker.consistency_marker` */
+const MARKER_FIELD = 2
 
 /** EventStore.AppendEvent: each message is one event. */
-export class AggregateTransaction implements IncomingTransaction<void> {
+export class AggregateTransaction implements IncomingTransaction<number | undefined> {
   readonly #events: Buffer[] = []
   #bytes = 0
   heldBytes = 0
@@ -29,12 +31,13 @@ export class AggregateTransaction implements IncomingTransaction<void> {
     return checkSize(this.#events.length, this.#bytes, this.store.limits)
   }
 
-  commit(): Promise<void> {
+  commit(): Promise<number | undefined> {
     const { stats, parts } = this.store
-    return stats.appends.watch(() => parts.aggregates.append(this.#events), this.#events.length)
+    return stats.appends.watch(() => parts.aggregates.append(this.#events, this.call), this.#events.length)
   }
 
-  answer(): Buffer {
-    return CONFIRMED
+  answer(marker: number | undefined): Buffer {
+    if (marker === undefined) return CONFIRMED
+    return Buffer.concat([CONFIRMED, wrapMessage(MARKER_FIELD, int64Fields([marker]))])
   }
 }

@@ -81,7 +81,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       operation: 'LIST_EVENTS',
       kind: 'serverStream',
       place: 'store',
-      open: call => new PacedStream(call, options, request => aggregateEvents(store(call), request))
+      open: call => new PacedStream(call, options, request => aggregateEvents(store(call), request, call))
     },
     {
       path: `${SERVICE}/ListAggregateSnapshots`,
@@ -104,7 +104,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
     storedMethod('ReadHighestSequenceNr', 'READ_HIGHEST_SEQNR', async (request, call) => {
       const { aggregateId } = decodeMessage(ReadHighestSequenceNrRequest, request)
       const beganMs = options.clock.monotonicMs()
-      const toSequenceNr = await store(call).parts.aggregates.highestSequence(aggregateId)
+      const toSequenceNr = await store(call).parts.aggregates.highestSequence(aggregateId, call)
       store(call).stats.sequenceReads.record(options.clock.monotonicMs() - beganMs)
       return encodeMessage(ReadHighestSequenceNrResponse, { toSequenceNr })
     }),
@@ -130,8 +130,8 @@ function storedMethod(
   return unaryMethod(`${SERVICE}/${name}`, handler, { place: 'store', operation })
 }
 
-function aggregateEvents(store: ContextStore, request: Buffer): AsyncIterable<Buffer[]> {
-  const events = store.parts.aggregates.events(decodeMessage(GetAggregateEventsRequest, request))
+function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall): AsyncIterable<Buffer[]> {
+  const events = store.parts.aggregates.events(decodeMessage(GetAggregateEventsRequest, request), call)
   return store.stats.aggregateReads.watchPieces(events)
 }
 

@@ -43,6 +43,12 @@ export function contextRoutes(administration: Administration, options: ContextRo
       return reply.code(202).send(success(`Context ${wanted.context} created${unread(wanted.metaData)}`))
     })
 
+    app.put('/v1/context/:context/dcb', needs('CREATE_CONTEXT', CONTEXTS.convert), async (request, reply) => {
+      const name = pathParameter(request, 'context')
+      await administration.convertContext(name)
+      return reply.code(202).send(success(`Context ${name} becomes a DCB context. There is no way back`))
+    })
+
     app.patch('/v1/context/:context', needs('UPDATE_CONTEXT_PROPERTIES', CONTEXTS.update), async request => {
       const name = pathParameter(request, 'context')
       const properties = readMetaData(objectBody(request))

@@ -14,10 +14,10 @@ const steps: Steps = {
     search = new Search(options)
     return { columns: search.columns, scope: search.scope }
   },
-  add({ firstToken, bytes, lengths }) {
+  add({ firstToken, bytes, lengths, tags }) {
     let offset = 0
     for (const [i, length] of lengths.entries()) {
-      search.add(bytes.subarray(offset, offset + length), firstToken + i)
+      search.add(bytes.subarray(offset, offset + length), firstToken + i, tags?.[i])
       offset += length
     }
     return backlog()

@@ -16,6 +16,8 @@ export interface Steps {
     readonly firstToken: number
     readonly bytes: Buffer
     readonly lengths: readonly number[]
+    /** For each event: its tags, if they are not those in its bytes. */
+    readonly tags?: readonly (readonly string[] | undefined)[] | undefined
   }): Backlog
   /** Each message is an encoded `QueryEventsResponse`. */
   take(countMax: number): Backlog & { readonly messages: readonly Buffer[] }

@@ -129,7 +129,7 @@ export class SearchCall implements StreamListener {
     }
   }
 
-  async #add({ firstToken, events }: Batch): Promise<void> {
+  async #add({ firstToken, events, tags }: Batch): Promise<void> {
     const { clock, counts, limits } = this.searches
     const bytes = Buffer.concat(events)
     counts.events += events.length
@@ -138,6 +138,7 @@ export class SearchCall implements StreamListener {
     this.#backlog = await this.#evaluator.ask('add', {
       firstToken,
       bytes,
+      tags,
       lengths: events.map(({ length }) => length)
     })
     if (clock.monotonicMs() - this.#flushedAtMs >= this.#flushIntervalMs) {

@@ -1,10 +1,12 @@
 import type { ContextStore } from '../../src/eventstore/index.js'
 import type { Scope } from '../../src/search/index.js'
-import { ServerError, scanEvent } from '../../src/wire/index.js'
+import { readEventContent, ServerError, scanEvent } from '../../src/wire/index.js'
 
 export interface Batch {
   readonly firstToken: number
   readonly events: readonly Buffer[]
+  /** For each event: its tags, if they are not those in its bytes. */
+  readonly tags?: readonly (readonly string[] | undefined)[] | undefined
 }
 
 /**
@@ -20,9 +22,8 @@ const AGGREGATES_PER_READ = 256
 const NEW_SNAPSHOTS_MAX = 10_000
 
 export function eventSource(store: ContextStore, scope: Scope): Source {
-  return scope.aggregateId === undefined || store.options.dcb
-    ? byToken(store, scope)
-    : ofAggregate(store, scope.aggregateId)
+  if (scope.aggregateId === undefined) return byToken(store, scope)
+  return (store.isDcb ? ofTaggedAggregate : ofAggregate)(store, scope.aggregateId)
 }
 
 async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newest }: Scope): Source {
@@ -45,7 +46,14 @@ async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newe
     })
     for await (const batch of batches) {
       next = batch.firstToken + batch.events.length
-      yield batch
+      const { firstToken, events } = batch
+      if (firstToken >= store.state.parts.dcb.changes.unchangedFrom) yield batch
+      else
+        yield {
+          firstToken,
+          events,
+          tags: await store.parts.dcb.tags.changed(events.map((_, i) => firstToken + i))
+        }
     }
     yield 'caughtUp'
   } while (next <= toToken)
@@ -57,7 +65,25 @@ async function* ofAggregate(store: ContextStore, aggregateId: string): Source {
     const request = { aggregateId, initialSequence: next, maxSequence: 0, allowSnapshots: false }
     for await (const events of store.parts.aggregates.events(request)) {
       yield* batchesOf(events, next)
-      next += events.length
+      if (events.length > 0) next = scanEvent(events.at(-1)!).sequenceNumber + 1
+    }
+    do yield 'caughtUp'
+    while (store.lastToken() === seenToken)
+  }
+}
+
+async function* ofTaggedAggregate(store: ContextStore, aggregateId: string): Source {
+  for (let next = 0; ; ) {
+    const seenToken = store.lastToken()
+    for await (const found of store.parts.aggregates.eventsWithTokens(aggregateId, next)) {
+      const changed = await store.parts.dcb.tags.changed(found.map(({ token }) => token))
+      const tags = found.map(({ stored }, i) => changed[i] ?? readEventContent(stored).tags)
+      for (const batch of batchesOf(
+        found.map(({ event }) => event),
+        0
+      ))
+        yield { ...batch, tags: tags.splice(0, batch.events.length) }
+      next = found.at(-1)!.token + 1
     }
     do yield 'caughtUp'
     while (store.lastToken() === seenToken)
@@ -70,13 +96,13 @@ export async function* snapshotSource(
   { aggregateId }: Pick<Scope, 'aggregateId'>,
   addedMax = NEW_SNAPSHOTS_MAX
 ): Source {
-  if (store.options.dcb)
-    throw new ServerError(
-      'AXONIQ-2311',
-      `The snapshots of the DCB context ${store.name} cannot be searched. Search its events`
-    )
   await store.caughtUp()
   const watched = store.state.parts.snapshots.stored
+  if (store.isDcb && watched.count === 0)
+    throw new ServerError(
+      'AXONIQ-2311',
+      `The DCB context ${store.name} has no snapshots of aggregates, and snapshots by key cannot be searched. Search its events`
+    )
   const added = new Map<string, { id: string; sequence: number }>()
   const unwatch = watched.watch((id, sequence) => {
     if ((aggregateId ?? id) === id && added.size <= addedMax) added.set(`${sequence} ${id}`, { id, sequence })

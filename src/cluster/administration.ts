@@ -120,6 +120,8 @@ export interface Administration {
   removeMember(group: string, node: string): Promise<void>
 
   createContext(request: CreateContext): Promise<void>
+  /** Makes it a DCB context, for good. Each node then indexes its events in the background. Repeating it changes nothing. */
+  convertContext(name: string): Promise<void>
   /** Adds to the properties of a context, or changes them. */
   updateContext(name: string, metaData: Readonly<Record<string, string>>): Promise<void>
   deleteContext(name: string): Promise<void>

@@ -136,6 +136,10 @@ export class ClusterAdministration implements Administration {
     })
   }
 
+  convertContext(name: string): Promise<void> {
+    return this.#ask({ kind: 'convertContext', name })
+  }
+
   updateContext(name: string, metaData: Readonly<Record<string, string>>): Promise<void> {
     return this.#ask({ kind: 'updateContext', name, metaData })
   }

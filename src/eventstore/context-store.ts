@@ -1,7 +1,7 @@
 import { StorageDamagedError } from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
 import type { AppendLimits } from './append/append-limits.js'
-import { requireClassic } from './context-kind.js'
+import { isDcb } from './context-kind.js'
 import type { ContextState } from './context-state.js'
 import { ContextStats } from './context-stats.js'
 import type { EntryHeader } from './entry.js'
@@ -42,6 +42,11 @@ export class ContextStore {
 
   get state(): ContextState {
     return this.#state.current
+  }
+
+  /** False for a classic context, and while this node builds the index for its conversion. */
+  get isDcb(): boolean {
+    return isDcb(this.state)
   }
 
   get limits(): AppendLimits {
@@ -90,7 +95,6 @@ export class ContextStore {
 
   /** EventStore.ListEvents: a token before the first stored event means the first stored event. */
   track(fromToken: number, sink: TrackerSink): EventTracker {
-    requireClassic(this.options)
     const source = {
       nextToken: () => this.state.segments.nextToken,
       cursor: (from: number) => this.state.segments.cursor(from),

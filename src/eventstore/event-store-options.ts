@@ -70,6 +70,8 @@ export interface ContextDefinition {
 export interface ContextOptions extends EventStoreOptions, EventStorePorts, ContextDefinition {
   /** Path of the directory with the context's event files. */
   readonly directory: string
+  /** Becomes true when the context is converted. `ContextStore.isDcb` says whether it answers as a DCB context already. */
+  dcb?: boolean
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
   readonly tail: TailNotifier

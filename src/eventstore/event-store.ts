@@ -90,6 +90,19 @@ export class EventStore {
     return this.openContext(definition)
   }
 
+  /** Makes an open context a DCB context. Its index of tags is built in the background. Repeating it changes nothing. */
+  async convertContext(definition: ContextDefinition): Promise<void> {
+    const store = this.#running(definition)?.store
+    if (store === undefined) return
+    if (!store.options.dcb)
+      this.ports.log.info(
+        { context: store.name, events: store.lastToken() + 1 },
+        'the context becomes a DCB context as soon as its events are indexed by tag'
+      )
+    store.options.dcb = true
+    await store.read(state => state.parts.dcb.index.open())
+  }
+
   /**
    * Ends a context's streams, and deletes its log and its data. Event files stay when it is not certain that they belong to the context:
    * when it refuses to work, or never ran on this node.

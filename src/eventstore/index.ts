@@ -1,4 +1,5 @@
 export { type AppendLimits, checkSize } from './append/append-limits.js'
+export { asClassicEvent, asDcbEvent } from './append/event-views.js'
 export { withEvent, withoutTags } from './append/stored-event.js'
 export type { PinnedContext, PinnedState, PortableCheckpoint } from './backup/pinned-state.js'
 export { StateImport } from './backup/state-import.js'

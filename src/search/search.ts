@@ -45,15 +45,19 @@ export class Search {
     this.#first = stages.reduceRight<RowSink>((next, stage) => stage.connect(next), this.waiting)
   }
 
-  /** Takes an event or snapshot in the bytes in which it is stored. */
-  add(stored: Buffer, token: number): void {
-    const content = readEventContent(stored)
+  /** Takes an event or snapshot in the bytes in which it is stored. `tags` replace those in the bytes. */
+  add(stored: Buffer, token: number, tags?: readonly string[]): void {
+    const content = readEventContent(stored, token)
     const { event } = content
     const { sinceMs, aggregateId } = this.scope
     if (sinceMs !== undefined && event.timestamp < sinceMs) return
     const key = aggregateId === undefined ? token : event.aggregateSequenceNumber
     try {
-      this.#first.put({ id: { key, values: [key] }, sort: [key], cells: eventCells(content, key) })
+      this.#first.put({
+        id: { key, values: [key] },
+        sort: [key],
+        cells: eventCells(tags ? { ...content, tags } : content, key)
+      })
     } catch (error) {
       if (!(error instanceof QueryError)) throw error
       throw new ServerError(error.code, `${error.message} (event ${event.messageIdentifier.slice(0, 100)})`, {

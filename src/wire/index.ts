@@ -18,7 +18,17 @@ export { type Codec, decodeMessage, encodeMessage } from './codec.js'
 export { ConnectionLimit } from './connection-limit.js'
 export { Connections } from './connections.js'
 export { ERROR_CODES, type ErrorCode, isErrorCode } from './error-codes.js'
-export { type EventContent, readEventContent } from './event-content.js'
+export { type EventContent, readEventContent, readTagText } from './event-content.js'
+export {
+  type AggregateName,
+  aggregateFields,
+  aggregateOf,
+  encodePair,
+  isAggregateType,
+  payloadTypeOf,
+  toClassicEvent,
+  toDcbEvent
+} from './event-translation.js'
 export { affordableConnections, descriptorsMax } from './file-descriptors.js'
 export { GrpcStatus } from './grpc-status.js'
 export { BrowserPages } from './http/browser-pages.js'

@@ -255,7 +255,7 @@ t.test('a read fails when its context is removed meanwhile, instead of leaving e
 
 t.test('appends are accepted while a checkpoint is written', async t => {
   const node = await StoreFixture.open({ ...disk(t), event: { segmentBytesMax: 20_000 } })
-  const appends: Promise<void>[] = []
+  const appends: Promise<unknown>[] = []
   for (let i = 0; i < 2000; i++) appends.push(node.store.parts.aggregates.append([event(`a-${i}`, 0)]))
   await Promise.all(appends)
   const running = node.eventStore.checkpointer.run()

@@ -155,6 +155,11 @@ export class MemoryAdministration implements Administration {
     this.#changed()
   }
 
+  async convertContext(name: string): Promise<void> {
+    this.#context(name)
+    this.asked.push({ convertContext: name })
+  }
+
   async updateContext(name: string, metaData: Readonly<Record<string, string>>): Promise<void> {
     const context = this.#context(name)
     context.metaData = { ...context.metaData, ...metaData }

@@ -1,11 +1,11 @@
 import {
+  asDcbEvent,
   type ContextStore,
   type EventStore,
   type FoundEvent,
   isConflict,
   repeatMark,
-  selectionBytesMax,
-  withoutTags
+  selectionBytesMax
 } from '../../../src/eventstore/index.js'
 import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
 import {
@@ -161,5 +161,5 @@ function stream(store: ContextStore, call: StreamCall, options: PacedStreamOptio
 
 /** A `SequencedEvent` has the same fields as an `EventWithToken`. */
 function sequenced(events: readonly FoundEvent[], field: number): Buffer[] {
-  return events.map(({ token, event }) => wrapMessage(field, eventWithToken(token, withoutTags(event))))
+  return events.map(({ token, event }) => wrapMessage(field, eventWithToken(token, asDcbEvent(event))))
 }

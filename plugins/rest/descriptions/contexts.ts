@@ -110,6 +110,14 @@ export const CONTEXTS = group('Contexts', {
     answers: { 202: accepted('Context orders created') },
     errors: ['AXONIQ-1304', 'AXONIQ-2308', ...MEMBER_ERRORS]
   },
+  convert: {
+    summary: 'Turn a context into a DCB context',
+    details:
+      'There is no way back. The context stays in use, and answers DCB calls as soon as its events are indexed by tag.',
+    parameters: [CONTEXT],
+    answers: { 202: accepted('Context orders becomes a DCB context. There is no way back') },
+    errors: CONTEXT_ERRORS
+  },
   update: {
     summary: 'Set properties of a context',
     parameters: [CONTEXT],

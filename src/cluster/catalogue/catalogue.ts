@@ -4,6 +4,7 @@ import { ServerError } from '../../wire/index.js'
 import type { CatalogueChange } from './change.js'
 import {
   balanceProcessor,
+  convertContext,
   createContext,
   deleteContext,
   purgeContext,
@@ -174,6 +175,8 @@ function changed(state: CatalogueState, change: CatalogueChange): CatalogueState
       return removeMember(state, change)
     case 'createContext':
       return createContext(state, change)
+    case 'convertContext':
+      return convertContext(state, change)
     case 'updateContext':
       return updateContext(state, change)
     case 'deleteContext':

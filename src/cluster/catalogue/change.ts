@@ -76,6 +76,7 @@ export type CatalogueChange =
       readonly metaData: Readonly<Record<string, string>>
     }
   | { readonly kind: 'deleteContext'; readonly name: string }
+  | { readonly kind: 'convertContext'; readonly name: string }
   | { readonly kind: 'purgeContext'; readonly name: string }
   | {
       readonly kind: 'balanceProcessor'

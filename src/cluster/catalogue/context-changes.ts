@@ -36,6 +36,15 @@ export function updateContext(
   return { ...state, contexts: state.contexts.map(context => (context === found ? updated : context)) }
 }
 
+/** Makes the context a DCB context, for good. */
+export function convertContext(state: CatalogueState, { name }: Change<'convertContext'>): CatalogueState {
+  const found = findContext(state, name)
+  return {
+    ...state,
+    contexts: state.contexts.map(context => (context === found ? { ...found, dcb: true } : context))
+  }
+}
+
 export function balanceProcessor(state: CatalogueState, change: Change<'balanceProcessor'>): CatalogueState {
   const { name, tokenStoreIdentifier, isBalanced } = change
   const found = findContext(state, change.context)

@@ -65,6 +65,7 @@ export const VOCABULARY: Since<CatalogueChange> = {
   updateContext: { kind: 1, name: 1, metaData: 1 },
   deleteContext: { kind: 1, name: 1 },
   purgeContext: { kind: 1, name: 1 },
+  convertContext: { kind: 2, name: 2 },
   balanceProcessor: { kind: 2, context: 2, name: 2, tokenStoreIdentifier: 2, isBalanced: 2 },
   access: {
     kind: 1,

@@ -155,6 +155,8 @@ export class LocalContexts {
       if (wanted !== undefined && !this.#homes.has(record.contextId)) missing.push([record, wanted])
     }
     await inParallel(missing, ([record, member]) => this.#create(record, member))
+    for (const record of catalogue.contexts)
+      if (record.dcb) await this.options.eventStore.convertContext(record)
   }
 
   /** Opens a copy whose journal was lost under the new id, as soon as that is safe. False: the copy is of no use, and has to be replaced. */

@@ -1,5 +1,5 @@
 import { type EventHead, EventScanner } from '../../wire/index.js'
-import { isTagged, scanTagged } from './stored-event.js'
+import { isClassic, scanMarked } from './stored-event.js'
 
 export interface SequenceRange {
   readonly first: number
@@ -37,10 +37,15 @@ export function scanFrames(frames: Buffer, count: number): TransactionScan {
   for (let i = 0; i < count; i++) {
     const start = offset + FRAME_HEADER_BYTES
     const end = start + frames.readUInt32BE(offset)
-    scan.add(isTagged(frames, start, end) ? scanTagged(frames, start, end) : events.read(start, end), offset)
+    scan.add(isClassic(frames, start, end) ? events.read(start, end) : scanMarked(frames, start, end), offset)
     offset = end
   }
   return scan
+}
+
+/** Whether the frames hold classic events. All events of a transaction have the same form. */
+export function areClassic(frames: Buffer): boolean {
+  return isClassic(frames, FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frames.readUInt32BE(0))
 }
 
 class ScanBuilder implements TransactionScan {

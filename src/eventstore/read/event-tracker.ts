@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 import type { EventCursor, EventRun } from '../../storage/index.js'
 import { ServerError, scanEventPayloadType } from '../../wire/index.js'
+import { asClassicEvent } from '../append/event-views.js'
 import type { TailNotifier } from './tail-notifier.js'
 
 export interface TrackerSink {
@@ -197,7 +198,7 @@ export class EventTracker {
         this.#unsent = { firstToken: run.firstToken + i, events: run.events.slice(i) }
         break
       }
-      const event = run.events[i]!
+      const event = asClassicEvent(run.events[i]!, run.firstToken + i)
       this.#nextToken = run.firstToken + i + 1
       if (this.#blacklist.size > 0 && this.#skip(event)) continue
       if (this.sink.hasRoomFor?.(event.length) === false) {

@@ -1,5 +1,5 @@
-import { iterateEvents, RECORD_HEADER_BYTES, type TransactionRecord } from '../../storage/index.js'
-import { isTagged } from '../append/stored-event.js'
+import { RECORD_HEADER_BYTES, type TransactionRecord } from '../../storage/index.js'
+import { areClassic } from '../append/transaction-scan.js'
 
 /** Limit for lost transactions, which are held in memory. By default a checkpoint leaves less than this to the log. */
 const LOST_BYTES_MAX = 256 * 1024 * 1024
@@ -7,7 +7,7 @@ const LOST_BYTES_MAX = 256 * 1024 * 1024
 /** The transactions that the event files have after the checkpoint, compared with the end of the log. */
 export class LaterRecords {
   firstIndex: number | undefined
-  /** Whether the newest transaction is one of a DCB context. */
+  /** Whether a DCB context has stored one of the transactions. */
   hasTags: boolean | undefined
   /** The newest transaction that is not after the end of the log, so that the log must contain it. */
   newestKnown: TransactionRecord | undefined
@@ -27,8 +27,7 @@ export class LaterRecords {
 
   add(record: TransactionRecord): void {
     this.firstIndex ??= record.logIndex
-    const [event] = iterateEvents(record.events)
-    this.hasTags = event && isTagged(event)
+    this.hasTags ||= !areClassic(record.events)
     if (record.logIndex <= this.lastIndex) this.newestKnown = record
     else if (this.lastIndex > this.checkpointIndex) this.#addLost(record)
   }

@@ -125,12 +125,15 @@ class TakeOver {
       throw this.#refusal(`${lost}. It lacks too many events to restore them from the event files`)
   }
 
-  /** The kind of the context was lost with the state. With the wrong one, no client could read the events, and no append would see them. */
+  /**
+   * The kind of the context was lost with the state. A classic context keeps no index for the events of a DCB context. A DCB context could
+   * take classic events, but nobody has asked for that conversion, and there is no way back.
+   */
   #checkKind({ hasTags }: LaterRecords): void {
     const { definition, place } = this.options
     if (hasTags === undefined || hasTags === (definition.dcb === true)) return
     throw new StorageDamagedError(
-      `${place.directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${definition.name} was created as the other kind. Nothing was changed. Stop this node, move state and journal away again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb`
+      `${place.directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${definition.name} was created as the other kind. Nothing was changed. Stop this node, move state and journal away again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb${hasTags ? '' : '. Afterwards "myelin convert-context" turns it into a DCB context'}`
     )
   }
 

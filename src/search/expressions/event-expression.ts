@@ -10,5 +10,5 @@ import { EVENT_COLUMNS, eventCells } from './event-columns.js'
  */
 export function eventExpression(text: string): (stored: Buffer, token: number) => Value {
   const evaluate = new Compiler(EVENT_COLUMNS).compile(new Parser(text).expression())
-  return (stored, token) => evaluate(eventCells(readEventContent(stored), token), [])
+  return (stored, token) => evaluate(eventCells(readEventContent(stored, token), token), [])
 }

@@ -1,4 +1,4 @@
-import { type ContextStore, isConflict, withoutTags } from '../../../src/eventstore/index.js'
+import { asDcbEvent, type ContextStore, isConflict } from '../../../src/eventstore/index.js'
 import { Event } from '../../../src/wire/generated/dcb.js'
 import { decodeMessage } from '../../../src/wire/index.js'
 import { until } from '../../support/cluster-processes.js'
@@ -57,7 +57,7 @@ export async function source(store: ContextStore, selection: PlainSelection): Pr
 }
 
 export function idOf(stored: Buffer): string {
-  return decodeMessage(Event, withoutTags(stored)).identifier
+  return decodeMessage(Event, asDcbEvent(stored)).identifier
 }
 
 /** Waits until the index has nothing left that it can do. */

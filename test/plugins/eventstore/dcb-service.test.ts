@@ -21,7 +21,6 @@ import {
 } from '../../../src/wire/index.js'
 import { chainInterceptors } from '../../../src/wire/intercept/interception.js'
 import { dcbDisk, source } from '../../eventstore/dcb/dcb-fixture.js'
-import { event } from '../../eventstore/store-fixture.js'
 import { Member } from '../../eventstore/transfer-fixture.js'
 import { appendRequest, sourceRequest, taggedEvent, tagsRequest } from '../../support/dcb-messages.js'
 import { DcbPort, dcbServiceOf } from '../../support/dcb-port.js'
@@ -77,19 +76,15 @@ t.test('bad input is refused with its cause, and changes nothing', async t => {
   )
 })
 
-t.test('calls for the other kind of context name the command that helps', async t => {
+t.test('DCB calls on a classic context name the command that helps', async t => {
   const service = dcbServiceOf((await Member.open({ ...dcbDisk(), dcb: false })).eventStore)
   const status = GrpcStatus.FAILED_PRECONDITION
   for (const { path } of service.methods)
     await t.rejects(
       new DcbPort(service).call(path, Buffer.alloc(0)),
-      { status, message: /register-context -c NAME --dcb/ },
+      { status, message: /convert-context -c default.*register-context -c NAME --dcb/ },
       path
     )
-  const { store } = await Member.open(dcbDisk())
-  await t.rejects(store.parts.aggregates.append([event('a', 0)]), { status, message: /is a DCB context/ })
-  await t.rejects(store.parts.schedules.schedule(0, event('a', 0)), { status, code: 'AXONIQ-2311' })
-  t.throws(() => store.track(0, { send: () => true, end() {} }), { status, code: 'AXONIQ-2311' })
 })
 
 t.test('events come back byte for byte, and after a snapshot only the later ones', async t => {

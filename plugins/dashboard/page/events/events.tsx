@@ -81,6 +81,7 @@ function EventList({ context }: { context: string }) {
   if (page === undefined) return error ? <Refusal words={error} /> : <p class="empty">Loading…</p>
   const { events, firstPosition, lastPosition } = page
   const first = events[0]?.position ?? lastPosition + 1
+  const { previousPage = first - COUNT, nextPage = first + COUNT } = page
   const showFrom = (position?: number) =>
     go('events', { context, aggregate, [aggregate ? 'sequence' : 'token']: position })
   const showNewest = () => {
@@ -115,11 +116,11 @@ function EventList({ context }: { context: string }) {
       <button
         type="button"
         disabled={first <= firstPosition}
-        onClick={() => showFrom(Math.max(firstPosition, first - COUNT))}
+        onClick={() => showFrom(Math.max(firstPosition, previousPage))}
       >
         Previous
       </button>
-      <button type="button" disabled={first + COUNT > lastPosition} onClick={() => showFrom(first + COUNT)}>
+      <button type="button" disabled={nextPage > lastPosition} onClick={() => showFrom(nextPage)}>
         Next
       </button>
       <button type="button" onClick={showNewest}>

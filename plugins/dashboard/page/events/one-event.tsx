@@ -27,7 +27,7 @@ export function OneEvent({
   )
   const event = page?.events[0]
   const position = Number(at)
-  const step = (by: number) => go('events', { ...route.value.parameters, at: position + by })
+  const show = (next: number) => go('events', { ...route.value.parameters, at: next })
   return (
     <>
       <Heading
@@ -40,10 +40,18 @@ export function OneEvent({
         >
           Show in the list
         </a>
-        <button type="button" disabled={!page || position <= page.firstPosition} onClick={() => step(-1)}>
+        <button
+          type="button"
+          disabled={!page || position <= page.firstPosition}
+          onClick={() => show(page?.previousPage ?? position - 1)}
+        >
           Previous
         </button>
-        <button type="button" disabled={!page || position >= page.lastPosition} onClick={() => step(1)}>
+        <button
+          type="button"
+          disabled={!page || position >= page.lastPosition}
+          onClick={() => show(page?.nextPage ?? position + 1)}
+        >
           Next
         </button>
       </Heading>
@@ -59,7 +67,7 @@ export function OneEvent({
             facts={[
               ['Type', event.revision ? `${event.type}, revision ${event.revision}` : event.type],
               ['Time', <Time key="time" ms={event.timestampMs} />],
-              [event.tags.length > 0 ? 'Appended with tags' : 'Aggregate', relatedLinks(context, event)],
+              [event.tags.length > 0 ? 'Tags' : 'Aggregate', relatedLinks(context, event)],
               ['Identifier', event.id]
             ]}
           />

@@ -5,6 +5,7 @@ import { applications } from './applications.js'
 import { clients } from './clients.js'
 import { cluster } from './cluster.js'
 import { contexts } from './contexts.js'
+import { convertContext } from './convert-context.js'
 import { deleteApplication } from './delete-application.js'
 import { deleteContext } from './delete-context.js'
 import { deleteNodeFromContext } from './delete-node-from-context.js'
@@ -39,6 +40,7 @@ export const ADMIN_COMMANDS: readonly AdminCommand[] = [
   registerContext,
   contexts,
   updateContext,
+  convertContext,
   deleteContext,
   addNodeToContext,
   deleteNodeFromContext,

@@ -1,24 +1,53 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
+import type { TransactionRecord } from '../../../storage/index.js'
 import type { ServerError } from '../../../wire/index.js'
-import { scanFrames, type TransactionScan } from '../../append/transaction-scan.js'
+import { areClassic, scanFrames, type TransactionScan } from '../../append/transaction-scan.js'
 import type { AppendResult, ContextState, Transaction } from '../../context-state.js'
 import type { EntryHeader } from '../../entry.js'
 import type { PartState } from '../part.js'
 import { appendedCount, appendedFrames } from './append-entry.js'
 import { checkSequences } from './sequence-rule.js'
 
-/** Stores a transaction when its events directly follow the stored events of their aggregates. */
-export class AggregateState implements PartState {
+/** The answer to a classic append that the conversion of its context has overtaken. Nothing was stored. */
+export const CONVERTED = 'converted'
+
+/** Stores a classic transaction when its events directly follow the stored events of their aggregates. */
+export class AggregateState implements PartState<number | undefined> {
   readonly #scans = new WeakMap<Buffer, TransactionScan>()
 
-  constructor(private readonly context: ContextState) {}
+  constructor(
+    private readonly context: ContextState,
+    /** Token of the first event that was stored as in a DCB context; undefined: none yet. No aggregate has a classic event after it. */
+    public classicEnd: number | undefined
+  ) {}
 
   prepare(_header: EntryHeader, data: Buffer): Promise<void> | undefined {
     return this.prepareSequences([...this.scan(data).ranges.keys()])
   }
 
-  apply({ storedAtMs }: EntryHeader, entry: CommittedEntry): AppendResult | ServerError {
-    return this.append(entry, { storedAtMs, frames: appendedFrames(entry.data), scan: this.scan(entry.data) })
+  apply({ storedAtMs }: EntryHeader, entry: CommittedEntry): AppendResult | ServerError | typeof CONVERTED {
+    const scan = this.scan(entry.data)
+    if (this.classicEnd !== undefined && scan.ranges.size > 0) return CONVERTED
+    return this.append(entry, { storedAtMs, frames: appendedFrames(entry.data), scan })
+  }
+
+  eventsStored(record: TransactionRecord): void {
+    this.classicEnd ??= classicEndAt(record)
+  }
+
+  save(): number | undefined {
+    return this.classicEnd
+  }
+
+  /** The sequence number of an aggregate's last classic event; −1 when it has none. */
+  async highestClassic(aggregateId: string): Promise<number> {
+    const { index } = this.context
+    for (;;) {
+      const highest = index.highestSequence(aggregateId)
+      index.trim()
+      if (highest !== undefined) return highest
+      await index.load([aggregateId])
+    }
   }
 
   /** Loads the highest sequence numbers of these aggregates for the next entry. */
@@ -45,4 +74,9 @@ export class AggregateState implements PartState {
     this.#scans.set(entry, scan)
     return scan
   }
+}
+
+/** The first token of a transaction that is not classic. */
+export function classicEndAt({ events, firstToken }: TransactionRecord): number | undefined {
+  return areClassic(events) ? undefined : firstToken
 }

@@ -33,7 +33,7 @@ export class ConditionalAppends {
 
   /** An empty transaction, to which the caller adds the messages of the client. */
   begin(accept?: (stored: Buffer) => Buffer): AppendRequest {
-    requireDcb(this.store.options)
+    requireDcb(this.store)
     return new AppendRequest(this.store.limits, this.store.options.tags, accept)
   }
 
@@ -42,21 +42,23 @@ export class ConditionalAppends {
     if (request.events.length === 0)
       return { firstToken: (await this.store.currentLastToken()) + 1, count: 0 }
     const outcome = await (request.repeatedFrom === undefined
-      ? this.#append(request, caller)
+      ? this.append(request, new Pace(caller, this.turns))
       : this.#repeat(request, caller))
     if ('conflict' in outcome) throw this.conflicts.refuse(outcome.conflict, request.condition!.from)
     return outcome
   }
 
-  get #state(): DcbState {
-    return this.store.state.parts.dcb
-  }
-
-  async #append({ condition, events }: AppendRequest, caller: Caller): Promise<AppendResult | Conflict> {
+  /** Stores events in their stored form, unless the condition is broken. With `since`, the caller has checked it so far. */
+  async append(
+    { condition, events }: Pick<AppendRequest, 'condition' | 'events'>,
+    pace: Pace,
+    since?: Checked
+  ): Promise<AppendResult | Conflict> {
     const { now } = this.#state
     const isMet =
-      condition === undefined || this.#state.isSurelyMet(condition, { head: 0, tagChanges: now.tagChanges })
-    const checked = isMet ? now : await this.#check(condition, new Pace(caller, this.turns))
+      condition === undefined ||
+      this.#state.isSurelyMet(condition, since ?? { head: 0, tagChanges: now.tagChanges })
+    const checked = isMet ? now : await this.#check(condition, pace, since)
     if ('conflict' in checked) return checked
     const entry = encodeAppendIf(
       this.store.header(DcbEntry.appendIf),
@@ -72,18 +74,22 @@ export class ConditionalAppends {
     }
   }
 
-  async #check(condition: Condition, pace: Pace): Promise<Checked | Conflict> {
+  get #state(): DcbState {
+    return this.store.state.parts.dcb
+  }
+
+  async #check(condition: Condition, pace: Pace, since?: Checked): Promise<Checked | Conflict> {
     const { tagChanges } = this.#state.now
-    const outcome = await this.#search(condition, pace)
+    const outcome = await this.#search(condition, pace, since)
     if (!('conflict' in outcome)) return outcome
     // Another leader may have confirmed the removal of a tag that this node has not applied yet.
     await this.store.caughtUp()
-    return this.#state.now.tagChanges === tagChanges ? outcome : this.#search(condition, pace)
+    return this.#state.now.tagChanges === tagChanges ? outcome : this.#search(condition, pace, since)
   }
 
-  #search(condition: Condition, pace: Pace): Promise<Checked | Conflict> {
+  #search(condition: Condition, pace: Pace, since?: Checked): Promise<Checked | Conflict> {
     return this.store.read(async ({ parts: { dcb } }) => {
-      let checked = { head: 0, tagChanges: dcb.now.tagChanges }
+      let checked = since ?? { head: 0, tagChanges: dcb.now.tagChanges }
       for (let round = 1; ; round++) {
         const { now } = dcb
         const conflict = await dcb.findConflict(condition, checked, pace)
@@ -116,7 +122,7 @@ export class ConditionalAppends {
     // With a marker beyond the head of that time, the first attempt was stored below the marker, where the condition does not see it.
     const below = repeatedFrom < condition.from ? await find(repeatedFrom) : undefined
     if (below !== undefined && below.firstToken < condition.from) throw cannotRepeat()
-    const outcome = await this.#append(request, caller)
+    const outcome = await this.append(request, new Pace(caller, this.turns))
     return 'conflict' in outcome ? ((await find(head)) ?? outcome) : outcome
   }
 }

@@ -20,8 +20,16 @@ export class Conflicts {
 
   constructor(private readonly options: ContextOptions) {}
 
-  /** Returns the error for the client. Conflicts are normal, so only one a second is logged at info. */
+  /** Notes a conflict, and returns the error for the client. */
   refuse(token: number, marker: number): ServerError {
+    this.note(token, marker)
+    return new ServerError('AXONIQ-0001', `Event ${token} breaks the condition with marker ${marker}`, {
+      description: NOT_MET
+    })
+  }
+
+  /** Conflicts are normal, so only one a second is logged at info. */
+  note(token: number, marker: number): void {
     const { clock, log, name } = this.options
     this.count++
     this.lastToken = token
@@ -31,8 +39,5 @@ export class Conflicts {
       { context: name, event: token, marker, conflicts: this.count },
       'an append was refused, because an event at or after its marker matches its criteria'
     )
-    return new ServerError('AXONIQ-0001', `Event ${token} breaks the condition with marker ${marker}`, {
-      description: NOT_MET
-    })
   }
 }

@@ -1,4 +1,4 @@
-import { FieldReader, ServerError } from '../../../wire/index.js'
+import { encodePair, FieldReader, int64Fields, ServerError, wrapMessage } from '../../../wire/index.js'
 import { nameTerm, type Term, tagTerm } from './terms.js'
 
 /** An event meets a criterion when it has all of the tags, and one of the names if there are any. */
@@ -46,6 +46,15 @@ export function readSelection(message: Buffer, termsMax = Number.POSITIVE_INFINI
     } else reader.skip(field)
   }
   return { from, criteria: matchesAll ? [] : criteria }
+}
+
+/** The `ConsistencyCondition` that no event from this token on has one of these tags. There must be at least one. */
+export function encodeAnyTag(from: number, tags: readonly { key: Buffer; value: Buffer }[]): Buffer {
+  const criteria = tags.map(({ key, value }) => {
+    const tag = wrapMessage(CriterionField.tag >>> 3, encodePair(key, value))
+    return wrapMessage(SelectionField.criterion >>> 3, wrapMessage(TAGS_AND_NAMES >>> 3, tag))
+  })
+  return Buffer.concat([int64Fields([from], SelectionField.from >>> 3), ...criteria])
 }
 
 /** An estimate of the most memory that a message and its criteria take, without reading it. */

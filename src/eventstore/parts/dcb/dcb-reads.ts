@@ -37,19 +37,19 @@ export class DcbReads {
 
   /** Position and criteria of an encoded request for events. Throws when they are beyond the limit. */
   selectionOf(request: Buffer): Selection {
-    requireDcb(this.store.options)
+    requireDcb(this.store)
     return readSelection(request, this.store.options.tags.criteriaTermsMax)
   }
 
   /** GetHead: the position of the next event. Every append that any node has confirmed is below it. */
   async head(): Promise<number> {
-    requireDcb(this.store.options)
+    requireDcb(this.store)
     return (await this.store.currentLastToken()) + 1
   }
 
   /** GetTail: the position of the first stored event. */
   tail(): number {
-    requireDcb(this.store.options)
+    requireDcb(this.store)
     return this.store.firstToken()
   }
 

@@ -1,5 +1,6 @@
-import { FieldReader, wrapMessage } from '../../../wire/index.js'
-import { TaggedEventField, type Term, tagTerm, termsOf } from './terms.js'
+import { aggregateOf, encodePair, FieldReader, wrapMessage } from '../../../wire/index.js'
+import { isTagged, withoutMark } from '../../append/stored-event.js'
+import { AGGREGATE_KEY, keyOf, TaggedEventField, type Term, tagTerm, termOf, termsOf } from './terms.js'
 
 /** All that criteria can ask about one event. */
 export interface EventTags {
@@ -10,7 +11,13 @@ export interface EventTags {
 
 /** Name and tags with which an event was stored. */
 export function storedTags(stored: Buffer): EventTags {
-  return { name: termsOf(stored)[0]!, tags: tagsIn(stored.subarray(1)) }
+  const message = withoutMark(stored)
+  return { name: termsOf(stored)[0]!, tags: isTagged(stored) ? tagsIn(message) : aggregateTags(message) }
+}
+
+/** The tags that clients and people see, each as an encoded `Tag`. */
+export function visibleTags({ tags }: EventTags): Buffer[] {
+  return [...tags].filter(([term]) => !keyOf(term)?.equals(AGGREGATE_KEY)).map(([, tag]) => tag)
 }
 
 /** The tags of a `TaggedEvent`, `AddTagsRequest` or `RemoveTagsRequest`. */
@@ -33,4 +40,11 @@ export function encodeEventTags({ name, tags }: EventTags): Buffer {
 export function decodeEventTags(bytes: Buffer): EventTags {
   const tagsAt = 1 + bytes.readUInt8(0)
   return { name: bytes.toString('latin1', 1, tagsAt), tags: tagsIn(bytes.subarray(tagsAt)) }
+}
+
+function aggregateTags(event: Buffer): Map<Term, Buffer> {
+  const aggregate = aggregateOf(event)
+  if (aggregate === undefined) return new Map()
+  const { type, id } = aggregate
+  return new Map([type, AGGREGATE_KEY].map(key => [termOf(id, key), encodePair(key, id)]))
 }

@@ -1,6 +1,6 @@
 import type { EventSegments } from '../../../storage/index.js'
 import { FieldReader } from '../../../wire/index.js'
-import { scanStored, withoutTags } from '../../append/stored-event.js'
+import { isTagged, scanStored, withoutTags } from '../../append/stored-event.js'
 import type { AppendResult } from '../../context-state.js'
 import { BYTES_PER_READ } from './match-reader.js'
 import type { Pace } from './pace.js'
@@ -48,5 +48,9 @@ async function areAt(segments: EventSegments, token: number, events: readonly Bu
 
 /** Does not compare all bytes, because an interceptor may have changed the two attempts differently. */
 function isSame(a: Buffer, b: Buffer): boolean {
-  return identifierOf(a) === identifierOf(b) && scanStored(a).timestampMs === scanStored(b).timestampMs
+  return (
+    isTagged(a) &&
+    identifierOf(a) === identifierOf(b) &&
+    scanStored(a).timestampMs === scanStored(b).timestampMs
+  )
 }

@@ -1,9 +1,9 @@
-import { FieldReader, GrpcStatus, ServerError } from '../../../wire/index.js'
+import { FieldReader, GrpcStatus, readTagText, ServerError } from '../../../wire/index.js'
 import { requireDcb } from '../../context-kind.js'
 import type { ContextStore } from '../../context-store.js'
 import { throwIfRefused } from '../../storage-error.js'
 import { DcbEntry, encodeTagChange } from './dcb-entries.js'
-import { type EventTags, encodeEventTags, storedTags } from './event-tags.js'
+import { type EventTags, encodeEventTags, storedTags, visibleTags } from './event-tags.js'
 import { eventAt } from './match-reader.js'
 import { checkTagged } from './tag-limits.js'
 
@@ -19,7 +19,15 @@ export class TagCalls {
     const token = readPosition(request)
     const stored = await this.#stored(token)
     const changed = await this.store.read(state => state.parts.dcb.changes.current(token))
-    return [...(changed ?? stored).tags.values()]
+    return visibleTags(changed ?? stored)
+  }
+
+  /** The tags that these events have now, as `key=value`. Undefined for an event that still has those with which it was stored. */
+  changed(tokens: readonly number[]): Promise<(string[] | undefined)[]> {
+    return this.store.read(async ({ parts: { dcb } }) => {
+      const changed = await Promise.all(tokens.map(token => dcb.changes.current(token)))
+      return changed.map(now => now && visibleTags(now).map(readTagText))
+    })
   }
 
   /** AddTags: a tag that the event has is no error. */
@@ -43,7 +51,7 @@ export class TagCalls {
 
   async #stored(token: number): Promise<EventTags> {
     const { store } = this
-    requireDcb(store.options)
+    requireDcb(store)
     const head = (await store.currentLastToken()) + 1
     if (token < store.firstToken() || token >= head)
       throw new ServerError(

@@ -37,12 +37,24 @@ export class TagSearch {
 
   /** Token of the first match. */
   async first(from: number, to: number): Promise<number | undefined> {
+    return (await this.#firstMatch(from, to))?.token
+  }
+
+  /** The first match, in its stored form. */
+  async firstEvent(from: number, to: number): Promise<Buffer | undefined> {
+    const match = await this.#firstMatch(from, to)
+    return match && (await readMatches(this.searched.segments, [match], 0))[0]!.event
+  }
+
+  /** Token of the last match. The index leads only forward, so it passes all others. */
+  async last(from: number, to: number): Promise<number | undefined> {
+    let token: number | undefined
     for (let at = Math.max(from, this.searched.segments.firstToken); at < to; ) {
-      const { found, next } = await this.#page({ from: at, to, limit: 1 })
-      if (found[0] !== undefined) return found[0].token
+      const { found, next } = await this.#page({ from: at, to, limit: MATCHES_PER_PAGE })
+      token = found.at(-1)?.token ?? token
       at = next
     }
-    return undefined
+    return token
   }
 
   /** All matches, in pieces. An empty piece announces a large event, so that the caller can wait for memory. */
@@ -64,6 +76,15 @@ export class TagSearch {
       }
       at = next
     }
+  }
+
+  async #firstMatch(from: number, to: number): Promise<Match | undefined> {
+    for (let at = Math.max(from, this.searched.segments.firstToken); at < to; ) {
+      const { found, next } = await this.#page({ from: at, to, limit: 1 })
+      if (found[0] !== undefined) return found[0]
+      at = next
+    }
+    return undefined
   }
 
   async #page(range: SearchRange): Promise<Page> {

@@ -32,7 +32,7 @@ export class KeyedSnapshotCalls {
 
   /** GetLast: the snapshot with the highest sequence. */
   async last(key: Buffer): Promise<KeyedSnapshot | undefined> {
-    requireDcb(this.store.options)
+    requireDcb(this.store)
     await this.store.caughtUp()
     return this.store.read(state => state.parts.keyedSnapshots.newest(idOf(key)))
   }
@@ -54,7 +54,7 @@ export class KeyedSnapshotCalls {
   }
 
   async #propose(kind: number, ...body: Buffer[]): Promise<boolean> {
-    requireDcb(this.store.options)
+    requireDcb(this.store)
     return (await this.store.propose(encodeEntry(this.store.header(kind), ...body))) !== false
   }
 }

@@ -7,8 +7,8 @@ import {
   scanEvent
 } from '../../../wire/index.js'
 import { checkAggregate, checkSize } from '../../append/append-limits.js'
-import { storeWithoutTags } from '../../append/stored-event.js'
-import { requireClassic, requireDcb } from '../../context-kind.js'
+import { storePositioned, storeWithoutTags } from '../../append/stored-event.js'
+import { requireDcb } from '../../context-kind.js'
 import type { ContextStore } from '../../context-store.js'
 import { encodeEntry } from '../../entry.js'
 import { throwIfRefused } from '../../storage-error.js'
@@ -23,17 +23,17 @@ export class ScheduleCalls {
 
   /** EventScheduler.ScheduleEvent and RescheduleEvent; returns the token of the new entry. */
   async schedule(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
-    requireClassic(this.store.options)
     const { isDomainEvent, aggregateIdentifier, sequenceNumber } = scanEvent(event)
     checkEvents([event])
     throwIfRefused(checkSize(1, event.length, this.store.limits))
     if (isDomainEvent) throwIfRefused(checkAggregate(aggregateIdentifier, sequenceNumber))
-    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event })
+    const stored = this.store.isDcb ? storePositioned(event) : event
+    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: stored })
   }
 
   /** The same for DcbEventScheduler, with an `Event` of dcb.proto. It is published without tags. */
   async scheduleTagless(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
-    requireDcb(this.store.options)
+    requireDcb(this.store)
     checkMessage(new FieldReader(event), DCB_EVENT)
     throwIfRefused(checkSize(1, event.length, this.store.limits))
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: storeWithoutTags(event) })
@@ -41,7 +41,7 @@ export class ScheduleCalls {
 
   /** DcbEventScheduler.RescheduleEvent without an event. Fails with AXONIQ-2610 when no event waits under the token. */
   async move(dueMs: number, replaces: string): Promise<string> {
-    requireDcb(this.store.options)
+    requireDcb(this.store)
     return this.#put(ScheduleEntry.move, { replaces, dueMs, event: Buffer.alloc(0) })
   }
 

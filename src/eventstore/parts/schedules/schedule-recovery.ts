@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { iterateEvents } from '../../../storage/index.js'
-import { publishedAt } from '../../append/stored-event.js'
+import { publishedAt, withoutMark } from '../../append/stored-event.js'
 import { decodeEntryHeader, entryBody } from '../../entry.js'
 import type { LostEntries, PartRecovery } from '../part.js'
 import { decodeScheduleBody, decodeTokenBody, encodeTokenBody, ScheduleEntry } from './schedule-entries.js'
@@ -73,7 +73,9 @@ async function remove(schedules: ScheduleStore, token: string): Promise<void> {
   schedules.remove(token)
 }
 
-/** The key ignores the timestamp, because a scheduled event gets it only when it is published. */
+/** The key ignores timestamp and mark, because a scheduled event may get them only when it is published. */
 function withoutTime(event: Buffer): string {
-  return createHash('sha256').update(publishedAt(event, 0)).digest('base64')
+  return createHash('sha256')
+    .update(withoutMark(publishedAt(event, 0)))
+    .digest('base64')
 }

@@ -1,7 +1,7 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { encodeEventFrames } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import { publishedAt, scanStored } from '../../append/stored-event.js'
+import { isClassic, publishedAt, scanStored, storePositioned } from '../../append/stored-event.js'
 import { scanFrames } from '../../append/transaction-scan.js'
 import type { ContextState } from '../../context-state.js'
 import { type EntryHeader, entryBody } from '../../entry.js'
@@ -60,7 +60,9 @@ export class ScheduleState implements PartState<number> {
   #fire(entry: CommittedEntry, storedAtMs: number, token: string): ServerError | undefined {
     const scheduled = this.stored.find(token)
     if (scheduled === undefined) return undefined
-    const frames = encodeEventFrames([publishedAt(scheduled.event, storedAtMs)])
+    const event = publishedAt(scheduled.event, storedAtMs)
+    const isConverted = isClassic(event) && this.context.parts.aggregates.classicEnd !== undefined
+    const frames = encodeEventFrames([isConverted ? storePositioned(event) : event])
     const result = this.context.parts.aggregates.append(entry, {
       storedAtMs,
       frames,

@@ -1,10 +1,9 @@
-import { checkEvents, markSnapshot, scanEvent } from '../../../wire/index.js'
+import { checkEvents, type EventHead, markSnapshot, scanEvent } from '../../../wire/index.js'
 import { checkAggregate, checkSize, mayExist } from '../../append/append-limits.js'
-import { requireClassic } from '../../context-kind.js'
 import type { ContextStore } from '../../context-store.js'
 import { encodeEntry } from '../../entry.js'
 import { throwIfRefused } from '../../storage-error.js'
-import { CHECK_IN_ENTRY, SnapshotEntry } from './snapshot-state.js'
+import { CHECK_IN_ENTRY, invalidSnapshot, SnapshotEntry } from './snapshot-state.js'
 
 /** The operations of the service EventStore on snapshots. */
 export class SnapshotCalls {
@@ -12,24 +11,33 @@ export class SnapshotCalls {
 
   /** EventStore.AppendSnapshot */
   async append(event: Buffer): Promise<void> {
-    requireClassic(this.store.options)
     const { store } = this
     const head = scanEvent(event)
     checkEvents([event])
     throwIfRefused(checkSize(1, event.length, store.limits))
     throwIfRefused(checkAggregate(head.aggregateIdentifier, head.sequenceNumber))
-    const isChecked = store.options.checkSnapshotSequence || store.state.rules < CHECK_IN_ENTRY
+    const { isDcb, options } = store
+    if (isDcb && options.checkSnapshotSequence) await this.#checkPosition(head)
+    const isChecked = !isDcb && (options.checkSnapshotSequence || store.state.rules < CHECK_IN_ENTRY)
     const kind = isChecked ? SnapshotEntry.checked : SnapshotEntry.unchecked
     throwIfRefused(await store.propose(encodeEntry(store.header(kind), event)))
   }
 
   /** EventStore.ListAggregateSnapshots: newest first; `limit` ≤ 0 is unlimited. */
   async list(aggregateId: string, from: number, to: number, limit: number): Promise<Buffer[]> {
-    requireClassic(this.store.options)
     if (!mayExist(aggregateId)) return []
     await this.store.caughtUp()
     const range = { from: Math.max(0, from), to, limit: limit > 0 ? limit : Number.MAX_SAFE_INTEGER }
     const snapshots = await this.store.read(state => state.parts.snapshots.stored.range(aggregateId, range))
     return snapshots.map(snapshot => markSnapshot(snapshot.event))
+  }
+
+  /** A number that none of the aggregate's events has was counted by the client. Reads would send events again that the snapshot covers. */
+  async #checkPosition(head: EventHead): Promise<void> {
+    await this.store.caughtUp()
+    await this.store.parts.aggregates.readTagged(head.aggregateIdentifier, async aggregate => {
+      if (!(await aggregate.has(head.sequenceNumber)))
+        throw invalidSnapshot(head, await aggregate.highestSequence())
+    })
   }
 }

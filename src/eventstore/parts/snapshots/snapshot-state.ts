@@ -11,7 +11,7 @@ import { SnapshotStore } from './snapshot-store.js'
 export const SnapshotEntry = {
   /** Refused when its sequence number is higher than that of the aggregate's last event. */
   checked: 2,
-  /** The proposing node has the check switched off. Only used from rules version `CHECK_IN_ENTRY` on. */
+  /** The proposing node has checked it, in a DCB context. Or it has the check switched off, from rules version `CHECK_IN_ENTRY` on. */
   unchecked: 6
 } as const
 
@@ -55,11 +55,19 @@ export class SnapshotState implements PartState<number> {
     if (rules < CHECK_IN_ENTRY && !options.checkSnapshotSequence) return undefined
     const highest = index.highestSequence(aggregateIdentifier)
     assert(highest !== undefined, 'prepared before apply')
-    if (sequenceNumber <= highest) return undefined
-    // Tests of released clients compare this text.
-    return new ServerError(
-      'AXONIQ-2000',
-      `Invalid sequence number while storing snapshot. Highest aggregate ${aggregateIdentifier} sequence number: ${highest}, snapshot sequence ${sequenceNumber}.`
-    )
+    return sequenceNumber <= highest
+      ? undefined
+      : invalidSnapshot({ aggregateIdentifier, sequenceNumber }, highest)
   }
+}
+
+/** Tests of released clients compare this text. */
+export function invalidSnapshot(
+  { aggregateIdentifier, sequenceNumber }: Pick<EventHead, 'aggregateIdentifier' | 'sequenceNumber'>,
+  highest: number
+): ServerError {
+  return new ServerError(
+    'AXONIQ-2000',
+    `Invalid sequence number while storing snapshot. Highest aggregate ${aggregateIdentifier} sequence number: ${highest}, snapshot sequence ${sequenceNumber}.`
+  )
 }

@@ -31,6 +31,8 @@ export interface PostingSource {
   mayHave(term: Term): boolean
   /** Postings that include the first event with this term at or after `from`; undefined when there is none. */
   postings(term: Term, from: number): Postings | undefined | Promise<Postings | undefined>
+  /** Its tags whose first piece is `value`. */
+  tagsWithValue(value: Term): Iterable<Term> | AsyncIterable<Term>
 }
 
 /** A posting in a file: `u48 token, u40 location`. */

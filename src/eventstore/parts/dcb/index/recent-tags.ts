@@ -1,5 +1,5 @@
 import { Cost, type Pace } from '../pace.js'
-import { type Term, termsOf } from '../terms.js'
+import { keyPiece, type Term, termsOf } from '../terms.js'
 import { locationOf, type PostingSource, type Postings } from './postings.js'
 
 /** Estimates of the memory that a term needs beyond its characters, and that a number in a growing array needs. */
@@ -17,6 +17,10 @@ export class RecentTags implements PostingSource {
   /** The events that have each term, counted from `firstToken`. */
   readonly #events = new Map<Term, number[]>()
   readonly #locations: number[] = []
+  /** The keys of the first `#keyedTerms` terms. They are collected only on demand, because most contexts never need them. */
+  readonly #keys = new Set<string>()
+  #keyedTerms = 0
+  #unkeyed: Iterator<Term> | undefined
 
   constructor(readonly firstToken: number) {}
 
@@ -57,6 +61,14 @@ export class RecentTags implements PostingSource {
       token: index => this.firstToken + events[index]!,
       location: index => this.#locations[events[index]!]!
     }
+  }
+
+  tagsWithValue(value: Term): Term[] {
+    // An iterator of a Map that has not ended also gives the entries that were added since.
+    this.#unkeyed ??= this.#events.keys()
+    for (; this.#keyedTerms < this.#events.size; this.#keyedTerms++)
+      this.#keys.add(keyPiece(this.#unkeyed.next().value))
+    return [...this.#keys].map(key => value + key).filter(tag => tag !== value && this.#events.has(tag))
   }
 
   sortedTerms(pace: Pace): Promise<Term[]> {

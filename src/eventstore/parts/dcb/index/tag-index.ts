@@ -48,6 +48,7 @@ export class TagIndex {
   /** A start deletes tables beyond the checkpoint, so only those below this token are merged into large ones. */
   #durableToken: number
   #isOpen = false
+  #opening: Promise<void> | undefined
   readonly #files: TableFiles
   readonly #tasks: readonly BackgroundTask[]
   readonly #life = { cancelled: false }
@@ -64,12 +65,13 @@ export class TagIndex {
     this.#tasks = steps.map(step => new BackgroundTask(options.clock, step, error => this.#failed(error)))
   }
 
-  /** Begins to index. A context may do so at any time; until then the index is empty and costs nothing. */
-  async open(): Promise<void> {
-    this.#tables = await this.#files.openAll()
-    this.#active = new RecentTags(this.#tables.at(-1)?.nextToken ?? this.segments.firstToken)
-    this.#isOpen = true
-    this.#wake()
+  /** Begins to index. A context may do so at any time, and more than once; until then the index is empty and costs nothing. */
+  open(): Promise<void> {
+    this.#opening ??= this.#open().catch((error: unknown) => {
+      this.#opening = undefined
+      throw error
+    })
+    return this.#opening
   }
 
   get stats(): TagIndexStats {
@@ -130,10 +132,18 @@ export class TagIndex {
 
   async close(): Promise<void> {
     this.#life.cancelled = true
+    await this.#opening?.catch(() => {})
     await Promise.all(this.#tasks.map(task => task.stop()))
     const tables = [...this.#tables.splice(0), ...this.#unusable.splice(0)]
     this.#active = new RecentTags(this.segments.firstToken)
     for (const table of tables) await table.close()
+  }
+
+  async #open(): Promise<void> {
+    this.#tables = await this.#files.openAll()
+    this.#active = new RecentTags(this.#tables.at(-1)?.nextToken ?? this.segments.firstToken)
+    this.#isOpen = true
+    this.#wake()
   }
 
   get #unindexed(): number {

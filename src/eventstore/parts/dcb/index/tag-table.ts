@@ -95,6 +95,11 @@ export class TagTable implements PostingSource, TableRange {
       : this.postings(term, from, child)
   }
 
+  async *tagsWithValue(value: Term): AsyncGenerator<Term> {
+    for (let term = await this.#termAfter(value); term?.startsWith(value); term = await this.#termAfter(term))
+      yield term
+  }
+
   /** All leaves in order, without the cache. */
   async *leaves(): AsyncGenerator<TableBlock, undefined> {
     const { blocks, cache } = this.options
@@ -109,6 +114,13 @@ export class TagTable implements PostingSource, TableRange {
     await Promise.allSettled(this.#reads)
     this.options.cache.forget(this.#cacheId)
     await this.options.file.close()
+  }
+
+  async #termAfter(term: Term, block = this.#root): Promise<Term | undefined> {
+    const entry = block.find(term, this.nextToken)
+    if (entry === block.count) return undefined
+    if (block.height === 0) return block.term(entry)
+    return this.#termAfter(term, await this.#cached(block.postings(entry).location(0)))
   }
 
   #cached(number: number): TableBlock | Promise<TableBlock> {

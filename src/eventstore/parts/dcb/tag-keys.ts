@@ -1,0 +1,49 @@
+import { ServerError } from '../../../wire/index.js'
+import { UnusableTableError } from './index/tag-table.js'
+import { BYTES_PER_READ, EVENTS_PER_READ } from './match-reader.js'
+import { Cost, type Pace } from './pace.js'
+import type { Searched } from './tag-search.js'
+import { keyOf, type Term, termOf, termsOf } from './terms.js'
+
+const KEYS_MAX = 1000
+
+/**
+ * The keys of the tags with this value, sorted, among the events with `from` ≤ token < `to` and possibly others. It leaves out tags that were
+ * added later, and keys that the index knows only by their hash. Fails with AXONIQ-2001 at more than 1,000 keys.
+ */
+export async function keysWithValue(
+  { segments, index }: Searched,
+  value: Buffer,
+  { from, to, pace }: { readonly from: number; readonly to: number; readonly pace: Pace }
+): Promise<Buffer[]> {
+  const prefix = termOf(value)
+  const tags = new Set<Term>()
+  const add = (term: Term) => {
+    if (term.length > prefix.length && term.startsWith(prefix) && tags.add(term).size > KEYS_MAX)
+      throw new ServerError(
+        'AXONIQ-2001',
+        `More than ${KEYS_MAX} keys of tags have the value ${value}, so it names no aggregate. Read its events by tag`
+      )
+  }
+  for (let at = Math.max(from, segments.firstToken); at < to; ) {
+    const source = index.sourceOf(at)
+    try {
+      if (source === undefined) {
+        const { firstToken, events } = await segments.cursor(at).next(EVENTS_PER_READ, BYTES_PER_READ)
+        events.flatMap(termsOf).forEach(add)
+        at = firstToken + events.length
+      } else {
+        const { nextToken } = source
+        for await (const term of source.tagsWithValue(prefix)) add(term)
+        at = nextToken
+      }
+      if (pace.spend(source?.cost ?? EVENTS_PER_READ * Cost.event)) await pace.pause()
+    } catch (error) {
+      if (!(error instanceof UnusableTableError)) throw error
+      index.discard(error)
+    } finally {
+      pace.release()
+    }
+  }
+  return [...tags].flatMap(tag => keyOf(tag) ?? []).sort(Buffer.compare)
+}
