@@ -12,7 +12,9 @@ const EVENT = {
   properties: {
     ...MESSAGE,
     aggregateIdentifier: text('Empty for an event that belongs to no aggregate.'),
-    aggregateSequenceNumber: integer('Counts the events of the aggregate from 0, without gaps.'),
+    aggregateSequenceNumber: integer(
+      'Counts the events of the aggregate from 0, without gaps. In a DCB context: one more than that of the last event that you have read.'
+    ),
     aggregateType: text('Without it the event belongs to no aggregate.')
   }
 }

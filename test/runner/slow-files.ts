@@ -4,6 +4,7 @@
  */
 export const SLOW_FILES = [
   'test/cli/admin-commands.test.ts',
+  'test/cli/convert-context.test.ts',
   'test/cli/dcb-contexts.test.ts',
   'test/cli/start-scripts.test.ts',
   'test/cluster/deployments/',

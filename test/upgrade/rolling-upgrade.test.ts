@@ -34,7 +34,7 @@ t.test('a cluster of the last release is upgraded node by node while clients app
     const tagged = await createContext(nodes, upgraded, { context: 'tagged', dcbContext: true })
     if (upgraded === NODES[2]) t.ok(tagged.ok, 'what is new works when all nodes are new')
     else t.match(await tagged.text(), /Nothing was changed.*dcb.*update .*node-3/)
-    const converted = await nodes.run(upgraded, 'convert-context', '-c', 'default', '--yes')
+    const converted = await nodes.run(upgraded, 'convert-context', '-c', `after-${NODES[0]}`, '--yes')
     if (upgraded === NODES[2]) t.equal(converted.exitCode, 0, converted.errors)
     else t.match(converted.errors, /Nothing was changed.*convertContext.*update .*node-3/)
     await checkCommands(t, nodes, upgraded)

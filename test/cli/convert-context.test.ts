@@ -1,0 +1,115 @@
+import { join } from 'node:path'
+import t from 'tap'
+import { BytesClient } from '../../bench/client.js'
+import type { EventPage } from '../../plugins/dashboard/state.js'
+import { ConfirmationWithConsistencyMarker } from '../../src/wire/generated/event.js'
+import { decodeMessage } from '../../src/wire/index.js'
+import { runMyelin, until } from '../support/cluster-processes.js'
+import { appendRequest, tagsRequest } from '../support/dcb-messages.js'
+import { EventClient, testEvent } from '../support/event-client.js'
+import { ServerProcess } from '../support/server-process.js'
+
+const PACKAGE = '/io.axoniq.axonserver.grpc.event'
+const DCB = `${PACKAGE}.dcb.DcbEventStore`
+
+t.test(
+  'a converted context serves both kinds of calls, and stays converted',
+  { timeout: 400_000 },
+  async t => {
+    const root = t.testdir({ node: {}, restored: {} })
+    const start = (name: string) => ServerProcess.start({ directory: join(root, name) })
+    let server = await start('node')
+    t.teardown(() => server.stop('SIGKILL'))
+    const myelin = (...args: string[]) => runMyelin([...args, '-S', server.url])
+    const get = async (path: string) => (await fetch(server.url + path)).text()
+    const numbers = async () =>
+      [...(await get('/v1/events?aggregateId=a')).matchAll(/"aggregateSequenceNumber":(\d+)/g)].map(
+        ([, text]) => Number(text)
+      )
+    const post = (aggregateSequenceNumber: number) =>
+      fetch(`${server.url}/v1/events`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({
+          messages: [
+            {
+              aggregateIdentifier: 'a',
+              aggregateType: 'Order',
+              aggregateSequenceNumber,
+              payload: { type: 'Posted', data: '{}' }
+            }
+          ]
+        })
+      })
+    const events = new EventClient(server.address)
+    const client = new BytesClient(server.address)
+    t.teardown(() => [events.close(), client.close()])
+
+    await events.append('b', 0, 3)
+    await events.append('a', 0, 2)
+    await client.unary(`${PACKAGE}.EventStore/AppendSnapshot`, testEvent('b', 1))
+    const streamed = events.read(8, 300_000)
+    const getHead = () => client.unary(`${DCB}/GetHead`, Buffer.alloc(0))
+    await t.rejects(getHead(), /myelin convert-context -c default/)
+    for (const context of ['nowhere', '_admin'])
+      t.not((await myelin('convert-context', '-c', context, '--yes')).exitCode, 0)
+    t.match(await myelin('convert-context', '-c', 'default', '--yes'), { exitCode: 0, output: /no way back/ })
+    await until('DCB calls are answered', () => getHead().then(Boolean, () => false))
+
+    await client.unary(
+      `${DCB}/Append`,
+      appendRequest([{ id: '1', name: 'Paid', tags: ['Order=a', 'till=1'] }])
+    )
+    const confirmation = await client.unary(`${PACKAGE}.EventStore/AppendEvent`, testEvent('b', 3))
+    t.same(decodeMessage(ConfirmationWithConsistencyMarker, confirmation), {
+      success: true,
+      consistencyMarker: { token: 7 }
+    })
+    t.match(await (await post(2)).text(), /AXONIQ-2000.*expected 6|expected 6.*AXONIQ-2000/)
+    t.ok((await post(6)).ok)
+    t.same(await numbers(), [0, 1, 5, 7])
+    t.equal(
+      (await streamed).map(({ aggregate, sequence }) => aggregate + sequence).join(),
+      'b0,b1,b2,a0,a1,a5,b6,a7'
+    )
+
+    await t.test('search and dashboard show the tags that events have now', async t => {
+      await client.unary(`${DCB}/AddTags`, tagsRequest(4, ['till=1']))
+      await client.unary(`${DCB}/RemoveTags`, tagsRequest(5, ['till=1']))
+      const search = async (query: string) =>
+        (await myelin('events', `${query} | last 100 years`)).output.trim().split(/\s+/)
+      t.same(await search('tags contains "till=1" | select(token)'), ['token', '4'])
+      const only = '["Order=a"]'
+      t.same(await search('aggregateIdentifier = "a" | select(tags)'), [
+        'tags',
+        only,
+        '["Order=a","till=1"]',
+        only,
+        only
+      ])
+      const page = async (query: string) => {
+        const { events, previousPage, nextPage }: EventPage = JSON.parse(
+          await get(`/internal/dashboard/events?context=default&count=2&${query}`)
+        )
+        return [previousPage, ...events.map(({ position, tags }) => `${position} ${tags}`), nextPage]
+      }
+      t.same(await page('from=4'), [undefined, '4 Order=a,till=1', '5 Order=a', undefined])
+      t.same(await page('aggregate=a&from=1'), [0, '1 Order=a,till=1', '5 Order=a', 7])
+      t.same(await page('aggregate=a'), [0, '5 Order=a', '7 Order=a', 8])
+    })
+
+    t.match(await myelin('backup', 'create', 'saved'), { exitCode: 0 })
+    await server.stop('SIGKILL')
+    t.match(await runMyelin(['backup', 'restore', join(root, 'node', 'saved')], join(root, 'restored')), {
+      exitCode: 0
+    })
+    for (const name of ['node', 'restored']) {
+      server = await start(name)
+      t.ok((await post(8)).ok)
+      t.same(await numbers(), [0, 1, 5, 7, 8], name)
+      t.match(await get('/v1/snapshots?aggregateId=b'), /"aggregateSequenceNumber":1/)
+      t.match(await get('/v1/cluster/download-template'), /dcbContext: true/)
+      await server.stop('SIGKILL')
+    }
+  }
+)

@@ -1,0 +1,64 @@
+package myelin.compat.counter;
+
+import static org.axonframework.modelling.command.AggregateLifecycle.apply;
+
+import java.util.Scanner;
+import org.axonframework.axonserver.connector.AxonServerConfiguration;
+import org.axonframework.commandhandling.CommandHandler;
+import org.axonframework.commandhandling.SimpleCommandBus;
+import org.axonframework.commandhandling.gateway.CommandGateway;
+import org.axonframework.config.AggregateConfigurer;
+import org.axonframework.config.DefaultConfigurer;
+import org.axonframework.eventsourcing.EventCountSnapshotTriggerDefinition;
+import org.axonframework.eventsourcing.EventSourcingHandler;
+import org.axonframework.modelling.command.AggregateCreationPolicy;
+import org.axonframework.modelling.command.AggregateIdentifier;
+import org.axonframework.modelling.command.CreationPolicy;
+import org.axonframework.modelling.command.TargetAggregateIdentifier;
+import org.axonframework.serialization.json.JacksonSerializer;
+
+/** Counts its events, and writes the count into the next one. So the events show every update that was lost or applied twice. */
+public class Counter {
+
+    record Count(@TargetAggregateIdentifier String counter, String update) {
+    }
+
+    @AggregateIdentifier
+    public String id;
+    public int value;
+
+    @CommandHandler
+    @CreationPolicy(AggregateCreationPolicy.CREATE_IF_MISSING)
+    public void handle(Count command) {
+        apply(new Counted(command.counter(), value, command.update()));
+    }
+
+    @EventSourcingHandler
+    public void on(Counted event) {
+        id = event.counter();
+        value++;
+    }
+
+    /** Each line of input names a counter and an update. The answer is "confirmed UPDATE" or "failed REASON", and then "done". */
+    public static void main(String[] arguments) {
+        AxonServerConfiguration server = AxonServerConfiguration.builder().servers(arguments[0]).build();
+        server.setReconnectInterval(200);
+        CommandGateway commands = DefaultConfigurer.defaultConfiguration()
+                .registerComponent(AxonServerConfiguration.class, c -> server)
+                .configureSerializer(c -> JacksonSerializer.defaultSerializer())
+                .configureCommandBus(c -> SimpleCommandBus.builder().build())
+                .configureAggregate(AggregateConfigurer.defaultConfiguration(Counter.class)
+                        .configureSnapshotTrigger(c -> new EventCountSnapshotTriggerDefinition(c.snapshotter(), 5)))
+                .start().commandGateway();
+        for (Scanner input = new Scanner(System.in); input.hasNext(); System.out.println("done")) {
+            Count command = new Count(input.next(), input.next());
+            try {
+                commands.sendAndWait(command);
+                System.out.println("confirmed " + command.update());
+            } catch (RuntimeException failure) {
+                System.out.println("failed " + failure);
+            }
+        }
+        Runtime.getRuntime().halt(0);
+    }
+}

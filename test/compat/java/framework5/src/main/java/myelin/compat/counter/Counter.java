@@ -1,0 +1,53 @@
+package myelin.compat.counter;
+
+import java.util.Scanner;
+import java.util.concurrent.TimeUnit;
+import org.axonframework.axonserver.connector.AxonServerConfiguration;
+import org.axonframework.eventsourcing.annotation.EventSourcedEntity;
+import org.axonframework.eventsourcing.annotation.EventSourcingHandler;
+import org.axonframework.eventsourcing.annotation.reflection.EntityCreator;
+import org.axonframework.eventsourcing.configuration.EventSourcedEntityModule;
+import org.axonframework.eventsourcing.configuration.EventSourcingConfigurer;
+import org.axonframework.messaging.core.unitofwork.UnitOfWorkFactory;
+import org.axonframework.messaging.eventhandling.gateway.EventAppender;
+import org.axonframework.modelling.StateManager;
+
+/** The aggregate Counter of the application with Axon Framework 4, as an entity of version 5. Input and output are the same. */
+@EventSourcedEntity(tagKey = "Counter")
+public class Counter {
+
+    private int value;
+
+    @EntityCreator
+    public Counter() {}
+
+    @EventSourcingHandler
+    void on(Counted event) {
+        value++;
+    }
+
+    public static void main(String[] arguments) {
+        var server = new AxonServerConfiguration();
+        server.setServers(arguments[0]);
+        server.setReconnectInterval(200);
+        var application = EventSourcingConfigurer.create()
+                .registerEntity(EventSourcedEntityModule.autodetected(String.class, Counter.class))
+                .componentRegistry(registry -> registry.registerComponent(AxonServerConfiguration.class, c -> server))
+                .start();
+        var entities = application.getComponent(StateManager.class);
+        for (var input = new Scanner(System.in); input.hasNext(); System.out.println("done")) {
+            String id = input.next();
+            String update = input.next();
+            try {
+                application.getComponent(UnitOfWorkFactory.class).create()
+                        .executeWithResult(work -> entities.loadEntity(Counter.class, id, work)
+                                .thenAccept(counter -> EventAppender.forContext(work).append(new Counted(id, counter.value, update))))
+                        .get(10, TimeUnit.SECONDS);
+                System.out.println("confirmed " + update);
+            } catch (Exception failure) {
+                System.out.println("failed " + failure);
+            }
+        }
+        Runtime.getRuntime().halt(0);
+    }
+}
