@@ -20,8 +20,12 @@ export function sha256Of(content: Buffer | string): string {
 /** The first `bytes` of a file; fewer if it is shorter. */
 export async function* piecesOf(path: string, bytes: number, pause?: Pause): AsyncGenerator<Buffer> {
   if (bytes === 0) return
-  for await (const piece of createReadStream(path, { end: bytes - 1, highWaterMark: PIECE_BYTES })) {
-    yield piece as Buffer
+  yield* paced(createReadStream(path, { end: bytes - 1, highWaterMark: PIECE_BYTES }), pause)
+}
+
+export async function* paced(pieces: AsyncIterable<Buffer>, pause?: Pause): AsyncGenerator<Buffer> {
+  for await (const piece of pieces) {
+    yield piece
     await pause?.()
   }
 }

@@ -39,6 +39,7 @@ import { licenseService } from './license-service.js'
 import { nodeDescription } from './node-description.js'
 import { raftHealth } from './raft-health.js'
 import { raftRoutes } from './raft-routes.js'
+import { retentionHealth, retentionMetrics } from './retention-status.js'
 import { VerdictLog } from './verdict-log.js'
 
 const PREFIX = 'axoniq.axonserver'
@@ -80,6 +81,9 @@ export default definePlugin({
     services.bind(ContextGate, bound => bound.get(ClusterToken).places)
     services.bind(ContextPlaces, bound => bound.get(ClusterToken).places)
     services.add(NodeService, bound => bound.get(ClusterToken).service)
+    services.add(NodeService, bound => bound.get(ClusterToken).retention)
+    services.add(HealthCheck, bound => retentionHealth(bound.get(ClusterToken)))
+    services.add(MetricsSource, bound => retentionMetrics(bound.get(ClusterToken)))
     services.add(GrpcService, licenseService)
     services.add(GrpcService, bound => contextAdminService(bound.get(Administration)))
     services.add(GrpcService, bound => groupAdminService(bound.get(Administration)))
@@ -132,6 +136,8 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     randomId: randomUUID,
     resolve: addressesOf,
     waitForLeaderMs: waitForLeaderMs(settings),
+    retentionMs: defaultRetentionMs(settings),
+    secondaryTimeoutMs: settings.number('myelin.event.secondary-timeout'),
     formsByItself:
       existsSync(settings.string(`${PREFIX}.clustertemplate.path`)!) ||
       Boolean(settings.string(`${PREFIX}.autocluster.first`)) ||
@@ -141,6 +147,11 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     continueAlone: settings.string('myelin.cluster.continue-alone') || undefined,
     backupsTakeMessages: !settings.boolean(`${PREFIX}.force-connection-to-primary-or-messaging-node`)
   })
+}
+
+function defaultRetentionMs(settings: Settings): number {
+  const times = settings.list(`${PREFIX}.event.retention-time`).map(Number)
+  return times.length === 0 ? Number.POSITIVE_INFINITY : times.reduce((sum, ms) => sum + ms)
 }
 
 function readRecoveryFile(settings: Settings): RecoveryFile | undefined {

@@ -1,4 +1,4 @@
-import type { Administration, CreateContext } from '../../src/cluster/index.js'
+import { type Administration, type CreateContext, unreadProperties } from '../../src/cluster/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import {
   type GivenRoles,
@@ -101,9 +101,9 @@ export function contextRoutes(administration: Administration, options: ContextRo
   }
 }
 
-/** Other servers act on properties such as `event.retention-time`. Whoever sets one must not believe that this version does. */
+/** Other servers act on properties such as `event.segment-size`. Whoever sets one must not believe that this version does. */
 function unread(properties: Readonly<Record<string, string>> = {}): string {
-  const keys = Object.keys(properties)
+  const keys = unreadProperties(properties)
   return keys.length === 0
     ? ''
     : `. These properties are kept, but nothing reads them yet: ${keys.join(', ')}`

@@ -14,6 +14,7 @@ import type { CatalogueChange, ClusterTemplate } from './catalogue/change.js'
 import { ADMIN_CONTEXT, checkName } from './catalogue/names.js'
 import type { ContextRecord, GroupRecord, NodeDescription } from './catalogue/records.js'
 import type { Cluster } from './cluster.js'
+import { checkProperties } from './context-properties.js'
 import type { ClusterWait } from './joining/cluster-wait.js'
 import type { NodeInfo } from './node-info.js'
 import type { ClusterFacts } from './verdict/facts.js'
@@ -245,6 +246,8 @@ export class ClusterAdministration implements Administration {
         'This node is in no cluster yet: initialise it first (myelin init-cluster, or POST /v1/context/init), or let it join one (myelin register-node)'
       )
     if (!this.isAdminNode) throw this.#notHere()
+    // Not a rule of the catalogue, because its log may have any values from earlier versions.
+    if ('metaData' in change) checkProperties(change.metaData)
     await this.#change(change)
   }
 

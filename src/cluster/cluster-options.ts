@@ -5,8 +5,9 @@ import type { NodeCalls, PeerLink } from '../peers/index.js'
 import type { NodeDescription } from './catalogue/records.js'
 import type { Vocabulary } from './catalogue/vocabulary.js'
 import type { RecoveryFile } from './moving/recovery-file.js'
+import type { RetentionOptions } from './retention/retention-options.js'
 
-export interface ClusterOptions {
+export interface ClusterOptions extends Pick<RetentionOptions, 'retentionMs' | 'secondaryTimeoutMs'> {
   /** Describes this node as it was started. Ports that the system chooses are known only after the start. */
   readonly describe: () => NodeDescription
   readonly eventStore: EventStore

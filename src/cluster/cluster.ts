@@ -25,6 +25,7 @@ import { Removals } from './nodes/removals.js'
 import { OwnRecord } from './own-record.js'
 import { Places } from './places.js'
 import { Replicas } from './replicas/replicas.js'
+import { Retention } from './retention/retention.js'
 import { Steward } from './steward/steward.js'
 
 const WATCH_MS = 1000
@@ -36,6 +37,7 @@ export class Cluster {
   readonly places: Places
   readonly reports: NodeReports
   readonly replicas: Replicas
+  readonly retention: Retention
   readonly newcomer: Newcomer
   readonly rejoining: Rejoining
   readonly service: NodeService
@@ -122,7 +124,9 @@ export class Cluster {
       changes: this.changes,
       isMoving: () => this.#moves.isMoving
     })
+    this.retention = new Retention({ ...options, catalogue, connected: () => this.connected() })
     this.#steward = new Steward({
+      needed: (context, actual) => this.retention.guard.needed(context, actual),
       catalogue,
       consensus,
       clock,
@@ -261,6 +265,7 @@ export class Cluster {
     this.rejoining.stop()
     this.#watch.cancel()
     this.#steward.stop()
+    this.retention.stop()
     this.#local.stop()
     this.reports.stop()
     this.replicas.stop()

@@ -9,6 +9,7 @@ import { openIndexed } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
 import { PARTS, type PartName, type PartStates, type SavedParts, savedParts } from './parts/all-parts.js'
 import type { PartState } from './parts/part.js'
+import { firstTokenOf } from './parts/retention/retention-state.js'
 import { firstKeySpace } from './state/keys.js'
 import { SegmentFlush } from './state/segment-flush.js'
 import { StateOverlay } from './state/state-overlay.js'
@@ -73,7 +74,11 @@ export class ContextState {
     const context = new ContextState(
       options,
       keySpace,
-      await openIndexed(options, checkpoint?.segments, keySpace)
+      await openIndexed(
+        { ...options, deletedBefore: firstTokenOf(checkpoint) },
+        checkpoint?.segments,
+        keySpace
+      )
     )
     try {
       await context.#openParts(savedParts(checkpoint))
@@ -152,6 +157,7 @@ export class ContextState {
 
   async close(): Promise<void> {
     this.options.tail.notify()
+    this.segments.beginClosing()
     for (const { state } of this.#opened) await state.close?.()
     this.index.close()
     await this.#flush.close()

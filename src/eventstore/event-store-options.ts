@@ -1,6 +1,6 @@
 import type { GroupPosition, Membership } from '../consensus/index.js'
 import type { Clock, Logger } from '../kernel/index.js'
-import type { FileSystem, KeyValueStore, ReadCache } from '../storage/index.js'
+import type { FileSystem, KeyValueStore, ReadCache, ReadDropped } from '../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
 import type { DcbOptions } from './parts/dcb/dcb-options.js'
@@ -74,5 +74,6 @@ export interface ContextOptions extends EventStoreOptions, EventStorePorts, Cont
   dcb?: boolean
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
+  readonly readDropped?: ReadDropped | undefined
   readonly tail: TailNotifier
 }

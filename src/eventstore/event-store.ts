@@ -1,15 +1,23 @@
 import type { OpenedGroup } from '../consensus/index.js'
 import { token } from '../kernel/index.js'
-import { CheckpointChain, ReadCache, removeSegments, StorageDamagedError } from '../storage/index.js'
+import {
+  CheckpointChain,
+  type DroppedRead,
+  ReadCache,
+  removeSegments,
+  StorageDamagedError
+} from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
 import { PinnedState } from './backup/pinned-state.js'
 import { Checkpointer, type GroupCheckpoint } from './checkpoint/checkpointer.js'
 import { ContextDirectories } from './context-directories.js'
+import type { ContextCheckpoint } from './context-state.js'
 import type { ContextStore } from './context-store.js'
 import { DiskGuard } from './disk-guard.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
 import { IndexMemory } from './index/index-memory.js'
 import { PARTS } from './parts/all-parts.js'
+import { firstTokenOf } from './parts/retention/retention-state.js'
 import { pairWithLog } from './recovery/log-pairing.js'
 import { RunningContext } from './running-context.js'
 import { firstKeySpace, KeyKind, otherKeySpace } from './state/keys.js'
@@ -21,6 +29,8 @@ export class EventStore {
   readonly checkpointer: Checkpointer
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
+  /** Reads dropped segments from other nodes. The cluster sets it before it opens a context. */
+  readDropped: ((context: ContextDefinition, read: DroppedRead) => Promise<void>) | undefined
   readonly #open = new Map<string, RunningContext>()
   readonly #refused = new Map<string, { readonly group: number; readonly words: string }>()
   readonly #guard: DiskGuard
@@ -149,6 +159,18 @@ export class EventStore {
     return new PinnedState(this.ports.store, contexts)
   }
 
+  /** The tokens of a group's newest checkpoint. The segments before `fullBefore` are full and synced. */
+  durableRange(group: number): { firstToken: number; fullBefore: number; nextToken: number } {
+    const checkpoint = this.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
+    const { segment = 0, nextToken = 0 } = checkpoint?.segments ?? {}
+    return { firstToken: firstTokenOf(checkpoint), fullBefore: segment, nextToken }
+  }
+
+  /** The store of a context, if it works on this node. */
+  find(context: Pick<ContextDefinition, 'name' | 'group'>): ContextStore | undefined {
+    return this.#running(context)?.store
+  }
+
   has(name: string): boolean {
     return this.#open.has(name) || this.#refused.has(name)
   }
@@ -208,6 +230,7 @@ export class EventStore {
       cache: this.cache,
       indexMemory: this.indexMemory,
       checkpointer: this.checkpointer,
+      readDropped: this.readDropped?.bind(undefined, definition),
       refuseWrites: () => this.#guard.refusal,
       purge: (keySpace: number) => this.#purge(keySpace),
       onDamaged: (words: string) => {
@@ -220,7 +243,7 @@ export class EventStore {
   }
 
   /** Compares the group too: when an old context is removed, a newer one may already have its name. */
-  #running({ name, group }: ContextDefinition): RunningContext | undefined {
+  #running({ name, group }: Pick<ContextDefinition, 'name' | 'group'>): RunningContext | undefined {
     const open = this.#open.get(name)
     return open?.group === group ? open : undefined
   }

@@ -1,7 +1,7 @@
 export { type AppendLimits, checkSize } from './append/append-limits.js'
 export { asClassicEvent, asDcbEvent } from './append/event-views.js'
 export { withEvent, withoutTags } from './append/stored-event.js'
-export type { PinnedContext, PinnedState, PortableCheckpoint } from './backup/pinned-state.js'
+export type { PinnedContext, PinnedSegment, PinnedState, PortableCheckpoint } from './backup/pinned-state.js'
 export { StateImport } from './backup/state-import.js'
 export type {
   CheckpointCut,
@@ -18,6 +18,7 @@ export { isConflict } from './parts/dcb/conflicts.js'
 export { selectionBytesMax } from './parts/dcb/criteria.js'
 export type { FoundEvent } from './parts/dcb/match-reader.js'
 export type { KeyedSnapshot } from './parts/keyed-snapshots/keyed-snapshot-state.js'
+export { firstTokenOf } from './parts/retention/retention-state.js'
 export { Sequencer } from './ports.js'
 export type { EventTracker } from './read/event-tracker.js'
 export { PayloadTransfer } from './transfer/payload-transfer.js'

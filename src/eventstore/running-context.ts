@@ -1,5 +1,5 @@
 import type { CommittedEntry, GroupPosition, StateMachine } from '../consensus/index.js'
-import { type ReadCache, StorageDamagedError, StorageFullError } from '../storage/index.js'
+import { type ReadCache, type ReadDropped, StorageDamagedError, StorageFullError } from '../storage/index.js'
 import type { Checkpointer, GroupCheckpoint } from './checkpoint/checkpointer.js'
 import { ContextParticipant } from './checkpoint/context-participant.js'
 import { type ContextCheckpoint, ContextState } from './context-state.js'
@@ -23,6 +23,7 @@ export interface RunningContextOptions {
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
   readonly checkpointer: Checkpointer
+  readonly readDropped: ReadDropped | undefined
   /** The reason why writes to all contexts are refused now; undefined when they are accepted. */
   readonly refuseWrites: () => string | undefined
   /** Called when a state received from a peer cannot be opened: the context must refuse all calls. */
@@ -84,6 +85,7 @@ export class RunningContext implements StateMachine {
         directory,
         cache,
         indexMemory: options.indexMemory,
+        readDropped: options.readDropped,
         tail: new TailNotifier()
       },
       payload

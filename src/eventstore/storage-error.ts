@@ -1,4 +1,9 @@
-import { StorageBusyError, StorageDamagedError, StorageFullError } from '../storage/index.js'
+import {
+  EventDeletedError,
+  StorageBusyError,
+  StorageDamagedError,
+  StorageFullError
+} from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
 
 /** The error for a client whose data could not be stored. */
@@ -12,7 +17,7 @@ export function writeError(error: unknown): unknown {
 
 /** The error for a client when stored data could not be read. */
 export function readError(error: unknown): unknown {
-  return error instanceof StorageDamagedError
+  return error instanceof StorageDamagedError || error instanceof EventDeletedError
     ? new ServerError('AXONIQ-9000', error.message, { cause: error })
     : error
 }

@@ -43,11 +43,15 @@ export { partKey, ReadCache } from './segments/read-cache.js'
 export { ReadSlots } from './segments/read-slots.js'
 export { RECORD_HEADER_BYTES } from './segments/record-header.js'
 export { parseSegmentFileName, segmentFileName } from './segments/segment.js'
+export { EventDeletedError } from './segments/segment-list.js'
 export { decodePart, encodePart, PART_BYTES, type SegmentPart } from './segments/segment-part.js'
 export { removeSegments } from './segments/segment-removal.js'
+export { writeStub } from './segments/segment-stub.js'
 export { sameSegment, verifySegment } from './segments/segment-summary.js'
 export type {
+  DroppedRead,
   EventRun,
+  ReadDropped,
   RecordLocation,
   SegmentCheckpoint,
   SegmentSummary,

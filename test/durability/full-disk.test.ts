@@ -1,19 +1,10 @@
 import { spawnSync } from 'node:child_process'
-import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { closeSync, openSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
-
-/** Mounts a small disk. Undefined when this user may not mount one. */
-function mountSmallDisk(megabytes: number): string | undefined {
-  const directory = mkdtempSync(join(tmpdir(), 'myelin-disk-'))
-  const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', directory])
-  if (mounted.status === 0) return directory
-  rmSync(directory, { recursive: true })
-  return undefined
-}
+import { fillDisk, mountSmallDisk, unmount } from '../support/small-disk.js'
 
 const disk = mountSmallDisk(96)
 
@@ -21,10 +12,7 @@ t.test(
   'a full disk refuses appends with a reason, serves reads, and accepts appends when there is space again',
   { skip: disk === undefined ? 'not run: mounting a small disk needs root' : false, timeout: 180_000 },
   async t => {
-    t.teardown(() => {
-      spawnSync('umount', ['-l', disk!])
-      rmSync(disk!, { recursive: true, force: true })
-    })
+    t.teardown(() => unmount(disk!))
     const properties = {
       'myelin.journal.segment-size': '4MB',
       'myelin.journal.reserve-size': '2MB',
@@ -40,7 +28,7 @@ t.test(
     let stored = 0
     let status = 'UP'
     for (const endMs = Date.now() + 20_000; status !== 'WARN' && Date.now() < endMs; ) {
-      const filled = await fill(client, stored)
+      const filled = await fillDisk(client, stored)
       t.match(filled.refusal, /AXONIQ-9100.*(full|free)/s, 'the refusal says what is wrong')
       t.notMatch(filled.refusal, /outcome unknown/, 'and that nothing was stored')
       stored = filled.stored
@@ -82,17 +70,6 @@ t.test(
     await second.stop()
   }
 )
-
-/** Appends, beginning with transaction `from`, until one is refused. */
-async function fill(client: EventClient, from: number): Promise<{ stored: number; refusal: string }> {
-  for (let stored = from; ; stored++) {
-    try {
-      await client.append(`filler-${stored}`, 0, 10, 50_000)
-    } catch (error) {
-      return { stored, refusal: (error as Error).message }
-    }
-  }
-}
 
 function takeAll(path: string): void {
   const file = openSync(path, 'w')

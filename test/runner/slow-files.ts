@@ -9,6 +9,7 @@ export const SLOW_FILES = [
   'test/cli/start-scripts.test.ts',
   'test/cluster/deployments/',
   'test/cluster/processes/',
+  'test/cluster/retention/',
   'test/cluster/secured/',
   'test/cluster/torment.test.ts',
   'test/compat/',

@@ -37,6 +37,15 @@ t.test('a cluster of the last release is upgraded node by node while clients app
     const converted = await nodes.run(upgraded, 'convert-context', '-c', `after-${NODES[0]}`, '--yes')
     if (upgraded === NODES[2]) t.equal(converted.exitCode, 0, converted.errors)
     else t.match(converted.errors, /Nothing was changed.*convertContext.*update .*node-3/)
+    const roles = [
+      { node: NODES[0], role: 'PRIMARY' },
+      { node: NODES[1], role: 'SECONDARY' }
+    ]
+    if (upgraded !== NODES[2])
+      t.match(
+        await (await createContext(nodes, upgraded, { context: 'tiered', roles })).text(),
+        /Nothing was changed.*SECONDARY/
+      )
     await checkCommands(t, nodes, upgraded)
   }
 

@@ -41,7 +41,8 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       operands,
       options: [
         { flags: '-c, --context <names...>', description: 'restore only these contexts' },
-        { flags: '--as <name>', description: 'a new name for the one context' }
+        { flags: '--as <name>', description: 'a new name for the one context' },
+        { flags: '--yes', description: 'restore also contexts whose first events retention has deleted' }
       ],
       isLocal: true,
       takesProperties: true,

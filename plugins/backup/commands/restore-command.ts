@@ -1,5 +1,6 @@
 import type { GivenOptions } from '../../../src/cli/index.js'
-import { SavedCluster } from '../../../src/cluster/index.js'
+import { DELETES_LAST_COPY, SavedCluster } from '../../../src/cluster/index.js'
+import { firstTokenOf } from '../../../src/eventstore/index.js'
 import type { Kernel } from '../../../src/kernel/index.js'
 import { KeyValueStore } from '../../../src/storage/index.js'
 import type { Manifest } from '../manifest.js'
@@ -21,6 +22,7 @@ export async function restoreCommand(given: GivenOptions, prepareKernel: Prepare
   const { manifest, problems } = await openBackup(folder)
   if (problems.length > 0 && given.list('context').length === 0) throw damagedBackup(folder, problems[0]!)
   const names = chooseContexts(manifest, given)
+  if (!given.has('yes')) refuseWithoutBeginning(manifest, names)
   const kernel = await prepareKernel(given.operands.filter(operand => PROPERTY.test(operand)))
   try {
     kernel.register()
@@ -50,6 +52,16 @@ function chooseContexts(manifest: Manifest, given: GivenOptions): ReadonlyMap<st
   return new Map((wanted.length > 0 ? wanted : saved).map(name => [name, newName ?? name]))
 }
 
+function refuseWithoutBeginning({ contexts }: Manifest, names: ReadonlyMap<string, string>): void {
+  const beginnings = contexts
+    .filter(({ name, checkpoint }) => names.has(name) && firstTokenOf(checkpoint) > 0)
+    .map(({ name, checkpoint }) => `${name} begins with event ${firstTokenOf(checkpoint)}`)
+  if (beginnings.length > 0)
+    throw new Error(
+      `In this backup, ${beginnings.join(', and ')}: retention had deleted the earlier ones. Nothing was written. To restore without them, repeat the command with --yes`
+    )
+}
+
 function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>): string[] {
   return [
     describeBackup(manifest),
@@ -60,6 +72,12 @@ function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>
         ...readers.map(reader => `    was being read by ${reader}`)
       ]),
     ...manifest.warnings,
+    ...new SavedCluster(manifest.admin).state.contexts
+      .filter(({ name, metaData }) => names.has(name) && DELETES_LAST_COPY in metaData)
+      .map(
+        ({ name }) =>
+          `${DELETES_LAST_COPY} is switched off for ${names.get(name)}, so that the restored events stay.`
+      ),
     'Reset every projection that has read beyond these tokens. Log and health of the node name those that connect.'
   ]
 }

@@ -1,7 +1,7 @@
 import { link, open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import type { PinnedContext } from '../../../src/eventstore/index.js'
+import type { PinnedContext, PinnedSegment } from '../../../src/eventstore/index.js'
 import { readProduct, reasonOf } from '../../../src/kernel/index.js'
 import {
   type SegmentSummary,
@@ -10,7 +10,7 @@ import {
   segmentFileName,
   verifySegment
 } from '../../../src/storage/index.js'
-import { disk, type Pause, piecesOf, sha256OfPieces, writeAnew } from '../files.js'
+import { disk, type Pause, paced, piecesOf, sha256OfPieces, writeAnew } from '../files.js'
 import {
   type BackupFile,
   FORMAT,
@@ -109,14 +109,15 @@ export class BackupWriter {
     const { group, position, checkpoint } = context
     const { name, readers } = this.options.state.contexts.get(group)!
     const segments: SegmentFile[] = []
-    for (const { path: source, summary } of context.segments) {
+    for (const source of context.segments) {
+      const { summary } = source
       const path = `${this.#directoryOf(group)}/${segmentFileName(summary.segment, '.events')}`
       const reused = (await this.#share(path, summary)) ?? (await this.#resume(path, summary))
       if (reused !== undefined) this.options.progress.reusedBytes += summary.fileLength
       segments.push({
         path,
         bytes: summary.fileLength,
-        sha256: reused ?? (await this.#copy(source, path, summary)),
+        sha256: reused ?? (await this.#copy(source, path)),
         summary
       })
     }
@@ -151,11 +152,12 @@ export class BackupWriter {
   }
 
   /** Verifies every event of the copy, so that damage on the node never becomes a backup that looks intact. */
-  async #copy(source: string, path: string, summary: SegmentSummary): Promise<string> {
+  async #copy({ path: source, summary, fetch }: PinnedSegment, path: string): Promise<string> {
+    const { pause } = this.options
     const sha256 = await this.#writeFile(
       path,
       summary.fileLength,
-      piecesOf(source, summary.fileLength, this.options.pause)
+      fetch === undefined ? piecesOf(source, summary.fileLength, pause) : paced(fetch(0), pause)
     )
     const damage = await this.#damageOf(path, summary)
     if (damage === undefined) return sha256

@@ -1,5 +1,11 @@
 import { ADMIN_CONTEXT, ADMIN_GROUP, SavedCluster } from '../../../src/cluster/index.js'
-import type { EventStore, GroupCheckpoint, PinnedState, Sequencer } from '../../../src/eventstore/index.js'
+import {
+  type EventStore,
+  firstTokenOf,
+  type GroupCheckpoint,
+  type PinnedState,
+  type Sequencer
+} from '../../../src/eventstore/index.js'
 import { ServerError } from '../../../src/wire/index.js'
 
 /** Configuration and contexts of a node at one checkpoint. */
@@ -67,6 +73,13 @@ function pinNewest(eventStore: EventStore, unsure: readonly string[]): NodeState
   const readersOf = (name: string) =>
     [...new Set(eventStore.get(name).readers.map(({ reader }) => reader))].slice(0, READERS_MAX)
   const pinned = eventStore.pin(stored)
+  for (const [i, { checkpoint }] of pinned.contexts.entries()) {
+    const firstToken = firstTokenOf(checkpoint)
+    if (firstToken > 0)
+      warnings.push(
+        `The first event of ${stored[i]!.name} is ${firstToken}: retention has deleted the earlier ones.`
+      )
+  }
   return {
     owner: `${saved.state.cluster}/${saved.member}`,
     admin,

@@ -4,17 +4,12 @@ import type { NodeAndRole } from '../administration.js'
 import { ADMIN_CONTEXT } from './names.js'
 import { type CatalogueState, type GroupRecord, storesEvents } from './records.js'
 
-const ROLES: readonly string[] = ['PRIMARY', 'MESSAGING_ONLY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP']
+const ROLES: readonly string[] = ['PRIMARY', 'MESSAGING_ONLY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY']
 const PRIORITY = 0
 
 /** Throws AXONIQ-2510. */
 export function checkRole(role: string): GroupRole {
   if (ROLES.includes(role)) return role as GroupRole
-  if (role === 'SECONDARY')
-    throw new ServerError(
-      'AXONIQ-2510',
-      `SECONDARY is a role that this version does not have: choose one of ${ROLES.join(', ')}`
-    )
   throw new ServerError('AXONIQ-2510', `There is no role ${role}: choose one of ${ROLES.join(', ')}`)
 }
 

@@ -31,6 +31,8 @@ const NODE = {
   disk: 1
 }
 const ROLE = { node: 1, role: 1 }
+/** Version 1 refuses this role when it applies a change, so the nodes would disagree. */
+const SECONDARY_SINCE = 2
 const GRANT = { context: 1, roles: 1 }
 const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
 const APPLICATION = { name: 1, description: 1, grants: GRANT, metaData: 1, ...TOKEN }
@@ -101,6 +103,7 @@ export function wordsNewerThan(rules: number, value: unknown, vocabulary: Vocabu
   return Object.entries(fields).flatMap(([field, since]) => {
     const part = (value as Record<string, unknown>)[field]
     if (part === undefined) return []
+    if (field === 'role' && part === 'SECONDARY' && rules < SECONDARY_SINCE) return [part]
     if (oldestRules(since) <= rules) return wordsNewerThan(rules, part, since)
     return [field === 'kind' ? String(part) : field]
   })

@@ -21,8 +21,8 @@ export type Step =
 /** A member that is at most this many entries behind may get a role in which it counts. */
 const LAG_MAX = 1000
 
-/** What can stop while a member is missing. 2: elections and appends; 1: appends; 0: nothing. */
-const WEIGHTS = { PRIMARY: 2, ACTIVE_BACKUP: 1, PASSIVE_BACKUP: 0, SECONDARY: 0, MESSAGING_ONLY: 0 }
+/** What can stop while a member is missing. 2: elections and appends; 1: appends; 0.5: reads of old events; 0: nothing. */
+const WEIGHTS = { PRIMARY: 2, ACTIVE_BACKUP: 1, PASSIVE_BACKUP: 0, SECONDARY: 0.5, MESSAGING_ONLY: 0 }
 
 /**
  * The next step from the current members of a group to the wanted ones. The leader takes it and asks again. So nothing is lost when the
@@ -54,6 +54,23 @@ export function nextStep(wanted: readonly Member[], facts: GroupFacts): Step {
   return {
     kind: 'wait',
     for: missing === undefined ? 'a majority of the other primaries' : progressOf(missing, facts)
+  }
+}
+
+/** Like `nextStep`, but the `needed` members stay as they are. All other changes go on meanwhile. */
+export function nextStepKeeping(
+  needed: readonly Member[],
+  wanted: readonly Member[],
+  facts: GroupFacts
+): Step {
+  const others = wanted.filter(
+    ({ id, node }) => !needed.some(member => member.id === id || member.node === node)
+  )
+  const step = nextStep([...others, ...needed], facts)
+  if (step.kind !== 'settled' || needed.length === 0) return step
+  return {
+    kind: 'wait',
+    for: `other members to fetch the old events of ${needed.map(({ node }) => node).join(' and ')}`
   }
 }
 

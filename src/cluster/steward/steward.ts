@@ -1,12 +1,14 @@
-import type { Consensus, GroupStatus, MemberChange } from '../../consensus/index.js'
+import type { Consensus, GroupStatus, Member, MemberChange } from '../../consensus/index.js'
 import { type Clock, type Logger, reasonOf, type Timer } from '../../kernel/index.js'
 import type { Catalogue } from '../catalogue/catalogue.js'
 import type { ContextRecord } from '../catalogue/records.js'
-import { nextStep } from './next-step.js'
+import { nextStepKeeping } from './next-step.js'
 
 export interface StewardOptions {
   readonly catalogue: () => Catalogue
   readonly consensus: Pick<Consensus, 'status' | 'proposeMembership'>
+  /** Those of the actual members that must stay as they are for now, because they may have the last copy of old events. */
+  readonly needed: (context: ContextRecord, actual: readonly Member[]) => readonly Member[]
   /** Tells `_admin` that these revisions are in force, by context id. */
   readonly report: (revisions: readonly (readonly [number, number])[]) => Promise<void>
   readonly clock: Clock
@@ -71,7 +73,8 @@ export class Steward {
       return false
     }
     const sinceMs = this.#sinceMs(context, catalogue.groupOf(context).revision, status.term)
-    const step = nextStep(catalogue.membersOf(context), { ...status, sinceMs })
+    const needed = this.options.needed(context, status.membership.members)
+    const step = nextStepKeeping(needed, catalogue.membersOf(context), { ...status, sinceMs })
     if (step.kind === 'settled') return true
     if (step.kind === 'wait') this.#waits.set(context.contextId, step.for)
     else this.#waits.delete(context.contextId)

@@ -15,6 +15,7 @@ import type { NodeAndRole } from '../administration.js'
 import type { ClusterTemplate } from '../catalogue/change.js'
 import { checkRole } from '../catalogue/members.js'
 import { ADMIN_CONTEXT, checkName } from '../catalogue/names.js'
+import { checkProperties } from '../context-properties.js'
 import type { NodePlace } from '../moving/recovery-file.js'
 import { TemplateValue } from './template-value.js'
 
@@ -81,12 +82,14 @@ function readGroups(items: readonly TemplateValue[]): Omit<ClusterTemplate, 'acc
       if (isAdmin && name === ADMIN_CONTEXT) continue
       if (isAdmin) throw context.name.mistake(`${ADMIN_CONTEXT} cannot have other contexts`)
       context.name.check(() => checkName(name))
+      const metaData = readMap(context.metaData)
+      context.metaData.check(() => checkProperties(metaData))
       const dcb = context.dcbContext.text('false')
       if (dcb !== 'true' && dcb !== 'false') throw context.dcbContext.mistake('it must be true or false')
       contexts.push({
         name,
         replicationGroup,
-        metaData: readMap(context.metaData),
+        metaData,
         ...(dcb === 'true' && { dcb: true })
       })
     }

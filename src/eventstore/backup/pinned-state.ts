@@ -15,7 +15,16 @@ export interface PinnedContext {
   readonly checkpoint: PortableCheckpoint
   readonly keySpace: number
   /** Full segments in order, then the active one. */
-  readonly segments: readonly { readonly path: string; readonly summary: SegmentSummary }[]
+  readonly segments: readonly PinnedSegment[]
+  /** Keeps retention from the files until the returned function is called. Must be called in the same turn as the pin. */
+  readonly hold: () => () => void
+}
+
+export interface PinnedSegment {
+  readonly path: string
+  readonly summary: SegmentSummary
+  /** Set if the file is a stub. Gives the bytes of the segment from another node, from this position on. */
+  readonly fetch?: (from: number) => AsyncIterable<Buffer>
 }
 
 /** Keys of one context with their values, encoded as in a transfer. */
@@ -30,6 +39,7 @@ const KEYS_PER_PAUSE = 512
 /** Contexts as they were at one checkpoint of the node, while appends go on. Must be closed. */
 export class PinnedState {
   readonly #iterator: AsyncIterator<readonly [key: Buffer, value: Buffer]>
+  readonly #releases: readonly (() => void)[]
 
   /** Must run between two checkpoints. One iterator serves all contexts, because a store allows fewer iterators than contexts. */
   constructor(
@@ -38,6 +48,7 @@ export class PinnedState {
   ) {
     const range = { gte: Buffer.of(CONTEXT_KEY_KINDS[0]!), lt: Buffer.of(CONTEXT_KEY_KINDS.at(-1)! + 1) }
     this.#iterator = store.iterate(range)[Symbol.asyncIterator]()
+    this.#releases = contexts.map(({ hold }) => hold())
   }
 
   /** The keys of all parts. Can be read once. `pause` is awaited every few milliseconds of work. */
@@ -61,6 +72,7 @@ export class PinnedState {
   }
 
   async close(): Promise<void> {
+    for (const release of this.#releases) release()
     await this.#iterator.return?.()
   }
 }

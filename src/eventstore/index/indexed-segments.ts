@@ -78,7 +78,7 @@ async function open(
   const segments = await EventSegments.open({ ...options, parts }, checkpoint, (record, at) =>
     addTransaction(index, scanFrames(record.events, record.count), at)
   )
-  await refuseWithoutBeginning(segments, markers)
+  await refuseWithoutBeginning(segments, markers, options.deletedBefore)
   const indexed = { segments, index, times }
   await rebuildMissing(indexed, options.store, keySpace)
   return indexed
@@ -87,12 +87,13 @@ async function open(
 /** Finds missing files at the beginning. They leave no gap between files, but the index markers prove that they existed. */
 async function refuseWithoutBeginning(
   segments: EventSegments,
-  [first]: readonly PartMarker[]
+  [first]: readonly PartMarker[],
+  deletedBefore = 0
 ): Promise<void> {
   const { firstToken } = segments
-  if (first === undefined || first.part >= firstToken) return
+  if (first === undefined || Math.max(first.part, deletedBefore) >= firstToken) return
   await segments.close()
   throw new StorageDamagedError(
-    `Event segments are missing: the files begin with event ${firstToken}, and event ${first.part} was stored. Stop this node and restore the files below axoniq.axonserver.event.storage from a backup, or from another node of this context`
+    `Event segments are missing: the files begin with event ${firstToken}, and event ${Math.max(first.part, deletedBefore)} was stored. Stop this node and restore the files below axoniq.axonserver.event.storage from a backup, or from another node of this context`
   )
 }

@@ -4,6 +4,7 @@ import { aggregatePart } from './aggregates/aggregate-part.js'
 import { dcbPart } from './dcb/dcb-part.js'
 import { keyedSnapshotPart } from './keyed-snapshots/keyed-snapshot-part.js'
 import type { Part, PartState } from './part.js'
+import { retentionPart } from './retention/retention-part.js'
 import { schedulePart } from './schedules/schedule-part.js'
 import { snapshotPart } from './snapshots/snapshot-part.js'
 
@@ -13,6 +14,7 @@ const PARTS_BY_NAME = {
   snapshots: snapshotPart,
   schedules: schedulePart,
   dcb: dcbPart,
+  retention: retentionPart,
   keyedSnapshots: keyedSnapshotPart
 }
 

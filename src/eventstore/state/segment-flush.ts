@@ -31,7 +31,7 @@ export class SegmentFlush {
   }
 
   get #unwrittenBytes(): number {
-    return this.segments.stats.unwrittenBytes
+    return this.segments.unwrittenBytes
   }
 
   /** A full disk is no error: the journal has the events, and the next call writes them. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import type { GroupPosition, StateSink } from '../../consensus/index.js'
-import type { SegmentSummary } from '../../storage/index.js'
+import { type SegmentSummary, sameSegment } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ContextCheckpoint } from '../context-state.js'
 import { savedParts } from '../parts/all-parts.js'
@@ -20,6 +20,7 @@ export interface ContextSinkOptions {
   readonly staging: Staging
   /** Segments of this node, after all their data was written to the files. */
   readonly ownSegments: () => Promise<readonly SegmentSummary[]>
+  readonly isDropped: (segment: number) => boolean
   /** The reason why the disk cannot take so many bytes; undefined when it can. */
   readonly refuse: (bytes: number) => Promise<string | undefined>
   readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
@@ -36,17 +37,24 @@ export class ContextSink implements StateSink {
   async begin(bytes: Buffer): Promise<Buffer> {
     this.#assertOpen()
     const manifest = decodeManifest(bytes)
-    const { contextId, staging, ownSegments, refuse } = this.options
+    const { contextId, staging, ownSegments, isDropped, refuse } = this.options
     if (manifest.contextId !== contextId) {
       const what = `A peer offers the state of context ${manifest.contextId} where ${contextId} is expected`
       throw new ServerError('AXONIQ-2200', what)
     }
-    const missing = manifest.segments.reduce((sum, { fileLength }) => sum + fileLength, 0)
-    const own = await ownSegments()
+    const all = await ownSegments()
+    const own = all.filter(
+      mine => !isDropped(mine.segment) || manifest.segments.some(wanted => sameSegment(mine, wanted))
+    )
+    const stubs = stubsOf(manifest, all, isDropped)
+    const missing = manifest.segments.reduce(
+      (sum, { segment, fileLength }) => (stubs.has(segment) ? sum : sum + fileLength),
+      0
+    )
     const known = own.reduce((sum, { dataLength }) => sum + dataLength, 0)
     const refusal = await refuse(Math.max(0, missing - known))
     if (refusal !== undefined) throw new ServerError('AXONIQ-9100', refusal)
-    const segments = await staging.segments.begin(manifest.segments, own)
+    const segments = await staging.segments.begin(manifest.segments, own, stubs)
     const ranges = await staging.state.begin()
     this.#assertOpen()
     this.#manifest = manifest
@@ -97,4 +105,30 @@ export class ContextSink implements StateSink {
     if (this.#state !== 'open')
       throw new ServerError('AXONIQ-9500', 'The transfer of a state to this node has been ended')
   }
+}
+
+/**
+ * First tokens of the segments that this node takes as stubs; a member that has to keep them fetches them later. A full file of this node
+ * never gives way to a stub, even if it differs or is damaged, because it may be the last copy.
+ */
+function stubsOf(
+  manifest: Manifest,
+  own: readonly SegmentSummary[],
+  isDropped: (segment: number) => boolean
+): Set<number> {
+  const active = own.at(-1)?.segment ?? 0
+  const ownStubs = new Map(own.filter(({ segment }) => isDropped(segment)).map(stub => [stub.segment, stub]))
+  const theirs = new Set(manifest.dropped)
+  const replacesNoEvents = (wanted: SegmentSummary) => {
+    const stub = ownStubs.get(wanted.segment)
+    // An equal stub stays as it is: this node may be fetching its segment right now.
+    return stub === undefined
+      ? wanted.segment >= active
+      : stub.nextToken === wanted.nextToken && !sameSegment(stub, wanted)
+  }
+  return new Set(
+    manifest.segments
+      .filter(wanted => theirs.has(wanted.segment) && replacesNoEvents(wanted))
+      .map(({ segment }) => segment)
+  )
 }

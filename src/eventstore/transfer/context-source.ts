@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import type { GroupPosition, StateSource } from '../../consensus/index.js'
 import { type ReadCache, type SegmentSummary, segmentFileName } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
+import type { PinnedSegment } from '../backup/pinned-state.js'
 import { decodeHave, encodeManifest, type Manifest } from './manifest.js'
 import { encodePiece } from './pieces.js'
 import type { SegmentPlace } from './segment-install.js'
@@ -10,6 +11,8 @@ import type { StateWalk } from './state-walk.js'
 export interface ContextSourceOptions extends SegmentPlace {
   readonly position: GroupPosition
   readonly manifest: Manifest
+  /** In the order of the manifest. */
+  readonly pinned: readonly PinnedSegment[]
   /** Reads the keys of the state at that position. */
   readonly walk: StateWalk
   readonly slots: ReadCache['slots']
@@ -59,6 +62,8 @@ export class ContextSource implements StateSource {
 
   async *#chunks(place: number, segment: SegmentSummary, from: number): AsyncGenerator<Buffer> {
     if (from >= segment.fileLength) return
+    const { fetch } = this.options.pinned[place]!
+    if (fetch !== undefined) return yield* this.#relay(place, from, fetch(from))
     const file = await this.#open(segment)
     try {
       for (let offset = from; offset < segment.fileLength; ) {
@@ -71,6 +76,15 @@ export class ContextSource implements StateSource {
       }
     } finally {
       await file.close()
+    }
+  }
+
+  async *#relay(place: number, from: number, pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    let offset = from
+    for await (const bytes of pieces) {
+      this.#assertPinned()
+      yield encodePiece({ kind: 'segment', place, offset, bytes })
+      offset += bytes.length
     }
   }
 

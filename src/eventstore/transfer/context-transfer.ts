@@ -7,11 +7,12 @@ import type { PinnedContext } from '../backup/pinned-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint, ContextState } from '../context-state.js'
 import { savedParts } from '../parts/all-parts.js'
+import { firstTokenOf } from '../parts/retention/retention-state.js'
 import { firstKeySpace, otherKeySpace } from '../state/keys.js'
 import { purgeKeySpace } from '../state/purge.js'
 import { ContextSink, type Staging } from './context-sink.js'
 import { ContextSource } from './context-source.js'
-import { MANIFEST_FORMAT } from './manifest.js'
+import { MANIFEST_FORMAT, PLAIN_FORMAT } from './manifest.js'
 import { incomingName, nextIncoming, removeIncoming } from './segment-install.js'
 import { SegmentStaging } from './segment-staging.js'
 import { StateStaging } from './state-staging.js'
@@ -52,6 +53,8 @@ export class ContextTransfer implements StateTransfer {
   readonly stats: ContextTransferStats = { openSources: 0, installs: 0, aborts: 0 }
   #staging: Staging | undefined
   #sink: ContextSink | undefined
+  /** Retention must not drop the files that a received state was compared with. */
+  #releaseOwn = () => {}
   #discarding: Promise<void> = Promise.resolve()
   #discardTimer: Timer | undefined
   #installing: Promise<unknown> = Promise.resolve()
@@ -103,11 +106,13 @@ export class ContextTransfer implements StateTransfer {
       installed: _,
       ...checkpoint
     } = newest.payload as ContextCheckpoint
-    const segments = this.#segmentsAt(checkpoint.segments).map(summary => ({
+    const { old } = state.segments
+    const segments = this.#segmentsAt(checkpoint.segments, firstTokenOf(checkpoint)).map(summary => ({
       path: join(directory, segmentFileName(summary.segment, suffix)),
-      summary
+      summary,
+      ...(old.isDropped(summary.segment) && { fetch: (from: number) => old.pieces(summary, from) })
     }))
-    return { group, position: newest.position, checkpoint, keySpace, segments }
+    return { group, position: newest.position, checkpoint, keySpace, segments, hold: () => old.hold() }
   }
 
   async openSink(): Promise<StateSink> {
@@ -117,12 +122,14 @@ export class ContextTransfer implements StateTransfer {
       contextId: this.context.state.options.contextId,
       staging: await this.#openStaging(),
       ownSegments: () => this.#ownSegments(),
+      isDropped: segment => this.context.state.segments.old.isDropped(segment),
       refuse: bytes => this.#refuse(bytes),
       install: (position, checkpoint) => this.#install(position, checkpoint),
       onEnd: installed => this.#ended(installed)
     })
     this.#assertNoSink()
     this.#sink = sink
+    this.#releaseOwn = this.context.state.segments.old.hold()
     return sink
   }
 
@@ -149,30 +156,39 @@ export class ContextTransfer implements StateTransfer {
       throw new ServerError('AXONIQ-1900', `${this.#name} already receives the state of a peer`)
   }
 
-  #source({ position, checkpoint, keySpace, segments }: PinnedContext): StateSource {
+  #source({ position, checkpoint, keySpace, segments, hold }: PinnedContext): StateSource {
     const { state } = this.context
     const { contextId } = state.options
+    const walk = new StateWalk(this.options.store, keySpace)
+    const release = hold()
     return new ContextSource({
       ...state.options,
+      pinned: segments,
       position,
       manifest: {
-        format: MANIFEST_FORMAT,
+        format: checkpoint.retention === undefined ? PLAIN_FORMAT : MANIFEST_FORMAT,
         contextId,
         segments: segments.map(({ summary }) => summary),
+        dropped: segments.filter(({ fetch }) => fetch !== undefined).map(({ summary }) => summary.segment),
         ...savedParts(checkpoint)
       },
-      walk: new StateWalk(this.options.store, keySpace),
+      walk,
       slots: state.options.cache.slots,
-      onRelease: () => this.stats.openSources--
+      onRelease: () => {
+        release()
+        this.stats.openSources--
+      }
     })
   }
 
-  #segmentsAt(at: ContextCheckpoint['segments']): SegmentSummary[] {
+  #segmentsAt(at: ContextCheckpoint['segments'], firstToken: number): SegmentSummary[] {
     const { segments } = this.context.state
-    const full = segments.summaries().filter(({ segment }) => segment < at.segment)
+    const full = segments
+      .summaries()
+      .filter(({ segment, nextToken }) => segment < at.segment && nextToken > firstToken)
     const isWhole = full.every(({ nextToken }, i) => nextToken === (full[i + 1]?.segment ?? at.segment))
     const begins = full[0]?.segment ?? at.segment
-    if (!isWhole || begins !== segments.firstToken || at.recordsCrc === undefined)
+    if (!isWhole || begins > firstToken || at.recordsCrc === undefined)
       throw new ServerError(
         'AXONIQ-9000',
         `An event segment of ${this.#name} is damaged: this node cannot send its state to a peer, or back it up`
@@ -224,6 +240,7 @@ export class ContextTransfer implements StateTransfer {
 
   async #ended(installed: boolean): Promise<void> {
     this.#sink = undefined
+    this.#releaseOwn()
     if (installed) {
       this.stats.installs++
       this.#staging = undefined

@@ -8,6 +8,8 @@ export interface Manifest extends SavedParts {
   readonly contextId: number
   /** Full segments in order, then the active one. */
   readonly segments: readonly SegmentSummary[]
+  /** First tokens of the segments that the sender has dropped. */
+  readonly dropped?: readonly number[]
 }
 
 /** A range of keys, without their key space: above `start`, up to and including `end`. */
@@ -26,7 +28,9 @@ export interface Have {
 }
 
 /** Since format 2, keys may hold indexes of segment parts. States of older formats are accepted. */
-export const MANIFEST_FORMAT = 2
+export const PLAIN_FORMAT = 2
+/** For states that release 0.2.0 could not open, and so has to refuse. */
+export const MANIFEST_FORMAT = 3
 
 /** Maximum number of ranges in an answer. Keys after these ranges are sent again. */
 const RANGES_MAX = 8192

@@ -7,7 +7,8 @@ import {
   StorageDamagedError,
   sameSegment,
   segmentFileName,
-  verifySegment
+  verifySegment,
+  writeStub
 } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { SegmentPiece } from './pieces.js'
@@ -39,20 +40,30 @@ export class SegmentStaging {
   #wanted: readonly SegmentSummary[] = []
   /** Places in the manifest whose segments this node already has, full and equal. */
   #own = new Set<number>()
+  /** First tokens of the stubs in the incoming directory. */
+  readonly #stubs: number[] = []
   #open: { readonly segment: number; readonly file: OpenFile } | undefined
 
   constructor(private readonly options: SegmentStagingOptions) {}
 
   /** Returns how many bytes of each wanted segment are already here. `own` are this node's segments, completely written to their files. */
-  async begin(wanted: readonly SegmentSummary[], own: readonly SegmentSummary[]): Promise<number[]> {
+  async begin(
+    wanted: readonly SegmentSummary[],
+    own: readonly SegmentSummary[],
+    stubs: ReadonlySet<number>
+  ): Promise<number[]> {
     await this.options.fs.createDirectory(this.#directory)
     await this.#removeUnwanted(wanted)
+    for (const segment of this.#stubs.splice(0)) await this.#remove(segment)
     this.#wanted = wanted
     this.#own = new Set()
     const have: number[] = []
     for (const [place, segment] of wanted.entries()) {
       const mine = own.find(each => each.segment === segment.segment)
-      have.push(await this.#prepare(place, segment, mine))
+      const bytes = await this.#prepare(place, segment, mine)
+      const isStub = bytes < segment.fileLength && stubs.has(segment.segment)
+      if (isStub) await this.#stub(place, segment)
+      have.push(isStub ? segment.fileLength : bytes)
     }
     return have
   }
@@ -94,6 +105,13 @@ export class SegmentStaging {
 
   get #directory(): string {
     return join(this.options.directory, this.options.incoming)
+  }
+
+  async #stub(place: number, wanted: SegmentSummary): Promise<void> {
+    await this.#remove(wanted.segment)
+    this.#stubs.push(wanted.segment)
+    await writeStub(this.options.fs, this.#path(wanted.segment), wanted)
+    this.#own.add(place)
   }
 
   async #prepare(place: number, wanted: SegmentSummary, mine: SegmentSummary | undefined): Promise<number> {

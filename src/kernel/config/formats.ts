@@ -134,7 +134,7 @@ const SIZE_UNITS: Readonly<Record<string, number>> = {
   tb: 2 ** 40
 }
 
-function parseDataSize(text: string): number | undefined {
+export function parseDataSize(text: string): number | undefined {
   const match = /^([+-]?\d+)\s*([kmgt]?b)?$/i.exec(text)
   return match === null ? undefined : Number(match[1]) * SIZE_UNITS[match[2]?.toLowerCase() ?? 'b']!
 }

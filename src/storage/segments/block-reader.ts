@@ -1,21 +1,40 @@
 import type { BlockIndex } from './block-index.js'
 import { partKey, type ReadCache } from './read-cache.js'
+import { ReadSlots } from './read-slots.js'
 import type { Segment } from './segment.js'
 import { type BlockPlace, SegmentBlock } from './segment-block.js'
 import { damaged } from './segment-damage.js'
 import { decodeFooterIndex, decodeTrailer, footerBytesMax } from './segment-footer.js'
+import { summaryOf } from './segment-summary.js'
+import type { ReadDropped } from './types.js'
+
+const UNLIMITED = new ReadSlots(Number.POSITIVE_INFINITY)
 
 /**
  * Gets blocks and block indexes of segments from the cache or from disk. Blocks are read in the thread pool: old events may not be in the
  * page cache, and a blocking read from a slow disk would delay the heartbeats of all groups.
  */
 export class BlockReader {
-  constructor(readonly cache: ReadCache) {}
+  /** Ends the reads that wait for another node. */
+  readonly closing = new AbortController()
+
+  constructor(
+    readonly cache: ReadCache,
+    private readonly readDropped?: ReadDropped
+  ) {}
+
+  /** A read from another node may wait for long, so it takes no slot from the readers of the disk. `readDropped` has its own limit. */
+  slotsOf(segment: Segment): ReadSlots {
+    return segment.isDropped ? UNLIMITED : this.cache.slots
+  }
 
   index(segment: Segment): BlockIndex | Promise<BlockIndex> {
     if (segment.index !== undefined) return segment.index
     const key = partKey(segment.cacheId, 0)
-    return this.cache.get<BlockIndex>(key) ?? this.cache.load(key, () => this.#loadIndex(segment))
+    return (
+      this.cache.get<BlockIndex>(key) ??
+      this.cache.load(key, () => this.#loadIndex(segment), this.slotsOf(segment))
+    )
   }
 
   block(segment: Segment, index: BlockIndex, block: number): SegmentBlock | Promise<SegmentBlock> {
@@ -23,7 +42,11 @@ export class BlockReader {
     const known = this.cache.get<SegmentBlock>(key)
     if (known !== undefined) return known
     const place = blockPlace(segment, index, block)
-    return this.cache.load(key, () => this.#loadBlock(segment, place, blockEnd(segment, index, block)))
+    return this.cache.load(
+      key,
+      () => this.#loadBlock(segment, place, blockEnd(segment, index, block)),
+      this.slotsOf(segment)
+    )
   }
 
   /** Starts to read a block that a sequential reader will need soon, if this does not slow down other readers. */
@@ -31,7 +54,11 @@ export class BlockReader {
     const key = partKey(segment.cacheId, block + 1)
     if (!this.cache.hasRoomAhead || this.cache.has(key)) return
     const place = blockPlace(segment, index, block)
-    this.cache.loadAhead(key, () => this.#loadBlock(segment, place, blockEnd(segment, index, block)))
+    this.cache.loadAhead(
+      key,
+      () => this.#loadBlock(segment, place, blockEnd(segment, index, block)),
+      this.slotsOf(segment)
+    )
   }
 
   /** Fills `target`. Throws StorageDamagedError when the file is too short. */
@@ -73,12 +100,23 @@ export class BlockReader {
   }
 
   async #read(segment: Segment, target: Buffer, position: number): Promise<number> {
+    if (segment.isDropped) return this.#readElsewhere(segment, target, position)
     try {
       return await this.cache.files.read(segment, target, position)
     } catch (error) {
+      if (segment.isDropped) return this.#readElsewhere(segment, target, position)
       if (segment.closed || (await segment.fs.exists(segment.path))) throw error
       throw damaged({ path: segment.path, position: 0 }, 'the file is not there', error)
     }
+  }
+
+  async #readElsewhere(segment: Segment, target: Buffer, position: number): Promise<number> {
+    const { signal } = this.closing
+    signal.throwIfAborted()
+    if (this.readDropped === undefined)
+      throw damaged({ path: segment.path, position }, 'retention has dropped its events')
+    await this.readDropped({ summary: summaryOf(segment)!, target, position, signal })
+    return target.length
   }
 }
 

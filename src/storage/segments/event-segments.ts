@@ -7,6 +7,7 @@ import { ChecksumChain } from './checksum-chain.js'
 import { EventCursor } from './event-cursor.js'
 import { FRAME_HEADER_BYTES, readU32 } from './event-frames.js'
 import { EventTail } from './event-tail.js'
+import { OldSegments } from './old-segments.js'
 import { PointReader } from './point-reader.js'
 import type { ReadCache } from './read-cache.js'
 import { RECORD_HEADER_BYTES, RecordHeaderEncoder } from './record-header.js'
@@ -20,6 +21,7 @@ import { scanSealed } from './segment-scan.js'
 import { segmentsDigest, summaryOf } from './segment-summary.js'
 import { SegmentWriter } from './segment-writer.js'
 import type {
+  ReadDropped,
   RecordLocation,
   SealedSegment,
   SegmentCheckpoint,
@@ -46,13 +48,16 @@ export interface EventSegmentsOptions {
   readonly partBytes?: number
   /** Complete parts of the active segment whose records `open` need not visit. */
   readonly parts?: readonly SegmentPart[]
+  /** The events before this token are deleted, as the checkpoint says. */
+  readonly deletedBefore?: number
+  readonly readDropped?: ReadDropped | undefined
 }
 
 export interface EventSegmentsStats {
   readonly unwrittenBytes: number
   readonly tailBytes: number
   readonly segments: number
-  /** Bytes of all segments, written or not. */
+  /** Bytes of all segments that are not dropped, written or not. */
   readonly bytes: number
 }
 
@@ -60,6 +65,7 @@ const LENGTH_MAX = 2 ** 31 - 1
 
 /** The committed transactions of one context, in token order, in files of which only the newest changes. */
 export class EventSegments {
+  readonly old: OldSegments
   readonly #list: SegmentList
   readonly #tail: EventTail
   readonly #writer: SegmentWriter
@@ -67,7 +73,6 @@ export class EventSegments {
   readonly #points: PointReader
   readonly #headers = new RecordHeaderEncoder()
   readonly #heads = new ChecksumChain()
-  #sealedBytes = 0
   #closed = false
 
   private constructor(
@@ -75,14 +80,14 @@ export class EventSegments {
     segments: readonly Segment[],
     tail: EventTail
   ) {
-    this.#list = new SegmentList(segments)
+    this.#list = new SegmentList(segments, options.deletedBefore)
     this.#tail = tail
     this.#writer = new SegmentWriter(options.fs, options.directory, segment =>
       tail.trim(options.tailBytesMax, segment.readableToken)
     )
-    this.#blocks = new BlockReader(options.cache)
+    this.#blocks = new BlockReader(options.cache, options.readDropped)
     this.#points = new PointReader(this.#blocks, tail)
-    for (const segment of segments) if (segment.sealed) this.#sealedBytes += segment.fileLength
+    this.old = new OldSegments(options, this.#list, this.#blocks)
   }
 
   /**
@@ -123,12 +128,20 @@ export class EventSegments {
     return this.#list.active.firstToken
   }
 
+  get unwrittenBytes(): number {
+    return this.#writer.unwrittenBytes
+  }
+
+  /** Costs a step for each segment. */
   get stats(): EventSegmentsStats {
     return {
       unwrittenBytes: this.#writer.unwrittenBytes,
       tailBytes: this.#tail.bytes,
       segments: this.#list.all.length,
-      bytes: this.#sealedBytes + this.#list.active.fileLength
+      bytes: this.#list.all.reduce(
+        (sum, { isDropped, fileLength }) => (isDropped ? sum : sum + fileLength),
+        0
+      )
     }
   }
 
@@ -240,10 +253,17 @@ export class EventSegments {
     await scanSealed(found, this.#blocks, visit)
   }
 
+  /** Fails the reads that wait for another node, so that whoever closes the segments need not wait for them. */
+  beginClosing(): void {
+    this.#blocks.closing.abort(new Error(`The event segments in ${this.options.directory} are closed`))
+  }
+
   /** Writes the remaining records and closes the files. Records that a full disk refuses are still in the journal. */
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
+    this.beginClosing()
+    await this.old.idle()
     await this.flush().catch((error: unknown) =>
       this.options.log.warn(
         { directory: this.options.directory, error },
@@ -281,7 +301,6 @@ export class EventSegments {
     full.sealed = true
     full.parts = []
     full.fileLength = full.dataLength + footer.length
-    this.#sealedBytes += full.fileLength
     this.#writer.add(full, full.dataLength, footer)
     this.#list.push(newSegment(this.options, full.nextToken))
   }

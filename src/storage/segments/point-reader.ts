@@ -136,7 +136,7 @@ class SpanReading {
   }
 
   async inPool(spans: readonly Span[]): Promise<Buffer[]> {
-    await Promise.all(spans.map(span => this.blocks.cache.slots.run(() => this.#read(span))))
+    await Promise.all(spans.map(span => this.blocks.slotsOf(this.segment).run(() => this.#read(span))))
     return this.events
   }
 

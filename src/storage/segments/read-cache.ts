@@ -87,9 +87,9 @@ export class ReadCache {
   }
 
   /** Loads what `get` did not find. Callers that ask for it meanwhile share one load. A failure is not remembered. */
-  load<T extends Cacheable>(key: number, load: () => Promise<T>): Promise<T> {
+  load<T extends Cacheable>(key: number, load: () => Promise<T>, slots = this.slots): Promise<T> {
     this.#misses++
-    return this.#load(key, load, false)
+    return this.#load(key, () => slots.run(load), false)
   }
 
   /** Whether a reader may read ahead: only while most read slots are free, and while few of the blocks read ahead are still unused. */
@@ -97,10 +97,10 @@ export class ReadCache {
     return this.slots.free > this.slots.max / 2 && this.#aheadBytes < this.bytesMax / 4
   }
 
-  loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>): void {
+  loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, slots = this.slots): void {
     this.#readsAhead++
     // The reader that needs this part loads it again, and gets the error.
-    this.#load(key, load, true).catch(() => {})
+    this.#load(key, () => slots.run(load), true).catch(() => {})
   }
 
   forget(cacheId: number): void {
@@ -112,7 +112,7 @@ export class ReadCache {
   #load<T extends Cacheable>(key: number, load: () => Promise<T>, ahead: boolean): Promise<T> {
     const loading = this.#loading.get(key)
     if (loading !== undefined) return loading as Promise<T>
-    const promise = this.slots.run(load).then(
+    const promise = load().then(
       value => {
         this.#loading.delete(key)
         this.#keep(key, value, ahead)

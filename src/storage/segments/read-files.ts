@@ -36,7 +36,10 @@ export class ReadFiles {
 
   /** Waits for running reads. */
   async close(segment: Segment): Promise<void> {
-    assert(segment.closed, 'a segment is marked closed before its file is closed')
+    assert(
+      segment.closed || segment.isDropped,
+      'a segment is marked closed or dropped before its file is closed'
+    )
     const entry = this.#entries.get(segment)
     if (entry === undefined) return
     this.#entries.delete(segment)
@@ -48,6 +51,7 @@ export class ReadFiles {
     const known = this.#entries.get(segment)
     if (known === undefined) await this.#makeRoom()
     assert(!segment.closed, 'the event segments are closed')
+    assert(!segment.isDropped, 'a stub is never read in place of its segment')
     const entry = this.#entries.get(segment) ?? this.#open(segment)
     entry.users++
     this.#entries.delete(segment)

@@ -9,7 +9,7 @@ export interface DamagePlace {
 export function damaged(place: DamagePlace, what: string, cause?: unknown): StorageDamagedError {
   return new StorageDamagedError(
     `Event segment ${place.path} is damaged at byte ${place.position}: ${what}. ` +
-      'Stop this node and replace the file by the same file of another node of this context (they are equal byte for byte), ' +
+      'Stop this node and replace the file by the same file of another node of this context (they are equal byte for byte, except where retention has left 44 bytes), ' +
       'or restore the context from a backup',
     cause === undefined ? undefined : { cause }
   )

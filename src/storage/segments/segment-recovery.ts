@@ -4,10 +4,11 @@ import type { FileSystem, OpenFile } from '../file-system.js'
 import { BlockIndex } from './block-index.js'
 import type { ReadCache } from './read-cache.js'
 import { scanRecords } from './record-scan.js'
-import { parseSegmentFileName, Segment, segmentFileName } from './segment.js'
+import { parseSegmentFileName, REPLACEMENT_FILE, Segment, segmentFileName } from './segment.js'
 import { damaged } from './segment-damage.js'
 import { decodeTrailer, type SegmentTrailer, TRAILER_BYTES } from './segment-footer.js'
 import { countFollowing, isSamePart, PART_BYTES, type SegmentPart } from './segment-part.js'
+import { decodeStub } from './segment-stub.js'
 import type { SegmentCheckpoint, TransactionVisitor } from './types.js'
 
 export interface SegmentFilesOptions {
@@ -18,6 +19,8 @@ export interface SegmentFilesOptions {
   readonly log: Logger
   /** Only for tests, which have less data. Must be the same for all data of a context. */
   readonly partBytes?: number
+  /** The events before this token are deleted, as the checkpoint says. */
+  readonly deletedBefore?: number
 }
 
 const START: SegmentCheckpoint = { segment: 0, length: 0, nextToken: 0 }
@@ -50,11 +53,15 @@ export class SegmentRecovery {
   async run(): Promise<Segment[]> {
     await this.options.fs.createDirectory(this.options.directory)
     const found = await this.#list()
+    const { deletedBefore = 0 } = this.options
     const sealed = found.filter(token => token < this.#checkpoint.segment)
-    const segments = await this.#openSealed(sealed)
+    const deleted = sealed.filter((_, i) => (sealed[i + 1] ?? this.#checkpoint.segment) <= deletedBefore)
+    const segments = await this.#openSealed(sealed.slice(deleted.length))
     const active = await this.#openActive()
     try {
       await this.#removeAbove(found)
+      const { fs, directory, suffix } = this.options
+      for (const token of deleted) await fs.remove(join(directory, segmentFileName(token, suffix)))
     } catch (error) {
       await active.writer?.close()
       throw error
@@ -64,7 +71,9 @@ export class SegmentRecovery {
 
   async #list(): Promise<number[]> {
     const { fs, directory, suffix } = this.options
-    const tokens = (await fs.list(directory)).map(name => parseSegmentFileName(name, suffix))
+    const names = await fs.list(directory)
+    if (names.includes(REPLACEMENT_FILE)) await fs.remove(join(directory, REPLACEMENT_FILE))
+    const tokens = names.map(name => parseSegmentFileName(name, suffix))
     return tokens.filter(token => token !== undefined).sort((a, b) => a - b)
   }
 
@@ -106,13 +115,20 @@ export class SegmentRecovery {
     return segment
   }
 
-  async #readTrailer(segment: Segment): Promise<SegmentTrailer | undefined> {
+  async #readTrailer(
+    segment: Segment
+  ): Promise<Omit<SegmentTrailer, 'blocks' | 'records' | 'indexCrc'> | undefined> {
     const file = await this.options.fs.open(segment.path, 'read')
     try {
       segment.fileLength = await file.size()
       const bytes = Buffer.allocUnsafe(Math.min(TRAILER_BYTES, segment.fileLength))
       const count = await file.read(bytes, segment.fileLength - bytes.length)
-      return count < bytes.length ? undefined : decodeTrailer(bytes, segment.fileLength)
+      if (count < bytes.length) return undefined
+      const stub = decodeStub(bytes)
+      if (stub === undefined) return decodeTrailer(bytes, segment.fileLength)
+      segment.isDropped = true
+      segment.fileLength = stub.fileLength
+      return { ...stub, firstToken: stub.segment }
     } finally {
       await file.close()
     }

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { FileSystem } from '../file-system.js'
-import { parseSegmentFileName } from './segment.js'
+import { parseSegmentFileName, REPLACEMENT_FILE } from './segment.js'
 
 interface SegmentDirectory {
   readonly fs: FileSystem
@@ -14,7 +14,9 @@ interface SegmentDirectory {
  */
 export async function removeSegments({ fs, directory, suffix }: SegmentDirectory): Promise<void> {
   const names = await fs.list(directory)
-  const ours = names.filter(name => parseSegmentFileName(name, suffix) !== undefined)
+  const ours = names.filter(
+    name => name === REPLACEMENT_FILE || parseSegmentFileName(name, suffix) !== undefined
+  )
   for (const name of ours) await fs.remove(join(directory, name))
   if (names.length > 0) await fs.syncDirectory(directory)
   if (ours.length === names.length) await fs.removeIfEmpty(directory)

@@ -13,7 +13,7 @@ export async function scanSealed(
 ): Promise<void> {
   const { path, firstToken, dataLength: length } = segment
   const read = (target: Buffer, position: number) =>
-    blocks.cache.slots.run(() => blocks.readFully(segment, target, position))
+    blocks.slotsOf(segment).run(() => blocks.readFully(segment, target, position))
   let part = { firstToken, position: 0 }
   const found = await scanRecords({ path, firstToken, length, read }, (record, position) => {
     if (position - part.position >= segment.partBytes) part = { firstToken: record.firstToken, position }

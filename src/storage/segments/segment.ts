@@ -7,6 +7,8 @@ import { PART_BYTES, type SegmentPart } from './segment-part.js'
 import type { TransactionRecord } from './types.js'
 
 const NAME_DIGITS = 20
+/** A stub or a fetched segment has this name until it is complete. */
+export const REPLACEMENT_FILE = 'segment.replacement'
 
 /** The state of one segment and its file. */
 export class Segment {
@@ -18,6 +20,10 @@ export class Segment {
   nextToken: number
   records = 0
   sealed = false
+  /** The file is a stub, and the bytes are read from another node. */
+  isDropped = false
+  /** When its first record was stored; undefined until somebody has asked. */
+  begunAtMs: number | undefined
   /** Where blocks begin; undefined when this is read from the synced footer. */
   index: BlockIndex | undefined
   /** This process wrote or scanned the file from this byte on, so the page cache probably has that part. */

@@ -64,3 +64,15 @@ export interface EventRun {
   readonly firstToken: number
   readonly events: readonly Buffer[]
 }
+
+/** Asks for bytes of the file of a segment that this node has dropped. */
+export interface DroppedRead {
+  readonly summary: SegmentSummary
+  readonly position: number
+  readonly target: Buffer
+  /** Aborted when the segments are closed. */
+  readonly signal: AbortSignal
+}
+
+/** Fills the target from another node, or rejects. */
+export type ReadDropped = (read: DroppedRead) => Promise<void>

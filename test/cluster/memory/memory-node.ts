@@ -125,6 +125,7 @@ export class MemoryNode implements PeerLink {
         if (!nodes.has(host)) throw new Error(`no such host: ${host}`)
       },
       waitForLeaderMs: TIMING.waitForLeaderMs,
+      secondaryTimeoutMs: nodes.secondaryTimeoutMs,
       backupsTakeMessages: false,
       continueAlone
     })
@@ -150,7 +151,7 @@ export class MemoryNode implements PeerLink {
   }
 
   async open(): Promise<void> {
-    this.nodes.links.serve(this.name, this.cluster.service.methods)
+    this.nodes.links.serve(this.name, [...this.cluster.service.methods, ...this.cluster.retention.methods])
     await this.cluster.open()
   }
 

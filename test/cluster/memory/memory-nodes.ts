@@ -19,6 +19,8 @@ export class MemoryNodes {
   readonly #nodes = new Map<string, MemoryNode>()
   readonly #hosts = new Set<string>()
   readonly #down = new Set<string>()
+  /** For the nodes that start from now on. */
+  secondaryTimeoutMs = 60_000
   #ids = 0
 
   constructor(private readonly log?: Logger) {

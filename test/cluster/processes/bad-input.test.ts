@@ -131,7 +131,7 @@ t.test('an impossible change is refused and changes nothing', async t => {
   const refusals: Refusal[] = [
     ['add-node-to-context -c default -n nobody', 'AXONIQ-1301', /nodes are a, b/],
     ['add-node-to-context -c default -n b -r KING', 'AXONIQ-2510', /PRIMARY/],
-    ['add-node-to-context -c default -n b -r SECONDARY', 'AXONIQ-2510', /SECONDARY/],
+    ['update-context -c default -prop event.retention-time=soon', 'AXONIQ-2311', /such as 30d/],
     ['register-context -c x -p a', 'AXONIQ-2309', /PRIMARY/],
     ['register-context -c default', 'AXONIQ-1304', /exists/],
     ['register-context -c ../x', 'AXONIQ-2308', /letter/],

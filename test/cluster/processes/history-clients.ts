@@ -2,15 +2,16 @@ import type { SeededRandom } from '../../../src/storage/testing.js'
 import { type AppendAnswer, EventCalls } from './event-calls.js'
 import type { History } from './history.js'
 import type { RaftProcess } from './raft-process.js'
-import type { RaftProcesses } from './raft-processes.js'
 
 const CALL_DEADLINE_MS = 4000
 const EVENTS_MAX = 3
 const SHARED_AGGREGATES = 2
 const STREAM_EVENTS = 200
 
+type Target = Pick<RaftProcess, 'name' | 'grpcAddress' | 'entry' | 'isOpen' | 'isResponsive'>
+
 export interface HistoryClientsOptions {
-  readonly processes: RaftProcesses
+  readonly processes: { readonly nodes: readonly Target[]; readonly core: readonly Target[] }
   readonly history: History
   readonly random: SeededRandom
   readonly appenders: number
@@ -82,7 +83,7 @@ export class HistoryClients {
   }
 
   async #appendOnce(
-    node: RaftProcess,
+    node: Target,
     request: { values: number[]; aggregate: number; firstSequence: number }
   ): Promise<AppendAnswer> {
     const { history } = this.options
@@ -135,12 +136,12 @@ export class HistoryClients {
     return Array.from({ length: count }, () => this.#nextValue++)
   }
 
-  #anyNode(nodes = this.options.processes.nodes): RaftProcess {
+  #anyNode(nodes = this.options.processes.nodes): Target {
     return nodes[this.options.random.below(nodes.length)]!
   }
 
   /** A node that was started again listens on another port. */
-  #callsOf(node: RaftProcess): EventCalls | undefined {
+  #callsOf(node: Target): EventCalls | undefined {
     if (!node.isOpen) return undefined
     const known = this.#calls.get(node.name)
     const address = node.grpcAddress

@@ -15,12 +15,15 @@ export const MEMBER_OPTIONS: readonly AdminOption[] = [
   { flags: '-a, --active-backup <names...>', description: 'active backup nodes' },
   { flags: '-p, --passive-backup <names...>', description: 'passive backup nodes' },
   { flags: '-m, --messaging-only <names...>', description: 'nodes that only route messages' },
-  { flags: '-s, --secondary <names...>', description: 'secondary nodes (refused by this version)' }
+  {
+    flags: '-s, --secondary <names...>',
+    description: 'secondary nodes, which keep the old events that primaries drop'
+  }
 ]
 
 export const ROLE_OPTION: AdminOption = {
   flags: '-r, --role <role>',
-  description: `${Object.values(ROLES).join(', ')} (refused by this version); default: PRIMARY`
+  description: `${Object.values(ROLES).join(', ')}; default: PRIMARY`
 }
 
 export const PRESERVE_OPTION: AdminOption = {

@@ -39,10 +39,13 @@ export async function* readAggregateEvents(
   if (last < from) return
   let expected = from
   let count = EVENTS_PER_READ
-  for (const run of await state.index.runs(aggregateId, from)) {
+  const runs = await state.index.runs(aggregateId, from)
+  for (const run of runs) {
     const end = Math.min(last - run.firstSequence + 1, run.positions.length)
     let i = Math.max(0, from - run.firstSequence)
     if (i >= end) continue
+    if (run.part < state.segments.firstToken)
+      throw beginningDeleted(aggregateId, runs, state.segments.firstToken)
     expected = assertContiguous(aggregateId, expected, run, i)
     const read = { from: i, to: end, atMs: state.options.clock.monotonicMs() }
     while (i < end) {
@@ -63,6 +66,19 @@ export async function* readAggregateEvents(
     }
     run.lastRead = read
   }
+}
+
+/** The remaining events alone would give the application a wrong state, without any sign of it. */
+function beginningDeleted(
+  aggregateId: string,
+  runs: readonly AggregateRun[],
+  firstToken: number
+): ServerError {
+  const { firstSequence, positions } = runs.findLast(({ part }) => part < firstToken)!
+  return new ServerError(
+    'AXONIQ-9000',
+    `Retention has deleted the events of aggregate ${aggregateId} before sequence number ${firstSequence + positions.length}: read it from there, or from a snapshot`
+  )
 }
 
 function repeatsLastRead({ lastRead }: AggregateRun, { from, to, atMs }: RunRead): boolean {

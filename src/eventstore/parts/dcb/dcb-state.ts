@@ -64,7 +64,8 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
     try {
       for (let change = checked.tagChanges; change < tagChanges; change++) {
         const token = await this.changes.tokenOf(change)
-        const now = token >= from ? await this.changes.current(token) : undefined
+        const now =
+          token >= Math.max(from, this.segments.firstToken) ? await this.changes.current(token) : undefined
         if (now !== undefined && matches(criteria, term => term === now.name || now.tags.has(term)))
           return token
         if (pace.spend(Cost.key)) await pace.pause()

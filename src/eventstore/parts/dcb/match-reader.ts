@@ -1,4 +1,4 @@
-import type { EventSegments } from '../../../storage/index.js'
+import { EventDeletedError, type EventSegments } from '../../../storage/index.js'
 import { bytesMaxAt, type Match, positionAt } from './index/postings.js'
 
 /** A stored event with its position in the context. */
@@ -13,6 +13,7 @@ export const BYTES_PER_READ = 512 * 1024
 
 /** The stored event with this token, which must exist. */
 export async function eventAt(segments: EventSegments, token: number): Promise<Buffer> {
+  if (token < segments.firstToken) throw new EventDeletedError(token, segments.firstToken)
   return (await segments.cursor(token).next(1, 0)).events[0]!
 }
 

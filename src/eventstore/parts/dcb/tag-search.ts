@@ -88,7 +88,9 @@ export class TagSearch {
   }
 
   async #page(range: SearchRange): Promise<Page> {
-    const { changes } = this.searched
+    const { changes, segments } = this.searched
+    // Retention has deleted events since the last page.
+    if (range.from < segments.firstToken) return { found: [], next: segments.firstToken }
     try {
       const page = await this.#asStored(range)
       if (changes === undefined || range.from >= changes.unchangedFrom || this.criteria.length === 0)

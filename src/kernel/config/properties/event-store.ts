@@ -121,7 +121,13 @@ function storeProperties<Kind extends 'event' | 'snapshot', More extends Row<str
       `Number of ${kind} segments that are searched for an aggregate that seems new.`,
       searched
     ),
-    durationList('.retention-time', '7d', `How long ${kind}s stay in each storage tier.`, tiers),
+    kind === 'event'
+      ? durationList(
+          '.retention-time',
+          '7d',
+          'How long primaries keep the events of a context that has a SECONDARY, and no `event.retention-time` of its own. A list counts as its sum.'
+        )
+      : durationList('.retention-time', '7d', `How long ${kind}s stay in each storage tier.`, tiers),
     choice('.index-format', INDEX_FORMATS, null, `Index type for ${kind}s.`, {
       accepted: 'There is one kind of index.'
     }),

@@ -118,6 +118,12 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
   dataSize('.event.max-transaction-size', '16MB', 'Largest total size of the events in one append.', {
     min: 1
   }),
+  duration(
+    '.event.secondary-timeout',
+    '30s',
+    'How long a read of dropped events waits for a node that has them.',
+    { min: 0 }
+  ),
   dataSize(
     '.event.read-cache-size',
     '32MB',

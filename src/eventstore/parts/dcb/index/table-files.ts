@@ -12,13 +12,14 @@ import { type TableRange, TagTable, UnusableTableError } from './tag-table.js'
 /** Part of every checksum, so that tables of another format are built again. */
 const FORMAT = 2
 const FOLDER = 'tags'
-/** First token, next token, level, number of blocks. */
-const TABLE_NAME = /^(\d+)-(\d+)-(\d+)-(\d+)\.tags$/
+/** First token, next token, level, number of blocks, checksum of the last event. */
+const TABLE_NAME = /^(\d+)-(\d+)-(\d+)-(\d+)-(\d+)\.tags$/
 const UNFINISHED = '.unfinished'
 
 interface TableName extends TableRange {
   readonly name: string
   readonly blocks: number
+  readonly lastCrc: number
 }
 
 /** The tables of a context on disk. They depend on its event files alone, so any of them may be deleted while the node is stopped. */
@@ -61,7 +62,8 @@ export class TableFiles {
     const { fs } = this.options
     const stem = `${range.firstToken}-${range.nextToken}-${range.level}`
     const unfinished = join(this.#directory, stem + UNFINISHED)
-    const seed = await this.#seed(range)
+    const lastCrc = await this.#lastCrc(range)
+    const seed = this.#seed(range, lastCrc)
     await fs.createDirectory(this.#directory)
     try {
       const file = await fs.open(unfinished, 'create')
@@ -69,10 +71,10 @@ export class TableFiles {
       const blocks = await fill(writer)
         .then(() => writer.finish())
         .finally(() => file.close())
-      const name = `${stem}-${blocks}.tags`
+      const name = `${stem}-${blocks}-${lastCrc}.tags`
       await fs.rename(unfinished, join(this.#directory, name))
       await fs.syncDirectory(this.#directory)
-      return await this.#open({ ...range, name, blocks }, seed, true)
+      return await this.#open({ ...range, name, blocks, lastCrc }, seed, true)
     } catch (error) {
       await fs.remove(unfinished)
       throw error
@@ -86,7 +88,14 @@ export class TableFiles {
 
   async #openIfUsable(table: TableName): Promise<TagTable | undefined> {
     try {
-      return await this.#open(table, await this.#seed(table), false)
+      const { segments } = this
+      // A start must not wait for another node.
+      const isDropped = segments.old.isDropped(segments.segmentOf(table.nextToken - 1).firstToken)
+      return await this.#open(
+        table,
+        this.#seed(table, isDropped ? table.lastCrc : await this.#lastCrc(table)),
+        false
+      )
     } catch (error) {
       if (!(error instanceof UnusableTableError || error instanceof StorageDamagedError)) throw error
       this.options.log.warn(
@@ -112,14 +121,18 @@ export class TableFiles {
    * Ties a table to its event files by their first tokens and its last event. Files from a peer with another segment size have the same
    * events at other positions, and files from a backup may have other events.
    */
-  async #seed({ firstToken, nextToken }: TableRange): Promise<number> {
-    const facts = [FORMAT, firstToken, nextToken]
-    for (let token = firstToken; token < nextToken; ) {
+  #seed({ firstToken, nextToken }: TableRange, lastCrc: number): number {
+    const facts = [FORMAT, firstToken, nextToken, lastCrc]
+    for (let token = Math.max(firstToken, this.segments.firstToken); token < nextToken; ) {
       const segment = this.segments.segmentOf(token)
       facts.push(segment.firstToken)
       token = segment.nextToken
     }
-    return crc32(await eventAt(this.segments, nextToken - 1), crc32(facts.join()))
+    return crc32(facts.join())
+  }
+
+  async #lastCrc({ nextToken }: TableRange): Promise<number> {
+    return crc32(await eventAt(this.segments, nextToken - 1))
   }
 }
 
@@ -137,7 +150,7 @@ function isTableFile(name: string): boolean {
 }
 
 function parseName(name: string): TableName[] {
-  const [firstToken = 0, nextToken = 0, level = 0, blocks = 0] =
+  const [firstToken = 0, nextToken = 0, level = 0, blocks = 0, lastCrc = 0] =
     TABLE_NAME.exec(name)?.slice(1).map(Number) ?? []
-  return nextToken > firstToken ? [{ name, firstToken, nextToken, level, blocks }] : []
+  return nextToken > firstToken ? [{ name, firstToken, nextToken, level, blocks, lastCrc }] : []
 }

@@ -116,6 +116,17 @@ export class TagIndex {
     this.#wake()
   }
 
+  /** Gives up the pieces that have only deleted events. */
+  forgetDeleted(): void {
+    const { firstToken } = this.segments
+    const isLeft = ({ nextToken }: PostingSource) => nextToken > firstToken
+    this.#unusable.push(...this.#tables.filter(table => !isLeft(table)))
+    this.#tables = this.#tables.filter(isLeft)
+    this.#waiting = this.#waiting.filter(isLeft)
+    if (!isLeft(this.#active)) this.#active = new RecentTags(firstToken)
+    this.#wake()
+  }
+
   /** Drops a table that cannot be read, and all that follows it. A table that was merged meanwhile is gone already. */
   discard({ table, message }: UnusableTableError): void {
     const at = this.#tables.indexOf(table)
@@ -126,7 +137,7 @@ export class TagIndex {
     )
     this.#unusable.push(...this.#tables.splice(at))
     this.#waiting = []
-    this.#active = new RecentTags(table.firstToken)
+    this.#active = new RecentTags(Math.max(table.firstToken, this.segments.firstToken))
     this.#wake()
   }
 
@@ -222,7 +233,7 @@ export class TagIndex {
     const last = tables.at(-1)!
     const range = { firstToken: first.firstToken, nextToken: last.nextToken, level: first.level + 1 }
     const merged = await this.#files.write(range, new Pace(this.#life), writer => writer.addMerged(tables))
-    if (!this.#tables.includes(last)) return this.#files.remove([merged])
+    if (!this.#tables.includes(first) || !this.#tables.includes(last)) return this.#files.remove([merged])
     await this.#files.remove(this.#tables.splice(this.#tables.indexOf(first), tables.length, merged))
   }
 

@@ -1,0 +1,48 @@
+import type { Cluster } from '../../src/cluster/index.js'
+import { counter, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
+
+/** Component `retention` of /actuator/health. */
+export function retentionHealth({ retention }: Cluster): HealthCheck {
+  return {
+    name: 'retention',
+    check: () => {
+      const contexts = retention.status()
+      const details: Record<string, unknown> = {}
+      for (const { context, firstToken, droppedSegments, problem } of contexts) {
+        if (firstToken > 0) details[`${context}.firstEvent`] = firstToken
+        if (droppedSegments > 0) details[`${context}.droppedSegments`] = droppedSegments
+        if (problem !== undefined) details[`${context}.problem`] = problem
+      }
+      return { status: contexts.every(({ problem }) => problem === undefined) ? 'UP' : 'WARN', details }
+    }
+  }
+}
+
+export function retentionMetrics({ retention }: Cluster): MetricsSource {
+  const prefix = 'myelin.retention'
+  return {
+    *measurements() {
+      for (const { context, firstToken, droppedBytes, problem } of retention.status()) {
+        const tags = { context }
+        yield gauge(`${prefix}.deleted`, 'Events that were deleted for good', firstToken, tags)
+        yield gauge(
+          `${prefix}.dropped`,
+          'Segments that are read from other nodes',
+          droppedBytes,
+          tags,
+          'bytes'
+        )
+        yield gauge(
+          `${prefix}.problem`,
+          '1 while health names a problem',
+          Number(problem !== undefined),
+          tags
+        )
+      }
+      const { bytes, active, failures } = retention.reads.stats
+      yield counter(`${prefix}.read.bytes`, 'Bytes of old events that were read from other nodes', bytes)
+      yield gauge(`${prefix}.read.active`, 'Reads that wait for another node', active)
+      yield counter(`${prefix}.read.failures`, 'Reads that no other node has answered in time', failures)
+    }
+  }
+}

@@ -1,0 +1,62 @@
+import { crc32 } from 'node:zlib'
+import type { FileSystem } from '../file-system.js'
+import { readU64 } from './record-header.js'
+import type { SegmentSummary } from './types.js'
+
+/**
+ * A stub stands in the place of a dropped segment, under the same name: `"dropped\n", u64 firstToken, u64 nextToken, u32 bytes of records,
+ * u32 bytes of the file, u32 checksum over the record headers' checksums, u32 zero, u32 checksum of the stub`. No segment is this short.
+ */
+const STUB_BYTES = 44
+const MARK = 'dropped\n'
+const CRC_AT = 40
+
+/** Creates or replaces the file, and syncs it. */
+export async function writeStub(fs: FileSystem, path: string, summary: SegmentSummary): Promise<void> {
+  const stub = Buffer.alloc(STUB_BYTES)
+  stub.write(MARK)
+  stub.writeBigUInt64BE(BigInt(summary.segment), 8)
+  stub.writeBigUInt64BE(BigInt(summary.nextToken), 16)
+  stub.writeUInt32BE(summary.dataLength, 24)
+  stub.writeUInt32BE(summary.fileLength, 28)
+  stub.writeUInt32BE(summary.recordsCrc, 32)
+  stub.writeUInt32BE(crc32(stub.subarray(0, CRC_AT)), CRC_AT)
+  await writeSynced(fs, path, [stub])
+}
+
+/** Undefined unless these bytes, a whole file, are a stub. */
+export function decodeStub(bytes: Buffer): SegmentSummary | undefined {
+  if (
+    bytes.length !== STUB_BYTES ||
+    bytes.indexOf(MARK) !== 0 ||
+    bytes.readUInt32BE(CRC_AT) !== crc32(bytes.subarray(0, CRC_AT))
+  )
+    return undefined
+  return {
+    segment: readU64(bytes, 8),
+    nextToken: readU64(bytes, 16),
+    dataLength: bytes.readUInt32BE(24),
+    fileLength: bytes.readUInt32BE(28),
+    recordsCrc: bytes.readUInt32BE(32)
+  }
+}
+
+/** Creates or replaces a file. Each piece is synced, because one sync of a whole segment would delay the syncs of the journal. */
+export async function writeSynced(
+  fs: FileSystem,
+  path: string,
+  pieces: AsyncIterable<Buffer> | readonly Buffer[]
+): Promise<void> {
+  await fs.remove(path)
+  const file = await fs.open(path, 'create')
+  try {
+    let position = 0
+    for await (const piece of pieces) {
+      await file.write([piece], position)
+      await file.sync()
+      position += piece.length
+    }
+  } finally {
+    await file.close()
+  }
+}

@@ -1,0 +1,61 @@
+import t from 'tap'
+import {
+  checkProperties,
+  DELETES_LAST_COPY,
+  RETENTION_TIME,
+  retentionPolicy,
+  unreadProperties
+} from '../../src/cluster/context-properties.js'
+import { type Holding, isNeeded } from '../../src/cluster/retention/needed-members.js'
+import type { GroupRole } from '../../src/consensus/index.js'
+
+const EVER = Number.POSITIVE_INFINITY
+
+t.test('only both properties together delete a last copy', async t => {
+  const keptMs = (time: string, deletes: string, hasSecondary = false) =>
+    retentionPolicy({ [RETENTION_TIME]: time, [DELETES_LAST_COPY]: deletes }, hasSecondary, 7).keptMs
+  t.same(
+    [keptMs('1s', ''), keptMs('1s', 'false'), keptMs('', 'true'), keptMs('soon', 'true')],
+    [EVER, EVER, EVER, EVER]
+  )
+  t.same([keptMs('1s', 'true'), keptMs('PT1S,5', 'true')], [1000, 1005])
+  t.same([keptMs('', '', true), keptMs('1s', '', true), keptMs('soon', '', true)], [7, 1000, EVER])
+})
+
+t.test('known properties must be readable, and others are named as unread', async t => {
+  for (const value of ['soon', '-1d', '6M', '1y', ' ', '1.5d'])
+    t.throws(() => checkProperties({ [RETENTION_TIME]: value }), /must be a duration/, value)
+  t.throws(() => checkProperties({ [DELETES_LAST_COPY]: 'sure' }), /true or false/)
+  const properties = { [RETENTION_TIME]: '', constructor: 'x', 'event.segment-size': '1MB' }
+  checkProperties(properties)
+  t.same(unreadProperties(properties), ['constructor', 'event.segment-size'])
+})
+
+t.test('a member is needed until others have its old events', async t => {
+  const member = (id: number, role: GroupRole) => ({ id, node: `node-${id}`, role, priority: 0 })
+  const wanted = [member(1, 'PRIMARY'), member(2, 'PRIMARY'), member(3, 'SECONDARY')]
+  const has = (id: number, from: number, more: Partial<Holding> = {}): Holding => ({
+    member: id,
+    revision: 5,
+    firstToken: 0,
+    expiredBefore: 30,
+    ranges: [[from, 35]],
+    ...more
+  })
+  const cases: [string, GroupRole, Holding[], boolean][] = [
+    ['the primaries have all', 'SECONDARY', [has(1, 0), has(2, 0)], false],
+    ['one primary is still fetching', 'SECONDARY', [has(1, 0), has(2, 10)], true],
+    ['a primary does not know of the change', 'SECONDARY', [has(1, 0), has(2, 0, { revision: 4 })], true],
+    ['another SECONDARY has all', 'SECONDARY', [has(1, 30), has(3, 0)], false],
+    ['it does not know of the change', 'SECONDARY', [has(1, 30), has(3, 0, { revision: 4 })], true],
+    ['it is behind', 'SECONDARY', [has(1, 30), has(3, 0, { expiredBefore: 0, ranges: [[0, 20]] })], true],
+    ['only a member that leaves has all', 'SECONDARY', [has(8, 0)], true],
+    ['it has lost the same events', 'SECONDARY', [has(1, 30), has(9, 30)], false],
+    ['the events are deleted', 'SECONDARY', [has(1, 30, { firstToken: 30 })], false],
+    ['a silent backup may have the last copy', 'PASSIVE_BACKUP', [has(1, 30)], true],
+    ['a primary has the last copy', 'PRIMARY', [has(1, 30), has(9, 20)], true],
+    ['a dead primary is replaced', 'PRIMARY', [has(1, 30)], false]
+  ]
+  for (const [name, role, holdings, expected] of cases)
+    t.equal(isNeeded(member(9, role), { wanted, revision: 5, holdings }), expected, name)
+})

@@ -1,0 +1,46 @@
+import t from 'tap'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { EventClient } from '../../support/event-client.js'
+import { fillDisk, mountSmallDisk, unmount } from '../../support/small-disk.js'
+
+const disk = mountSmallDisk(72)
+const skip = disk === undefined ? 'not run: mounting a small disk needs root' : false
+
+t.test('a SECONDARY that is added relieves a full disk', { skip, timeout: 300_000 }, async t => {
+  const nodes = new ClusterProcesses({ 'axoniq.axonserver.event.segment-size': '2MB' })
+  t.teardown(() => nodes.remove().finally(() => unmount(disk!)))
+  const properties = {
+    'axoniq.axonserver.event.storage': disk!,
+    'myelin.storage.free-bytes-min': '48MB'
+  }
+  const [small] = await Promise.all([
+    nodes.start('small', { properties, standalone: true }),
+    nodes.start('large')
+  ])
+  const client = new EventClient(small.address)
+  t.teardown(() => client.close())
+  const run = async (node: string, command: string) =>
+    t.match(await nodes.run(node, ...command.split(' ')), { exitCode: 0 }, command)
+  await run('small', 'update-context -c default -prop event.retention-time=1ms')
+  const { stored, refusal } = await fillDisk(client, 0)
+  t.match(refusal, /AXONIQ-9100/, 'the time alone deletes nothing')
+
+  await run('large', `register-node -h localhost -p ${(await nodes.ports('small')).internal} --no-contexts`)
+  await run('small', 'add-node-to-context -c default -n large -r SECONDARY')
+  await until(
+    'appends are accepted again',
+    () =>
+      client.append('again', 0, 1).then(
+        () => true,
+        () => false
+      ),
+    120_000
+  )
+  const events = await client.read(stored * 10 + 1, 120_000)
+  const isInOrder = events
+    .slice(0, -1)
+    .every(
+      ({ aggregate, sequence }, i) => aggregate === `filler-${Math.floor(i / 10)}` && sequence === i % 10
+    )
+  t.ok(isInOrder && events.at(-1)!.aggregate === 'again', 'every event is there, once and in order')
+})

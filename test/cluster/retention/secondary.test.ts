@@ -1,0 +1,152 @@
+import t, { type Test } from 'tap'
+import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
+import { event } from '../../eventstore/store-fixture.js'
+import { until } from '../../support/cluster-processes.js'
+import { AT_ONCE, CONTEXT, DELETING, eventually, range, TieredNodes } from './tiered-nodes.js'
+
+// The cases spend their time waiting for timers.
+t.jobs = 4
+
+const ALL = range(0, 35)
+
+/** Node `a` has dropped three segments, which the SECONDARY `s` has. */
+async function dropped(t: Test, others: Record<string, string> = {}, options = {}): Promise<TieredNodes> {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', ...others }, options)
+  await tiered.fill(35)
+  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+  await tiered.untilFiles({ a: '---E', s: 'EEEE' })
+  return tiered
+}
+
+t.test('old events are read from the SECONDARY, and a read waits while it restarts', async t => {
+  const tiered = await dropped(t)
+  const { nodes } = tiered
+  const disk = nodes.crash('s')
+  await tiered.restart('a')
+  await tiered.untilProblem('a', /No SECONDARY is connected.*start s/)
+  const waiting = range(0, 40).map(() => tiered.read('a'))
+  await until(
+    'more reads wait than there are slots',
+    () => nodes.node('a').cluster.retention.reads.stats.active >= 40
+  )
+  await t.rejects(tiered.store('a').parts.aggregates.append([event('long', 3)]), { code: 'AXONIQ-2000' })
+  await tiered.fill(65)
+  t.same(await tiered.read('a', 30), range(30, 65), 'newer events do not wait')
+  await tiered.untilProblem('a', /from 30 on are kept until the SECONDARY s confirms/)
+  t.equal(tiered.files('a'), '---EEEE')
+  await nodes.start('s', disk)
+  t.same(new Set((await Promise.all(waiting)).map(String)), new Set([String(ALL)]))
+  t.equal(await tiered.store('a').tokenAt(1005), 5)
+  t.equal(tiered.store('a').firstToken(), 0)
+  await tiered.untilFiles({ a: '------E' })
+})
+
+t.test('a segment stays while the copy of any SECONDARY is damaged', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', t: 'SECONDARY' })
+  await tiered.fill(35)
+  await tiered.untilFiles({ t: 'EEEE' })
+  tiered.nodes.node('t').disk.fs.flipBit('/events/orders/00000000000000000010.events', 30_000, 1)
+  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await tiered.untilProblem('a', /SECONDARY t .*damaged/)
+  t.same(
+    [tiered.files('a'), tiered.files('s')],
+    ['-EEE', 'EEEE'],
+    'with a SECONDARY, nothing is deleted either'
+  )
+})
+
+t.test('a dead last SECONDARY is removed only after it has returned its events', async t => {
+  const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
+  const disk = tiered.nodes.crash('s')
+  await tiered.admin.removeNode('s')
+  await tiered.untilProblem('a', /has dropped the events 20 to 29.*s: it is not connected/)
+  await t.rejects(tiered.read('a'), { code: 'AXONIQ-7000', message: /Start a SECONDARY/ })
+  await until('the removal waits', () => /fetch the old events of s/.test(tiered.waitsFor))
+  await tiered.nodes.start('s', disk)
+  await tiered.untilFiles({ s: '' })
+  t.equal(tiered.files('a'), 'EEEE')
+  t.same(await tiered.read('a'), ALL)
+})
+
+t.test('a SECONDARY that is removed and added again keeps its files while a primary has no room', async t => {
+  const tiered = await dropped(t)
+  const { fs } = tiered.nodes.node('a').disk
+  fs.freeBytes = async () => 50_000
+  await tiered.admin.removeMember(CONTEXT, 's')
+  await tiered.admin.setMember(CONTEXT, { node: 's', role: 'SECONDARY' })
+  await tiered.untilProblem('a', /no room for the old events/)
+  t.equal(tiered.files('s'), 'EEEE')
+  fs.freeBytes = async () => 1e9
+  await until('the change is in force', () => tiered.nodes.isSettled)
+  await tiered.untilFiles({ a: '---E', s: 'EEEE' })
+  t.same(await tiered.read('a'), ALL)
+})
+
+t.test('a new primary gets stubs, and a new SECONDARY takes over from the old one', async t => {
+  const tiered = await dropped(t, { b: '', t: '' })
+  const { nodes } = tiered
+  const disk = nodes.crash('s')
+  await tiered.restart('a')
+  await tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PRIMARY' })
+  await tiered.admin.setMember(CONTEXT, { node: 't', role: 'SECONDARY' })
+  await tiered.admin.removeMember(CONTEXT, 's')
+  await tiered.untilFiles({ b: '---E', t: '---E' })
+  await nodes.start('s', disk)
+  await tiered.untilFiles({ s: '' })
+  t.same(
+    ['a', 'b', 't'].map(name => tiered.files(name)),
+    ['---E', '---E', 'EEEE']
+  )
+  t.same(await eventually(() => tiered.read('b')), ALL)
+})
+
+t.test('a SECONDARY that has lost its disk gets the old events from a backup node', async t => {
+  const tiered = await dropped(t, { p: 'PASSIVE_BACKUP' })
+  await tiered.untilFiles({ p: 'EEEE' })
+  tiered.nodes.crash('s')
+  await tiered.restart('a')
+  t.same(await tiered.read('a'), ALL)
+  await tiered.admin.removeMember(CONTEXT, 'p')
+  await tiered.joinEmpty('s')
+  await tiered.untilFiles({ p: '', s: 'EEEE', a: '---E' })
+  t.same(await tiered.read('a'), ALL)
+})
+
+t.test('a primary and a SECONDARY exchange their roles', async t => {
+  const tiered = await dropped(t)
+  await tiered.admin.setMember(CONTEXT, { node: 's', role: 'PRIMARY' })
+  await tiered.admin.setMember(CONTEXT, { node: 'a', role: 'SECONDARY' })
+  await tiered.untilFiles({ a: 'EEEE', s: '---E' })
+  t.same(await eventually(() => tiered.read('s')), ALL)
+})
+
+t.test('conditions see dropped events, also on a leader that never had them', async t => {
+  const tiered = await dropped(t, { b: '' }, { dcb: true })
+  await tiered.restart('a')
+  await tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PRIMARY' })
+  await tiered.admin.removeMember(CONTEXT, 'a')
+  await tiered.untilFiles({ a: '', b: '---E' })
+  const unless = (from: number) =>
+    eventually(() =>
+      append(tiered.store('b'), [{ id: 'new', name: 'Counted', tags: ['n=3'] }], {
+        from,
+        criteria: [{ tags: ['n=3'] }]
+      })
+    )
+  t.same([await unless(0), await unless(4)], ['conflict', 35])
+  for (const name of ['b', 's'])
+    t.same(await eventually(() => source(tiered.store(name), { from: 0, criteria: [{ tags: ['n=3'] }] })), [
+      '3',
+      'new'
+    ])
+})
+
+t.test('the events of a lost SECONDARY can be given up', async t => {
+  const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
+  tiered.nodes.crash('s')
+  await tiered.admin.removeNode('s')
+  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await until('the removal is in force', () => tiered.nodes.isSettled)
+  await tiered.untilFiles({ a: 'E' })
+  t.same(await tiered.read('a', 30), range(30, 35))
+})

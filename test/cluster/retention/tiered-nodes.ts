@@ -1,0 +1,132 @@
+import type { Test } from 'tap'
+import { DELETES_LAST_COPY, RETENTION_TIME } from '../../../src/cluster/index.js'
+import type { ContextStore } from '../../../src/eventstore/index.js'
+import { scanEvent } from '../../../src/wire/index.js'
+import { append } from '../../eventstore/dcb/dcb-fixture.js'
+import { event } from '../../eventstore/store-fixture.js'
+import { until } from '../../support/cluster-processes.js'
+import { checkpointed, join, type MemoryNodes, nodesOf } from '../memory/memory-nodes.js'
+
+export const CONTEXT = 'orders'
+export const AT_ONCE = { [RETENTION_TIME]: '1ms' }
+export const DELETING = { ...AT_ONCE, [DELETES_LAST_COPY]: 'true' }
+/** Ten events fill a segment. */
+const PAYLOAD_BYTES = 6000
+
+/** A context on nodes in memory. Node `a` is the only member of `_admin`, so changes never meet an election. */
+export class TieredNodes {
+  private constructor(
+    readonly nodes: MemoryNodes,
+    private readonly names: readonly string[],
+    private readonly isDcb: boolean
+  ) {}
+
+  /** `roles` by node; an empty one means no member. */
+  static async form(
+    t: Test,
+    roles: Record<string, string>,
+    { dcb = false, secondaryTimeoutMs = 60_000 } = {}
+  ) {
+    const nodes = nodesOf(t)
+    nodes.secondaryTimeoutMs = secondaryTimeoutMs
+    const tiered = new TieredNodes(nodes, Object.keys(roles), dcb)
+    await (await nodes.start('a')).administration.initialise([])
+    for (const name of tiered.names.slice(1)) await tiered.joinEmpty(name)
+    const members = Object.entries(roles).flatMap(([node, role]) => (role === '' ? [] : [{ node, role }]))
+    await tiered.admin.createContext({ context: CONTEXT, roles: members, dcbContext: dcb })
+    await until('all members run the context by the newest rules', () =>
+      members.every(({ node }) => tiered.has(node) && tiered.store(node).state.rules >= 3)
+    )
+    return tiered
+  }
+
+  get admin() {
+    return this.nodes.node('a').administration
+  }
+
+  get group(): number {
+    return this.nodes.node('a').cluster.admin.catalogue.find(CONTEXT)!.group
+  }
+
+  get waitsFor(): string {
+    return this.admin.contexts().find(({ context }) => context === CONTEXT)?.waitsFor ?? ''
+  }
+
+  async joinEmpty(name: string): Promise<void> {
+    const node = await this.nodes.start(name)
+    await eventually(() => join(node, this.nodes.node('a'), []))
+  }
+
+  has(name: string): boolean {
+    return this.nodes.node(name).eventStore.has(CONTEXT)
+  }
+
+  store(name: string): ContextStore {
+    return this.nodes.node(name).eventStore.get(CONTEXT)
+  }
+
+  /** Appends until the context has so many events: of the aggregate `long`, or with the identifier `<token>` and the tag `n=<token>`. */
+  async fill(count: number): Promise<void> {
+    await eventually(async () => {
+      const store = this.store(this.nodes.node('a').cluster.places.nodeFor(CONTEXT, 'leader')!)
+      for (let n = store.lastToken() + 1; n < count; n++) {
+        const tags = [`n=${n}`]
+        const tagged = { id: String(n), name: 'Counted', tags, payloadBytes: PAYLOAD_BYTES }
+        if (this.isDcb) await append(store, [tagged], { from: n, criteria: [{ tags }] })
+        else await store.parts.aggregates.append([event('long', n, 1000 + n, 'x'.repeat(PAYLOAD_BYTES))])
+      }
+    })
+  }
+
+  /** The event files on the node's disk in order: `-` for a stub, `E` for events. */
+  files(name: string): string {
+    const { fs } = this.nodes.node(name).disk
+    const paths = fs.paths.filter(path => /orders\/\d+\.events$/.test(path)).sort()
+    return paths.map(path => (fs.contentOf(path).indexOf('dropped') === 0 ? '-' : 'E')).join('')
+  }
+
+  async untilFiles(wanted: Record<string, string>): Promise<void> {
+    for (const [name, files] of Object.entries(wanted))
+      await until(`${name} has the files ${files}`, () => this.files(name) === files).catch(
+        (error: Error) => {
+          const status = JSON.stringify(this.nodes.node(name).cluster.retention.status())
+          throw new Error(`${error.message}, but ${this.files(name)}: ${status}`)
+        }
+      )
+  }
+
+  async untilProblem(name: string, problem: RegExp): Promise<void> {
+    const { retention } = this.nodes.node(name).cluster
+    await until(`${name} reports ${problem}`, () => problem.test(retention.status()[0]?.problem ?? ''))
+  }
+
+  /** Cuts the power after a checkpoint, when all changes of names in the context's directory are durable. */
+  async restart(name: string): Promise<void> {
+    await checkpointed(this.nodes.node(name), this.group)
+    await this.nodes.node(name).disk.fs.syncDirectory(this.store(name).options.directory)
+    await this.nodes.restart(name)
+  }
+
+  /** The sequence numbers of the aggregate. */
+  async read(name: string, initialSequence = 0): Promise<number[]> {
+    const request = { aggregateId: 'long', initialSequence, maxSequence: 0, allowSnapshots: false }
+    const sequences: number[] = []
+    for await (const events of this.store(name).parts.aggregates.events(request))
+      sequences.push(...events.map(bytes => scanEvent(bytes).sequenceNumber))
+    return sequences
+  }
+}
+
+/** Repeats a call that an election may fail. */
+export async function eventually<T>(call: () => Promise<T>): Promise<T> {
+  let last!: Promise<T>
+  await until('the call succeeds', async () => {
+    last = call()
+    return (await Promise.allSettled([last]))[0].status === 'fulfilled'
+  }).catch(() => {})
+  return last
+}
+
+export function range(from: number, to: number): number[] {
+  return Array.from({ length: to - from }, (_, i) => from + i)
+}

@@ -1,0 +1,76 @@
+import t from 'tap'
+import { type DroppedRead, EventSegments } from '../../../src/storage/index.js'
+import { CrashedError, FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
+import { again, checkpoint, fileOf, start } from './stores.js'
+import { firstDifference, Model, optionsOn, readFrom } from './transactions.js'
+
+/** Three full segments of two events each, and a reader of their copies. */
+async function filled(seed: number) {
+  const disk = new FaultyFileSystem({ seed })
+  const model = new Model()
+  const segments = await start(disk)
+  for (let i = 0; i < 7; i++) model.append(segments, [1500])
+  const at = await checkpoint(segments)
+  const full = segments.old.storedBefore(7)
+  await segments.close()
+  const copies = new Map(full.map(({ segment }) => [segment, Buffer.from(disk.contentOf(fileOf(segment)))]))
+  const readDropped = async ({ summary, target, position }: DroppedRead) =>
+    void copies.get(summary.segment)!.copy(target, 0, position)
+  return { disk, model, at, full, copies, readDropped }
+}
+
+t.test(
+  'after a power cut at any step of dropping, fetching and deleting, the events can be read',
+  async t => {
+    for (let step = 1, isDone = false; !isDone; step++) {
+      const { disk, model, at, full, readDropped } = await filled(step)
+      const { old } = await EventSegments.open(optionsOn(disk.attach(), { readDropped }), at, () => {})
+      let deletedBefore = 0
+      disk.stopAfter(step)
+      try {
+        for (const summary of full) await old.drop(summary, () => true)
+        await old.fetch(full[2]!)
+        deletedBefore = 4
+        old.deleteBefore(4)
+        await old.removeBefore(4)
+        isDone = true
+      } catch (error) {
+        if (!(error instanceof CrashedError)) throw error
+      }
+      disk.crash()
+      // A fetched segment must not need the other node again.
+      const segments = await again(disk, at, deletedBefore === 0 ? { readDropped } : { deletedBefore })
+      t.equal(firstDifference(await readFrom(segments, deletedBefore), model.events.slice(deletedBefore)), -1)
+      t.equal(disk.paths.length, 4 - deletedBefore / 2, 'no file is left over')
+    }
+  }
+)
+
+t.test('a segment is old from the moment when the next one began', async t => {
+  const { disk, model, at } = await filled(1)
+  const { old } = await again(disk, at)
+  const { storedAtMs } = model.records[4]!
+  t.same(
+    [await old.endOfFullAt(0), await old.endOfFullAt(storedAtMs - 1), await old.endOfFullAt(storedAtMs)],
+    [0, 2, 4]
+  )
+})
+
+t.test(
+  'a drop that is no longer safe changes nothing, and damaged bytes of another node are refused',
+  async t => {
+    const { disk, at, full, copies, readDropped } = await filled(1)
+    const segments = await again(disk, at, { readDropped })
+    const { old } = segments
+    const release = old.hold()
+    t.equal(await old.drop(full[0]!, () => true), false)
+    release()
+    t.equal(await old.drop(full[0]!, () => false), false)
+    await old.verify(full[0]!)
+    await old.drop(full[0]!, () => true)
+    copies.get(0)![100]! ^= 1
+    await t.rejects(readFrom(segments, 0), /damaged/)
+    await t.rejects(old.fetch(full[0]!), /damaged/)
+    t.equal(old.has(full[0]!), false)
+  }
+)
