@@ -118,6 +118,8 @@ export class Catalogue {
 
   /** The node was registered with this id, and removed from the cluster since. `_admin` may never have had it as a member. */
   hasRemoved(name: string, id: number): boolean {
+    // The id of the founder counts as given from the start, also on a node that has no configuration yet.
+    if (this.nodes.length === 0) return false
     return this.hasGivenId(id) && !this.nodes.some(node => node.member === id || node.name === name)
   }
 

@@ -112,7 +112,10 @@ export class ClusterCalls {
     return this.#ask(leader, ClusterMethod.change, change, CHANGE_TIMEOUT_MS)
   }
 
-  standing(node: string, call: StandingCall): Promise<{ readonly isRemoved: boolean }> {
+  standing(
+    node: string,
+    call: StandingCall
+  ): Promise<{ readonly isRemoved: boolean; readonly hasConfiguration?: boolean }> {
     return this.#ask(node, ClusterMethod.standing, call, TIMEOUT_MS)
   }
 

@@ -48,7 +48,8 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
       jsonMethod(ClusterMethod.standing, async ({ group, member }: StandingCall, node) => ({
         isRemoved:
           isGone(consensus.status(group)?.membership, member, node) ||
-          (group === ADMIN_GROUP && admin.catalogue.hasRemoved(node, member))
+          (group === ADMIN_GROUP && admin.catalogue.hasRemoved(node, member)),
+        hasConfiguration: admin.catalogue.nodes.length > 0
       })),
       jsonMethod(ClusterMethod.transferLeadership, async ({ group, to }: TransferCall) => ({
         leader: await consensus.transferLeadership(group, to)

@@ -1,10 +1,12 @@
 import type { Consensus } from '../../consensus/index.js'
+import { ADMIN_GROUP } from '../catalogue/names.js'
+import { FOUNDER } from '../catalogue/records.js'
 import type { ClusterCalls } from './node-protocol.js'
 
 /** Finds out whether a group has removed a member. A member that was disconnected at the time is not told, so it has to ask. */
 export class Removals {
   constructor(
-    private readonly calls: ClusterCalls,
+    private readonly calls: Pick<ClusterCalls, 'standing'>,
     private readonly consensus: Pick<Consensus, 'status'>
   ) {}
 
@@ -14,6 +16,8 @@ export class Removals {
     const answers = await Promise.all(
       nodes.map(node => this.calls.standing(node, { group, member }).catch(() => undefined))
     )
-    return answers.some(answer => answer?.isRemoved)
+    // While a node of release 0.2.0 starts or joins, it wrongly tells the founder that it is removed. It never sends `hasConfiguration`.
+    const isFounder = group === ADMIN_GROUP && member === FOUNDER
+    return answers.some(answer => answer?.isRemoved && (!isFounder || answer.hasConfiguration))
   }
 }

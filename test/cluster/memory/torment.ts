@@ -1,3 +1,4 @@
+import { ADMIN_GROUP } from '../../../src/cluster/catalogue/names.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { ServerError, scanEvent } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -82,7 +83,8 @@ export class ClusterTorment {
     for (const name of [...this.#down.keys()]) await this.#restart(name)
     await until('all changes are in force', async () => {
       await this.#registerAgain()
-      return this.nodes.isSettled
+      // After a restart, a node shows an old configuration until it has applied the log of _admin.
+      return this.nodes.isSettled && this.#adminNodes().every(node => hasApplied(node, ADMIN_GROUP))
     })
     await this.#verify()
   }
@@ -107,9 +109,7 @@ export class ClusterTorment {
   }
 
   async #join(name: string): Promise<void> {
-    const first = NAMES.map(other => this.nodes.node(other)).find(
-      node => node !== undefined && this.#isUp(node.name) && node.administration.isAdminNode
-    )
+    const [first] = this.#adminNodes()
     if (first === undefined || first.name === name) return
     const node = this.#isUp(name) ? this.nodes.node(name) : await this.nodes.start(name)
     this.#emptied.add(name)
@@ -170,10 +170,12 @@ export class ClusterTorment {
   }
 
   #administration(): MemoryNode['administration'] | undefined {
-    const node = NAMES.map(name => this.nodes.node(name)).find(
-      other => other !== undefined && this.#isUp(other.name) && other.administration.isAdminNode
-    )
-    return node?.administration
+    return this.#adminNodes()[0]?.administration
+  }
+
+  #adminNodes(): MemoryNode[] {
+    const living = NAMES.filter(name => this.#isUp(name)).map(name => this.nodes.node(name))
+    return living.filter(node => node.administration.isAdminNode)
   }
 
   async #append(): Promise<void> {
@@ -218,7 +220,8 @@ export class ClusterTorment {
     )
     for (const { name, eventStore } of storing)
       await until(`${name} has opened the context`, () => eventStore.has(CONTEXT))
-    await until('all have applied their logs', () => storing.every(node => this.#hasApplied(node)))
+    const { group } = storing[0]!.cluster.admin.catalogue.find(CONTEXT)!
+    await until('all have applied their logs', () => storing.every(node => hasApplied(node, group)))
     const lastToken = Math.max(...storing.map(node => node.eventStore.get(CONTEXT).lastToken()))
     for (const node of storing) {
       const store = node.eventStore.get(CONTEXT)
@@ -243,14 +246,14 @@ export class ClusterTorment {
     }
   }
 
-  #hasApplied({ cluster, consensus }: MemoryNode): boolean {
-    const status = consensus.status(cluster.admin.catalogue.find(CONTEXT)!.group)
-    return status?.leader !== undefined && status.applied === status.last
-  }
-
   #pick<T>(items: readonly T[]): T {
     return items[this.#random.below(items.length)]!
   }
+}
+
+function hasApplied({ consensus }: MemoryNode, group: number): boolean {
+  const status = consensus.status(group)
+  return status?.leader !== undefined && status.applied === status.last
 }
 
 function pause(ms: number): Promise<void> {
