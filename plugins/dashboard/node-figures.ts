@@ -5,7 +5,8 @@ import type { Messaging } from '../../src/messaging/index.js'
 import { timestampAt } from './event-pages.js'
 import { MessageFigures } from './message-figures.js'
 import { Rates } from './rates.js'
-import type { Client, Connection, Handler, NodeProcess, Store } from './state.js'
+import type { Client, Connection, Handler, NodeProcess, PersistentStream, Store } from './state.js'
+import { streamFigures } from './stream-figures.js'
 
 export interface EventPosition {
   readonly context: string
@@ -19,6 +20,7 @@ export interface NodeFigures {
   readonly connections: readonly Connection[]
   readonly handlers: readonly Handler[]
   readonly stores: readonly Store[]
+  readonly streams?: readonly PersistentStream[]
   /** The contexts that the node leads. */
   readonly led: readonly Pick<ReplicaStatus, 'context' | 'followers'>[]
   /** Of the positions in the question, those in contexts that the node leads. */
@@ -64,6 +66,7 @@ export function nodeFigures({ administration, messaging, eventStore, info, clock
         bytes: store.state.segments.stats.bytes,
         eventsPerSecond: rates.perSecond(store, store.lastToken())
       })),
+      streams: streamFigures(eventStore.stores()),
       led,
       timestamps
     }

@@ -24,7 +24,13 @@ export interface State {
   readonly connections: readonly Connection[]
   readonly processors: readonly Processor[]
   /** The long lists, if the page has asked for them. */
-  readonly details: { readonly clients: readonly Client[]; readonly handlers: readonly Handler[] } | undefined
+  readonly details:
+    | {
+        readonly clients: readonly Client[]
+        readonly handlers: readonly Handler[]
+        readonly streams: readonly PersistentStream[]
+      }
+    | undefined
 }
 
 export interface NodeState extends NodeInfo {
@@ -148,6 +154,28 @@ export interface Segment {
   readonly replaying: boolean
   readonly errorState: string
   readonly behindEvents: number | undefined
+}
+
+export interface PersistentStream {
+  readonly context: string
+  readonly id: string
+  readonly name: string
+  /** With its parameters. */
+  readonly policy: string
+  readonly filter: string
+  readonly clients: number
+  readonly segmentCount: number
+  /** Events that its slowest segment has not passed. */
+  readonly lag: number
+  readonly isInError: boolean
+  /** Empty when the leader has too many to send. */
+  readonly segments: readonly {
+    readonly segment: number
+    readonly position: number
+    readonly lag: number
+    readonly clientId: string
+    readonly error: string
+  }[]
 }
 
 /** Consecutive events of a context or of an aggregate. A position is a token in a context, and a sequence number in an aggregate. */

@@ -31,6 +31,12 @@ export function userState(
   const isVisible = ({ context }: { context: string }) => visible.has(context)
   const details = () => ({
     clients: figures.clients.filter(isVisible),
+    streams: contexts
+      .filter(({ context }) => rights.may(context, 'LIST_PERSISTENT_STREAMS'))
+      .flatMap(
+        ({ context, leader }) =>
+          figures.byNode.get(leader ?? '')?.streams?.filter(row => row.context === context) ?? []
+      ),
     handlers: figures.handlers
       .filter(isVisible)
       .map(row => (rights.may(row.context, 'GET_COMMANDS_QUEUE') ? row : { ...row, waiting: undefined }))

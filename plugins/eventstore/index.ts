@@ -2,10 +2,12 @@ import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import {
   type AppendLimits,
+  EventSelector,
   EventStore,
   type EventStoreOptions,
   EventStoreToken,
-  Sequencer
+  Sequencer,
+  type StreamOptions
 } from '../../src/eventstore/index.js'
 import {
   Clock,
@@ -26,6 +28,7 @@ import { eventStoreHealth } from './health.js'
 import { eventStoreMetrics } from './metrics.js'
 import { ReadLimits } from './read-limits.js'
 import { schedulerService } from './scheduler-service.js'
+import { streamService } from './streams/stream-service.js'
 
 const PREFIX = 'axoniq.axonserver'
 const RECEIVE_BYTES_MAX = 256 * 1024 * 1024
@@ -44,7 +47,11 @@ export default definePlugin({
   register: ({ services, settings }) => {
     const budget = new SharedBytes(RECEIVE_BYTES_MAX)
     const readLimits = new ReadLimits()
-    services.bind(EventStoreToken, bound => new EventStore(optionsOf(settings), portsOf(bound)))
+    services.bind(
+      EventStoreToken,
+      bound =>
+        new EventStore({ ...optionsOf(settings), streams: streamOptionsOf(settings, bound) }, portsOf(bound))
+    )
     for (const service of [eventService, dcbService])
       services.add(GrpcService, bound =>
         service(bound.get(EventStoreToken), {
@@ -63,6 +70,7 @@ export default definePlugin({
         messageBytesMax: messageBytesMax(settings)
       })
     )
+    services.add(GrpcService, bound => streamService(bound.get(EventStoreToken), bound.get(Clock)))
     services.add(HealthCheck, bound => eventStoreHealth(bound.get(EventStoreToken)))
     services.add(MetricsSource, () => readLimits)
     services.add(MetricsSource, bound =>
@@ -107,6 +115,19 @@ function optionsOf(settings: Settings): EventStoreOptions {
     otherDirectories: { state: settings.string(`${PREFIX}.controldb-path`)!, journal },
     usedPaths: [...settings.paths(), ...otherStorage(settings, journal)],
     takeOverUnknown: settings.boolean('myelin.event.take-over-unknown')
+  }
+}
+
+function streamOptionsOf(settings: Settings, services: Services): StreamOptions {
+  const isBuffered = settings.boolean(`${PREFIX}.streams.buffer-progress`)
+  return {
+    streamsMax: settings.number('myelin.streams.streams-max'),
+    segmentsMax: settings.number('myelin.streams.segments-max'),
+    clientsMax: settings.number('myelin.streams.clients-max'),
+    closeMs: settings.number(`${PREFIX}.streams.segment-close-seconds`),
+    lostClientMs: settings.number('myelin.streams.lost-client-wait'),
+    bufferMs: isBuffered ? settings.number(`${PREFIX}.streams.buffer-time-millis`) : 0,
+    selector: services.all(EventSelector)[0]
   }
 }
 

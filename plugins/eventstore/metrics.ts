@@ -10,6 +10,7 @@ import {
 } from '../../src/kernel/index.js'
 import type { SharedBytes } from '../../src/wire/grpc/index.js'
 import { dcbMetrics } from './dcb/dcb-metrics.js'
+import { streamMetrics } from './streams/stream-metrics.js'
 
 /** Metrics of each context, and of the parts that all contexts share. */
 export function eventStoreMetrics(
@@ -22,6 +23,7 @@ export function eventStoreMetrics(
       for (const store of eventStore.stores()) {
         const tags = { context: store.name }
         yield* operations(store, tags)
+        yield* streamMetrics(store, tags)
         if (withOldNames) yield* oldNames(store, tags)
         yield* storage(store, tags)
         if (store.options.dcb) yield* dcbMetrics(store, tags)

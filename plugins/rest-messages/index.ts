@@ -5,6 +5,7 @@ import { appendRoutes } from './append-routes.js'
 import { dispatchRoutes } from './dispatch-routes.js'
 import { readRoutes } from './read-routes.js'
 import { searchRoute } from './search-route.js'
+import { streamRoutes } from './stream-routes.js'
 
 /** Events, snapshots, searches, commands and queries over HTTP. Each route translates to a gRPC method of this node. */
 export default definePlugin({
@@ -15,7 +16,7 @@ export default definePlugin({
   extends: [HttpRoutes],
   register: ({ services }) => {
     services.add(HttpRoutes, bound => ({
-      routes: [readRoutes, appendRoutes, searchRoute, dispatchRoutes].flatMap(routes =>
+      routes: [readRoutes, appendRoutes, searchRoute, streamRoutes, dispatchRoutes].flatMap(routes =>
         routes(bound.get(LocalCalls), bound.get(Clock))
       )
     }))

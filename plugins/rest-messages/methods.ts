@@ -8,6 +8,10 @@ export const METHODS = {
   listAggregateEvents: `${PACKAGE}.event.EventStore/ListAggregateEvents`,
   listAggregateSnapshots: `${PACKAGE}.event.EventStore/ListAggregateSnapshots`,
   queryEvents: `${PACKAGE}.event.EventStore/QueryEvents`,
+  listStreams: `${PACKAGE}.streams.PersistentStreamService/ListStreams`,
+  updateStream: `${PACKAGE}.streams.PersistentStreamService/UpdateStream`,
+  resetStream: `${PACKAGE}.streams.PersistentStreamService/ResetStream`,
+  deleteStream: `${PACKAGE}.streams.PersistentStreamService/DeleteStream`,
   dispatch: `${PACKAGE}.command.CommandService/Dispatch`,
   query: `${PACKAGE}.query.QueryService/Query`
 }
@@ -21,4 +25,12 @@ export async function onlyAnswer(answers: AsyncIterable<Buffer>): Promise<Buffer
   for await (const answer of answers) last = answer
   if (last === undefined) throw new DOMException('The call has ended without an answer', 'AbortError')
   return last
+}
+
+/** All answers of a method. Throws if the call was cancelled, because its answers then end like those of a complete one. */
+export async function allAnswers(answers: AsyncIterable<Buffer>, cancel: AbortSignal): Promise<Buffer[]> {
+  const all: Buffer[] = []
+  for await (const answer of answers) all.push(answer)
+  cancel.throwIfAborted()
+  return all
 }

@@ -1,12 +1,15 @@
 // The program of an evaluator. It ends when its channel to the node closes.
 import { createContext, Script } from 'node:vm'
-import { Search } from '../../src/search/index.js'
+import { compileSelection, Search, type Selection, type Verdict } from '../../src/search/index.js'
 import { ServerError } from '../../src/wire/index.js'
-import type { StepAnswer, StepRequest, Steps } from './evaluator-steps.js'
+import type { PackedEvents, StepAnswer, StepRequest, Steps } from './evaluator-steps.js'
 
 const TAKEN_BYTES_MAX = 64 * 1024
+const SELECT_MS = 50
+const SELECTIONS_MAX = 200
 
 let search: Search
+const selections = new Map<string, ReturnType<typeof compileSelection>>()
 const backlog = () => ({ rows: search.waiting.count, textLength: search.waiting.textLength })
 
 const steps: Steps = {
@@ -14,15 +17,38 @@ const steps: Steps = {
     search = new Search(options)
     return { columns: search.columns, scope: search.scope }
   },
-  add({ firstToken, bytes, lengths, tags }) {
-    let offset = 0
-    for (const [i, length] of lengths.entries()) {
-      search.add(bytes.subarray(offset, offset + length), firstToken + i, tags?.[i])
-      offset += length
-    }
+  add(events) {
+    for (const [stored, token] of unpack(events))
+      search.add(stored, token, events.tags?.[token - events.firstToken])
     return backlog()
   },
+  select(events) {
+    const judge = compiled(events.selection)
+    const endMs = performance.now() + SELECT_MS
+    const verdicts: Verdict[] = []
+    for (const [stored, token] of unpack(events)) {
+      verdicts.push(judge(stored, token))
+      if (performance.now() > endMs) break
+    }
+    return verdicts
+  },
   take: countMax => ({ messages: search.waiting.take(countMax, TAKEN_BYTES_MAX), ...backlog() })
+}
+
+function* unpack({ firstToken, bytes, lengths }: PackedEvents): Iterable<[stored: Buffer, token: number]> {
+  let offset = 0
+  for (const [i, length] of lengths.entries()) {
+    yield [bytes.subarray(offset, offset + length), firstToken + i]
+    offset += length
+  }
+}
+
+function compiled(selection: Selection): ReturnType<typeof compileSelection> {
+  const key = JSON.stringify(selection)
+  const judge = selections.get(key) ?? compileSelection(selection)
+  if (selections.size >= SELECTIONS_MAX) selections.clear()
+  selections.set(key, judge)
+  return judge
 }
 
 // Only a script can be interrupted. The limit is kept here, so that it also holds when the node has been killed.

@@ -1,4 +1,4 @@
-import type { Scope, SearchOptions } from '../../src/search/index.js'
+import type { Scope, SearchOptions, Selection, Verdict } from '../../src/search/index.js'
 import type { ErrorCode } from '../../src/wire/index.js'
 
 /** What waits in an evaluator to be sent. */
@@ -7,18 +7,22 @@ export interface Backlog {
   readonly textLength: number
 }
 
+/** `bytes` holds events with consecutive tokens, one after the other. */
+export interface PackedEvents {
+  readonly firstToken: number
+  readonly bytes: Buffer
+  readonly lengths: readonly number[]
+  /** For each event: its tags, if they are not those in its bytes. */
+  readonly tags?: readonly (readonly string[] | undefined)[] | undefined
+}
+
 /** What the node asks of an evaluator, one step at a time. */
 export interface Steps {
   /** Forgets the search before. */
   start(options: SearchOptions): { readonly columns: readonly string[]; readonly scope: Scope }
-  /** `bytes` holds events with consecutive tokens, one after the other. */
-  add(events: {
-    readonly firstToken: number
-    readonly bytes: Buffer
-    readonly lengths: readonly number[]
-    /** For each event: its tags, if they are not those in its bytes. */
-    readonly tags?: readonly (readonly string[] | undefined)[] | undefined
-  }): Backlog
+  add(events: PackedEvents): Backlog
+  /** For a persistent stream. It stops early when the events take long, so that other streams get their turn. */
+  select(events: PackedEvents & { readonly selection: Selection }): Verdict[]
   /** Each message is an encoded `QueryEventsResponse`. */
   take(countMax: number): Backlog & { readonly messages: readonly Buffer[] }
 }

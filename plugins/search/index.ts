@@ -1,24 +1,33 @@
-import { type EventStore, EventStoreToken } from '../../src/eventstore/index.js'
+import { EventSelector, type EventStore, EventStoreToken } from '../../src/eventstore/index.js'
 import { Clock, definePlugin, MetricsSource, type Settings } from '../../src/kernel/index.js'
 import { QueryEventsRequest } from '../../src/wire/generated/event.js'
 import { GrpcService, messageBytesMax } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { SearchCall } from './search-call.js'
 import { Searches, SearchesToken, type SearchLimits } from './searches.js'
+import { StreamSelector, StreamSelectorToken } from './stream-selector.js'
 
-/** Searches in events and snapshots: EventStore.QueryEvents. */
+/** Searches in events and snapshots (EventStore.QueryEvents), and the filters of persistent streams. */
 export default definePlugin({
   name: 'search',
   version: '1.0.0',
   kernel: '^0.2.0',
-  provides: [SearchesToken],
+  provides: [SearchesToken, StreamSelectorToken],
   requires: [EventStoreToken, Clock],
-  extends: [GrpcService, MetricsSource],
+  extends: [GrpcService, MetricsSource, EventSelector],
   register: ({ services, settings }) => {
     services.bind(SearchesToken, bound => new Searches(limitsOf(settings), bound.get(Clock)))
     services.add(GrpcService, bound => searchService(bound.get(EventStoreToken), bound.get(SearchesToken)))
     services.add(MetricsSource, bound => bound.get(SearchesToken))
-  }
+    const evaluatorsMax = settings.number('axoniq.axonserver.streams.thread-count')
+    services.bind(
+      StreamSelectorToken,
+      bound => new StreamSelector({ ...limitsOf(settings), evaluatorsMax }, bound.get(Clock))
+    )
+    services.add(EventSelector, bound => bound.get(StreamSelectorToken))
+    services.add(MetricsSource, bound => bound.get(StreamSelectorToken))
+  },
+  stop: ({ services }) => services.get(StreamSelectorToken).stop()
 })
 
 function searchService(eventStore: EventStore, searches: Searches): GrpcService {

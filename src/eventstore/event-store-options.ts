@@ -4,6 +4,7 @@ import type { FileSystem, KeyValueStore, ReadCache, ReadDropped } from '../stora
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
 import type { DcbOptions } from './parts/dcb/dcb-options.js'
+import type { StreamOptions } from './parts/streams/stream-options.js'
 import type { Sequencer } from './ports.js'
 import type { TrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'
@@ -22,6 +23,7 @@ export interface EventStoreOptions {
   readonly unwrittenBytesMax: number
   readonly limits: AppendLimits
   readonly tags: DcbOptions
+  readonly streams?: StreamOptions
   readonly tracker: TrackerOptions
   readonly checkSnapshotSequence: boolean
   /** axoniq.axonserver.metrics-interval */

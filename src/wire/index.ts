@@ -67,6 +67,7 @@ export {
   scanEventPayloadType,
   scanReadFromLeader
 } from './scan/event-scan.js'
+export { eventSignal } from './scan/event-signal.js'
 export { FieldReader } from './scan/field-reader.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'
 export {

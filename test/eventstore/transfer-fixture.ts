@@ -236,7 +236,7 @@ export async function receive(
   }
 }
 
-/** Appends events and some snapshots, schedules some events, and cancels some of these. */
+/** Appends events and some snapshots, schedules some events, and cancels some of these. Then it moves a persistent stream. */
 export async function work({ store, clock }: Member, rounds: number, seed = 1): Promise<void> {
   const random = new SeededRandom(seed)
   for (let round = 0; round < rounds; round++) {
@@ -254,6 +254,20 @@ export async function work({ store, clock }: Member, rounds: number, seed = 1): 
       if (random.chance(0.3)) await store.parts.schedules.cancel(token)
     }
   }
+  await useStream(store, `stream-${seed % 2}`, 2 + seed)
+}
+
+async function useStream(store: ContextStore, id: string, segments: number): Promise<void> {
+  const { streams } = store.parts
+  const definition = { name: id, policy: '', parameters: [], filter: '' }
+  await streams.propose({ kind: 'create', id, definition, segments: 2, position: -1, streamsMax: 2 })
+  const { generation } = store.state.parts.streams.records.get(id)!
+  await streams.propose({
+    kind: 'progress',
+    id,
+    progress: [{ generation, segment: 0, position: store.lastToken() }]
+  })
+  await streams.propose({ kind: 'update', id, name: '', segments })
 }
 
 /** Everything that clients can see of a context. */
@@ -278,6 +292,7 @@ export async function contentOf({ store }: Member, aggregateIds: readonly string
     aggregates,
     stream,
     tokens,
+    streams: [store.state.parts.streams.save(), Object.fromEntries(store.state.parts.streams.records)],
     first: store.firstToken(),
     last: store.lastToken(),
     due: await store.state.parts.schedules.stored.due(Number.MAX_SAFE_INTEGER, 10_000),

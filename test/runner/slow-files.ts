@@ -15,6 +15,8 @@ export const SLOW_FILES = [
   'test/compat/',
   'test/durability/',
   'test/eventstore/crash.test.ts',
+  'test/eventstore/streams/processes.test.ts',
+  'test/eventstore/streams/selection.test.ts',
   'test/eventstore/transfer-crash.test.ts',
   'test/eventstore/transfer-ranges.test.ts',
   'test/eventstore/transfer-stream.test.ts',

@@ -29,6 +29,7 @@ t.test('a cluster of the last release is upgraded node by node while clients app
       await until(`every node confirms appends while ${leader} leads`, () =>
         writers.every(({ confirmed }, i) => confirmed.length >= wanted[i]!)
       )
+      if (upgraded !== NODES[0]) await checkStreams(nodes, upgraded)
     }
     t.equal((await createContext(nodes, upgraded, { context: `after-${upgraded}` })).ok, true)
     const tagged = await createContext(nodes, upgraded, { context: 'tagged', dcbContext: true })
@@ -88,6 +89,17 @@ async function lead(nodes: ClusterProcesses, name: string): Promise<void> {
     return (await nodes.contexts(name)).some(
       ({ context, leader }) => context === 'default' && leader === name
     )
+  })
+}
+
+/** Persistent streams are refused with the reason until the last node is upgraded, whichever version leads. */
+function checkStreams(nodes: ClusterProcesses, upgraded: string): Promise<void> {
+  const expected = upgraded === NODES[2] ? /^$/ : /runs an older version|may run another version/
+  return until(`a change of a persistent stream is answered with ${expected}`, async () => {
+    const response = await fetch(`${nodes.server(upgraded).url}/v1/persistent-streams/any`, {
+      method: 'DELETE'
+    })
+    return expected.test(await response.text())
   })
 }
 

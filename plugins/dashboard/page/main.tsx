@@ -16,6 +16,7 @@ import { Commands, Queries } from './views/handlers.js'
 import { Overview } from './views/overview.js'
 import { Processors } from './views/processors.js'
 import { Settings } from './views/settings.js'
+import { Streams } from './views/streams.js'
 
 const mayReadEvents = ({ contexts }: State) => contexts.some(context => context.mayReadEvents)
 const isInitialised = (state: State) => state.isInitialised
@@ -33,6 +34,7 @@ const VIEWS = [
   { name: 'commands', title: 'Commands', View: Commands, isOffered: isInitialised, hasDetails: true },
   { name: 'queries', title: 'Queries', View: Queries, isOffered: isInitialised, hasDetails: true },
   { name: 'processors', title: 'Processors', View: Processors, isOffered: isInitialised },
+  { name: 'streams', title: 'Streams', View: Streams, isOffered: isInitialised, hasDetails: true },
   { name: 'events', title: 'Events', View: Events, isOffered: mayReadEvents },
   { name: 'search', title: 'Search', View: Search, isOffered: mayReadEvents },
   { name: 'settings', title: 'Settings', View: Settings }

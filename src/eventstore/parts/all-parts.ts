@@ -7,12 +7,14 @@ import type { Part, PartState } from './part.js'
 import { retentionPart } from './retention/retention-part.js'
 import { schedulePart } from './schedules/schedule-part.js'
 import { snapshotPart } from './snapshots/snapshot-part.js'
+import { streamPart } from './streams/stream-part.js'
 
 /** The features of a context, in the order in which they are opened. The names are fields of checkpoints, so they never change. */
 const PARTS_BY_NAME = {
   aggregates: aggregatePart,
   snapshots: snapshotPart,
   schedules: schedulePart,
+  streams: streamPart,
   dcb: dcbPart,
   retention: retentionPart,
   keyedSnapshots: keyedSnapshotPart

@@ -21,6 +21,7 @@ import {
   OAUTH_PROPERTIES,
   TLS_PROPERTIES
 } from './properties/security.js'
+import { STREAM_PROPERTIES } from './properties/streams.js'
 import { markToCome } from './properties/to-come.js'
 import type { Property } from './property.js'
 
@@ -34,6 +35,7 @@ const DECLARED = [
   ...MESSAGING_PROPERTIES,
   ...KEEP_ALIVE_PROPERTIES,
   ...EVENT_STORE_PROPERTIES,
+  ...STREAM_PROPERTIES,
   ...LOGGING_PROPERTIES,
   ...MANAGEMENT_PROPERTIES,
   ...FRAMEWORK_PROPERTIES,

@@ -27,6 +27,9 @@ export const OPERATIONS = {
   /** Axon Server has published no names for the two operations on the tags of stored events. */
   CHANGE_TAGS: ['PUBLISH_EVENTS', 'USE_CONTEXT'],
   GET_TAGS: ['READ_EVENTS', 'USE_CONTEXT'],
+  /** Nor for these two. To open a persistent stream is LIST_EVENTS. */
+  CHANGE_PERSISTENT_STREAM: PROCESSORS,
+  LIST_PERSISTENT_STREAMS: ['ADMIN', 'CONTEXT_ADMIN', ...READING],
   SEARCH_EVENTS: READING,
   DISPATCH_COMMAND: ['DISPATCH_COMMANDS', 'USE_CONTEXT', 'WRITE'],
   HANDLE_COMMANDS: ['SUBSCRIBE_COMMAND_HANDLER', 'USE_CONTEXT', 'WRITE'],

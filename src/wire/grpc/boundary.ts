@@ -87,7 +87,7 @@ export interface StreamMethod extends MethodBase {
   refuseSize?(messages: number, bytes: number): ServerError | undefined
   /** For client streams that may be sent again when their outcome is unknown. Asked when the client's call arrives. */
   repeatable?(call: ServerCall): Repeatable
-  /** For server streams that never end by themselves. They fail when another node should serve them, so that clients open them again. */
+  /** For streams of answers that never end by themselves. They fail when another node should serve them, so that clients open them again. */
   readonly isEndless?: boolean
   open(call: StreamCall): StreamListener
 }

@@ -1,0 +1,68 @@
+import type { Consumer, ContextStore } from '../../../src/eventstore/index.js'
+import { type Open, StreamRequest } from '../../../src/wire/generated/persistent-streams.js'
+import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
+import { decodeMessage, ServerError } from '../../../src/wire/index.js'
+
+/** PersistentStreamService.OpenStream: the first request joins a stream, and the others speak about segments that the client was given. */
+export class OpenStreamCall implements StreamListener {
+  #joining: Promise<void> | undefined
+  #consumer: Consumer | undefined
+  #isOver = false
+
+  constructor(
+    private readonly call: StreamCall,
+    private readonly store: ContextStore
+  ) {}
+
+  onMessage(message: Buffer): void {
+    try {
+      this.#handle(decodeMessage(StreamRequest, message))
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  onHalfClose(): void {
+    void Promise.resolve(this.#joining).then(() => this.#consumer?.finish() ?? this.call.end())
+  }
+
+  onCancel(): void {
+    this.#isOver = true
+    this.#consumer?.lose()
+  }
+
+  onDrain(): void {
+    this.#consumer?.resume()
+  }
+
+  #handle({ request }: StreamRequest): void {
+    if ((request?.$case === 'open') !== (this.#joining === undefined))
+      throw new ServerError(
+        'AXONIQ-2311',
+        'The first request on a persistent stream must be "open", and only the first'
+      )
+    const consumer = this.#consumer
+    if (request?.$case === 'open') this.#joining = this.#join(request.value).catch(error => this.#fail(error))
+    else if (request?.$case === 'requests')
+      consumer?.addPermits(request.value.segment, request.value.requests)
+    else if (request?.$case === 'acknowledgeProgress')
+      consumer?.acknowledge(request.value.segment, request.value.position)
+    else if (request?.$case === 'error') consumer?.reportError(request.value.segment, request.value.error)
+  }
+
+  async #join({ streamId, clientId, initializationProperties }: Open): Promise<void> {
+    const { streams } = this.store.parts
+    if (initializationProperties === undefined) await streams.ready()
+    else await streams.create(streamId, initializationProperties)
+    if (this.#isOver) return
+    this.#consumer = streams.deliveries.join(streamId, clientId, {
+      send: signal => this.call.write(signal),
+      end: error => (error === undefined ? this.call.end() : this.call.fail(error))
+    })
+  }
+
+  #fail(error: unknown): void {
+    this.onCancel()
+    this.call.fail(error)
+  }
+}

@@ -1,0 +1,40 @@
+import type { ContextStore } from '../../../src/eventstore/index.js'
+import { counter, gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'
+
+/** The metrics of a context with persistent streams. Only its leader has them, so that each series exists once in a cluster. */
+export function* streamMetrics({ parts: { streams } }: ContextStore, tags: Tags): Iterable<Measurement> {
+  const { isLeader, counts } = streams.deliveries
+  const statuses = isLeader ? streams.statuses() : []
+  if (statuses.length === 0) return
+  yield gauge('myelin.streams.defined', 'Persistent streams', statuses.length, tags)
+  yield counter('myelin.streams.events', 'Events sent on persistent streams', counts.events, tags)
+  yield counter('myelin.streams.segments.opened', 'Segments given to a client', counts.opened, tags)
+  yield counter(
+    'myelin.streams.segments.overdue',
+    'Segments that a client did not let go in time',
+    counts.overdue,
+    tags
+  )
+  yield counter(
+    'myelin.streams.progress.failures',
+    'Failed attempts to store progress',
+    counts.failedWrites,
+    tags
+  )
+  for (const { id, clients, segments } of statuses) {
+    const ofStream = { ...tags, stream: id }
+    const failing = segments.filter(({ error }) => error !== '').length
+    yield gauge('myelin.streams.clients', 'Clients of a persistent stream', clients, ofStream)
+    yield gauge(
+      'myelin.streams.segments.failing',
+      'Segments whose client reports an error',
+      failing,
+      ofStream
+    )
+    for (const { segment, lag } of segments)
+      yield gauge('myelin.streams.lag', 'Events that a segment has not passed yet', lag, {
+        ...ofStream,
+        segment: String(segment)
+      })
+  }
+}

@@ -1,0 +1,97 @@
+import type { ContextStore, EventStore, StreamStatus as Status } from '../../../src/eventstore/index.js'
+import { type Clock, withDeadline } from '../../../src/kernel/index.js'
+import {
+  CreateResult,
+  CreateStreamRequest,
+  CreateStreamResponse,
+  DeleteStreamRequest,
+  ResetStreamRequest,
+  StreamStatus,
+  UpdateStreamRequest
+} from '../../../src/wire/generated/persistent-streams.js'
+import {
+  type GrpcMethod,
+  type GrpcService,
+  listMethod,
+  type ServerCall,
+  unaryMethod
+} from '../../../src/wire/grpc/index.js'
+import { type Codec, decodeMessage, encodeMessage, ServerError } from '../../../src/wire/index.js'
+import { OpenStreamCall } from './open-stream-call.js'
+
+type Streams = ContextStore['parts']['streams']
+
+const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
+const CHANGING = { place: 'leader', operation: 'CHANGE_PERSISTENT_STREAM' } as const
+/** How long a node that stops waits for clients to finish their batches. */
+const WITHDRAW_MS = 2000
+
+/** io.axoniq.axonserver.grpc.streams.PersistentStreamService */
+export function streamService(eventStore: EventStore, clock: Clock): GrpcService {
+  const streamsOf = (call: ServerCall): Streams => eventStore.get(call.context).parts.streams
+  const change = <Request>(
+    name: string,
+    codec: Codec<Request>,
+    make: (streams: Streams, request: Request) => Promise<void>
+  ): GrpcMethod =>
+    listMethod(
+      `${SERVICE}/${name}`,
+      (request, call) => make(streamsOf(call), decodeMessage(codec, request)).then(() => []),
+      CHANGING
+    )
+  return {
+    methods: [
+      {
+        path: `${SERVICE}/OpenStream`,
+        operation: 'LIST_EVENTS',
+        kind: 'bidiStream',
+        place: 'leader',
+        isEndless: true,
+        open: call => new OpenStreamCall(call, eventStore.get(call.context))
+      },
+      unaryMethod(`${SERVICE}/CreateStream`, (request, call) => create(streamsOf(call), request), CHANGING),
+      change('UpdateStream', UpdateStreamRequest, (streams, { streamId, streamName, segments }) =>
+        streams.update(streamId, { name: streamName, segments })
+      ),
+      change('ResetStream', ResetStreamRequest, (streams, { streamId, options }) =>
+        streams.reset(streamId, options?.type)
+      ),
+      change('DeleteStream', DeleteStreamRequest, (streams, { streamId }) => streams.delete(streamId)),
+      listMethod(`${SERVICE}/ListStreams`, async (_, call) => encodeStatuses(await streamsOf(call).list()), {
+        place: 'leader',
+        operation: 'LIST_PERSISTENT_STREAMS'
+      })
+    ],
+    async leave(timeoutMs) {
+      const all = eventStore.stores().map(store => store.parts.streams.deliveries)
+      const limit = { clock, deadlineMs: Math.min(WITHDRAW_MS, timeoutMs / 2) }
+      await withDeadline(limit, () => Promise.all(all.map(deliveries => deliveries.withdraw())))
+      await withDeadline(limit, () => Promise.all(all.map(deliveries => deliveries.flush())))
+    },
+    drain: () => eventStore.endStreams()
+  }
+}
+
+async function create(streams: Streams, request: Buffer): Promise<Buffer> {
+  const { streamId, initializationProperties } = decodeMessage(CreateStreamRequest, request)
+  if (initializationProperties === undefined)
+    throw new ServerError(
+      'AXONIQ-2311',
+      'A new persistent stream needs initialization properties, at least the number of segments'
+    )
+  const isCreated = await streams.create(streamId, initializationProperties)
+  return encodeMessage(CreateStreamResponse, {
+    result: isCreated ? CreateResult.created : CreateResult.already_exists
+  })
+}
+
+function* encodeStatuses(statuses: readonly Status[]): Iterable<Buffer> {
+  for (const { id, name, policy, parameters, filter, segments } of statuses)
+    yield encodeMessage(StreamStatus, {
+      streamId: id,
+      streamName: name,
+      sequencingPolicy: { policyName: policy, parameter: [...parameters] },
+      filter,
+      segments: [...segments]
+    })
+}

@@ -1,0 +1,85 @@
+import { crc32 } from 'node:zlib'
+import type { PayloadPath } from '../../../search/index.js'
+import { FieldReader, readTypedMap } from '../../../wire/index.js'
+import { invalidRequest, quoted } from './stream-errors.js'
+
+/** CRC-32 of the sequence key of an `Event`. Stored positions depend on it, so it must never change. */
+type HashOf = (event: Buffer, token: number) => number
+
+/** Says which events must be handled in order. */
+export interface SequencingPolicy {
+  readonly paths: readonly PayloadPath[]
+  /** For the events in which no path finds a value. */
+  readonly hashOf: HashOf
+}
+
+const BY_PROPERTY = 'PropertySequencingPolicy'
+const BY_AGGREGATE = 'SequentialPerAggregatePolicy'
+/** event.proto, `Event`: two protobuf tags, and a field number. */
+const IDENTIFIER_TAG = 10
+const AGGREGATE_TAG = 18
+const META_DATA_FIELD = 7
+
+const POLICIES = new Map<string, (parameters: readonly string[]) => HashOf>([
+  [BY_AGGREGATE, () => (event, token) => hashOfField(event, AGGREGATE_TAG) ?? byEvent(event, token)],
+  ['MetaDataSequencingPolicy', byMetaData],
+  ['MetadataSequencingPolicy', byMetaData],
+  ['SequentialPolicy', () => () => 0],
+  ['FullConcurrencyPolicy', () => byEvent]
+])
+
+/** An empty name means the policy by aggregate. Throws AXONIQ-2311 for an unknown name or wrong parameters. */
+export function sequencingPolicy(name: string, parameters: readonly string[]): SequencingPolicy {
+  if (name === BY_PROPERTY) return byProperty(parameters)
+  return { paths: [], hashOf: policyNamed(name)(parameters) }
+}
+
+function policyNamed(name: string): (parameters: readonly string[]) => HashOf {
+  const policy = POLICIES.get(name || BY_AGGREGATE)
+  if (policy !== undefined) return policy
+  throw invalidRequest(
+    `There is no sequencing policy ${quoted(name)}. Use one of ${[...POLICIES.keys(), BY_PROPERTY].join(', ')}`
+  )
+}
+
+/** Groups of four parameters. The fallback of the last group counts, and what follows are its parameters. */
+function byProperty([
+  written = '',
+  payloadType,
+  path,
+  fallback = '',
+  ...rest
+]: readonly string[]): SequencingPolicy {
+  const format = formatOf(written)
+  if (format === undefined || !payloadType || !path)
+    throw invalidRequest(
+      `${BY_PROPERTY} needs groups of four parameters: JSON or XML, a payload type, a JSONPath or XPath, and the policy for all other events`
+    )
+  if (fallback !== BY_PROPERTY) policyNamed(fallback)
+  const others = formatOf(rest[0] ?? '') === undefined ? sequencingPolicy(fallback, rest) : byProperty(rest)
+  return { paths: [{ format, payloadType, path }, ...others.paths], hashOf: others.hashOf }
+}
+
+function formatOf(written: string): PayloadPath['format'] | undefined {
+  return (['JSON', 'XML'] as const).find(format => format === written.toUpperCase())
+}
+
+function byMetaData(parameters: readonly string[]): HashOf {
+  if (parameters.length === 0)
+    throw invalidRequest('MetaDataSequencingPolicy needs at least one key of the metadata as its parameter')
+  const keys = [...new Set(parameters)]
+  return event => {
+    const metaData = readTypedMap(event, META_DATA_FIELD)
+    return crc32(keys.map(key => metaData.get(key)).join('\n'))
+  }
+}
+
+function byEvent(event: Buffer, token: number): number {
+  return hashOfField(event, IDENTIFIER_TAG) ?? crc32(String(token))
+}
+
+function hashOfField(event: Buffer, tag: number): number | undefined {
+  const reader = new FieldReader(event)
+  const value = reader.find(tag) ? reader.view() : undefined
+  return value?.length ? crc32(value) : undefined
+}

@@ -1,0 +1,124 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
+import t from 'tap'
+import { missingProgram } from '../support/client-checks.js'
+import { ClientProgram } from '../support/client-program.js'
+import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { EventClient, testEvent } from '../support/event-client.js'
+import { javaProject } from '../support/java-project.js'
+import { listedSegments } from '../support/stream-client.js'
+import { autocluster, formed, NODES } from '../upgrade/last-release.js'
+import { javaApplication } from './support/cluster-application.js'
+
+const AGGREGATES = Array.from({ length: 16 }, (_, i) => `order-${i}`)
+/** The framework waits up to a minute before it opens a stream again. */
+const DEADLINE_MS = 150_000
+const options = { skip: missingProgram('java', 'mvn') ?? false, timeout: 540_000 }
+
+t.test(
+  'two processes of Axon Framework 4 handle every event in order through kills, a resize and a reset',
+  options,
+  async t => {
+    const classPath = await javaProject('framework')
+    const file = join(t.testdir({ handled: '' }), 'handled')
+    const nodes = new ClusterProcesses({ 'axoniq.axonserver.streams.segment-close-seconds': '2' })
+    t.teardown(() => nodes.remove())
+    const properties = autocluster((await nodes.ports(NODES[0])).internal)
+    await Promise.all(NODES.map(name => nodes.start(name, { properties })))
+    await formed(nodes)
+    const addresses = NODES.map(name => nodes.server(name).address)
+    const writer = startWriter(addresses)
+    t.teardown(() => writer.stop())
+    let asked: string = NODES[0]
+    const start = (clientId: string) => {
+      const program = new ClientProgram([
+        ...javaApplication(classPath, addresses, 'StreamMain'),
+        clientId,
+        file
+      ])
+      t.teardown(() => program.kill())
+      return program
+    }
+    /** Waits until these clients have the segments, and have acknowledged events that are appended from now on. */
+    const goesOn = async (step: string, owners: string, count = 4) => {
+      const token = (writer.rounds + 2) * AGGREGATES.length
+      const isFurther = async () => {
+        const segments = await listedSegments(nodes.server(asked).url)
+        const found = [...new Set(segments.map(({ clientId }) => clientId))].sort().join()
+        return (
+          found === owners && segments.length === count && segments.every(({ position }) => position > token)
+        )
+      }
+      await until(`the stream goes on after ${step}`, isFurther, DEADLINE_MS)
+      t.comment(`after ${step}: ${JSON.stringify(handledIn(file, 'REGULAR').counts)}`)
+    }
+
+    const [first, second] = [start('a'), start('b')]
+    await goesOn('the start', 'a,b')
+    second.kill()
+    await goesOn('the kill of a process', 'a')
+    start('c')
+    await goesOn('the start of another', 'a,c')
+    const leader = (await nodes.contexts(asked)).find(({ context }) => context === 'default')?.leader ?? asked
+    await nodes.kill(leader)
+    asked = NODES.find(name => name !== leader)!
+    await goesOn('the kill of the leader', 'a,c')
+    const acknowledgedRounds = writer.rounds
+    first.tell('resize')
+    await goesOn('the resize', 'a,c', 8)
+    t.equal(handledIn(file, 'REPLAY').counts.events, 0)
+    first.tell('reset')
+    await first.printed('reset done', 1, DEADLINE_MS)
+    await goesOn('the reset', 'a,c', 8)
+
+    const { rounds } = writer
+    await until('every event is handled', () => handledIn(file, 'REGULAR').rounds >= rounds, DEADLINE_MS)
+    t.equal(handledIn(file, 'REGULAR').counts.early, 0, 'no event came before its predecessor')
+    t.equal(handledIn(file, 'REPLAY').counts.early, 0, 'nor in the replay')
+    t.ok(handledIn(file, 'REPLAY').rounds >= acknowledgedRounds, 'what was acknowledged came again as replay')
+  }
+)
+
+/** `rounds` is the number of events that were handled of every aggregate. A repeat is an event whose acknowledgement was lost. */
+function handledIn(file: string, wanted: 'REGULAR' | 'REPLAY') {
+  const next = new Map(AGGREGATES.map(aggregate => [aggregate, 0]))
+  const counts = { events: 0, repeats: 0, early: 0 }
+  for (const line of readFileSync(file, 'utf8').split('\n')) {
+    const [aggregate, sequence, status] = line.split(' ')
+    if (status !== wanted) continue
+    const expected = next.get(aggregate!)!
+    counts.events++
+    if (Number(sequence) < expected) counts.repeats++
+    if (Number(sequence) > expected) counts.early++
+    next.set(aggregate!, Math.max(expected, Number(sequence) + 1))
+  }
+  return { rounds: Math.min(...next.values()), counts }
+}
+
+/** Each round appends one event for every aggregate, through the nodes in turn. */
+function startWriter(addresses: readonly string[]) {
+  const clients = addresses.map(address => new EventClient(address))
+  let isStopped = false
+  const writer = {
+    rounds: 0,
+    stop: () => {
+      isStopped = true
+    }
+  }
+  const work = async () => {
+    for (let i = 0; !isStopped; i++) {
+      const client = clients[i % clients.length]!
+      try {
+        writer.rounds = ((await client.lastToken()) + 1) / AGGREGATES.length
+        await client.appendEncoded(AGGREGATES.map(aggregate => testEvent(aggregate, writer.rounds)))
+      } catch {
+        // The next round finds out whether this one was stored.
+      }
+      await setTimeout(100)
+    }
+    for (const client of clients) client.close()
+  }
+  void work()
+  return writer
+}

@@ -1,0 +1,252 @@
+import assert from 'node:assert'
+import fc from 'fast-check'
+import t from 'tap'
+import { spread } from '../../../src/eventstore/parts/streams/delivery/spread.js'
+import { SeededRandom } from '../../../src/storage/testing.js'
+import { streamProperties } from '../../support/stream-client.js'
+import { quiet, range, StreamFixture, TAIL } from './stream-fixture.js'
+
+t.test('events come within the permits, and again after the last acknowledged one', async t => {
+  const fixture = await StreamFixture.open()
+  await fixture.append(10)
+  const first = await fixture.connect({ permits: 4 })
+  t.same(first.tokens, range(0, 4))
+  for (const position of [2, 1, 4, Number.MAX_SAFE_INTEGER, Number.MIN_SAFE_INTEGER])
+    first.acknowledge(0, position)
+  first.acknowledge(7, 3)
+  first.send({ $case: 'error', value: { segment: 0, error: 'x'.repeat(5000) } })
+  first.call.halfClose()
+  await quiet()
+  t.equal(first.call.outcome, 'OK')
+  t.same(fixture.segments, [{ segment: 0, position: 2, lag: 7, clientId: '', error: 'x'.repeat(1000) }])
+  t.equal(fixture.streams.deliveries.of('s'), undefined, 'a stream without clients has no work')
+
+  const second = await fixture.connect()
+  await fixture.append(2)
+  t.same(second.tokens, range(3, 12))
+  second.acknowledgeAll()
+  await quiet()
+  t.same(fixture.segments, [{ segment: 0, position: 11, lag: 0, clientId: 'reader', error: '' }])
+  await fixture.streams.delete('s')
+  t.equal(second.call.outcome, 'OK')
+  t.same(await fixture.streams.list(), [])
+})
+
+t.test('a segment moves when its client has let go, or after a bounded wait', async t => {
+  const fixture = await StreamFixture.open({ segments: 4 })
+  const first = await fixture.connect()
+  const second = await fixture.connect()
+  t.same([first.closed, [...second.segments]], [[2, 3], []])
+  first.closed.pop()
+  first.letGo()
+  await fixture.pass(9999)
+  t.same([...second.segments], [2])
+  await fixture.pass(1)
+  t.same([...second.segments], [2, 3])
+  first.call.cancel()
+  await fixture.pass(999)
+  t.equal(second.segments.size, 2, 'a client whose call broke may still be at work')
+  await fixture.pass(1)
+  t.equal(second.segments.size, 4)
+
+  fixture.member.machine.leads!(false)
+  t.same([second.call.outcome, second.segments.size], ['AXONIQ-1400', 0])
+  t.equal((await fixture.connect()).call.outcome, 'AXONIQ-1400')
+  fixture.member.machine.leads!(true)
+  const third = await fixture.connect()
+  t.equal(third.segments.size, 0, 'so may the clients of a former leader')
+  await fixture.pass(1000)
+  t.equal(third.segments.size, 4)
+})
+
+t.test('segments are spread evenly, and only those of a client that comes or goes move', async () => {
+  const holds = (segments: number, changes: number[]) => {
+    const clients = new Set<number>()
+    let owners: (number | undefined)[] = Array(segments).fill(undefined)
+    for (const client of changes) {
+      if (!clients.delete(client)) clients.add(client)
+      const next = spread(owners, [...clients])
+      const shares = [...clients].map(one => next.filter(owner => owner === one).length)
+      assert(Math.max(...shares) - Math.min(...shares) <= 1)
+      assert(clients.size === 0 || next.every(owner => clients.has(owner!)))
+      assert(next.every((owner, i) => owner === owners[i] || owner === client || owners[i] === client))
+      owners = next
+    }
+  }
+  fc.assert(fc.property(fc.integer({ min: 1, max: 20 }), fc.array(fc.nat(6)), holds), { seed: 1 })
+})
+
+t.test('a client that reads nothing gets one run of events, and holds up nobody', async t => {
+  const fixture = await StreamFixture.open({ segments: 2 })
+  const [stalled, other] = await Promise.all([fixture.connect(), fixture.connect()])
+  stalled.letGo()
+  stalled.call.takes = false
+  await fixture.append(3000)
+  const { length } = other.events
+  t.ok(stalled.events.length <= 500)
+  stalled.call.drain()
+  await quiet()
+  t.equal(stalled.events.length + length, 3000)
+})
+
+t.test('a reset marks what was handled as replay, and late acknowledgements do not undo it', async t => {
+  const fixture = await StreamFixture.open()
+  await fixture.append(6)
+  const client = await fixture.connect()
+  for (let i = 0; i < 2; i++) await fixture.streams.reset('s', TAIL)
+  client.acknowledge(0, 2)
+  t.same(await fixture.positions(), [-1])
+  for (let i = 0; i < 20; i++) await fixture.streams.reset('s', TAIL)
+  t.equal(fixture.member.store.state.parts.streams.records.get('s')!.earlier.length, 8)
+  await fixture.pass(10_000)
+  t.same(
+    client.events.slice(6).map(({ isReplay }) => isReplay),
+    [true, true, true, false, false, false]
+  )
+  client.acknowledge(0, 4)
+  client.letGo()
+  await fixture.pass(1000)
+  t.same(await fixture.positions(), [-1], 'not even from a handler that took longer than the wait')
+
+  await fixture.streams.reset('s', TAIL)
+  await fixture.pass(10_000)
+  client.acknowledge(0, 3)
+  await fixture.pass(1000)
+  t.same(await fixture.positions(), [3], 'a client that never lets go makes progress too')
+})
+
+t.test('a stream begins at, and is reset to, head, tail, a token or a time', async t => {
+  const fixture = await StreamFixture.open()
+  await fixture.append(10)
+  for (const [target, position] of [
+    [{ $case: 'head', value: {} }, 9],
+    [{ $case: 'position', value: 4 }, 3],
+    [{ $case: 'position', value: Number.MAX_SAFE_INTEGER }, Number.MAX_SAFE_INTEGER - 1],
+    [{ $case: 'datetime', value: 7 }, 6],
+    [{ $case: 'position', value: Number.MIN_SAFE_INTEGER }, -1]
+  ] as const) {
+    await fixture.streams.reset('s', target)
+    t.same(await fixture.positions(), [position])
+  }
+  await fixture.streams.create('head', streamProperties({ initialPosition: -99 }))
+  await fixture.streams.create('token', streamProperties({ initialPosition: 9 }))
+  await fixture.append(1)
+  t.same((await fixture.connect({ id: 'head' })).tokens, [10])
+  t.same((await fixture.connect({ id: 'token' })).tokens, [9, 10])
+  t.match((await fixture.connect()).events.at(-1), { token: 10, isReplay: false })
+})
+
+t.test('a segment without events moves on by itself, but never past an unacknowledged one', async t => {
+  const fixture = await StreamFixture.open({
+    segments: 2,
+    sequencingPolicy: { policyName: 'SequentialPolicy', parameter: [] }
+  })
+  await fixture.connect()
+  await fixture.append(5)
+  t.match(fixture.segments, [{ lag: 5 }, { lag: 0 }])
+  await fixture.pass(10_000)
+  t.same(await fixture.positions(), [-1, 4])
+  const timers = t.capture(fixture.member.clock, 'after', fixture.member.clock.after)
+  const { lastIndex } = fixture.member.options.history
+  await fixture.pass(10_000)
+  t.same(
+    [timers().filter(({ args }) => args[0] === 10_000), fixture.member.options.history.lastIndex],
+    [[], lastIndex],
+    'then it rests'
+  )
+})
+
+t.test(
+  'acknowledgements share log entries, are buffered on request, and outlast a log that refuses',
+  async t => {
+    const fixture = await StreamFixture.open({}, { bufferMs: 500 })
+    const { sequencer, options } = fixture.member
+    await fixture.append(100)
+    const client = await fixture.connect()
+    const { lastIndex } = options.history
+    for (const token of range(0, 50)) client.acknowledge(0, token)
+    t.same(await fixture.positions(), [-1])
+    await fixture.pass(500)
+    t.same([await fixture.positions(), options.history.lastIndex], [[49], lastIndex + 1])
+
+    const refusing = t.capture(sequencer, 'propose', () => Promise.reject(new Error('the disk is full')))
+    client.acknowledge(0, 97)
+    client.call.halfClose()
+    await quiet()
+    t.same((await fixture.connect()).tokens, [98, 99])
+    refusing.restore()
+    await fixture.pass(1000)
+    t.same(await fixture.positions(), [97])
+  }
+)
+
+t.test(
+  'while clients come and go and the segments change, each event is handled once and in order',
+  async t => {
+    for (let seed = 1; seed <= (process.env.CI_FULL ? 200 : 5); seed++) {
+      const random = new SeededRandom(seed)
+      const fixture = await StreamFixture.open({ segments: 4 })
+      const clients = [await fixture.connect({ permits: 3 })]
+      const handled: number[] = []
+      const work = (client: (typeof clients)[0], permits: number) => {
+        handled.push(...client.events.splice(0).map(({ token }) => token))
+        client.acknowledgeAll()
+        client.letGo()
+        for (const segment of client.segments) client.request(segment, permits)
+      }
+      for (let step = 0; step < 80; step++) {
+        if (step % 4 === 0) await fixture.append(20)
+        if (step % 10 === 5) await fixture.streams.update('s', { name: '', segments: 1 + random.below(9) })
+        if (random.chance(0.2)) clients.push(await fixture.connect({ permits: 3 }))
+        if (clients.length > 1 && random.chance(0.2)) clients.shift()!.call.halfClose()
+        work(clients[random.below(clients.length)]!, random.below(5))
+        await quiet(random.below(4))
+      }
+      for (let round = 0; round < 5; round++) {
+        for (const client of clients) work(client, 1000)
+        await quiet()
+      }
+      const byAggregate = (tokens: number[]) => tokens.sort((a, b) => (a % 10) - (b % 10)).join()
+      t.equal(byAggregate(handled), byAggregate(range(0, 400)), `seed ${seed}`)
+    }
+  }
+)
+
+t.test('bad input is refused with its cause, and changes nothing', async t => {
+  const fixture = await StreamFixture.open({}, { streamsMax: 1, clientsMax: 1 })
+  const { streams } = fixture
+  const before = streams.statuses()
+  const policy = (policyName: string, ...parameter: string[]) => ({
+    sequencingPolicy: { policyName, parameter }
+  })
+  for (const [properties, words] of [
+    [{ segments: 0 }, /1 to 256 segments/],
+    [{ segments: 257 }, /1 to 256 segments/],
+    [{ streamName: 'x'.repeat(501) }, /1 to 500 characters/],
+    [{ filter: 'x'.repeat(40_000) }, /at most 32768 characters/],
+    [{ filter: 'token = 1' }, /need the plugin "search"/],
+    [policy('Other'), /no sequencing policy "Other". Use one of/],
+    [policy('MetaDataSequencingPolicy'), /at least one key/],
+    [policy('PropertySequencingPolicy', 'YAML', 'T', 'a', 'SequentialPolicy'), /groups of four/],
+    [policy('PropertySequencingPolicy', 'JSON', 'T', 'a', 'Other'), /no sequencing policy/],
+    [{}, /at most 1 persistent streams/]
+  ] as const)
+    await t.rejects(streams.create('new', streamProperties(properties)), {
+      code: 'AXONIQ-2311',
+      message: words
+    })
+  await t.rejects(streams.create('', streamProperties()), /The id/)
+  await t.rejects(streams.update('s', { name: 'n', segments: -1 }), /segments/)
+  await t.rejects(streams.update('other', { name: 'n', segments: 0 }), /no persistent stream "other"/)
+  await t.rejects(streams.reset('other', TAIL), /no persistent stream/)
+  await t.rejects(streams.reset('s', undefined), /needs a target/)
+  await streams.delete('other')
+  t.equal(await streams.create('s', streamProperties({ segments: 5 })), false)
+  t.same(streams.statuses(), before)
+
+  t.match((await fixture.connect({ id: 'other' })).call.error?.message, /no persistent stream/)
+  const only = await fixture.connect()
+  t.match((await fixture.connect()).call.error?.message, /at most 1 clients/)
+  t.match(only.open('s').call.error?.message, /only the first/)
+  t.equal(streams.statuses()[0]!.clients, 0)
+})

@@ -1,0 +1,83 @@
+import { setImmediate } from 'node:timers/promises'
+import { OpenStreamCall } from '../../../plugins/eventstore/streams/open-stream-call.js'
+import type { StreamOptions } from '../../../src/eventstore/index.js'
+import { DEFAULT_STREAM_OPTIONS } from '../../../src/eventstore/parts/streams/stream-options.js'
+import { STREAM_RULES } from '../../../src/eventstore/parts/streams/stream-state.js'
+import type { InitializationProperties } from '../../../src/wire/generated/persistent-streams.js'
+import { Caller } from '../../peers/caller.js'
+import { StreamClient, streamProperties } from '../../support/stream-client.js'
+import { event } from '../store-fixture.js'
+import { GroupHistory, Member } from '../transfer-fixture.js'
+import { disk } from '../transfer-pair.js'
+
+export const TAIL = { $case: 'tail', value: {} } as const
+const AGGREGATES = 10
+
+export const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i)
+
+/** Disk and log are in memory, so a number of turns of the event loop finishes all work, however slow the machine is. */
+export async function quiet(turns = 30): Promise<void> {
+  for (let turn = 0; turn < turns; turn++) await setImmediate()
+}
+
+/** A leader with a manual clock and the stream "s". */
+export class StreamFixture {
+  private constructor(readonly member: Member) {}
+
+  static async open(
+    properties: Partial<InitializationProperties> = {},
+    options: Partial<StreamOptions> = {}
+  ): Promise<StreamFixture> {
+    const event = {
+      streams: { ...DEFAULT_STREAM_OPTIONS, ...options },
+      segmentBytesMax: 1 << 22,
+      tailBytesMax: 1 << 22
+    }
+    const fixture = new StreamFixture(await Member.open(disk(new GroupHistory(), { event })))
+    fixture.member.machine.useRules!(STREAM_RULES)
+    await fixture.streams.create('s', streamProperties(properties))
+    return fixture
+  }
+
+  get streams() {
+    return this.member.store.parts.streams
+  }
+
+  get segments() {
+    return this.streams.statuses().find(({ id }) => id === 's')!.segments
+  }
+
+  /** The stored ones, after all pending work. */
+  async positions(): Promise<number[]> {
+    await quiet()
+    return this.segments.map(({ position }) => position)
+  }
+
+  /** Events of ten aggregates in turn. The timestamp of each is its token. */
+  async append(count: number): Promise<void> {
+    const { store } = this.member
+    const tokens = range(store.lastToken() + 1, store.lastToken() + 1 + count)
+    await store.parts.aggregates.append(
+      tokens.map(token => event(`a${token % AGGREGATES}`, Math.floor(token / AGGREGATES), token))
+    )
+    await quiet()
+  }
+
+  async pass(ms: number): Promise<void> {
+    await quiet()
+    this.member.clock.advance(ms)
+    await quiet()
+  }
+
+  async connect({ id = 's', permits = 10_000 } = {}): Promise<StreamClient & { call: Caller }> {
+    const call = new Caller('', opened => new OpenStreamCall(opened, this.member.store))
+    const client = Object.assign(new StreamClient(request => call.send(request)), { call, permits })
+    call.write = signal => {
+      client.receive(signal)
+      return call.takes
+    }
+    client.open(id)
+    await quiet()
+    return client
+  }
+}

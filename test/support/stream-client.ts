@@ -1,0 +1,103 @@
+import type { BytesClient } from '../../bench/client.js'
+import {
+  type InitializationProperties,
+  StreamRequest,
+  StreamSignal,
+  type StreamStatus
+} from '../../src/wire/generated/persistent-streams.js'
+import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
+
+export const STREAM_SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
+export const WORK_DONE = -45
+
+export interface StreamedEvent {
+  readonly segment: number
+  readonly token: number
+  readonly aggregate: string
+  readonly isReplay: boolean
+}
+
+export function streamProperties(changes: Partial<InitializationProperties> = {}): InitializationProperties {
+  return {
+    segments: 1,
+    initialPosition: 0,
+    sequencingPolicy: undefined,
+    filter: '',
+    streamName: '',
+    ...changes
+  }
+}
+
+/** The client's side of OpenStream. It asks for events when it gets a segment, and does all else only when told. */
+export class StreamClient {
+  readonly events: StreamedEvent[] = []
+  readonly segments = new Set<number>()
+  /** Segments that were taken away, and that it has not let go of yet. */
+  readonly closed: number[] = []
+  /** `OK`, or the message of the error. */
+  outcome: string | undefined
+  permits = 10_000
+  readonly #lastTokens = new Map<number, number>()
+
+  constructor(private readonly write: (request: Buffer) => void) {}
+
+  static over(client: BytesClient): StreamClient {
+    const call = client.duplex(`${STREAM_SERVICE}/OpenStream`)
+    const stream = new StreamClient(request => call.write(request))
+    call.on('data', signal => stream.receive(signal))
+    call.on('error', ({ message }) => (stream.outcome = message)).on('end', () => (stream.outcome ??= 'OK'))
+    return stream
+  }
+
+  get tokens(): number[] {
+    return this.events.map(({ token }) => token).sort((a, b) => a - b)
+  }
+
+  open(streamId: string, initializationProperties?: InitializationProperties): this {
+    this.send({ $case: 'open', value: { streamId, clientId: 'reader', initializationProperties } })
+    return this
+  }
+
+  request(segment: number, requests: number): void {
+    this.send({ $case: 'requests', value: { segment, requests } })
+  }
+
+  acknowledge(segment: number, position: number): void {
+    this.send({ $case: 'acknowledgeProgress', value: { segment, position } })
+  }
+
+  acknowledgeAll(): void {
+    for (const [segment, token] of this.#lastTokens) this.acknowledge(segment, token)
+    this.#lastTokens.clear()
+  }
+
+  letGo(): void {
+    for (const segment of this.closed.splice(0)) this.acknowledge(segment, WORK_DONE)
+  }
+
+  send(request: StreamRequest['request']): void {
+    this.write(encodeMessage(StreamRequest, { request }))
+  }
+
+  receive(signal: Buffer): void {
+    const { segment, type } = decodeMessage(StreamSignal, signal)
+    if (type?.$case === 'event') {
+      const { token, event } = type.value.event!
+      this.events.push({ segment, token, aggregate: event!.aggregateIdentifier, isReplay: type.value.replay })
+      this.#lastTokens.set(segment, token)
+    } else if (type?.$case === 'open') {
+      this.segments.add(segment)
+      this.#lastTokens.delete(segment)
+      this.request(segment, this.permits)
+    } else {
+      this.segments.delete(segment)
+      this.closed.push(segment)
+    }
+  }
+}
+
+/** The segments of the first stream of the context `default`; none while the node cannot tell. */
+export async function listedSegments(url: string): Promise<StreamStatus['segments']> {
+  const response = await fetch(`${url}/v1/persistent-streams`)
+  return response.ok ? (((await response.json()) as StreamStatus[])[0]?.segments ?? []) : []
+}
