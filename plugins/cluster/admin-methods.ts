@@ -1,5 +1,5 @@
 import { type GrpcMethod, listMethod } from '../../src/wire/grpc/index.js'
-import { type Operation, ServerError } from '../../src/wire/index.js'
+import type { Operation } from '../../src/wire/index.js'
 
 /** A change of the cluster. In the protocol its answer is a stream, which ends without a message when the change is accepted. */
 export function changeMethod(
@@ -17,13 +17,4 @@ export function changeMethod(
 /** These calls are about the cluster: the context of the connection does not matter, and may not exist yet. */
 export function about(operation: Operation): { readonly anyContext: true; readonly operation: Operation } {
   return { anyContext: true, operation }
-}
-
-/** Call this before removing something: refuses requests that want to keep the events. */
-export function refusePreserving(preserveEventStore: boolean): void {
-  if (!preserveEventStore) return
-  throw new ServerError(
-    'AXONIQ-2311',
-    'preserveEventStore is not supported: what is removed takes its events along. Nothing was changed'
-  )
 }

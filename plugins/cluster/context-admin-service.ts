@@ -8,7 +8,7 @@ import {
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation, ServerError } from '../../src/wire/index.js'
-import { about, changeMethod, refusePreserving } from './admin-methods.js'
+import { about, changeMethod } from './admin-methods.js'
 import { ContextUpdates } from './context-updates.js'
 import { groupMessage } from './group-messages.js'
 
@@ -39,8 +39,7 @@ export function contextAdminService(administration: Administration): GrpcService
       }),
       change('DeleteContext', 'DELETE_CONTEXT', async request => {
         const { name, preserveEventStore } = decodeMessage(DeleteContextRequest, request)
-        refusePreserving(preserveEventStore)
-        await administration.deleteContext(name)
+        await administration.deleteContext(name, { preserveEventStore })
       }),
       unaryMethod(
         `${SERVICE}/GetContext`,

@@ -10,7 +10,7 @@ import {
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation, ServerError } from '../../src/wire/index.js'
-import { about, changeMethod, refusePreserving } from './admin-methods.js'
+import { about, changeMethod } from './admin-methods.js'
 import { groupMessage, roleName } from './group-messages.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService'
@@ -30,8 +30,7 @@ export function groupAdminService(administration: Administration): GrpcService {
       }),
       change('DeleteReplicationGroup', 'DELETE_REPLICATION_GROUP', request => {
         const { name, preserveEventStore } = decodeMessage(DeleteReplicationGroupRequest, request)
-        refusePreserving(preserveEventStore)
-        return administration.deleteGroup(name)
+        return administration.deleteGroup(name, { preserveEventStore })
       }),
       change('AddNodeToReplicationGroup', 'ADD_NODE_TO_REPLICATION_GROUP', request => {
         const { replicationGroupName, nodeName, role } = decodeMessage(JoinReplicationGroup, request)
@@ -39,8 +38,7 @@ export function groupAdminService(administration: Administration): GrpcService {
       }),
       change('RemoveNodeFromReplicationGroup', 'DELETE_NODE_FROM_REPLICATION_GROUP', request => {
         const leaving = decodeMessage(LeaveReplicationGroup, request)
-        refusePreserving(leaving.preserveEventStore)
-        return administration.removeMember(leaving.replicationGroupName, leaving.nodeName)
+        return administration.removeMember(leaving.replicationGroupName, leaving.nodeName, leaving)
       }),
       list('GetNodes', 'LIST_NODES', () => nodeMessages(administration)),
       list('GetReplicationGroups', 'LIST_REPLICATION_GROUPS', () =>

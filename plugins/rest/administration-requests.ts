@@ -1,19 +1,14 @@
 import type { FastifyRequest } from 'fastify'
-import type { NodeAndRole } from '../../src/cluster/index.js'
-import { BadRequest, query } from './parameters.js'
+import type { NodeAndRole, Removal } from '../../src/cluster/index.js'
+import { query } from './parameters.js'
 
 /** An answer with exactly the two members that command line clients read. */
 export function success(message: string): { readonly success: true; readonly message: string } {
   return { success: true, message }
 }
 
-/** Refuses a removal that is to keep the events, because that is not supported. */
-export function refusePreserving(request: FastifyRequest): void {
-  if (query(request, 'preserveEventStore') === 'true') {
-    throw new BadRequest(
-      'preserveEventStore=true is not supported: a removal always deletes the events too. Nothing was changed'
-    )
-  }
+export function removalOf(request: FastifyRequest): Removal {
+  return { preserveEventStore: query(request, 'preserveEventStore') === 'true' }
 }
 
 export function memberOf(request: FastifyRequest, node: string): NodeAndRole {

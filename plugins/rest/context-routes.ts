@@ -5,7 +5,7 @@ import {
   memberOf,
   readMetaData,
   readRoles,
-  refusePreserving,
+  removalOf,
   success
 } from './administration-requests.js'
 import { CONTEXT_PROPERTIES } from './context-properties.js'
@@ -58,8 +58,7 @@ export function contextRoutes(administration: Administration, options: ContextRo
 
     app.delete('/v1/context/:context', needs('DELETE_CONTEXT', CONTEXTS.remove), async (request, reply) => {
       const name = pathParameter(request, 'context')
-      refusePreserving(request)
-      await administration.deleteContext(name)
+      await administration.deleteContext(name, removalOf(request))
       return reply.code(202).send(success(`Context ${name} removed`))
     })
 
@@ -83,8 +82,7 @@ export function contextRoutes(administration: Administration, options: ContextRo
       async (request, reply) => {
         const context = pathParameter(request, 'context')
         const node = pathParameter(request, 'node')
-        refusePreserving(request)
-        await administration.removeMember(groupOf(context), node)
+        await administration.removeMember(groupOf(context), node, removalOf(request))
         return reply.code(202).send(success(`Node ${node} removed from context ${context}`))
       }
     )

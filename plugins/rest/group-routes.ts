@@ -1,6 +1,6 @@
 import { type Administration, type GroupInfo, NODE_ROLES } from '../../src/cluster/index.js'
 import { ServerError } from '../../src/wire/index.js'
-import { type GivenRoles, memberOf, readRoles, refusePreserving, success } from './administration-requests.js'
+import { type GivenRoles, memberOf, readRoles, removalOf, success } from './administration-requests.js'
 import { GROUPS } from './descriptions/contexts.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
@@ -30,8 +30,7 @@ export function groupRoutes(administration: Administration): Routes {
 
     app.delete(GROUP, needs('DELETE_REPLICATION_GROUP', GROUPS.remove), async (request, reply) => {
       const group = pathParameter(request, 'group')
-      refusePreserving(request)
-      await administration.deleteGroup(group)
+      await administration.deleteGroup(group, removalOf(request))
       return reply.code(202).send(success(`Replication group ${group} removed`))
     })
 
@@ -54,8 +53,7 @@ export function groupRoutes(administration: Administration): Routes {
       async (request, reply) => {
         const group = pathParameter(request, 'group')
         const node = pathParameter(request, 'node')
-        refusePreserving(request)
-        await administration.removeMember(group, node)
+        await administration.removeMember(group, node, removalOf(request))
         return reply.code(202).send(success(`Node ${node} removed from replication group ${group}`))
       }
     )

@@ -81,6 +81,11 @@ export interface CreateContext {
   readonly dcbContext?: boolean
 }
 
+export interface Removal {
+  /** The nodes keep their files, and take them up again if the context or the node comes back. */
+  readonly preserveEventStore: boolean
+}
+
 export interface JoinRequest {
   /** Address of a node that is in the cluster. */
   readonly first: PeerAddress
@@ -114,17 +119,18 @@ export interface Administration {
 
   createGroup(name: string, roles: readonly NodeAndRole[]): Promise<void>
   /** Deletes the group and its contexts. */
-  deleteGroup(name: string): Promise<void>
+  deleteGroup(name: string, removal?: Removal): Promise<void>
   /** Adds a node to a group, or changes its role there. */
   setMember(group: string, member: NodeAndRole): Promise<void>
-  removeMember(group: string, node: string): Promise<void>
+  removeMember(group: string, node: string, removal?: Removal): Promise<void>
 
+  /** If the name has a preserved event store, the context begins with it. */
   createContext(request: CreateContext): Promise<void>
   /** Makes it a DCB context, for good. Each node then indexes its events in the background. Repeating it changes nothing. */
   convertContext(name: string): Promise<void>
   /** Adds to the properties of a context, or changes them. */
   updateContext(name: string, metaData: Readonly<Record<string, string>>): Promise<void>
-  deleteContext(name: string): Promise<void>
+  deleteContext(name: string, removal?: Removal): Promise<void>
   /** Removes all events and snapshots; handlers stay connected. */
   purgeContext(name: string): Promise<void>
 

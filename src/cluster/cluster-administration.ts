@@ -8,6 +8,7 @@ import type {
   JoinRequest,
   NodeAndRole,
   PendingChange,
+  Removal,
   ReplicaStatus
 } from './administration.js'
 import type { CatalogueChange, ClusterTemplate } from './catalogue/change.js'
@@ -107,31 +108,35 @@ export class ClusterAdministration implements Administration {
     return this.#ask({ kind: 'createGroup', name, roles, atMs: this.#now() })
   }
 
-  deleteGroup(name: string): Promise<void> {
-    return this.#ask({ kind: 'deleteGroup', name })
+  deleteGroup(name: string, removal?: Removal): Promise<void> {
+    return this.#ask({ kind: 'deleteGroup', name, ...preserving(removal) })
   }
 
   setMember(group: string, { node, role }: NodeAndRole): Promise<void> {
     return this.#ask({ kind: 'setMember', group, node, role, atMs: this.#now() })
   }
 
-  removeMember(group: string, node: string): Promise<void> {
-    return this.#ask({ kind: 'removeMember', group, node, atMs: this.#now() })
+  removeMember(group: string, node: string, removal?: Removal): Promise<void> {
+    return this.#ask({ kind: 'removeMember', group, node, atMs: this.#now(), ...preserving(removal) })
   }
 
-  createContext({
+  async createContext({
     context,
     replicationGroup,
     roles = [],
     metaData = {},
     dcbContext
   }: CreateContext): Promise<void> {
+    this.#requireAdminNode()
+    checkName(context)
+    const stores = await this.options.cluster.survey.fieldsFor(context, dcbContext === true)
     return this.#ask({
       kind: 'createContext',
       name: context,
       replicationGroup: replicationGroup ?? context,
       metaData,
       ...(dcbContext && { dcb: true }),
+      ...stores,
       roles,
       atMs: this.#now()
     })
@@ -145,8 +150,8 @@ export class ClusterAdministration implements Administration {
     return this.#ask({ kind: 'updateContext', name, metaData })
   }
 
-  deleteContext(name: string): Promise<void> {
-    return this.#ask({ kind: 'deleteContext', name })
+  deleteContext(name: string, removal?: Removal): Promise<void> {
+    return this.#ask({ kind: 'deleteContext', name, ...preserving(removal) })
   }
 
   purgeContext(name: string): Promise<void> {
@@ -240,15 +245,19 @@ export class ClusterAdministration implements Administration {
 
   /** Makes a change for an operator. Only nodes of `_admin` take it, so that access to other nodes is not enough to change anything. */
   async #ask(change: CatalogueChange): Promise<void> {
+    this.#requireAdminNode()
+    // Not a rule of the catalogue, because its log may have any values from earlier versions.
+    if ('metaData' in change) checkProperties(change.metaData)
+    await this.#change(change)
+  }
+
+  #requireAdminNode(): void {
     if (!this.isInitialised)
       throw new ServerError(
         'AXONIQ-1400',
         'This node is in no cluster yet: initialise it first (myelin init-cluster, or POST /v1/context/init), or let it join one (myelin register-node)'
       )
     if (!this.isAdminNode) throw this.#notHere()
-    // Not a rule of the catalogue, because its log may have any values from earlier versions.
-    if ('metaData' in change) checkProperties(change.metaData)
-    await this.#change(change)
   }
 
   #notHere(): ServerError {
@@ -309,6 +318,11 @@ export class ClusterAdministration implements Administration {
   #now(): number {
     return this.options.clock.now()
   }
+}
+
+/** The field is left out unless it is set, so that plain removals work beside older nodes. */
+function preserving(removal: Removal | undefined): { preserve?: true } {
+  return removal?.preserveEventStore ? { preserve: true } : {}
 }
 
 function rolesOf({ members }: GroupRecord): NodeAndRole[] {

@@ -24,6 +24,9 @@ import { clusterService } from './nodes/node-service.js'
 import { Removals } from './nodes/removals.js'
 import { OwnRecord } from './own-record.js'
 import { Places } from './places.js'
+import { ReturningStores } from './preserved/returning-stores.js'
+import { StoreAnswers } from './preserved/store-answers.js'
+import { StoreSurvey } from './preserved/store-survey.js'
 import { Replicas } from './replicas/replicas.js'
 import { Retention } from './retention/retention.js'
 import { Steward } from './steward/steward.js'
@@ -41,6 +44,8 @@ export class Cluster {
   readonly newcomer: Newcomer
   readonly rejoining: Rejoining
   readonly service: NodeService
+  readonly survey: StoreSurvey
+  readonly #returning: ReturningStores
   readonly #calls: ClusterCalls
   readonly #removals: Removals
   readonly #moves: Moves
@@ -71,7 +76,28 @@ export class Cluster {
       changed: changes => this.#changed(changes),
       isBehind: () => this.#local.isBehind
     })
+    const stores = new StoreAnswers({
+      eventStore,
+      sequencer,
+      hasPreserved: id => catalogue().isPreserved(id) && this.#local.isUpToDate
+    })
+    this.survey = new StoreSurvey({
+      node,
+      catalogue,
+      clock,
+      connected: () => this.connected(),
+      ask: (other, call) => (other === node ? stores.store(call) : this.#calls.store(other, call))
+    })
+    this.#returning = new ReturningStores({
+      eventStore,
+      clock,
+      log,
+      calls: this.#calls,
+      leaderOf: group => this.reports.leaderOf(group),
+      follow: () => void this.#local.follow().catch(() => {})
+    })
     this.#local = new LocalContexts({
+      returning: this.#returning,
       catalogue,
       ownName,
       eventStore,
@@ -96,6 +122,7 @@ export class Cluster {
       rulesMax: this.admin.rulesMax,
       waitsFor: group => this.#steward.waitsFor(group),
       followers: status => this.replicas.followers(status),
+      held: () => this.#returning.held,
       isFull: () => eventStore.writesRefused !== undefined,
       connected: () => this.connected(),
       send: (other, report) => this.#calls.report(other, report)
@@ -159,7 +186,7 @@ export class Cluster {
       leave: () => this.#leave()
     })
     const { formsByItself = false } = options
-    this.service = clusterService({ admin, changes, reports, consensus, formsByItself, clock, log })
+    this.service = clusterService({ admin, stores, changes, reports, consensus, formsByItself, clock, log })
     link.onConnection(({ node: other, isConnected }) => {
       if (isConnected) this.reports.tell()
       else this.reports.lost(other)
@@ -267,6 +294,7 @@ export class Cluster {
     this.#steward.stop()
     this.retention.stop()
     this.#local.stop()
+    this.#returning.stop()
     this.reports.stop()
     this.replicas.stop()
   }

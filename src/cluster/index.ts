@@ -9,10 +9,11 @@ export {
   NODE_ROLES,
   type NodeAndRole,
   type PendingChange,
+  type Removal,
   type ReplicaStatus
 } from './administration.js'
 export { balancingPlan } from './balancing-plan.js'
-export { ADMIN_CONTEXT, ADMIN_GROUP } from './catalogue/names.js'
+export { ADMIN_CONTEXT, ADMIN_GROUP, checkName } from './catalogue/names.js'
 export type { NodeDescription } from './catalogue/records.js'
 export { clientNodes } from './client-nodes.js'
 export { Cluster } from './cluster.js'

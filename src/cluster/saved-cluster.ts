@@ -60,11 +60,12 @@ export class SavedCluster {
       ...state,
       nodes: [],
       ...(state.planned && { planned: [] }),
+      ...(state.preserved && { preserved: [] }),
       adminSettled: 0,
       groups: state.groups
         .filter(({ name }) => name !== ADMIN_CONTEXT)
-        .map(group => ({ ...group, revision: 0 })),
-      contexts: state.contexts.map(({ founders: _, ...context }) => {
+        .map(({ preserving: _, ...group }) => ({ ...group, revision: 0 })),
+      contexts: state.contexts.map(({ founders: _, firstStore: _store, ...context }) => {
         // Retention would delete the events of an old backup right after the start.
         const { [DELETES_LAST_COPY]: _deletes, ...metaData } = context.metaData
         return { ...context, metaData, settled: 0 }

@@ -1,6 +1,7 @@
 import { join, sep } from 'node:path'
 import { type FileSystem, parseSegmentFileName } from '../storage/index.js'
-import { isIncoming } from './transfer/segment-install.js'
+import { PRESERVED } from './preserved/preserved-folder.js'
+import { isIncoming, RETURNED } from './transfer/segment-install.js'
 
 export interface ContextDirectoriesOptions {
   readonly fs: FileSystem
@@ -10,6 +11,9 @@ export interface ContextDirectoriesOptions {
   /** Absolute paths of files and directories that the server uses for other things, or may use later. */
   readonly usedPaths: readonly string[]
 }
+
+/** The name of the context, and its generation. */
+const DIRECTORY_NAME = /^(?:context\.)*?([^.]+)(?:\.(\d+))?$/
 
 /**
  * Chooses the directory for the events of a context: `<event storage>/<its directory>`. If this path is used for something else, it is
@@ -27,6 +31,21 @@ export class ContextDirectories {
     return (await this.#isFree(own)) ? own : other
   }
 
+  /** The existing directories of all contexts that have had this name, the newest first. */
+  async allOf(context: string): Promise<string[]> {
+    const { fs, directory } = this.options
+    return (await fs.list(directory))
+      .map(name => ({ name, parts: DIRECTORY_NAME.exec(name) ?? [] }))
+      .filter(({ parts }) => parts[1] === context)
+      .sort((a, b) => Number(b.parts[2] ?? 1) - Number(a.parts[2] ?? 1))
+      .map(({ name }) => join(directory, name))
+  }
+
+  /** Where a context from a backup waits until it is created. */
+  restored(context: string): string {
+    return join(this.options.directory, `${context}.from.backup`)
+  }
+
   async holdsEvents(place: string): Promise<boolean> {
     return (await this.options.fs.list(place)).some(name => this.#isSegment(name))
   }
@@ -35,7 +54,10 @@ export class ContextDirectories {
   async #isFree(place: string): Promise<boolean> {
     const { fs } = this.options
     const names = await fs.list(place)
-    if (names.some(name => this.#isSegment(name) || isIncoming(name))) return true
+    if (
+      names.some(name => this.#isSegment(name) || isIncoming(name) || name === PRESERVED || name === RETURNED)
+    )
+      return true
     if (names.length > 0 || this.#isUsed(place)) return false
     return !(await fs.exists(place)) || fs.isDirectory(place)
   }

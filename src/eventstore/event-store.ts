@@ -18,11 +18,14 @@ import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './ev
 import { IndexMemory } from './index/index-memory.js'
 import { PARTS } from './parts/all-parts.js'
 import { firstTokenOf } from './parts/retention/retention-state.js'
+import { preserve } from './preserved/preserve.js'
+import { PreservedStores } from './preserved/preserved-stores.js'
+import { ReturnedSegments } from './preserved/returned-segments.js'
 import { pairWithLog } from './recovery/log-pairing.js'
 import { RunningContext } from './running-context.js'
 import { firstKeySpace, KeyKind, otherKeySpace } from './state/keys.js'
 import { purgeKeySpace } from './state/purge.js'
-import { removeIncoming } from './transfer/segment-install.js'
+import { removeIncoming, type SegmentPlace } from './transfer/segment-install.js'
 
 /** All contexts of this node that store events. */
 export class EventStore {
@@ -31,6 +34,7 @@ export class EventStore {
   readonly indexMemory: IndexMemory
   /** Reads dropped segments from other nodes. The cluster sets it before it opens a context. */
   readDropped: ((context: ContextDefinition, read: DroppedRead) => Promise<void>) | undefined
+  readonly preserved: PreservedStores
   readonly #open = new Map<string, RunningContext>()
   readonly #refused = new Map<string, { readonly group: number; readonly words: string }>()
   readonly #guard: DiskGuard
@@ -58,6 +62,12 @@ export class EventStore {
       ...options,
       fs: ports.fs,
       usedPaths: options.usedPaths ?? []
+    })
+    this.preserved = new PreservedStores({
+      ...ports,
+      directories: this.#directories,
+      checkpointer: this.checkpointer,
+      suffix: options.suffix
     })
   }
 
@@ -96,8 +106,27 @@ export class EventStore {
   }
 
   /** Opens a context that was just created. */
-  createContext(definition: ContextDefinition): Promise<void> {
-    return this.openContext(definition)
+  async createContext(definition: ContextDefinition): Promise<void> {
+    await new ReturnedSegments(this.#place(await this.#directories.of(definition.directory))).setAside()
+    await this.openContext(definition)
+  }
+
+  /** Like `deleteContext`, but all data of the context stays in its directory. After a failure nothing is lost, and it can be repeated. */
+  async preserveContext(definition: ContextDefinition): Promise<void> {
+    const { checkpointer, ports } = this
+    const open = this.#running(definition)
+    if (open !== undefined) {
+      this.#open.delete(definition.name)
+      open.store.closeStreams()
+      open.stop()
+      await open.transfer.close()
+    }
+    await checkpointer.freeze(definition.group)
+    ports.sequencer.halt?.(definition.group)
+    await open?.close()
+    const place = this.#place(await this.#directories.of(definition.directory))
+    await preserve(definition, place, { ...ports, checkpointer })
+    await this.deleteContext(definition)
   }
 
   /** Makes an open context a DCB context. Its index of tags is built in the background. Repeating it changes nothing. */
@@ -115,24 +144,26 @@ export class EventStore {
 
   /**
    * Ends a context's streams, and deletes its log and its data. Event files stay when it is not certain that they belong to the context:
-   * when it refuses to work, or never ran on this node.
+   * when it refuses to work, or never ran on this node. A preserved store always stays.
    */
   async deleteContext(definition: ContextDefinition): Promise<void> {
     const open = this.#running(definition)
     const directory = open?.state.options.directory ?? (await this.#directories.of(definition.directory))
-    const isCertain = open !== undefined || this.#hasRun(definition)
+    const hasRun = open !== undefined || this.#hasRun(definition)
     if (open !== undefined) this.#open.delete(definition.name)
     if (this.#isRefused(definition)) this.#refused.delete(definition.name)
     open?.store.closeStreams()
     open?.stop()
     await open?.transfer.close()
+    const isPreserved = await this.preserved.staysAfterRemoval(directory, definition)
+    const isCertain = hasRun || isPreserved
     // Without this mark, a start after a crash would find a state whose log is lost.
     if (isCertain) await this.checkpointer.beginRemoval(definition.group)
     else this.checkpointer.remove(definition.group)
     this.ports.sequencer.remove(definition.group)
     await open?.close()
-    if (isCertain) await this.#removeFiles(directory)
-    else if (await this.#directories.holdsEvents(directory))
+    if (isCertain && !isPreserved) await this.#removeFiles(directory)
+    if (!isCertain && (await this.#directories.holdsEvents(directory)))
       this.ports.log.warn(
         { context: definition.name, directory },
         'the context is removed, but the event files in its directory stay, because it is not certain that they belong to it: they may be the last copy of other events, so find that out before you delete them by hand'
@@ -239,6 +270,7 @@ export class EventStore {
         this.#refuse(definition, words)
       }
     }
+    await this.preserved.restoreLog(options.directory, definition)
     return RunningContext.open(options, this.checkpointer.newest(definition.group))
   }
 
@@ -261,10 +293,15 @@ export class EventStore {
 
   /** Removes only the files of a context. When the directory holds other files, they and the directory stay. */
   async #removeFiles(directory: string): Promise<void> {
-    const place = { fs: this.ports.fs, directory, suffix: this.options.suffix }
+    const place = this.#place(directory)
+    await new ReturnedSegments(place).remove()
     await removeIncoming(place)
     for (const part of PARTS) await part.removeFiles?.(place)
     await removeSegments(place)
+  }
+
+  #place(directory: string): SegmentPlace {
+    return { fs: this.ports.fs, directory, suffix: this.options.suffix }
   }
 
   #refuse(definition: ContextDefinition, words: string): void {

@@ -8,6 +8,7 @@ export interface FoundLog {
   /** Nothing was ever written to it. */
   readonly isNew: boolean
   lastIndex(group: number): number
+  lastTerm(group: number): number
   /** Entries `from` to `to` that are meant for the state machine, without those that only Raft uses. */
   entries(group: number, from: number, to: number): AsyncIterable<CommittedEntry>
   /**
@@ -29,6 +30,8 @@ export interface Sequencer {
   start(group: number, machine: StateMachine, applied: GroupPosition): Promise<void>
   /** Resolves with the result of `apply`. Rejects when the entry was certainly not stored, or when its outcome stays unknown. */
   propose(group: number, data: Buffer): Promise<unknown>
+  /** Stops a group for good. Its log stays readable until `remove`. */
+  halt?(group: number): void
   /** Stops a group and deletes its log. */
   remove(group: number): void
   /** The checkpoint is durable: entries up to it are not needed any more. */

@@ -8,6 +8,8 @@ import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './ev
 import type { IndexMemory } from './index/index-memory.js'
 import { PARTS, RULES_MAX } from './parts/all-parts.js'
 import type { LeaderWork } from './parts/part.js'
+import { PreservedFolder } from './preserved/preserved-folder.js'
+import { ReturnedSegments } from './preserved/returned-segments.js'
 import { TailNotifier } from './read/tail-notifier.js'
 import { takeOverEvents } from './recovery/take-over.js'
 import { otherKeySpace } from './state/keys.js'
@@ -91,6 +93,8 @@ export class RunningContext implements StateMachine {
       payload
     )
     if (resumed !== undefined) await checkpointer.put(definition.group, resumed, [])
+    await new PreservedFolder(place).remove()
+    if (state.segments.nextToken > 0) await new ReturnedSegments(place).remove()
     const context = new RunningContext(options, state, checkpoint?.position)
     context.#purge(otherKeySpace(state.keySpace))
     const position = checkpoint?.position ?? (await beginAsMember(options, state))
@@ -210,6 +214,7 @@ export class RunningContext implements StateMachine {
   async #exchange(old: ContextState, checkpoint: ContextCheckpoint): Promise<ContextState> {
     await old.close()
     await finishInstall(old.options, checkpoint)
+    await new ReturnedSegments(old.options).remove()
     return ContextState.open(old.options, checkpoint)
   }
 

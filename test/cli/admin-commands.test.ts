@@ -155,12 +155,8 @@ t.test('context commands pass every option to the server', async t => {
     orders()?.roles.map(({ node }) => node),
     ['b', 'd', 'e', 'c']
   )
-  t.match(await run('delete-context', '-c', 'orders', '--preserve-event-store'), {
-    exitCode: 400 % 256,
-    complaint: /preserveEventStore=true is not supported/
-  })
-  t.ok(orders())
-  t.same(await run('delete-context', '-c', 'orders'), done())
+  t.same(await run('delete-context', '-c', 'orders', '--preserve-event-store'), done())
+  t.same(administration.preserved, [false, true])
   t.notOk(orders())
 })
 

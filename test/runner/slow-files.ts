@@ -8,6 +8,7 @@ export const SLOW_FILES = [
   'test/cli/dcb-contexts.test.ts',
   'test/cli/start-scripts.test.ts',
   'test/cluster/deployments/',
+  'test/cluster/preserved-stores.test.ts',
   'test/cluster/processes/',
   'test/cluster/retention/',
   'test/cluster/secured/',

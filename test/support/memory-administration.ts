@@ -8,6 +8,7 @@ import type {
   NodeAndRole,
   NodeInfo,
   PendingChange,
+  Removal,
   ReplicaStatus,
   Verdict
 } from '../../src/cluster/index.js'
@@ -53,6 +54,8 @@ export class MemoryAdministration implements Administration {
   readonly #judge = new Judge()
   /** Why this node, which is to enter a cluster by itself, is in none yet. */
   notJoined: string | undefined
+  /** For each removal, whether it was to keep the event store. */
+  readonly preserved: boolean[] = []
   /** Requests that this node has received, for assertions. */
   readonly asked: unknown[] = []
 
@@ -118,7 +121,8 @@ export class MemoryAdministration implements Administration {
     this.#changed()
   }
 
-  async deleteGroup(name: string): Promise<void> {
+  async deleteGroup(name: string, removal?: Removal): Promise<void> {
+    this.preserved.push(removal?.preserveEventStore === true)
     const { groups, contexts } = this.#inCluster()
     this.#group(name)
     if (name === '_admin') fail('AXONIQ-2304', '_admin cannot be removed')
@@ -134,7 +138,8 @@ export class MemoryAdministration implements Administration {
     this.#changed()
   }
 
-  async removeMember(name: string, node: string): Promise<void> {
+  async removeMember(name: string, node: string, removal?: Removal): Promise<void> {
+    this.preserved.push(removal?.preserveEventStore === true)
     const group = this.#group(name)
     if (!group.roles.has(node)) fail('AXONIQ-2307', `${node} is no member of ${name}`)
     checkLastPrimary(group, node)
@@ -166,7 +171,8 @@ export class MemoryAdministration implements Administration {
     this.#changed()
   }
 
-  async deleteContext(name: string): Promise<void> {
+  async deleteContext(name: string, removal?: Removal): Promise<void> {
+    this.preserved.push(removal?.preserveEventStore === true)
     this.#context(name)
     if (name === '_admin') fail('AXONIQ-2304', '_admin cannot be removed')
     this.#inCluster().contexts.delete(name)

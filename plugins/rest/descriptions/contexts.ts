@@ -23,7 +23,11 @@ const CONTEXT = inPath('context', 'Name of the context', 'orders')
 const GROUP = inPath('group', 'Name of the replication group', 'orders')
 /** No `enum`, because clients expect AXONIQ-2510 for an unknown role. */
 const ROLE = optional('role', `One of ${NODE_ROLES.join(', ')}`, { ...TEXT, default: 'PRIMARY' })
-const PRESERVE = optional('preserveEventStore', 'Asks to keep the files of the events', FLAG)
+const PRESERVE = optional(
+  'preserveEventStore',
+  'Keeps the event store on disk, for when the context or node comes back',
+  FLAG
+)
 const ROLES = listOf(object({ node: TEXT }, { role: { ...ROLE.schema, description: ROLE.description } }))
 const MEMBERS = [{ node: 'node-1', role: 'PRIMARY' }]
 const STATE = {

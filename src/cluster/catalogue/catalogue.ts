@@ -123,6 +123,11 @@ export class Catalogue {
     return this.hasGivenId(id) && !this.nodes.some(node => node.member === id || node.name === name)
   }
 
+  /** The context with this id was deleted, and its event stores are kept. */
+  isPreserved(contextId: number): boolean {
+    return this.#state.preservedIds?.includes(contextId) ?? false
+  }
+
   snapshot(): CatalogueState {
     return this.#state
   }

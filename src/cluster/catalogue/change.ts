@@ -9,6 +9,14 @@ export interface ClusterTemplate {
   readonly access: AccessState
 }
 
+/** The preserved event store with which a context begins. */
+export interface FirstStore {
+  /** Each of them has it. */
+  readonly nodes: readonly string[]
+  /** Of the context that it belonged to. */
+  readonly contextId: number
+}
+
 /** A change of the configuration, as the log of `_admin` holds it: JSON, readable by every later version. */
 export type CatalogueChange =
   | {
@@ -51,7 +59,7 @@ export type CatalogueChange =
       readonly roles: readonly NodeAndRole[]
       readonly atMs: number
     }
-  | { readonly kind: 'deleteGroup'; readonly name: string }
+  | { readonly kind: 'deleteGroup'; readonly name: string; readonly preserve?: true }
   | {
       readonly kind: 'setMember'
       readonly group: string
@@ -59,7 +67,13 @@ export type CatalogueChange =
       readonly role: string
       readonly atMs: number
     }
-  | { readonly kind: 'removeMember'; readonly group: string; readonly node: string; readonly atMs: number }
+  | {
+      readonly kind: 'removeMember'
+      readonly group: string
+      readonly node: string
+      readonly atMs: number
+      readonly preserve?: true
+    }
   | {
       readonly kind: 'createContext'
       readonly name: string
@@ -69,13 +83,16 @@ export type CatalogueChange =
       /** Members of a new group. Absent or empty: the primaries of `_admin`. */
       readonly roles?: readonly NodeAndRole[]
       readonly atMs?: number
+      /** Id of the preserved context that had this name. */
+      readonly follows?: number
+      readonly firstStore?: FirstStore
     }
   | {
       readonly kind: 'updateContext'
       readonly name: string
       readonly metaData: Readonly<Record<string, string>>
     }
-  | { readonly kind: 'deleteContext'; readonly name: string }
+  | { readonly kind: 'deleteContext'; readonly name: string; readonly preserve?: true }
   | { readonly kind: 'convertContext'; readonly name: string }
   | { readonly kind: 'purgeContext'; readonly name: string }
   | {

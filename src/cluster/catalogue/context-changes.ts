@@ -4,6 +4,7 @@ import type { CatalogueChange } from './change.js'
 import { directoryName, nextGeneration } from './context-directory.js'
 import { createGroup, refuseInternal } from './group-changes.js'
 import { ADMIN_CONTEXT, checkName } from './names.js'
+import { withFirstStore, withoutPreserved, withPreserved } from './preserved-contexts.js'
 import type { CatalogueState, ContextRecord } from './records.js'
 
 type Change<K extends CatalogueChange['kind']> = Extract<CatalogueChange, { kind: K }>
@@ -13,7 +14,7 @@ const BALANCED_MAX = 1000
 const PROCESSOR_CHARACTERS_MAX = 1000
 
 export function createContext(state: CatalogueState, change: Change<'createContext'>): CatalogueState {
-  const { name, replicationGroup } = change
+  const { name, replicationGroup, follows, firstStore, atMs = 0 } = change
   if (!state.initialised)
     throw new ServerError(
       'AXONIQ-1400',
@@ -23,7 +24,8 @@ export function createContext(state: CatalogueState, change: Change<'createConte
   checkName(replicationGroup)
   if (state.contexts.some(context => context.name === name))
     throw new ServerError('AXONIQ-1304', `Context ${name} exists already`)
-  return addContext(withGroupFor(state, change), change)
+  const added = addContext(withGroupFor(withoutPreserved(state, name, follows), change), change)
+  return firstStore ? withFirstStore(added, name, { ...firstStore, atMs }) : added
 }
 
 /** Properties that the change does not name stay as they are. */
@@ -64,7 +66,10 @@ export function balanceProcessor(state: CatalogueState, change: Change<'balanceP
   }
 }
 
-export function deleteContext(state: CatalogueState, { name }: Change<'deleteContext'>): CatalogueState {
+export function deleteContext(
+  state: CatalogueState,
+  { name, preserve }: Change<'deleteContext'>
+): CatalogueState {
   const removed = findContext(state, name)
   const contexts = state.contexts.filter(context => context !== removed)
   const isUsed = contexts.some(({ replicationGroup }) => replicationGroup === removed.replicationGroup)
@@ -72,7 +77,7 @@ export function deleteContext(state: CatalogueState, { name }: Change<'deleteCon
     group => group.name !== removed.replicationGroup || isUsed || !group.isImplicit
   )
   const access = state.access && { access: withoutContext(state.access, name) }
-  return { ...state, ...access, contexts, groups }
+  return { ...(preserve ? withPreserved(state, [removed]) : state), ...access, contexts, groups }
 }
 
 /** Replaces the context by a new, empty one with the same name. */

@@ -13,6 +13,7 @@ import {
   withoutMember
 } from './members.js'
 import { ADMIN_CONTEXT, checkName } from './names.js'
+import { withPreserved } from './preserved-contexts.js'
 import type { CatalogueState, ContextRecord, GroupRecord } from './records.js'
 
 type Change<K extends CatalogueChange['kind']> = Extract<CatalogueChange, { kind: K }>
@@ -32,7 +33,10 @@ export function createGroup(
   return withGroups({ ...state, nextMember: nextMember + roles.length }, [...state.groups, group])
 }
 
-export function deleteGroup(state: CatalogueState, { name }: Change<'deleteGroup'>): CatalogueState {
+export function deleteGroup(
+  state: CatalogueState,
+  { name, preserve }: Change<'deleteGroup'>
+): CatalogueState {
   refuseInternal(name)
   const group = findGroup(state, name)
   const isGone = ({ replicationGroup }: ContextRecord) => replicationGroup === name
@@ -41,7 +45,7 @@ export function deleteGroup(state: CatalogueState, { name }: Change<'deleteGroup
     access &&
     state.contexts.filter(isGone).reduce((before, context) => withoutContext(before, context.name), access)
   return {
-    ...state,
+    ...(preserve ? withPreserved(state, state.contexts.filter(isGone)) : state),
     ...(remaining && { access: remaining }),
     contexts: state.contexts.filter(context => !isGone(context)),
     groups: state.groups.filter(other => other !== group)
@@ -74,7 +78,7 @@ export function setMember(
 
 export function removeMember(
   state: CatalogueState,
-  { group: name, node, atMs }: Change<'removeMember'>
+  { group: name, node, atMs, preserve }: Change<'removeMember'>
 ): CatalogueState {
   const group = findGroup(state, name)
   checkNode(state, node)
@@ -82,7 +86,9 @@ export function removeMember(
   if (changed === group)
     throw new ServerError('AXONIQ-2307', `${node} is no member of replication group ${name}`)
   checkPrimaryLeft(group, node)
-  return { ...state, groups: replace(state.groups, group, changed) }
+  const { id } = group.members.find(member => member.node === node)!
+  const preserving = preserve && { preserving: [...(group.preserving ?? []), id] }
+  return { ...state, groups: replace(state.groups, group, { ...changed, ...preserving }) }
 }
 
 /** Throws AXONIQ-2304. */

@@ -39,6 +39,8 @@ export interface GroupRecord {
   readonly changedAtMs: number
   /** Created with its first context, and deleted with its last. */
   readonly isImplicit: boolean
+  /** Ids of removed members that keep their event stores. */
+  readonly preserving?: readonly number[]
 }
 
 export interface ContextRecord {
@@ -55,10 +57,22 @@ export interface ContextRecord {
   readonly dcb?: boolean
   /** The members with which its log begins. Absent: only `FOUNDER`, on the only node of that time. */
   readonly founders?: readonly Member[]
+  /** Its one founder begins with the preserved store of the context that had this id. */
+  readonly firstStore?: number
   /** Revision of the group's members that is known to be in force in this context. */
   readonly settled: number
   /** The event processors whose segments are kept balanced. */
   readonly balanced?: readonly { readonly name: string; readonly tokenStoreIdentifier: string }[]
+}
+
+/** A deleted context whose event stores were kept. */
+export interface PreservedContext {
+  readonly name: string
+  readonly contextId: number
+  /** Its stores may not say so, if their nodes have missed a conversion. */
+  readonly dcb: boolean
+  /** Nodes that were its primaries. Empty: not known, because the members were changing. */
+  readonly primaries: readonly string[]
 }
 
 /** A role from the cluster template, which waits until its node joins. */
@@ -88,6 +102,10 @@ export interface CatalogueState {
   readonly access?: AccessState
   /** Absent: the cluster was formed without a template. */
   readonly planned?: readonly PlannedRole[]
+  /** Until their names get new contexts. */
+  readonly preserved?: readonly PreservedContext[]
+  /** Ids of all contexts that were ever preserved, because a node may learn of a deletion at any later time. */
+  readonly preservedIds?: readonly number[]
   /** How many contexts of a name there have been: their directories must differ. */
   readonly generations: Readonly<Record<string, number>>
 }

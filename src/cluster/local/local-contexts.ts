@@ -4,6 +4,7 @@ import type { Clock, Logger, Timer } from '../../kernel/index.js'
 import type { Catalogue } from '../catalogue/catalogue.js'
 import { type ContextRecord, storesEvents } from '../catalogue/records.js'
 import { firstMembership } from '../membership.js'
+import type { ReturningStores } from '../preserved/returning-stores.js'
 import type { KeptCopies } from './kept-copies.js'
 
 export interface LocalContextsOptions {
@@ -14,6 +15,7 @@ export interface LocalContextsOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly kept: KeptCopies
+  readonly returning: Pick<ReturningStores, 'isReady' | 'keepOnly'>
   /** Called when this node has created its copy of a context. */
   readonly created: (record: ContextRecord, member: Member) => void
   /** This node's member id in the group of a context that is here. Undefined: the group does not run, and no checkpoint has the id. */
@@ -72,6 +74,11 @@ export class LocalContexts {
   /** A committed removal is not carried out yet, so the next start has to find it in the log again. */
   get isBehind(): boolean {
     return this.#removed.size > 0
+  }
+
+  /** The start is over, and all committed removals are carried out. */
+  get isUpToDate(): boolean {
+    return this.#isOpen && !this.isBehind
   }
 
   /** Resolves when this node has the contexts that the catalogue wants it to have, as far as that depends on this node. */
@@ -154,6 +161,7 @@ export class LocalContexts {
       }
       if (wanted !== undefined && !this.#homes.has(record.contextId)) missing.push([record, wanted])
     }
+    this.options.returning.keepOnly(missing.map(([record]) => record))
     await inParallel(missing, ([record, member]) => this.#create(record, member))
     for (const record of catalogue.contexts)
       if (record.dcb) await this.options.eventStore.convertContext(record)
@@ -200,6 +208,7 @@ export class LocalContexts {
   }
 
   async #create(record: ContextRecord, member: Member): Promise<void> {
+    if (!(await this.options.returning.isReady(record, member))) return
     const membership = firstMembership(record, member)
     await this.options.eventStore.createContext({ ...record, ...(membership && { membership }) })
     this.#note(record)
@@ -220,8 +229,19 @@ export class LocalContexts {
   }
 
   async #delete(record: ContextRecord): Promise<void> {
+    const { eventStore } = this.options
+    // The home stays until the store is preserved, so that a failure is tried again.
+    const isKept = this.#keepsStore(record)
+    if (isKept) await eventStore.preserveContext(record)
     this.#homes.delete(record.contextId)
-    await this.options.eventStore.deleteContext(record)
+    if (!isKept) await eventStore.deleteContext(record)
+  }
+
+  #keepsStore(record: ContextRecord): boolean {
+    const catalogue = this.options.catalogue()
+    const ownId = () => this.#homes.get(record.contextId)?.id ?? this.options.ownIdIn(record.group)
+    const { preserving = [] } = catalogue.groupOf(record)
+    return catalogue.isPreserved(record.contextId) || preserving.some(id => id === ownId())
   }
 
   #inTurn(task: () => Promise<void>): Promise<void> {

@@ -1,5 +1,6 @@
 import type { GroupRole } from '../../consensus/index.js'
 import { callNode, type NodeCalls, type PeerAddress, type PeerTarget } from '../../peers/index.js'
+import type { TransactionStamp } from '../../storage/index.js'
 import type { CatalogueChange } from '../catalogue/change.js'
 import type { NodeDescription } from '../catalogue/records.js'
 
@@ -9,6 +10,8 @@ export const ClusterMethod = {
   rejoin: '/myelin.Cluster/Rejoin',
   change: '/myelin.Cluster/Change',
   standing: '/myelin.Cluster/Standing',
+  store: '/myelin.Cluster/PreservedStore',
+  history: '/myelin.Cluster/History',
   report: '/myelin.Cluster/Report',
   transferLeadership: '/myelin.Cluster/TransferLeadership'
 } as const
@@ -58,6 +61,45 @@ export interface TransferCall {
   readonly to?: string | undefined
 }
 
+/** Asks for the newest preserved store with this name. A node answers once it has carried out the deletion of the context with this id. */
+export interface StoreCall {
+  readonly name: string
+  readonly contextId: number
+}
+
+export interface StoreAnswer {
+  readonly store?: StoreFacts
+}
+
+export interface StoreFacts {
+  readonly contextId: number
+  readonly dcb: boolean
+  readonly logEnd: { readonly index: number; readonly term: number }
+}
+
+/** Asks which transaction of a running context holds the token. */
+export interface HistoryCall {
+  readonly name: string
+  readonly group: number
+  readonly token: number
+}
+
+export interface HistoryAnswer {
+  readonly nextToken: number
+  /** Absent: the node does not have that event. */
+  readonly stamp?: TransactionStamp | undefined
+}
+
+/** A node takes no part in a context, because its preserved store is being checked, or was refused. */
+export interface HeldStore {
+  readonly group: number
+  /** The context is to begin with this store. */
+  readonly isFirst: boolean
+  readonly reason: string
+  /** Set if the store was refused. */
+  readonly remedy?: string
+}
+
 export interface GroupReport {
   readonly group: number
   /** Term in which the node leads the group. */
@@ -84,6 +126,7 @@ export interface NodeReport {
   readonly rulesMax?: number
   /** The node stores nothing more, because its disk is full or nearly full. */
   readonly isFull?: true | undefined
+  readonly held?: readonly HeldStore[]
 }
 
 export interface ReportAnswer {
@@ -94,6 +137,8 @@ export interface ReportAnswer {
 const TIMEOUT_MS = 2000
 /** A change may have to wait for a leader on the other side. */
 const CHANGE_TIMEOUT_MS = 15_000
+/** The other side reads a whole segment. */
+const SCAN_TIMEOUT_MS = 60_000
 
 /** Calls these methods. Rejects with the error of the other node, or with AXONIQ-1500. */
 export class ClusterCalls {
@@ -122,6 +167,14 @@ export class ClusterCalls {
   /** `node` must be the leader of the group. */
   transferLeadership(node: string, call: TransferCall): Promise<{ readonly leader: string }> {
     return this.#ask(node, ClusterMethod.transferLeadership, call, CHANGE_TIMEOUT_MS)
+  }
+
+  store(node: string, call: StoreCall): Promise<StoreAnswer> {
+    return this.#ask(node, ClusterMethod.store, call, TIMEOUT_MS)
+  }
+
+  history(node: string, call: HistoryCall): Promise<HistoryAnswer> {
+    return this.#ask(node, ClusterMethod.history, call, SCAN_TIMEOUT_MS)
   }
 
   report(node: string, report: NodeReport): Promise<ReportAnswer> {

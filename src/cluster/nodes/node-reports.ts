@@ -1,7 +1,7 @@
 import type { Consensus, GroupStatus } from '../../consensus/index.js'
 import type { Clock, Timer } from '../../kernel/index.js'
 import type { FollowerStatus } from '../administration.js'
-import type { GroupReport, NodeReport, ReportAnswer } from './node-protocol.js'
+import type { GroupReport, HeldStore, NodeReport, ReportAnswer } from './node-protocol.js'
 
 export interface NodeReportsOptions {
   /** Name of this node. */
@@ -16,6 +16,7 @@ export interface NodeReportsOptions {
   readonly followers: (status: GroupStatus) => readonly FollowerStatus[]
   /** This node stores nothing more, because its disk is full or nearly full. */
   readonly isFull: () => boolean
+  readonly held: () => readonly HeldStore[]
   readonly connected: () => readonly string[]
   readonly send: (node: string, report: NodeReport) => Promise<ReportAnswer>
 }
@@ -34,6 +35,7 @@ export const LATE_MS = 10_000
 export class NodeReports {
   readonly #reports = new Map<string, ReadonlyMap<number, GroupReport>>()
   readonly #older = new Set<string>()
+  readonly #held = new Map<string, readonly HeldStore[]>()
   readonly #full = new Set<string>()
   /** Connected nodes that are in no cluster. */
   readonly #empty = new Set<string>()
@@ -63,6 +65,8 @@ export class NodeReports {
   }
 
   waitsFor(group: number): string | undefined {
+    const holder = [this.options.node, ...this.#held.keys()].find(node => this.heldStore(node, group)?.remedy)
+    if (holder !== undefined) return `${holder}, whose preserved event store is refused`
     const own = this.options.waitsFor(group)
     if (own !== undefined) return own
     for (const groups of this.#reports.values()) {
@@ -82,6 +86,11 @@ export class NodeReports {
     return new Map(this.#own().map(report => [report.group, report]))
   }
 
+  heldStore(node: string, group: number): HeldStore | undefined {
+    const held = node === this.options.node ? this.options.held() : this.#held.get(node)
+    return held?.find(store => store.group === group)
+  }
+
   isFull(node: string): boolean {
     return node === this.options.node ? this.options.isFull() : this.#full.has(node)
   }
@@ -96,7 +105,8 @@ export class NodeReports {
     return this.#older.has(node)
   }
 
-  received(node: string, { groups, isFull, rulesMax = 1 }: NodeReport): void {
+  received(node: string, { groups, isFull, rulesMax = 1, held = [] }: NodeReport): void {
+    this.#held.set(node, held)
     if (rulesMax < this.options.rulesMax) this.#older.add(node)
     else this.#older.delete(node)
     this.#reports.set(node, new Map(groups.map(report => [report.group, report])))
@@ -110,6 +120,7 @@ export class NodeReports {
     this.#told.delete(node)
     this.#older.delete(node)
     this.#full.delete(node)
+    this.#held.delete(node)
     this.#empty.delete(node)
     if (this.#reports.delete(node)) this.#wake()
   }
@@ -159,7 +170,12 @@ export class NodeReports {
   #tellAll(): void {
     if (this.#isStopped) return
     const { connected, isFull, rulesMax } = this.options
-    const report: NodeReport = { groups: this.#own(), rulesMax, ...(isFull() && { isFull: true }) }
+    const report: NodeReport = {
+      groups: this.#own(),
+      rulesMax,
+      held: this.options.held(),
+      ...(isFull() && { isFull: true })
+    }
     const text = JSON.stringify(report)
     if (text !== this.#ownText) this.#wake()
     this.#ownText = text

@@ -7,13 +7,16 @@ import type { AdminGroup } from '../admin-group.js'
 import type { CatalogueChange } from '../catalogue/change.js'
 import { ADMIN_GROUP } from '../catalogue/names.js'
 import { Admission } from '../joining/admission.js'
+import type { StoreAnswers } from '../preserved/store-answers.js'
 import {
   ClusterMethod,
+  type HistoryCall,
   type JoinCall,
   type NodeReport,
   type RejoinCall,
   type ReportAnswer,
   type StandingCall,
+  type StoreCall,
   type TransferCall
 } from './node-protocol.js'
 import type { NodeReports } from './node-reports.js'
@@ -21,6 +24,7 @@ import type { NodeReports } from './node-reports.js'
 export interface ClusterServiceOptions {
   readonly admin: AdminGroup
   readonly changes: AdminChanges
+  readonly stores: StoreAnswers
   readonly reports: NodeReports
   readonly consensus: Pick<Consensus, 'status' | 'transferLeadership'>
   readonly formsByItself: boolean
@@ -54,6 +58,8 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
       jsonMethod(ClusterMethod.transferLeadership, async ({ group, to }: TransferCall) => ({
         leader: await consensus.transferLeadership(group, to)
       })),
+      jsonMethod(ClusterMethod.store, (call: StoreCall) => options.stores.store(call)),
+      jsonMethod(ClusterMethod.history, (call: HistoryCall) => options.stores.history(call)),
       jsonMethod(ClusterMethod.report, async (report: NodeReport, node) => {
         reports.received(node, report)
         return (

@@ -1,4 +1,5 @@
 import type { NodeInfo } from '../node-info.js'
+import type { HeldStore } from '../nodes/node-protocol.js'
 
 /** What a node knows of its cluster. The verdict depends on nothing else. */
 export interface ClusterFacts {
@@ -31,6 +32,7 @@ export interface MemberFacts {
   readonly node: string
   readonly role: string
   readonly state: MemberState
+  readonly held?: HeldStore | undefined
 }
 
 export type MemberState =

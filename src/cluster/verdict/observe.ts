@@ -55,6 +55,7 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
     members: [...wanted, ...leavers].map(member => ({
       node: member.node,
       role: member.role,
+      held: reports.heldStore(member.node, record.group),
       state: stateOf(member, record, leading, knowledge)
     }))
   }

@@ -39,6 +39,7 @@ function problemsIn(facts: ContextFacts): Problem[] {
   const isShort = spare < wanted - majorityOf(wanted)
   return members.flatMap(member => {
     const { node, role, state } = member
+    if (member.held !== undefined) return [{ ...degraded('storeHeld', node), context }]
     const kind = state === 'incomplete' && !(isShort && isPrimary(member)) ? undefined : KINDS[state]
     const isAtRisk = (isPrimary(member) && spare <= 0) || role === 'ACTIVE_BACKUP'
     return kind === undefined ? [] : [{ ...degraded(kind, node), context, isAtRisk }]
@@ -52,6 +53,8 @@ function stoppageOf(facts: ContextFacts): Pick<Problem, 'kind' | 'nodes'> | unde
   const all = members.filter(isPrimary)
   const full = all.filter(({ state }) => state === 'full')
   if (leader === null) {
+    const first = members.filter(({ held }) => held?.isFirst)
+    if (first.length > 0) return { kind: 'storeHeld', nodes: namesOf(first) }
     const running = all.filter(isRunning)
     if (running.length >= majority) return { kind: 'noLeader', nodes: namesOf(running) }
     if (running.length + full.length >= majority) return { kind: 'disksFull', nodes: namesOf(full) }

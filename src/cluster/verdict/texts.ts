@@ -25,7 +25,21 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
       remedy: 'Deal with the reason. The node keeps trying'
     }
   }
+  if (subject.kind === 'storeHeld') return heldStoreTexts(subject, facts)
   return subject.severity === 'broken' ? brokenTexts(subject, facts) : degradedTexts(subject, facts)
+}
+
+function heldStoreTexts({ contexts, nodes, severity }: Subject, facts: ClusterFacts): Texts {
+  const stores = facts.contexts
+    .filter(({ context }) => contexts.includes(context))
+    .flatMap(({ members }) => members.find(({ node }) => node === nodes[0])?.held ?? [])
+  const { reason, remedy } = stores.find(store => store.remedy !== undefined) ?? stores[0]!
+  const effect = severity === 'broken' ? stopped(contexts) : 'the node counts for no majority there'
+  return {
+    title: `${nodes[0]} ${remedy ? 'refuses' : 'checks'} its preserved event store of ${listed(contexts)}`,
+    meaning: `${reason}. The files are unchanged, and ${effect}`,
+    remedy: remedy ?? 'Wait: all its files are read once'
+  }
 }
 
 function brokenTexts(subject: Subject, facts: ClusterFacts): Texts {

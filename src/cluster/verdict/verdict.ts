@@ -24,6 +24,8 @@ export type FindingKind =
   | 'copyLate'
   /** The node still fetches the events, and counts for no majority yet. */
   | 'copyIncomplete'
+  /** The preserved event store of the node is being checked, or was refused. */
+  | 'storeHeld'
 
 /** Something that operators should know, with its texts. */
 export interface Finding {

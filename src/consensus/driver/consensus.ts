@@ -171,11 +171,16 @@ export class Consensus {
 
   /** Stops a group and deletes its log. */
   remove(group: number): void {
+    this.halt(group)
+    this.options.log.removeGroup(group)
+  }
+
+  /** Stops a group for good. Its log stays readable until `remove`. */
+  halt(group: number): void {
     const removed = this.#groups.get(group)
     this.#groups.delete(group)
     removed?.remove()
     this.observed.forget(group)
-    this.options.log.removeGroup(group)
   }
 
   /** The checkpoint is durable: entries up to it are not needed any more. */

@@ -19,10 +19,7 @@ export class StateImport {
 
   /** `items`: those of a `KeyChunk`. */
   addKeys(contextId: number, items: Buffer): Promise<void> {
-    const batch = this.store.batch()
-    for (const [key, value] of decodeItems(items))
-      batch.put(absoluteKey(key, firstKeySpace(contextId)), value)
-    return batch.write({ sync: true })
+    return importKeys(this.store, contextId, items)
   }
 
   /** Writes the first checkpoint, by group. The event files that it names must be synced. */
@@ -31,4 +28,11 @@ export class StateImport {
     this.#chain.append(batch, encodeCheckpoints(groups))
     return batch.write({ sync: true })
   }
+}
+
+/** Durably adds keys, encoded as in a transfer, to the state of a context that has never run. */
+export function importKeys(store: KeyValueStore, contextId: number, items: Buffer): Promise<void> {
+  const batch = store.batch()
+  for (const [key, value] of decodeItems(items)) batch.put(absoluteKey(key, firstKeySpace(contextId)), value)
+  return batch.write({ sync: true })
 }

@@ -103,6 +103,11 @@ export class Checkpointer {
     return new Map([...this.#groups].map(([group, { position }]) => [group, position]))
   }
 
+  /** From now on, the newest checkpoint of the group and its keys stay as they are. */
+  async freeze(group: number): Promise<void> {
+    await this.between(() => this.#participants.delete(group))
+  }
+
   /** Stores durably that the group is being removed. After a crash before `remove`, the next start finishes the removal. */
   async beginRemoval(group: number): Promise<void> {
     this.#participants.delete(group)

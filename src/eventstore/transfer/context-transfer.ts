@@ -8,6 +8,7 @@ import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint, ContextState } from '../context-state.js'
 import { savedParts } from '../parts/all-parts.js'
 import { firstTokenOf } from '../parts/retention/retention-state.js'
+import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { firstKeySpace, otherKeySpace } from '../state/keys.js'
 import { purgeKeySpace } from '../state/purge.js'
 import { ContextSink, type Staging } from './context-sink.js'
@@ -118,11 +119,12 @@ export class ContextTransfer implements StateTransfer {
   async openSink(): Promise<StateSink> {
     this.#assertReady()
     this.#assertNoSink()
+    const returned = await new ReturnedSegments(this.context.state.options).find()
     const sink = new ContextSink({
       contextId: this.context.state.options.contextId,
-      staging: await this.#openStaging(),
-      ownSegments: () => this.#ownSegments(),
-      isDropped: segment => this.context.state.segments.old.isDropped(segment),
+      staging: await this.#openStaging(returned?.directory),
+      ownSegments: async () => returned?.segments ?? this.#ownSegments(),
+      isDropped: segment => returned?.dropped.has(segment) ?? this.context.state.segments.old.isDropped(segment),
       refuse: bytes => this.#refuse(bytes),
       install: (position, checkpoint) => this.#install(position, checkpoint),
       onEnd: installed => this.#ended(installed)
@@ -204,7 +206,7 @@ export class ContextTransfer implements StateTransfer {
     return own
   }
 
-  async #openStaging(): Promise<Staging> {
+  async #openStaging(ownDirectory: string | undefined): Promise<Staging> {
     this.#discardTimer?.cancel()
     await this.#discarding
     await this.context.purged()
@@ -213,7 +215,7 @@ export class ContextTransfer implements StateTransfer {
     const newest = this.options.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
     const incoming = incomingName(nextIncoming(newest?.installed))
     this.#staging = {
-      segments: new SegmentStaging({ ...state.options, incoming }),
+      segments: new SegmentStaging({ ...state.options, incoming, ownDirectory }),
       state: new StateStaging(this.options.store, otherKeySpace(state.keySpace))
     }
     return this.#staging

@@ -3,7 +3,8 @@ import {
   type FileSystem,
   parseSegmentFileName,
   removeSegments,
-  type SegmentCheckpoint
+  type SegmentCheckpoint,
+  segmentFileName
 } from '../../storage/index.js'
 
 export interface SegmentPlace {
@@ -22,7 +23,12 @@ export interface InstalledSegments {
   readonly directory: string
   /** First tokens of all segments of the state. */
   readonly segments: readonly number[]
+  /** Those of them that are taken from the folder `RETURNED`. */
+  readonly returned?: readonly number[]
 }
+
+/** The folder with the files that a member has brought back from a preserved store. */
+export const RETURNED = 'returned'
 
 const INCOMING = 'incoming-'
 const INCOMING_NAME = /^incoming-\d+$/
@@ -49,6 +55,11 @@ export async function finishInstall(
   const incoming = join(directory, installed.directory)
   for (const name of await fs.list(incoming)) await fs.rename(join(incoming, name), join(directory, name))
   const known = new Set(installed.segments)
+  for (const segment of installed.returned ?? []) {
+    const name = segmentFileName(segment, suffix)
+    const path = join(directory, RETURNED, name)
+    if (await fs.exists(path)) await fs.rename(path, join(directory, name))
+  }
   for (const name of await fs.list(directory)) {
     const token = parseSegmentFileName(name, suffix)
     if (token === undefined || known.has(token) || token < installed.segments[0]!) continue

@@ -17,6 +17,8 @@ import type { InstalledSegments, SegmentPlace } from './segment-install.js'
 export interface SegmentStagingOptions extends SegmentPlace {
   /** Name of a directory below the context's. Events are never read from there. */
   readonly incoming: string
+  /** Where this node's own files are, if not in the directory of the context. */
+  readonly ownDirectory?: string | undefined
   readonly log: Logger
   readonly onFatal: (error: unknown) => void
 }
@@ -94,7 +96,10 @@ export class SegmentStaging {
     await this.close()
     await this.options.fs.syncDirectory(this.#directory)
     await this.options.fs.syncDirectory(this.options.directory)
-    return { directory: this.options.incoming, segments: this.#wanted.map(({ segment }) => segment) }
+    const { incoming, ownDirectory } = this.options
+    const segments = this.#wanted.map(({ segment }) => segment)
+    const returned = ownDirectory && { returned: segments.filter((segment, place) => this.#own.has(place) && !this.#stubs.includes(segment)) }
+    return { directory: incoming, segments, ...returned }
   }
 
   async close(): Promise<void> {
@@ -236,7 +241,8 @@ export class SegmentStaging {
   }
 
   #ownPath(segment: number): string {
-    return join(this.options.directory, segmentFileName(segment, this.options.suffix))
+    const { directory, ownDirectory = directory, suffix } = this.options
+    return join(ownDirectory, segmentFileName(segment, suffix))
   }
 }
 

@@ -117,7 +117,7 @@ function scanFile(file: OpenFile, { segment, dataLength, beforeRead }: SegmentCh
   return scanRecords({ path: file.path, firstToken: segment, length: dataLength, read }, () => {})
 }
 
-function reader(file: OpenFile): (target: Buffer, position: number) => Promise<void> {
+export function reader(file: OpenFile): (target: Buffer, position: number) => Promise<void> {
   return async (target, position) => {
     const count = await file.read(target, position)
     if (count < target.length)

@@ -166,7 +166,7 @@ export class FaultyFileSystem implements FileSystem {
 
   async rename(from: string, to: string): Promise<void> {
     this.#step('rename', from)
-    this.#existing(from)
+    if (!this.paths.some(path => path.startsWith(`${from}/`))) this.#existing(from)
     this.#change({ kind: 'rename', from, to })
   }
 
@@ -270,9 +270,10 @@ function applyTo(files: Map<string, FaultyFile>, change: DirectoryChange): void 
   if (change.kind === 'create') files.set(change.path, change.file)
   else if (change.kind === 'remove') files.delete(change.path)
   else {
-    const file = files.get(change.from)
-    if (file === undefined) return
-    files.delete(change.from)
-    files.set(change.to, file)
+    for (const [path, file] of [...files]) {
+      if (!`${path}/`.startsWith(`${change.from}/`)) continue
+      files.delete(path)
+      files.set(change.to + path.slice(change.from.length), file)
+    }
   }
 }

@@ -81,7 +81,7 @@ export class TieredNodes {
   /** The event files on the node's disk in order: `-` for a stub, `E` for events. */
   files(name: string): string {
     const { fs } = this.nodes.node(name).disk
-    const paths = fs.paths.filter(path => /orders\/\d+\.events$/.test(path)).sort()
+    const paths = fs.paths.filter(path => /orders(\.\d+)?\/\d+\.events$/.test(path)).sort()
     return paths.map(path => (fs.contentOf(path).indexOf('dropped') === 0 ? '-' : 'E')).join('')
   }
 

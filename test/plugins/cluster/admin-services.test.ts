@@ -95,14 +95,8 @@ t.test('contexts are created, changed, read and deleted', async t => {
   ])
   const removal = { name: 'orders', preserveEventStore: false }
   const kept = { ...removal, preserveEventStore: true }
-  await refuses(
-    `${service}/DeleteContext`,
-    DeleteContextRequest,
-    kept,
-    'AXONIQ-2311',
-    status.INVALID_ARGUMENT
-  )
-  await change(`${service}/DeleteContext`, DeleteContextRequest, removal)
+  await change(`${service}/DeleteContext`, DeleteContextRequest, kept)
+  t.same(administration.preserved, [true])
   for (const [request, code, grpcStatus] of [
     [{ ...orders, name: 'default' }, 'AXONIQ-1304', status.ALREADY_EXISTS],
     [{ ...orders, name: '5' }, 'AXONIQ-2308', status.INVALID_ARGUMENT]
@@ -149,13 +143,14 @@ t.test('replication groups and their members are changed and read', async t => {
   ])
   const leave = `${service}/RemoveNodeFromReplicationGroup`
   const leaving = { replicationGroupName: 'sales', nodeName: 'node-2', preserveEventStore: false }
-  await change(leave, LeaveReplicationGroup, leaving)
+  await change(leave, LeaveReplicationGroup, { ...leaving, preserveEventStore: true })
   const last = { ...leaving, nodeName: 'node-1' }
   await refuses(leave, LeaveReplicationGroup, last, 'AXONIQ-2310', status.FAILED_PRECONDITION)
   await change(`${service}/DeleteReplicationGroup`, DeleteContextRequest, {
     ...find,
-    preserveEventStore: false
+    preserveEventStore: true
   })
+  t.same(administration.preserved, [true, false, true])
   t.equal((await list(`${service}/GetReplicationGroups`, ReplicationGroupOverview)).length, 2)
 })
 

@@ -196,19 +196,18 @@ t.test('replication groups are created, changed, and deleted with their contexts
   })
 })
 
-t.test('a removal that should keep the events is refused, and nothing is removed', async t => {
-  const { call, administration } = await serveCluster(t)
-  const before = JSON.stringify(administration.contexts())
+t.test('every removal can keep the event store, with each spelling of the flag', async t => {
   for (const path of [
     '/v1/context/default',
     '/v1/context/default/node-2',
     '/v1/replicationgroups/default',
     '/v1/replicationgroups/default/node-2'
   ]) {
-    const { status, body } = await call('DELETE', `${path}?preserveEventStore=true`)
-    t.match({ status, body }, { status: 400, body: { message: /preserveEventStore=true is not supported/ } })
+    const { call, administration } = await serveCluster(t)
+    for (const flag of ['true', 'Yes', '1', 'false'])
+      await call('DELETE', `${path}?preserveEventStore=${flag}`)
+    t.same(administration.preserved, [true, true, true, false], path)
   }
-  t.equal(JSON.stringify(administration.contexts()), before)
 })
 
 t.test('a pending change shows since when and for what it waits', async t => {

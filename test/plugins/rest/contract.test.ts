@@ -198,7 +198,7 @@ t.test('a clustered node follows the HTTP contract from its first start on', asy
       [create(''), 400, 'Bad Request'],
       [create('{"context":'), 400, 'Bad Request'],
       [ask('/v1/context', 'POST', form), 415, 'Unsupported Media Type'],
-      [ask('/v1/context/default?preserveEventStore=true', 'DELETE'), 400, 'Bad Request'],
+      [ask('/v1/context/default?preserveEventStore=perhaps', 'DELETE'), 400, 'Bad Request'],
       [ask('/v1/components/x/processors'), 400, 'Bad Request'],
       [ask('/v1/context/init'), 405, 'Method Not Allowed'],
       [ask('/actuator/health', 'POST'), 405, 'Method Not Allowed'],

@@ -1,5 +1,6 @@
 import type { AdminCommand } from './admin-command.js'
-import { PRESERVE_OPTION, preserving } from './members.js'
+import { confirmName, YES_OPTION } from './confirm-name.js'
+import { fateOfEvents, PRESERVE_OPTION, preserving } from './members.js'
 
 export const deleteReplicationGroup: AdminCommand = {
   name: 'delete-replication-group',
@@ -7,12 +8,14 @@ export const deleteReplicationGroup: AdminCommand = {
   summary: 'remove a replication group with its contexts and all their events',
   options: [
     { flags: '-g, --replication-group <name>', description: 'its name', isRequired: true },
-    PRESERVE_OPTION
+    PRESERVE_OPTION,
+    YES_OPTION
   ],
   example: 'delete-replication-group -g sales',
   run: async (given, call) => {
-    const name = encodeURIComponent(given.required('replication-group'))
-    await call.change('DELETE', `/v1/replicationgroups/${name}${preserving(given)}`)
+    const name = given.required('replication-group')
+    await confirmName(given, name, `This deletes the group ${name} with its contexts. ${fateOfEvents(given)}`)
+    await call.change('DELETE', `/v1/replicationgroups/${encodeURIComponent(name)}${preserving(given)}`)
     return ''
   }
 }

@@ -28,7 +28,7 @@ export const ROLE_OPTION: AdminOption = {
 
 export const PRESERVE_OPTION: AdminOption = {
   flags: '--preserve-event-store',
-  description: 'keep the events on disk (refused by servers that do not support it yet)'
+  description: 'keep the event store on disk, for when the context or node comes back'
 }
 
 /** The nodes given by all member options. Throws if a node is given in two roles. */
@@ -49,4 +49,11 @@ export function parameters(values: Readonly<Record<string, string | undefined>>)
 
 export function preserving(given: GivenOptions): string {
   return parameters({ preserveEventStore: given.has('preserve-event-store') ? 'true' : undefined })
+}
+
+/** What a deletion does to the events, as a sentence. */
+export function fateOfEvents(given: GivenOptions): string {
+  return given.has('preserve-event-store')
+    ? 'The events stay on disk.'
+    : 'The events are deleted on every node, which cannot be undone.'
 }

@@ -31,6 +31,10 @@ export class FoundLog {
     return this.log.lastIndex(group)
   }
 
+  lastTerm(group: number): number {
+    return this.log.term(group, this.lastIndex(group)) ?? 0
+  }
+
   /** Entries for the state machine: membership changes and the empty entries of leaders are left out. */
   async *entries(group: number, from: Index, to: Index): AsyncGenerator<CommittedEntry> {
     for (let next = from; next <= to; ) {

@@ -1,0 +1,126 @@
+import { dirname } from 'node:path'
+import type { GroupPosition } from '../../consensus/index.js'
+import { ClosedSegments, type TransactionStamp } from '../../storage/index.js'
+import { importKeys } from '../backup/state-import.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import type { ContextDirectories } from '../context-directories.js'
+import { decodeEntryHeader, encodeEntry, entryBody } from '../entry.js'
+import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
+import { PARTS } from '../parts/all-parts.js'
+import type { SegmentPlace } from '../transfer/segment-install.js'
+import { PreservedFolder, type PreservedManifest } from './preserved-folder.js'
+import { ReturnedSegments } from './returned-segments.js'
+
+export interface PreservedStoresOptions extends EventStorePorts {
+  readonly directories: ContextDirectories
+  readonly checkpointer: Checkpointer
+  readonly suffix: string
+}
+
+export interface StoreEnd {
+  /** Of the last event; -1 in an empty store. */
+  readonly token: number
+  /** Its transaction, if the files still have it. */
+  readonly last: TransactionStamp | undefined
+}
+
+/** The event stores on this node that belong to no context, each known by the path of its directory. */
+export class PreservedStores {
+  constructor(private readonly options: PreservedStoresOptions) {}
+
+  /** The newest store of a context with this name. One from a backup counts only if `isFromBackup`, and then comes first. */
+  async find(name: string, isFromBackup: boolean): Promise<string | undefined> {
+    const restored = isFromBackup ? await this.restored(name) : undefined
+    return restored ?? this.#firstOf(await this.options.directories.allOf(name))
+  }
+
+  restored(name: string): Promise<string | undefined> {
+    return this.#firstOf([this.options.directories.restored(name)])
+  }
+
+  /** The store in the directory of this very context. */
+  async inPlace({ directory }: ContextDefinition): Promise<string | undefined> {
+    return this.#firstOf([await this.options.directories.of(directory)])
+  }
+
+  /** Throws a StorageDamagedError. */
+  manifest(directory: string): Promise<PreservedManifest> {
+    return this.#folder(directory).manifest()
+  }
+
+  /** Reads all files of a store. Throws a StorageDamagedError. */
+  async verify(directory: string): Promise<StoreEnd> {
+    const { segments, checkpoint } = await this.manifest(directory)
+    const files = new ClosedSegments(this.#place(directory))
+    await this.#folder(directory).verify()
+    await files.verify(segments, checkpoint.segments)
+    return { token: segments.at(-1)!.nextToken - 1, last: await files.lastStamp(segments) }
+  }
+
+  /** Makes a verified store the first state of a context, at this position. The context must be opened next. */
+  async beginWith(directory: string, definition: ContextDefinition, position: GroupPosition): Promise<void> {
+    const { store, checkpointer, sequencer } = this.options
+    const folder = new PreservedFolder(await this.#moveTo(definition, directory))
+    for await (const items of folder.read('keys')) await importKeys(store, definition.contextId, items)
+    await checkpointer.put(definition.group, { position, payload: (await folder.manifest()).checkpoint }, [])
+    sequencer.checkpointed(definition.group, position)
+  }
+
+  /** Leaves the files of a store that fits to the first transfer of a context. The context must be created next. */
+  async offer(directory: string, definition: ContextDefinition): Promise<void> {
+    const place = await this.#moveTo(definition, directory)
+    for (const part of PARTS) await part.removeFiles?.(place)
+    await new ReturnedSegments(place).begin()
+  }
+
+  /** Runs before a context is opened in this directory. Finishes `beginWith`, also after a crash: the preserved log becomes its own. */
+  async restoreLog(directory: string, { group, contextId }: ContextDefinition): Promise<void> {
+    const { checkpointer, sequencer } = this.options
+    const folder = this.#folder(directory)
+    if (checkpointer.newest(group) === undefined || !(await folder.isComplete())) return
+    // A crash has interrupted the removal of this very context, which still has its log.
+    if ((await folder.manifest()).contextId === contextId) return
+    const found = sequencer.found!
+    for await (const entries of folder.entries()) {
+      const missing = entries
+        .filter(({ index }) => index > found.lastIndex(group))
+        .map(({ data, ...at }) => ({
+          ...at,
+          data: encodeEntry({ ...decodeEntryHeader(data), contextId }, entryBody(data))
+        }))
+      if (missing.length > 0) await found.restore(group, missing)
+    }
+  }
+
+  /** True if the directory of a stopped context holds a preserved store. So it does if the member has not used its returned files yet. */
+  async staysAfterRemoval(directory: string, { group }: ContextDefinition): Promise<boolean> {
+    const { checkpointer, sequencer } = this.options
+    const isEmpty = !checkpointer.newest(group)?.position.index && !sequencer.found?.lastIndex(group)
+    if (isEmpty) await new ReturnedSegments(this.#place(directory)).undo()
+    return this.#folder(directory).isComplete()
+  }
+
+  async #firstOf(directories: readonly string[]): Promise<string | undefined> {
+    for (const directory of directories) if (await this.#folder(directory).isComplete()) return directory
+    return undefined
+  }
+
+  async #moveTo(definition: ContextDefinition, directory: string): Promise<SegmentPlace> {
+    const { fs, directories } = this.options
+    const own = await directories.of(definition.directory)
+    if (own !== directory) {
+      await fs.removeIfEmpty(own)
+      await fs.rename(directory, own)
+      await fs.syncDirectory(dirname(own))
+    }
+    return this.#place(own)
+  }
+
+  #folder(directory: string): PreservedFolder {
+    return new PreservedFolder(this.#place(directory))
+  }
+
+  #place(directory: string): SegmentPlace {
+    return { fs: this.options.fs, directory, suffix: this.options.suffix }
+  }
+}

@@ -1,0 +1,131 @@
+import { isDeepStrictEqual } from 'node:util'
+import { decodeStub } from './segment-stub.js'
+import { join } from 'node:path'
+import type { OpenFile } from '../file-system.js'
+import { StorageDamagedError } from '../log-storage.js'
+import { findLaterTransactions, type SegmentDirectory } from './later-transactions.js'
+import { type RecordVisitor, scanRecords } from './record-scan.js'
+import { parseSegmentFileName, segmentFileName } from './segment.js'
+import { damaged } from './segment-damage.js'
+import { decodeTrailer, TRAILER_BYTES } from './segment-footer.js'
+import { reader, verifySegment } from './segment-summary.js'
+import type { SegmentCheckpoint, SegmentSummary, TransactionRecord } from './types.js'
+
+/** Identifies a transaction by its log entry. Two stores with the same one have the same history up to it (Raft 5.3). */
+export type TransactionStamp = Omit<TransactionRecord, 'events'>
+
+export interface ClosedSegment extends SegmentSummary {
+  /** Retention has left only a stub of it on this node. */
+  readonly isDropped?: true
+}
+
+/** Reads the event files in a directory without opening them as a store, which would cut them back to a checkpoint. */
+export class ClosedSegments {
+  constructor(private readonly place: SegmentDirectory) {}
+
+  /** Syncs what the files hold beyond the checkpoint, and describes all of them. A file with a damaged footer is left out. */
+  async describe(checkpoint: SegmentCheckpoint): Promise<ClosedSegment[]> {
+    const later = await findLaterTransactions(this.place, checkpoint, () => {})
+    for (const segment of later?.segments ?? []) await this.#withFile(segment, file => file.sync(), 'write')
+    const { segment, length, nextToken, recordsCrc = 0 } = later?.end ?? checkpoint
+    const full: ClosedSegment[] = []
+    for (const token of (await this.#firstTokens()).filter(token => token < segment)) {
+      const summary = await this.#withFile(token, fromFooter)
+      if (summary === undefined) continue
+      // A power cut may have torn a footer that no checkpoint had synced.
+      const isTorn = token >= checkpoint.segment && !(await this.#isIntact(summary))
+      if (isTorn) return [...full, { ...summary, fileLength: summary.dataLength }]
+      full.push(summary)
+    }
+    return [...full, { segment, nextToken, dataLength: length, fileLength: length, recordsCrc }]
+  }
+
+  /** Reads every byte. Throws a StorageDamagedError unless the files are those that `describe` has found for this checkpoint. */
+  async verify(summaries: readonly ClosedSegment[], checkpoint: SegmentCheckpoint): Promise<void> {
+    const found = await this.#firstTokens()
+    const last = summaries.at(-1)!
+    const stray = found.find(token => token < last.segment && !summaries.some(one => one.segment === token))
+    if (stray !== undefined) throw this.#damaged(stray, 'it has no valid footer, or is not of this store')
+    for (const summary of summaries.filter(({ dataLength }) => dataLength > 0)) {
+      const { segment, recordsCrc } = summary
+      if (!found.includes(segment)) throw this.#damaged(segment, 'the file is not there')
+      if (summary.isDropped) await this.#verifyStub(summary)
+      else if (summary !== last) await verifySegment(this.place.fs, this.#path(segment), summary)
+      else if ((await this.scan(summary, () => {})).recordsCrc !== recordsCrc)
+        throw this.#damaged(segment, 'the file holds other events')
+    }
+    if ((await this.describe(checkpoint)).at(-1)!.nextToken !== last.nextToken)
+      throw this.#damaged(last.segment, 'the files hold more events than they did')
+  }
+
+  /** Undefined: the segments hold no event, or the last one is dropped. */
+  async lastStamp(summaries: readonly ClosedSegment[]): Promise<TransactionStamp | undefined> {
+    const summary = summaries.findLast(({ dataLength }) => dataLength > 0)
+    if (summary === undefined || summary.isDropped) return undefined
+    return stampAt(summary.nextToken - 1, visit => this.scan(summary, visit))
+  }
+
+  async #verifyStub(expected: ClosedSegment): Promise<void> {
+    const found = await this.#withFile(expected.segment, fromFooter)
+    if (!isDeepStrictEqual(found, expected)) throw this.#damaged(expected.segment, 'it is not the stub that it was')
+  }
+
+  async #isIntact(summary: SegmentSummary): Promise<boolean> {
+    try {
+      await verifySegment(this.place.fs, this.#path(summary.segment), summary)
+      return true
+    } catch (error) {
+      if (error instanceof StorageDamagedError) return false
+      throw error
+    }
+  }
+
+  /** Verifies and visits the records that the summary names. The file may have more. */
+  scan({ segment, dataLength }: SegmentSummary, visit: RecordVisitor) {
+    return this.#withFile(segment, file =>
+      scanRecords({ path: file.path, firstToken: segment, length: dataLength, read: reader(file) }, visit)
+    )
+  }
+
+  async #firstTokens(): Promise<number[]> {
+    const { fs, directory, suffix } = this.place
+    return (await fs.list(directory)).flatMap(name => parseSegmentFileName(name, suffix) ?? [])
+  }
+
+  async #withFile<T>(segment: number, use: (file: OpenFile) => Promise<T>, mode: 'read' | 'write' = 'read') {
+    const file = await this.place.fs.open(this.#path(segment), mode)
+    return use(file).finally(() => file.close())
+  }
+
+  #damaged(segment: number, what: string): Error {
+    return damaged({ path: this.#path(segment), position: 0 }, what)
+  }
+
+  #path(segment: number): string {
+    return join(this.place.directory, segmentFileName(segment, this.place.suffix))
+  }
+}
+
+/** The transaction that holds the token. `scan` visits the records of its segment. */
+export async function stampAt(
+  token: number,
+  scan: (visit: (record: TransactionRecord) => void) => Promise<unknown>
+): Promise<TransactionStamp | undefined> {
+  let found: TransactionStamp | undefined
+  await scan(({ firstToken, count, logIndex, logTerm, storedAtMs }) => {
+    if (firstToken <= token) found = { firstToken, count, logIndex, logTerm, storedAtMs }
+  })
+  return found
+}
+
+async function fromFooter(file: OpenFile): Promise<ClosedSegment | undefined> {
+  const fileLength = await file.size()
+  const bytes = Buffer.allocUnsafe(Math.min(TRAILER_BYTES, fileLength))
+  await reader(file)(bytes, fileLength - bytes.length)
+  const stub = decodeStub(bytes)
+  if (stub !== undefined) return { ...stub, isDropped: true }
+  const trailer = decodeTrailer(bytes, fileLength)
+  if (trailer === undefined) return undefined
+  const { firstToken: segment, nextToken, dataLength, recordsCrc } = trailer
+  return { segment, nextToken, dataLength, fileLength, recordsCrc }
+}

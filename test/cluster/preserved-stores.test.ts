@@ -1,0 +1,221 @@
+import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
+import t from 'tap'
+import { event } from '../eventstore/store-fixture.js'
+import { until } from '../support/cluster-processes.js'
+import type { MemoryNode } from './memory/memory-node.js'
+import { checkpointed, type MemoryNodes, nodesOf } from './memory/memory-nodes.js'
+
+const KEEP = { preserveEventStore: true }
+const FIRST = '00000000000000000000.events'
+
+// The cases spend their time waiting for timers.
+t.jobs = 3
+
+t.test('a node that comes back receives only what it lacks, and a damaged store is refused', async t => {
+  const nodes = nodesOf(t)
+  const [a, b] = await withBackup(nodes)
+  await fill(a, 20)
+  await leave(a, b)
+  await fill(a, 1)
+  const before = b.consensus.transfers.stats.receivedBytes
+  await comeBack(a)
+  await until('b has the same files', () => filesOf(b) === filesOf(a))
+  t.ok(b.consensus.transfers.stats.receivedBytes - before < 25_000, 'one event of 21 was sent')
+
+  await leave(a, b)
+  b.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
+  await comeBack(a)
+  t.match(await refusal(a), { meaning: /0\.events is damaged/ })
+})
+
+t.test('a store that is longer or differs is refused and not cut, until it is moved away', async t => {
+  const nodes = nodesOf(t)
+  const [a, b] = await withBackup(nodes)
+  await fill(a, 5)
+  await leave(a, b)
+  const kept = filesOf(b)
+  await a.administration.purgeContext('default')
+  await fill(a, 2)
+  await comeBack(a)
+  t.match(await refusal(a), {
+    title: 'b refuses its preserved event store of default',
+    meaning: /is longer .* has 5 events, and the leader 2/,
+    remedy: /Move \/events\/default out/
+  })
+  await fill(a, 5)
+  const restarted = await nodes.restart('b')
+  t.match(await refusal(restarted), { meaning: /differs from the leader's store/ })
+  t.ok(filesOf(b) === kept, 'the files are unchanged')
+  await b.disk.fs.rename('/events/default', '/elsewhere')
+  await until('b has the events of the leader', () => lastToken(restarted) === 6)
+})
+
+t.test('a context comes back with all confirmed events, without the node that confirmed them', async t => {
+  const nodes = nodesOf(t)
+  const a = await nodes.start('a')
+  await a.administration.initialise([])
+  const names = ['b', 'c', 'd']
+  for (const name of names)
+    await (await nodes.start(name)).administration.join({ first: { host: 'a', port: 8224 }, contexts: [] })
+  await nodes.settled()
+  const create = (members: string[], dcbContext = false) =>
+    a.administration.createContext({
+      context: 'default',
+      roles: members.map(node => ({ node, role: 'PRIMARY' })),
+      dcbContext
+    })
+  await create(names)
+  await until('all nodes know how to preserve', () => a.cluster.admin.rules > 1)
+  await nodes.append()
+  await until('all have the first event', () => names.every(name => lastToken(nodes.node(name)) >= 0))
+  nodes.crash('d')
+  const last = await nodes.append()
+  const [leader, follower] =
+    lastToken(nodes.node('b')) === last ? (['b', 'c'] as const) : (['c', 'b'] as const)
+  for (const name of [leader, follower]) nodes.crash(name)
+  await a.administration.deleteGroup('default', KEEP)
+
+  await restartAndPreserve(nodes, 'd')
+  await t.rejects(create(names), /newest events .* may be on b \(not connected\), c/)
+  await restartAndPreserve(nodes, follower)
+  await t.rejects(create(['d']), new RegExp(`newest event store of default is on ${follower}`))
+  await t.rejects(create(names, true), /is that of a classic context/)
+  await create(names)
+  await nodes.start(leader, nodes.node(leader).disk)
+  await until('the new context has all members', () => nodes.isSettled)
+  const next = await nodes.append()
+  t.ok(next > last)
+  await until('all have all events', () => names.every(name => lastToken(nodes.node(name)) >= next))
+})
+
+t.test('a power cut at any step of the deletion or the return loses nothing', async t => {
+  const stride = process.env.CI_FULL === '1' ? 1 : 3
+  for (let step = 1, isCut = true; isCut; step += stride) {
+    const nodes = nodesOf(t)
+    let [a] = (await nodes.form('a')) as [MemoryNode]
+    await until('the node knows how to preserve', () => a.cluster.admin.rules > 1)
+    await fill(a, 4)
+    const { snapshots } = a.eventStore.get('default').parts
+    await snapshots.append(event('order-0', 0))
+    await checkpointed(a, 1)
+    await a.eventStore.checkpointer.stop()
+    await fill(a, 4)
+    await snapshots.append(event('order-7', 0))
+
+    const { fs } = a.disk
+    const cutAt = fs.operations + step
+    fs.stopAfter(step)
+    void deleteAndCreate(a).catch(() => {})
+    await until('the power is cut, or the context is back', () => fs.operations >= cutAt || isBack(a))
+    isCut = fs.operations >= cutAt
+    a = await nodes.restart('a')
+    await deleteAndCreate(a)
+    await until(`the context is back after a cut at step ${step}`, () => isBack(a))
+    const store = a.eventStore.get('default')
+    const found = await Promise.all(['order-0', 'order-7'].map(id => store.parts.snapshots.list(id, 0, 9, 0)))
+    t.same([store.lastToken(), found.flat().length], [7, 2], `step ${step}`)
+    await nodes.remove()
+  }
+})
+
+t.test('a store that cannot be preserved yet keeps its data, and is preserved later', async t => {
+  const nodes = nodesOf(t)
+  let [a] = (await nodes.form('a')) as [MemoryNode]
+  await fill(a, 2)
+  a.disk.fs.injectFault((_, path) => (path.includes('/preserved/') ? new Error('ENOSPC') : undefined))
+  await t.rejects(a.administration.deleteContext('default', KEEP), /ENOSPC/)
+  await a.eventStore.checkpointer.run()
+  a = await nodes.restart('a')
+  await deleteAndCreate(a)
+  await until('the events are back', () => lastToken(a) === 1)
+})
+
+t.test('a SECONDARY brings back the only copy of old events, also after interruptions', async t => {
+  const roles = { a: 'PRIMARY', b: 'PRIMARY', s: 'SECONDARY' }
+  const tiered = await TieredNodes.form(t, roles)
+  const { admin, nodes } = tiered
+  const files = { a: '---E', b: '---E', s: 'EEEE' }
+  await tiered.fill(35)
+  await admin.updateContext(CONTEXT, AT_ONCE)
+  await tiered.untilFiles(files)
+  await admin.deleteContext(CONTEXT, KEEP)
+  const { fs } = nodes.node('s').disk
+  let isInterrupted = false
+  fs.injectFault((_, path) => {
+    if (!path.includes('orders.2/incoming-1/')) return undefined
+    isInterrupted = true
+    return new Error('EIO')
+  })
+  const create = () => eventually(() => admin.createContext({ context: CONTEXT, roles: Object.entries(roles).map(([node, role]) => ({ node, role })) }))
+  await create()
+  await until('the transfer to s has failed', () => isInterrupted)
+  const disk = nodes.crash('s')
+  await admin.deleteContext(CONTEXT, KEEP)
+  await nodes.start('s', disk)
+  await create()
+  await until('all members are back', () => nodes.isSettled && Object.keys(roles).every(name => nodes.node(name).eventStore.knownHead(CONTEXT) === 35))
+  await tiered.untilFiles(files)
+  t.same(await eventually(() => tiered.read('b')), range(0, 35))
+})
+
+/** Node a is the only voter, so that no call meets an election. */
+async function withBackup(nodes: MemoryNodes): Promise<[MemoryNode, MemoryNode]> {
+  const [a] = await nodes.form('a')
+  const b = await nodes.start('b')
+  await b.administration.join({ first: { host: 'a', port: 8224 }, contexts: [] })
+  await comeBack(a!)
+  return [a!, b]
+}
+
+function comeBack(a: MemoryNode): Promise<void> {
+  return a.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
+}
+
+async function leave(a: MemoryNode, b: MemoryNode): Promise<void> {
+  await until('b has all events', () => lastToken(b) === lastToken(a))
+  await a.administration.removeMember('default', 'b', KEEP)
+  await preserved(b)
+}
+
+async function restartAndPreserve(nodes: MemoryNodes, name: string): Promise<void> {
+  await preserved(await nodes.start(name, nodes.node(name).disk))
+}
+
+function preserved({ name, disk }: MemoryNode): Promise<void> {
+  return until(`${name} has preserved its store`, () => disk.fs.exists('/events/default/preserved/manifest'))
+}
+
+/** Takes the steps that are still missing. */
+async function deleteAndCreate({ administration, cluster }: MemoryNode): Promise<void> {
+  const id = () => cluster.admin.catalogue.find('default')?.contextId
+  if (id() === 1) await administration.deleteContext('default', KEEP)
+  if (id() === undefined) await administration.createContext({ context: 'default' })
+}
+
+function isBack({ eventStore }: MemoryNode): boolean {
+  return eventStore.has('default') && eventStore.get('default').options.contextId === 2
+}
+
+/** Three of these events fill a segment. */
+async function fill(node: MemoryNode, count: number): Promise<void> {
+  const store = node.eventStore.get('default')
+  for (let i = 0; i < count; i++)
+    await store.parts.aggregates.append([
+      event(`order-${store.lastToken() + 1}`, 0, 1000, 'x'.repeat(20_000))
+    ])
+}
+
+function lastToken({ eventStore }: MemoryNode): number {
+  return eventStore.knownHead('default') - 1
+}
+
+function filesOf({ disk: { fs } }: MemoryNode): string {
+  const paths = fs.paths.filter(path => path.startsWith('/events/'))
+  return paths.map(path => path + fs.contentOf(path).toString('latin1')).join()
+}
+
+async function refusal({ administration }: MemoryNode) {
+  const find = () => administration.verdict().findings.find(({ title }) => title.includes('refuses'))
+  await until('the verdict has the refusal', () => find() !== undefined)
+  return find()
+}

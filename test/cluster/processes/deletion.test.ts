@@ -1,0 +1,128 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { EventClient, testEvent } from '../../support/event-client.js'
+import { Manual } from '../../support/manual.js'
+import { shippedServer } from '../../support/shipped-server.js'
+
+const NODES = ['node-1', 'node-2', 'node-3']
+const FIRST = '00000000000000000000.events'
+
+t.test('a node and a context come back with the commands of the manual, while a client writes', async t => {
+  const nodes = new ClusterProcesses({ 'axoniq.axonserver.event.segment-size': '64KB' })
+  let isOver = false
+  t.teardown(() => {
+    isOver = true
+    return nodes.remove()
+  })
+  const first = `localhost:${(await nodes.ports('node-1')).internal}`
+  // Only node-1 votes in _admin, so that no command meets an election.
+  const properties = {
+    'axoniq.axonserver.autocluster.first': first,
+    'axoniq.axonserver.autocluster.contexts': 'orders'
+  }
+  await Promise.all(NODES.map(name => nodes.start(name, { properties })))
+  await until('all nodes have joined', async () => (await nodes.contexts('node-1'))[1]?.roles.length === 3)
+  await nodes.settled('node-1')
+  const { url } = nodes.server('node-1')
+  const manual = new Manual(['Delete, with a way back'], {
+    urlOf: () => url,
+    localise: command => `${command} -S ${url}`
+  })
+  const clientOf = (name: string) => {
+    const client = new EventClient(nodes.server(name).address, 'orders')
+    t.teardown(() => client.close())
+    return client
+  }
+  const at = (name: string, ...path: string[]) => join(nodes.server(name).directory, 'data', ...path)
+  const isPreserved = (name: string) => existsSync(at(name, 'orders/preserved/manifest'))
+  const inodes = (directory: string) => NODES.map(name => statSync(at(name, directory, FIRST)).ino)
+
+  const writer = clientOf('node-1')
+  const confirmed: string[] = []
+  let attempts = 0
+  const write = async () => {
+    const ids = Array.from({ length: 4 }, () => `order-${attempts++}`)
+    await Promise.allSettled(ids.map(id => writer.append(id, 0, 1, 4000).then(() => confirmed.push(id))))
+    return isOver
+  }
+  const writing = until('the test ends', write, 600_000)
+  const moreEvents = (count = confirmed.length + 40) =>
+    until('events are confirmed', () => confirmed.length >= count)
+  await moreEvents()
+  await eventually(() =>
+    writer.unary('/io.axoniq.axonserver.grpc.event.EventStore/AppendSnapshot', testEvent(confirmed[0]!, 0))
+  )
+  for (const name of NODES) await eventually(() => clientOf(name).read(40))
+  const files = await eventually(async () => inodes('orders'))
+
+  await manual.runNext()
+  await until('node-3 has preserved its store', () => isPreserved('node-3'))
+  await moreEvents()
+  await manual.runNext()
+  await nodes.settled('node-1')
+  await nodes.kill('node-2')
+  await moreEvents()
+  await manual.runNext()
+  await until('the running nodes have preserved their stores', () => ['node-1', 'node-3'].every(isPreserved))
+  await manual.runNext()
+  await nodes.start('node-2', { properties })
+  await nodes.settled('node-1')
+  await moreEvents()
+  isOver = true
+  await writing
+  t.same(manual.left, [])
+
+  const count = (await eventually(() => writer.lastToken())) + 1
+  const history = await eventually(() => writer.read(count))
+  const stored = new Set(history.map(({ aggregate }) => aggregate))
+  t.equal(stored.size, count, 'no event is there twice')
+  t.same(
+    confirmed.filter(id => !stored.has(id)),
+    [],
+    'no confirmed event is lost'
+  )
+  for (const client of NODES.map(clientOf)) {
+    t.equal(JSON.stringify(await eventually(() => client.read(count))), JSON.stringify(history))
+    t.same(await eventually(() => client.snapshots(confirmed[0]!)), [0])
+  }
+  t.same(inodes('orders.2'), files, 'each node has its own files still')
+
+  await t.test('a terminal asks for the name', { skip: process.platform !== 'linux' }, async t => {
+    const names = async () => (await nodes.contexts('node-1')).map(({ context }) => context)
+    const command = `delete-context -c orders -S ${url}`
+    t.match(await atTerminal(command, 'yes'), /cannot be undone.*Type its name.*Nothing was changed/s)
+    t.same(await names(), ['_admin', 'orders'])
+    await atTerminal(command, 'orders')
+    t.same(await names(), ['_admin'])
+    await until('the files are gone', () => NODES.every(name => !existsSync(at(name, 'orders.2'))))
+    t.match(await atTerminal(`${command} --yes`, ''), /There is no context orders/)
+  })
+})
+
+/** Repeats a call that may meet an election. */
+async function eventually<T>(call: () => Promise<T>): Promise<T> {
+  const results: T[] = []
+  await until(`${call} succeeds`, () =>
+    call().then(
+      result => results.push(result) > 0,
+      () => false
+    )
+  )
+  return results[0]!
+}
+
+/** Runs a command in a pseudo-terminal, and answers its question. Resolves with what the terminal shows. */
+async function atTerminal(command: string, answer: string): Promise<string> {
+  const child = spawn('script', ['-qc', `"${process.execPath}" "${shippedServer()}" ${command}`, '/dev/null'])
+  let shown = ''
+  child.stdout.on('data', chunk => {
+    shown += chunk
+    if (shown.endsWith('go on: ')) child.stdin.write(`${answer}\n`)
+  })
+  await once(child, 'close')
+  return shown
+}
