@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
-import { open } from 'node:fs/promises'
+import { open, readdir } from 'node:fs/promises'
+import { join } from 'node:path'
 import { NodeFileSystem } from '../../src/storage/index.js'
 
 /** Awaited between two pieces of work. It throws to end the work. */
@@ -58,5 +59,13 @@ export async function writeAnew(
     return hash.digest('hex')
   } finally {
     await file.close()
+  }
+}
+
+/** Afterwards, whatever is written or removed below the directory cannot reach a file elsewhere. */
+export async function removeSymbolicLinks(directory: string): Promise<void> {
+  for (const entry of await readdir(directory, { withFileTypes: true })) {
+    if (entry.isSymbolicLink()) await disk.remove(join(directory, entry.name))
+    else if (entry.isDirectory()) await removeSymbolicLinks(join(directory, entry.name))
   }
 }

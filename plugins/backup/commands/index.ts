@@ -42,7 +42,11 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       options: [
         { flags: '-c, --context <names...>', description: 'restore only these contexts' },
         { flags: '--as <name>', description: 'a new name for the one context' },
-        { flags: '--yes', description: 'restore also contexts whose first events retention has deleted' }
+        { flags: '--yes', description: 'restore also contexts whose first events retention has deleted' },
+        {
+          flags: '--into-cluster',
+          description: 'leave the contexts to an existing node, for register-context'
+        }
       ],
       isLocal: true,
       takesProperties: true,

@@ -4,7 +4,9 @@ import { firstTokenOf } from '../../../src/eventstore/index.js'
 import type { Kernel } from '../../../src/kernel/index.js'
 import { KeyValueStore } from '../../../src/storage/index.js'
 import type { Manifest } from '../manifest.js'
-import { damagedBackup, Restore } from '../restore.js'
+import { Restore } from '../restore.js'
+import { restoreIntoCluster } from '../restore-into-cluster.js'
+import { damagedBackup } from '../restored-files.js'
 import { openBackup } from '../verify.js'
 import { describeBackup, describeContext, lines } from './texts.js'
 
@@ -25,6 +27,14 @@ export async function restoreCommand(given: GivenOptions, prepareKernel: Prepare
   if (!given.has('yes')) refuseWithoutBeginning(manifest, names)
   const kernel = await prepareKernel(given.operands.filter(operand => PROPERTY.test(operand)))
   try {
+    if (given.has('into-cluster')) {
+      const stores = await restoreIntoCluster({ folder, manifest, names, settings: kernel.settings })
+      return lines([
+        ...describeRestored(manifest, names),
+        'The files are in place. Send this to the same node:',
+        ...stores.map(({ name, dcb }) => `  myelin register-context -c ${name}${dcb ? ' --dcb' : ''}`)
+      ])
+    }
     kernel.register()
     await new Restore({
       folder,

@@ -1,4 +1,4 @@
-import { link, open, rm } from 'node:fs/promises'
+import { link, open, realpath, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { PinnedContext, PinnedSegment } from '../../../src/eventstore/index.js'
@@ -10,7 +10,7 @@ import {
   segmentFileName,
   verifySegment
 } from '../../../src/storage/index.js'
-import { disk, type Pause, paced, piecesOf, sha256OfPieces, writeAnew } from '../files.js'
+import { disk, type Pause, paced, piecesOf, removeSymbolicLinks, sha256OfPieces, writeAnew } from '../files.js'
 import {
   type BackupFile,
   FORMAT,
@@ -80,6 +80,7 @@ export class BackupWriter {
     if (!['', state.owner].includes(await writerOf(folder)))
       throw new Error(`Another node has begun a backup in ${folder}: name a new folder`)
     await disk.createDirectory(folder)
+    await removeSymbolicLinks(folder)
     await markIncomplete(folder, state.owner)
     await disk.createDirectory(join(folder, 'contexts'))
     for (const group of state.contexts.keys())
@@ -135,8 +136,10 @@ export class BackupWriter {
     const earlier = this.#earlier.get(path)
     if (earlier === undefined || !sameSegment(earlier.file.summary, summary)) return undefined
     if ((await fileProblem(earlier.folder, earlier.file, pause)) !== undefined) return undefined
+    const source = join(earlier.folder, path)
+    if ((await realpath(source)) !== source) return undefined
     // Fails where the file system has no hard links, or an interrupted run has left the file.
-    return link(join(earlier.folder, path), join(folder, path)).then(
+    return link(source, join(folder, path)).then(
       () => earlier.file.sha256,
       () => undefined
     )

@@ -6,6 +6,8 @@ import { disk } from '../files.js'
 import { INCOMPLETE_FILE, MANIFEST_FILES } from '../manifest.js'
 import type { NodeDirectories } from '../node-directories.js'
 
+const RESERVED: readonly string[] = [INCOMPLETE_FILE, ...MANIFEST_FILES]
+
 /**
  * The real path for a backup that a caller has named, relative to `location` or absolute. Throws a BadRequest unless it is below
  * `location`, and new, empty or an interrupted backup. Writes nothing.
@@ -16,6 +18,14 @@ export async function targetFolder(name: string, location: string, own: NodeDire
   if (folder === root || !isWithin(folder, root))
     throw new BadRequest(
       `${name} is not below ${root}. Name a folder there, or change axoniq.axonserver.controldb-backup-location`
+    )
+  // Such a name would make the folder above it look like a backup.
+  const reserved = relative(root, folder)
+    .split(sep)
+    .find(part => RESERVED.includes(part.toLowerCase()))
+  if (reserved !== undefined)
+    throw new BadRequest(
+      `Backups have a file of their own named ${reserved}: choose another name than ${name}`
     )
   for (const used of await Promise.all([own.events, own.state, own.journal].map(withoutLinks)))
     if (isWithin(folder, used) && !isWithin(root, used))

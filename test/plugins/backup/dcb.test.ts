@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import t from 'tap'
-import { runMyelin } from '../../support/cluster-processes.js'
+import { allSettled, runMyelin } from '../../support/cluster-processes.js'
 import { appendRequest, tagsRequest } from '../../support/dcb-messages.js'
 import { EventClient } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
@@ -35,8 +35,17 @@ t.test(
     t.equal((await runMyelin(['backup', 'create', 'b', '-S', old.server.url])).errors, '')
     t.equal((await runMyelin(['backup', 'restore', '../old/b'], join(root, 'restored'))).errors, '')
 
-    const { claim } = await start('restored')
+    const { server, claim } = await start('restored')
     for (const tag of ['seat=0', 'seat=9', 'seat=added']) await t.rejects(claim(tag), /consistency/i, tag)
     await t.resolves(claim('seat=10'))
+
+    const run = async (...args: string[]) => (await runMyelin([...args, '-S', server.url])).errors
+    t.equal(await run('delete-context', '-c', 'default', '--preserve-event-store'), '')
+    t.match(await run('register-context', '-c', 'default'), /create the context with --dcb/)
+    t.equal(await run('register-context', '-c', 'default', '--dcb'), '')
+    await allSettled(server.url)
+    for (const tag of ['seat=0', 'seat=10', 'seat=added'])
+      await t.rejects(claim(tag), /consistency/i, `${tag} is preserved`)
+    await t.resolves(claim('seat=11'))
   }
 )

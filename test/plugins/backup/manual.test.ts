@@ -1,4 +1,6 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
@@ -10,7 +12,7 @@ const EVENTS_PER_APPEND = 3
 const SMALL_SEGMENTS = { 'axoniq.axonserver.event.segment-size': '64KB' }
 
 t.test('the commands of the manual bring a wiped cluster back on other hosts', async t => {
-  const root = t.testdir({ 'new-1': {}, single: {} })
+  const root = t.testdir({ 'new-1': {}, 'new-2': {}, single: {} })
   const old = new ClusterProcesses({
     ...SMALL_SEGMENTS,
     'axoniq.axonserver.controldb-backup-location': join(root, 'backups')
@@ -62,7 +64,7 @@ t.test('the commands of the manual bring a wiped cluster back on other hosts', a
   await runNext()
   await runNext(join(root, 'new-1'))
   await Promise.all(
-    NEW.map(name => fresh.start(name, name === 'new-1' ? { directory: join(root, name) } : {}))
+    NEW.map(name => fresh.start(name, name !== 'new-3' ? { directory: join(root, name) } : {}))
   )
   await runNext()
   await runNext()
@@ -103,5 +105,15 @@ t.test('the commands of the manual bring a wiped cluster back on other hosts', a
     ['_admin', 'monday']
   )
   t.equal(await clientOf(fresh, 'single', 'monday').lastToken(), count - 1)
+
+  await runNext(fresh.server('new-2').directory)
+  await runNext()
+  const audit = clientOf(fresh, 'new-3', 'audit')
+  await until('another node has the restored context', () =>
+    existsSync(join(fresh.server('new-3').directory, 'data/audit/00000000000000000000.events'))
+  )
+  await until('it serves the history', async () =>
+    isDeepStrictEqual(await audit.read(count).catch(() => []), restored)
+  )
   t.same(manual.left, [], 'every command was run')
 })

@@ -95,9 +95,25 @@ t.test('backups of one node', async t => {
     symlinkSync(join(root, 'restored'), at('link'))
     for (const folder of ['', '..', '../x', join(root, 'x'), 'link/x', 'data/x', 'b/1/contexts/x', 'a\0b', 7])
       t.equal((await ask('/v1/backups', { folder })).status, 400, JSON.stringify(folder))
+    for (const folder of ['daily/incomplete', 'daily/Manifest/x'])
+      t.equal((await ask('/v1/backups', { folder })).status, 400, folder)
     for (const folder of ['b/1', 'security', 'security/.token'])
       t.equal((await ask('/v1/backups', { folder })).status, 409, folder)
     t.equal((await ask('/v1/backups', { folder: 'x', keep: 0 })).status, 400)
+  })
+
+  await t.test('symbolic links in backups never lead to the files of the node', async t => {
+    const own = at(FIRST.replace('contexts', 'data'))
+    const before = readdirSync(at('data'))
+    mkdirSync(at('linked/1'), { recursive: true })
+    writeFileSync(at('linked/1/incomplete'), '')
+    symlinkSync(at('data'), at('linked/1/contexts'))
+    await backUp('linked/1')
+    t.same(readdirSync(at('data')), before)
+    rmSync(at('linked/1', FIRST))
+    symlinkSync(own, at('linked/1', FIRST))
+    await backUp('linked/2', 1)
+    t.not(statSync(at('linked/2', FIRST)).ino, statSync(own).ino)
   })
 
   await t.test('backups share intact files with each other only, and older ones are removed', async t => {

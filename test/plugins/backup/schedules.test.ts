@@ -1,0 +1,50 @@
+import { join } from 'node:path'
+import t from 'tap'
+import { Event, ScheduleEventRequest } from '../../../src/wire/generated/event.js'
+import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { allSettled, runMyelin } from '../../support/cluster-processes.js'
+import { EventClient, testEvent } from '../../support/event-client.js'
+import { ServerProcess } from '../../support/server-process.js'
+
+const HOUR_MS = 3_600_000
+
+t.test('a scheduled event outlives a restore and a deletion, and is published when it is due', async t => {
+  const root = t.testdir({
+    old: {},
+    restored: {},
+    'later.cjs': `const { now } = Date; Date.now = () => now() + ${HOUR_MS}`
+  })
+  const directory = join(root, 'restored')
+  let server = await ServerProcess.start({ directory: join(root, 'old') })
+  t.teardown(() => server.stop('SIGKILL'))
+  const run = async (...args: string[]) => t.equal((await runMyelin([...args, '-S', server.url])).errors, '')
+  const restore = async (...args: string[]) =>
+    (await runMyelin(['backup', 'restore', '../old/b', ...args], directory)).errors
+  const clientOf = (context: string) => {
+    const client = new EventClient(server.address, context)
+    t.teardown(() => client.close())
+    return client
+  }
+  const scheduled = { instant: Date.now() + HOUR_MS, event: decodeMessage(Event, testEvent('reminder', 0)) }
+  await clientOf('default').unary(
+    '/io.axoniq.axonserver.grpc.event.EventScheduler/ScheduleEvent',
+    encodeMessage(ScheduleEventRequest, scheduled)
+  )
+  await run('backup', 'create', 'b')
+  await server.stop('SIGKILL')
+
+  t.equal(await restore(), '')
+  const asCopy = ['-c', 'default', '--as', 'copy', '--into-cluster']
+  t.equal(await restore(...asCopy), '')
+  t.match(await restore(...asCopy), /holds a restored context already/)
+  server = await ServerProcess.start({ directory })
+  await run('delete-context', '-c', 'default', '--preserve-event-store')
+  await server.stop('SIGKILL')
+
+  server = await ServerProcess.start({ directory, env: { NODE_OPTIONS: '--require ../later.cjs' } })
+  for (const context of ['default', 'copy']) {
+    await run('register-context', '-c', context)
+    await allSettled(server.url)
+    t.same(await clientOf(context).read(1), [{ token: 0, aggregate: 'reminder', sequence: 0 }], context)
+  }
+})
