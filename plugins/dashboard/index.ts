@@ -1,6 +1,13 @@
 import { Administration, ClusterWait } from '../../src/cluster/index.js'
 import { EventStoreToken } from '../../src/eventstore/index.js'
-import { Clock, definePlugin, KernelInfo, MetricsSource, type Services } from '../../src/kernel/index.js'
+import {
+  Clock,
+  definePlugin,
+  HealthCheck,
+  KernelInfo,
+  MetricsSource,
+  type Services
+} from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { BrowserPages, HttpRoutes } from '../../src/wire/index.js'
@@ -38,6 +45,11 @@ function assemble(services: Services) {
     eventStore: services.get(EventStoreToken),
     info: services.get(KernelInfo),
     clock: services.get(Clock),
+    backupHealth: () =>
+      services
+        .all(HealthCheck)
+        .find(({ name }) => name === 'backup')
+        ?.check(),
     wait: services.find(ClusterWait)
   }
   const reader = new ClusterReader(sources, services.get(NodeCalls))

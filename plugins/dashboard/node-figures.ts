@@ -1,6 +1,6 @@
 import type { Administration, ReplicaStatus } from '../../src/cluster/index.js'
 import type { EventStore } from '../../src/eventstore/index.js'
-import type { Clock, KernelInfo } from '../../src/kernel/index.js'
+import type { Clock, Health, KernelInfo } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 import { timestampAt } from './event-pages.js'
 import { MessageFigures } from './message-figures.js'
@@ -33,10 +33,19 @@ export interface FigureSources {
   readonly eventStore: EventStore
   readonly info: KernelInfo
   readonly clock: Clock
+  /** The component `backup` of the node's health, if its plugin is loaded. */
+  readonly backupHealth?: () => Health | Promise<Health> | undefined
 }
 
 /** Returns the function that reads the figures of this node, with the timestamps of the events at `positions`. */
-export function nodeFigures({ administration, messaging, eventStore, info, clock }: FigureSources) {
+export function nodeFigures({
+  administration,
+  messaging,
+  eventStore,
+  info,
+  clock,
+  backupHealth
+}: FigureSources) {
   const messages = new MessageFigures(messaging, clock)
   const rates = new Rates(clock)
   return async (positions: readonly EventPosition[]): Promise<NodeFigures> => {
@@ -51,11 +60,16 @@ export function nodeFigures({ administration, messaging, eventStore, info, clock
         if (timestampMs !== undefined) timestamps.push({ ...position, timestampMs })
       }
     }
+    const backup = await backupHealth?.()
     return {
       process: {
         version: info.version,
         startedAtMs: info.startedAtMs,
         isAdminNode: administration.isAdminNode,
+        backup: backup && {
+          ageSeconds: backup.details?.ageSeconds as number | undefined,
+          hasFailed: backup.status !== 'UP'
+        },
         plugins: info.plugins.map(({ name }) => name)
       },
       ...messages.read(),

@@ -43,6 +43,8 @@ export interface NodeProcess {
   readonly startedAtMs: number
   readonly isAdminNode: boolean
   readonly plugins: readonly string[]
+  /** Undefined: the node makes no backups. Without an age, it has none yet. */
+  readonly backup?: { readonly ageSeconds: number | undefined; readonly hasFailed: boolean } | undefined
 }
 
 export interface Member {

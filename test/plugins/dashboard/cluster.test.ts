@@ -71,12 +71,20 @@ t.test('an operator forms, changes and watches a cluster of three nodes', withBr
       await tab.button('Delete').click()
       t.ok(await tab.button('Delete context').isDisabled())
       await page.getByLabel('Type orders').fill('orders')
+      await page.getByLabel('Preserve the event store').check()
       await tab.button('Delete context').click()
       await tab.shows('Contexts 2')
       await page.goBack()
       await tab.shows(/There is no context orders .* Go to contexts/)
+      t.ok(tab.requests.some(request => request.endsWith('/v1/context/orders?preserveEventStore=true')))
     }
   )
+
+  await t.test('the overview has the age of the last backup of each node', async () => {
+    await cluster.run('node-2', 'backup', 'create', 'first')
+    await tab.go('overview')
+    await tab.shows(/Last backup.* None node-2 .* ago node-3/)
+  })
 
   await t.test('one dead node degrades the cluster, and two stop it', async () => {
     await tab.go('overview')

@@ -6,6 +6,7 @@ import { Choice, type Values } from '../parts/form.js'
 import { go } from '../route.js'
 import { change, url } from '../server.js'
 import { ROLES } from './member-forms.js'
+import { PreserveField, preserveQuery } from './preserve-field.js'
 
 const ROLE_FIELD = 'role:'
 
@@ -85,8 +86,8 @@ export function DcbField() {
 
 /** The children say what is lost. */
 function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' | 'children', string>) {
-  const run = async () => {
-    const message = await change('DELETE', path)
+  const run = async (values: Values) => {
+    const message = await change('DELETE', path + preserveQuery(values))
     go('contexts')
     return message
   }
@@ -99,6 +100,7 @@ function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' 
       run={run}
     >
       <p>{children}</p>
+      <PreserveField noun="context" />
     </Ask>
   )
 }

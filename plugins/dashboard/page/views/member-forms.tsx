@@ -1,8 +1,9 @@
 import type { Group, Member, State } from '../../state.js'
 import { names, roleName } from '../format.js'
 import { Ask } from '../parts/dialog.js'
-import { Choice } from '../parts/form.js'
+import { Choice, type Values } from '../parts/form.js'
 import { change, url } from '../server.js'
+import { PreserveField, preserveQuery } from './preserve-field.js'
 
 export const ROLES = ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'MESSAGING_ONLY', 'SECONDARY']
 
@@ -35,7 +36,8 @@ export function MemberActions({
   couldLead: boolean
 }) {
   const lead = () => change('POST', url`v1/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
-  const remove = () => change('DELETE', url`v1/replicationgroups/${group.name}/${node}`)
+  const remove = (values: Values) =>
+    change('DELETE', url`v1/replicationgroups/${group.name}/${node}` + preserveQuery(values))
   return (
     <>
       {couldLead && (
@@ -53,6 +55,7 @@ export function MemberActions({
         run={remove}
       >
         <p>The node deletes its copy of the events.</p>
+        {group.name !== '_admin' && <PreserveField noun="node" />}
         <Scope group={group} />
       </Ask>
     </>

@@ -1,5 +1,5 @@
 import type { NodeState, State } from '../../state.js'
-import { address, MISSING, number, pairs } from '../format.js'
+import { address, duration, MISSING, number, pairs } from '../format.js'
 import { sum } from '../memory.js'
 import { Ask } from '../parts/dialog.js'
 import { Status } from '../parts/layout.js'
@@ -37,6 +37,7 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
         { title: 'For other nodes', cell: node => address(node.internalHostName, node.grpcInternalPort) },
         { title: 'HTTP', cell: node => node.httpPort || MISSING },
         { title: 'Version', cell: node => node.process?.version ?? MISSING },
+        { title: 'Last backup', cell: backupOf },
         offersRemoval && {
           title: 'Actions',
           kind: 'actions',
@@ -45,6 +46,13 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
       ]}
     />
   )
+}
+
+function backupOf({ process }: NodeState) {
+  if (process?.backup === undefined) return MISSING
+  const { ageSeconds, hasFailed } = process.backup
+  const age = ageSeconds === undefined ? 'None' : `${duration(ageSeconds * 1000)} ago`
+  return hasFailed ? <Status is="degraded">{age}; the last attempt failed</Status> : age
 }
 
 function stateOf({ connected, process }: NodeState) {
