@@ -24,6 +24,6 @@ export { EventSelector, type StreamOptions } from './parts/streams/stream-option
 export type { StreamStatus } from './parts/streams/stream-status.js'
 export { Sequencer } from './ports.js'
 export { FROM_BACKUP, PreservedFolder } from './preserved/preserved-folder.js'
+export type { StoreEnd } from './preserved/preserved-stores.js'
 export type { EventTracker } from './read/event-tracker.js'
 export { PayloadTransfer } from './transfer/payload-transfer.js'
-export type { StoreEnd } from './preserved/preserved-stores.js'

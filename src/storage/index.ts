@@ -28,7 +28,12 @@ export { MemoryKeyValueStore } from './memory-key-value-store.js'
 export { MemoryLogStorage } from './memory-log-storage.js'
 export { isDiskFull, NodeFileSystem } from './node-file-system.js'
 export { REPLACE_ADVICE } from './replace-advice.js'
-export { type ClosedSegment, ClosedSegments, stampAt, type TransactionStamp } from './segments/closed-segments.js'
+export {
+  type ClosedSegment,
+  ClosedSegments,
+  stampAt,
+  type TransactionStamp
+} from './segments/closed-segments.js'
 export type { EventCursor } from './segments/event-cursor.js'
 export {
   encodeEventFrames,

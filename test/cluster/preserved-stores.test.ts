@@ -1,9 +1,9 @@
-import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
 import t from 'tap'
 import { event } from '../eventstore/store-fixture.js'
 import { until } from '../support/cluster-processes.js'
 import type { MemoryNode } from './memory/memory-node.js'
 import { checkpointed, type MemoryNodes, nodesOf } from './memory/memory-nodes.js'
+import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
 
 const KEEP = { preserveEventStore: true }
 const FIRST = '00000000000000000000.events'
@@ -146,14 +146,25 @@ t.test('a SECONDARY brings back the only copy of old events, also after interrup
     isInterrupted = true
     return new Error('EIO')
   })
-  const create = () => eventually(() => admin.createContext({ context: CONTEXT, roles: Object.entries(roles).map(([node, role]) => ({ node, role })) }))
+  const create = () =>
+    eventually(() =>
+      admin.createContext({
+        context: CONTEXT,
+        roles: Object.entries(roles).map(([node, role]) => ({ node, role }))
+      })
+    )
   await create()
   await until('the transfer to s has failed', () => isInterrupted)
   const disk = nodes.crash('s')
   await admin.deleteContext(CONTEXT, KEEP)
   await nodes.start('s', disk)
   await create()
-  await until('all members are back', () => nodes.isSettled && Object.keys(roles).every(name => nodes.node(name).eventStore.knownHead(CONTEXT) === 35))
+  await until(
+    'all members are back',
+    () =>
+      nodes.isSettled &&
+      Object.keys(roles).every(name => nodes.node(name).eventStore.knownHead(CONTEXT) === 35)
+  )
   await tiered.untilFiles(files)
   t.same(await eventually(() => tiered.read('b')), range(0, 35))
 })

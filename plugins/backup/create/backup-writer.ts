@@ -10,7 +10,15 @@ import {
   segmentFileName,
   verifySegment
 } from '../../../src/storage/index.js'
-import { disk, type Pause, paced, piecesOf, removeSymbolicLinks, sha256OfPieces, writeAnew } from '../files.js'
+import {
+  disk,
+  type Pause,
+  paced,
+  piecesOf,
+  removeSymbolicLinks,
+  sha256OfPieces,
+  writeAnew
+} from '../files.js'
 import {
   type BackupFile,
   FORMAT,

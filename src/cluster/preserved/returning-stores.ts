@@ -121,7 +121,9 @@ export class ReturningStores {
       return `${directory} is longer than the leader's store: it has ${token + 1} events, and the leader ${nextToken}`
     if (token >= 0 && (stamp === undefined || last === undefined))
       return `${directory} cannot be compared, because retention has removed its last event, with token ${token}`
-    return isDeepStrictEqual(stamp, last) ? undefined : `${directory} differs from the leader's store, which has another event with token ${token}`
+    return isDeepStrictEqual(stamp, last)
+      ? undefined
+      : `${directory} differs from the leader's store, which has another event with token ${token}`
   }
 
   #refuse(check: Check, { name }: ContextRecord, reason: string): void {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import type { CommittedEntry, GroupPosition } from '../../consensus/index.js'
-import { type FileSystem, type ClosedSegment, StorageDamagedError } from '../../storage/index.js'
+import { type ClosedSegment, type FileSystem, StorageDamagedError } from '../../storage/index.js'
 import type { PortableCheckpoint } from '../backup/pinned-state.js'
 import { decodeOrdered, encodeOrdered } from '../state/keys.js'
 import { decodeItems, encodeItem } from '../transfer/pieces.js'

@@ -33,7 +33,9 @@ export class ReturnedSegments {
   }
 
   /** Undefined: the context has no such files. */
-  async find(): Promise<{ directory: string; segments: readonly SegmentSummary[]; dropped: ReadonlySet<number> } | undefined> {
+  async find(): Promise<
+    { directory: string; segments: readonly SegmentSummary[]; dropped: ReadonlySet<number> } | undefined
+  > {
     if (!(await this.#folder.isComplete())) return undefined
     const { segments } = await this.#folder.manifest()
     const dropped = new Set(segments.filter(({ isDropped }) => isDropped).map(({ segment }) => segment))

@@ -124,7 +124,8 @@ export class ContextTransfer implements StateTransfer {
       contextId: this.context.state.options.contextId,
       staging: await this.#openStaging(returned?.directory),
       ownSegments: async () => returned?.segments ?? this.#ownSegments(),
-      isDropped: segment => returned?.dropped.has(segment) ?? this.context.state.segments.old.isDropped(segment),
+      isDropped: segment =>
+        returned?.dropped.has(segment) ?? this.context.state.segments.old.isDropped(segment),
       refuse: bytes => this.#refuse(bytes),
       install: (position, checkpoint) => this.#install(position, checkpoint),
       onEnd: installed => this.#ended(installed)

@@ -98,7 +98,9 @@ export class SegmentStaging {
     await this.options.fs.syncDirectory(this.options.directory)
     const { incoming, ownDirectory } = this.options
     const segments = this.#wanted.map(({ segment }) => segment)
-    const returned = ownDirectory && { returned: segments.filter((segment, place) => this.#own.has(place) && !this.#stubs.includes(segment)) }
+    const returned = ownDirectory && {
+      returned: segments.filter((segment, place) => this.#own.has(place) && !this.#stubs.includes(segment))
+    }
     return { directory: incoming, segments, ...returned }
   }
 

@@ -1,6 +1,5 @@
-import { isDeepStrictEqual } from 'node:util'
-import { decodeStub } from './segment-stub.js'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import type { OpenFile } from '../file-system.js'
 import { StorageDamagedError } from '../log-storage.js'
 import { findLaterTransactions, type SegmentDirectory } from './later-transactions.js'
@@ -8,6 +7,7 @@ import { type RecordVisitor, scanRecords } from './record-scan.js'
 import { parseSegmentFileName, segmentFileName } from './segment.js'
 import { damaged } from './segment-damage.js'
 import { decodeTrailer, TRAILER_BYTES } from './segment-footer.js'
+import { decodeStub } from './segment-stub.js'
 import { reader, verifySegment } from './segment-summary.js'
 import type { SegmentCheckpoint, SegmentSummary, TransactionRecord } from './types.js'
 
@@ -67,7 +67,8 @@ export class ClosedSegments {
 
   async #verifyStub(expected: ClosedSegment): Promise<void> {
     const found = await this.#withFile(expected.segment, fromFooter)
-    if (!isDeepStrictEqual(found, expected)) throw this.#damaged(expected.segment, 'it is not the stub that it was')
+    if (!isDeepStrictEqual(found, expected))
+      throw this.#damaged(expected.segment, 'it is not the stub that it was')
   }
 
   async #isIntact(summary: SegmentSummary): Promise<boolean> {
