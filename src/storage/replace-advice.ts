@@ -3,4 +3,4 @@
  * message advises to delete data.
  */
 export const REPLACE_ADVICE =
-  'If all its contexts have a leader on other nodes ("myelin contexts" there), this node can also join again with empty directories: move the old ones aside, and keep them until it has caught up. Otherwise it may have the last copy: delete nothing, and see docs/recovery.md'
+  'If all its contexts have a leader on other nodes ("myelin contexts" there), this node can also join again with empty directories: move the old ones aside, and keep them until it has caught up. Otherwise it may have the last copy: delete nothing, and see docs/recovery.md. A SECONDARY may always have the last copy of old events'

@@ -1,16 +1,6 @@
 import t from 'tap'
 import type { MemoryDisk, MemoryNode } from './memory/memory-node.js'
-import { checkpointed, join, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
-
-/** Crashes a node after a checkpoint, and removes its journal and the other directories that are named. */
-async function withoutJournal(nodes: MemoryNodes, name: string, ...others: string[]): Promise<MemoryDisk> {
-  const node = nodes.node(name)
-  await checkpointed(node, ...node.consensus.groups())
-  const disk = nodes.crash(name)
-  const lost = disk.fs.paths.filter(path => ['/log/', ...others].some(start => path.startsWith(start)))
-  for (const path of lost) await disk.fs.remove(path)
-  return disk
-}
+import { checkpointed, join, nodesOf, until, withoutJournal } from './memory/memory-nodes.js'
 
 function hasEvent({ name, eventStore }: MemoryNode, token: number, context = 'default'): Promise<void> {
   return until(`${name} has event ${token} of ${context}`, () =>

@@ -189,7 +189,9 @@ export class LocalContexts {
     const others = catalogue.membersOf(record).filter(({ node }) => node !== this.options.ownName())
     // Never delete the only copy of the events.
     if (!others.some(({ role }) => storesEvents(role))) return false
-    if (home.isLeft || record.settled >= catalogue.groupOf(record).revision) return true
+    if (record.settled >= catalogue.groupOf(record).revision) return true
+    // The removal of an id whose journal is lost does not prove that others have the old events of this copy.
+    if (home.isLeft) return !this.options.kept.has(record) || this.#wanted(catalogue, record) !== undefined
     void this.#ask(home)
     return false
   }

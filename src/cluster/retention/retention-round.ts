@@ -1,10 +1,11 @@
 import { reasonOf } from '../../kernel/index.js'
-import type { SegmentSummary } from '../../storage/index.js'
+import { type SegmentSummary, StorageDamagedError } from '../../storage/index.js'
 import { ADMIN_GROUP } from '../catalogue/names.js'
 import { retentionPolicy } from '../context-properties.js'
 import type { CopyCalls } from './copy-calls.js'
 import type { LocalCopy } from './local-copy.js'
 import type { RetentionOptions } from './retention-options.js'
+import { spareFiles } from './spare-files.js'
 
 /** A round drops or fetches at most this many segments, so that other contexts get their turn. */
 const SEGMENTS_MAX = 64
@@ -97,6 +98,7 @@ export class RetentionRound {
   /** The newest come first. If the oldest are lost everywhere, the others are still saved. */
   async #fetch(): Promise<void> {
     const { fs, directory, freeBytesMin } = this.copy.store.options
+    await this.#takeBack()
     for (const summary of this.#old.dropped.reverse().slice(0, SEGMENTS_MAX)) {
       if (!this.copy.isCurrent) return
       // Twice the minimum stays free, so that old events do not take the space that appends need.
@@ -106,6 +108,24 @@ export class RetentionRound {
         )
       await this.#old.fetch(summary)
       this.#log(summary, 'old events fetched')
+    }
+  }
+
+  async #takeBack(): Promise<void> {
+    const dropped = new Map(this.#old.dropped.map(summary => [summary.segment, summary]))
+    if (dropped.size === 0) return
+    for (const { segment, path } of await spareFiles(this.copy.store.options)) {
+      const summary = dropped.get(segment)
+      if (summary === undefined) continue
+      try {
+        await this.#old.takeBack(summary, path)
+        dropped.delete(segment)
+        this.#log(summary, 'old events taken back from a file on this node')
+      } catch (error) {
+        // It may be a stub itself, or still being copied.
+        if (!(error instanceof StorageDamagedError)) throw error
+        this.options.log.debug({ reason: error.message }, 'a file is not the dropped segment of its name')
+      }
     }
   }
 

@@ -107,7 +107,12 @@ function stoppage(kind: Finding['kind'], nodes: readonly string[], contexts: rea
 
 function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, facts: ClusterFacts): Texts {
   const node = nodes[0]!
-  const risk = isWorse ? `${node} takes no full part at the moment` : riskText(atRisk)
+  const tiered = kind === 'copyLate' ? [] : contexts.filter(context => isSecondary(node, context, facts))
+  const risk = isWorse
+    ? `${node} takes no full part at the moment`
+    : tiered.length > 0 && atRisk.length === 0
+      ? `Events can be stored, but ${node} is a SECONDARY of ${listed(tiered)}: old events that only it has may be unreadable, and the primaries drop no more. Keep its data`
+      : riskText(atRisk)
   const place = `of ${listed(contexts)} on ${node}`
   switch (kind) {
     case 'nodeEmpty':
@@ -147,6 +152,11 @@ function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, fact
         remedy: `Start ${node} again${isWorse ? '' : `. If it is gone for good, remove it: myelin unregister-node -n ${node}`}`
       }
   }
+}
+
+function isSecondary(node: string, context: string, facts: ClusterFacts): boolean {
+  const { members = [] } = facts.contexts.find(other => other.context === context) ?? {}
+  return members.some(member => member.node === node && member.role === 'SECONDARY')
 }
 
 function riskText(atRisk: readonly string[]): string {

@@ -1,11 +1,12 @@
 import { join } from 'node:path'
+import { StorageFullError } from '../log-storage.js'
 import type { BlockReader } from './block-reader.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES } from './record-header.js'
 import { REPLACEMENT_FILE, type Segment } from './segment.js'
 import { damaged } from './segment-damage.js'
 import type { SegmentList } from './segment-list.js'
 import type { SegmentFilesOptions } from './segment-recovery.js'
-import { writeStub, writeSynced } from './segment-stub.js'
+import { shrinkToStub, writeStub, writeSynced } from './segment-stub.js'
 import { sameSegment, summaryOf, verifySegment } from './segment-summary.js'
 import type { SegmentSummary } from './types.js'
 
@@ -104,13 +105,17 @@ export class OldSegments {
   drop(summary: SegmentSummary, isStillSafe: () => boolean): Promise<boolean> {
     return this.#change(async replacement => {
       const { fs, cache } = this.options
-      await writeStub(fs, replacement, summary)
+      let isFull = false
+      await writeStub(fs, replacement, summary).catch((error: unknown) => {
+        if (!(error instanceof StorageFullError)) throw error
+        isFull = true
+      })
       const segment = this.#require(summary)
       if (this.isHeld || !isStillSafe()) return false
       segment.isDropped = true
       // The disk gets its space back only when the file is closed.
       await cache.files.close(segment)
-      await fs.rename(replacement, segment.path)
+      await (isFull ? shrinkToStub(fs, segment.path, summary) : fs.rename(replacement, segment.path))
       return true
     })
   }
@@ -118,14 +123,17 @@ export class OldSegments {
   /** Replaces a stub by the verified file of another node. */
   fetch(summary: SegmentSummary): Promise<void> {
     return this.#change(async replacement => {
-      const { fs, directory } = this.options
-      await writeSynced(fs, replacement, this.pieces(summary))
-      await verifySegment(fs, replacement, summary)
-      const segment = this.#require(summary)
-      await fs.rename(replacement, segment.path)
-      // Another node may give up its copy as soon as this one counts as stored.
-      await fs.syncDirectory(directory)
-      segment.isDropped = false
+      await writeSynced(this.options.fs, replacement, this.pieces(summary))
+      await this.#replaceStub(summary, replacement)
+    })
+  }
+
+  /** Moves a file of the same disk into the place of a stub. Rejects with StorageDamagedError, and leaves it, unless it is that segment. */
+  takeBack(summary: SegmentSummary, path: string): Promise<void> {
+    return this.#change(async () => {
+      const file = await this.options.fs.open(path, 'write')
+      await file.sync().finally(() => file.close())
+      await this.#replaceStub(summary, path)
     })
   }
 
@@ -159,6 +167,16 @@ export class OldSegments {
     const changing = change(replacement).finally(() => fs.remove(replacement))
     this.#changing = changing.catch(() => {})
     return changing
+  }
+
+  async #replaceStub(summary: SegmentSummary, path: string): Promise<void> {
+    const { fs, directory } = this.options
+    await verifySegment(fs, path, summary)
+    const segment = this.#require(summary)
+    await fs.rename(path, segment.path)
+    // Another node may give up its copy as soon as this one counts as stored.
+    await fs.syncDirectory(directory)
+    segment.isDropped = false
   }
 
   async #readBegunAtMs(segment: Segment): Promise<number> {

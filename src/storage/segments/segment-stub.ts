@@ -1,18 +1,40 @@
 import { crc32 } from 'node:zlib'
 import type { FileSystem } from '../file-system.js'
 import { readU64 } from './record-header.js'
+import { TRAILER_BYTES } from './segment-footer.js'
 import type { SegmentSummary } from './types.js'
 
 /**
  * A stub stands in the place of a dropped segment, under the same name: `"dropped\n", u64 firstToken, u64 nextToken, u32 bytes of records,
  * u32 bytes of the file, u32 checksum over the record headers' checksums, u32 zero, u32 checksum of the stub`. No segment is this short.
  */
-const STUB_BYTES = 44
+const STUB_BYTES = TRAILER_BYTES
 const MARK = 'dropped\n'
 const CRC_AT = 40
 
 /** Creates or replaces the file, and syncs it. */
 export async function writeStub(fs: FileSystem, path: string, summary: SegmentSummary): Promise<void> {
+  await writeSynced(fs, path, [encodeStub(summary)])
+}
+
+/**
+ * Turns the file of a segment into its stub, on a disk without room for another file. A start looks only at the end of a file, so the stub
+ * takes the place of the trailer first.
+ */
+export async function shrinkToStub(fs: FileSystem, path: string, summary: SegmentSummary): Promise<void> {
+  const file = await fs.open(path, 'write')
+  try {
+    for (const position of [summary.fileLength - STUB_BYTES, 0]) {
+      await file.write([encodeStub(summary)], position)
+      await file.sync()
+    }
+    await file.truncate(STUB_BYTES)
+  } finally {
+    await file.close()
+  }
+}
+
+function encodeStub(summary: SegmentSummary): Buffer {
   const stub = Buffer.alloc(STUB_BYTES)
   stub.write(MARK)
   stub.writeBigUInt64BE(BigInt(summary.segment), 8)
@@ -21,10 +43,10 @@ export async function writeStub(fs: FileSystem, path: string, summary: SegmentSu
   stub.writeUInt32BE(summary.fileLength, 28)
   stub.writeUInt32BE(summary.recordsCrc, 32)
   stub.writeUInt32BE(crc32(stub.subarray(0, CRC_AT)), CRC_AT)
-  await writeSynced(fs, path, [stub])
+  return stub
 }
 
-/** Undefined unless these bytes, a whole file, are a stub. */
+/** Undefined unless these bytes, the end of a file, are a stub. */
 export function decodeStub(bytes: Buffer): SegmentSummary | undefined {
   if (
     bytes.length !== STUB_BYTES ||

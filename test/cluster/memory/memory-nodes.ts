@@ -184,6 +184,20 @@ export async function checkpointed({ name, consensus, eventStore }: MemoryNode, 
   }
 }
 
+/** Crashes a node after a checkpoint, and removes its journal and the other directories that are named. */
+export async function withoutJournal(
+  nodes: MemoryNodes,
+  name: string,
+  ...others: string[]
+): Promise<MemoryDisk> {
+  const node = nodes.node(name)
+  await checkpointed(node, ...node.consensus.groups())
+  const disk = nodes.crash(name)
+  const lost = disk.fs.paths.filter(path => ['/log/', ...others].some(start => path.startsWith(start)))
+  for (const path of lost) await disk.fs.remove(path)
+  return disk
+}
+
 export function rolesOf(administration: Administration, context: string): Record<string, string> {
   const found = administration.contexts().find(other => other.context === context)
   return Object.fromEntries((found?.roles ?? []).map(({ node, role }) => [node, role]))

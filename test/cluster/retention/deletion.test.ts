@@ -24,6 +24,7 @@ t.test('deleted events leave all members, and sequence numbers still count them'
   await tiered.nodes.start('p', disk)
   await tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PRIMARY' })
   await tiered.fill(36)
+  await tiered.untilEvent(35, 'a', 'b', 'p')
   for (const name of ['a', 'b', 'p']) {
     t.same(await eventually(() => tiered.read(name, 30)), range(30, 36))
     t.equal(tiered.store(name).firstToken(), 30)
@@ -65,8 +66,25 @@ t.test(
       })
     t.same([await unless('n=30'), await unless('n=29')], ['conflict', 35])
     await tiered.restart('a')
+    await tiered.untilEvent(35, 'a', 'p')
     const selection = { from: 0, criteria: [{ tags: ['n=29'] }, { tags: ['n=30'] }] }
     for (const name of ['a', 'p'])
       t.same(await eventually(() => source(tiered.store(name), selection)), ['30', 'new'])
   }
 )
+
+t.test('after a conversion to DCB, an aggregate whose events are all deleted goes on counting', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  const { aggregates } = tiered.store('a').parts
+  await tiered.fill(10)
+  await aggregates.append([event('other', 0, 0, 'x'.repeat(10_000))])
+  await tiered.admin.convertContext(CONTEXT)
+  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await until(
+    'the events are deleted',
+    () => tiered.store('a').isDcb && tiered.store('a').firstToken() === 10
+  )
+  t.equal(await aggregates.highestSequence('long'), 9)
+  await t.rejects(aggregates.append([event('long', 0)]), { code: 'AXONIQ-2000' })
+  await t.resolves(aggregates.append([event('long', 10)]))
+})

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
-import { fillDisk, mountSmallDisk, unmount } from '../../support/small-disk.js'
+import { mountSmallDisk, unmount } from '../../support/small-disk.js'
 
 const disk = mountSmallDisk(72)
 const skip = disk === undefined ? 'not run: mounting a small disk needs root' : false
@@ -22,8 +22,20 @@ t.test('a SECONDARY that is added relieves a full disk', { skip, timeout: 300_00
   const run = async (node: string, command: string) =>
     t.match(await nodes.run(node, ...command.split(' ')), { exitCode: 0 }, command)
   await run('small', 'update-context -c default -prop event.retention-time=1ms')
-  const { stored, refusal } = await fillDisk(client, 0)
-  t.match(refusal, /AXONIQ-9100/, 'the time alone deletes nothing')
+  // With pauses, so that the node notices the lack of space before the last byte is taken.
+  let stored = 0
+  await until(
+    'the disk is full, because the time alone deletes nothing',
+    () =>
+      client.append(`filler-${stored}`, 0, 10, 50_000).then(
+        () => {
+          stored++
+          return false
+        },
+        (error: Error) => error.message.includes('AXONIQ-9100')
+      ),
+    120_000
+  )
 
   await run('large', `register-node -h localhost -p ${(await nodes.ports('small')).internal} --no-contexts`)
   await run('small', 'add-node-to-context -c default -n large -r SECONDARY')

@@ -112,10 +112,8 @@ t.test(
     const count = (await eventually(() => calls.lastToken(WAIT_MS)).finally(() => calls.close())) + 1
     const log = await stream('node-2', count)
     t.equal(history.judge(log).logLength, count, 'the history of all clients is correct')
-    t.match(
-      await get('node-1', `/v1/search?query=${encodeURIComponent('token = 0')}`),
-      /"token":0/,
-      'a search finds a dropped event'
+    await until('a search finds a dropped event', async () =>
+      (await get('node-1', `/v1/search?query=${encodeURIComponent('token = 0')}`)).includes('"token":0')
     )
     await backUp('whole')
 

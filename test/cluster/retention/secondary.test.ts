@@ -1,7 +1,9 @@
 import t, { type Test } from 'tap'
+import { writeSynced } from '../../../src/storage/segments/segment-stub.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { until } from '../../support/cluster-processes.js'
+import { withoutJournal } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, DELETING, eventually, range, TieredNodes } from './tiered-nodes.js'
 
 // The cases spend their time waiting for timers.
@@ -24,6 +26,9 @@ t.test('old events are read from the SECONDARY, and a read waits while it restar
   const disk = nodes.crash('s')
   await tiered.restart('a')
   await tiered.untilProblem('a', /No SECONDARY is connected.*start s/)
+  await until('the verdict names it', () =>
+    tiered.admin.verdict().findings.some(({ meaning }) => /s is a SECONDARY of orders/.test(meaning))
+  )
   const waiting = range(0, 40).map(() => tiered.read('a'))
   await until(
     'more reads wait than there are slots',
@@ -134,6 +139,7 @@ t.test('conditions see dropped events, also on a leader that never had them', as
       })
     )
   t.same([await unless(0), await unless(4)], ['conflict', 35])
+  await tiered.untilEvent(35, 's')
   for (const name of ['b', 's'])
     t.same(await eventually(() => source(tiered.store(name), { from: 0, criteria: [{ tags: ['n=3'] }] })), [
       '3',
@@ -149,4 +155,26 @@ t.test('the events of a lost SECONDARY can be given up', async t => {
   await until('the removal is in force', () => tiered.nodes.isSettled)
   await tiered.untilFiles({ a: 'E' })
   t.same(await tiered.read('a', 30), range(30, 35))
+})
+
+t.test('the only SECONDARY keeps its events when it loses its journal', async t => {
+  const tiered = await dropped(t)
+  await tiered.nodes.start('s', await withoutJournal(tiered.nodes, 's'))
+  await tiered.fill(45)
+  await tiered.untilFiles({ a: '----E', s: 'EEEEE' })
+  t.same(await tiered.read('a'), range(0, 45))
+})
+
+t.test('a wiped SECONDARY reports what it lacks, and takes the files of a backup', async t => {
+  const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
+  const { fs: backup } = tiered.nodes.crash('s')
+  await tiered.restart('a')
+  await tiered.joinEmpty('s')
+  await tiered.untilProblem('s', /has dropped the events.*no other member/)
+  for (const path of backup.paths.filter(path => path.endsWith('.events')))
+    await writeSynced(tiered.nodes.node('s').disk.fs, path.replace('orders/', 'orders/restored/'), [
+      backup.contentOf(path)
+    ])
+  await tiered.untilFiles({ s: 'EEEE' })
+  t.same(await eventually(() => tiered.read('a')), ALL)
 })

@@ -95,6 +95,13 @@ export class TieredNodes {
       )
   }
 
+  /** A backup node without a leader answers from an old state, so a read there does not wait by itself. */
+  async untilEvent(token: number, ...names: string[]): Promise<void> {
+    await until(`${names} have event ${token}`, () =>
+      names.every(name => this.has(name) && this.store(name).lastToken() >= token)
+    )
+  }
+
   async untilProblem(name: string, problem: RegExp): Promise<void> {
     const { retention } = this.nodes.node(name).cluster
     await until(`${name} reports ${problem}`, () => problem.test(retention.status()[0]?.problem ?? ''))

@@ -74,3 +74,13 @@ t.test(
     t.equal(old.has(full[0]!), false)
   }
 )
+
+t.test('a segment is dropped on a disk without a free byte', async t => {
+  const { disk, model, at, full, readDropped } = await filled(1)
+  const { old } = await again(disk, at, { readDropped })
+  disk.spaceBytes = disk.paths.reduce((sum, path) => sum + disk.contentOf(path).length, 0)
+  await old.drop(full[0]!, () => true)
+  t.equal(await disk.freeBytes(), full[0]!.fileLength - 44)
+  disk.crash()
+  t.equal(firstDifference(await readFrom(await again(disk, at, { readDropped }), 0), model.events), -1)
+})

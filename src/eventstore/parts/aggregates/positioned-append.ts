@@ -121,6 +121,8 @@ async function checkType(
   if ((await aggregate.search(types).first(start, head)) !== undefined || !(await aggregate.has(first - 1)))
     return undefined
   const [key] = await aggregate.types()
+  // Retention has deleted the events that the client has read.
+  if (key === undefined) return undefined
   const message = `The events of aggregate ${id} have the tag ${key}=${id}, but this append names the type ${types[0]}. Make the type of the aggregate and the key of the tag the same`
   return { refusal: new ServerError('AXONIQ-2000', message) }
 }

@@ -89,9 +89,16 @@ export class TaggedAggregate {
     return new TagSearch(this.state.parts.dcb, criteria, this.pace)
   }
 
+  /** Undefined when there is none, or retention has deleted it. */
   async #lastClassic(): Promise<Buffer | undefined> {
     const last = await this.highestClassic()
     if (last < 0) return undefined
+    const { index, segments } = this.state
+    if (
+      segments.firstToken > 0 &&
+      (await index.runs(this.aggregateId, last)).at(-1)!.part < segments.firstToken
+    )
+      return undefined
     const request = { aggregateId: this.aggregateId, from: last, to: last }
     for await (const [event] of readAggregateEvents(this.state, request))
       if (event !== undefined) return event
