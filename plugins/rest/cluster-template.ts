@@ -1,12 +1,19 @@
 import { NOBODY } from '../../src/access/index.js'
 import { ADMIN_CONTEXT, type Administration, type NodeAndRole } from '../../src/cluster/index.js'
 import { formatAddress } from '../../src/kernel/index.js'
+import { ServerError } from '../../src/wire/index.js'
 
 /** Describes the cluster as `cluster-template.yml`, without tokens and passwords. The text depends neither on leaders nor on who joined first. */
 export async function clusterTemplate(
   administration: Administration,
   { applications, users } = NOBODY
 ): Promise<string> {
+  // Such a node lists only its own contexts, so the others would lose their kind and their properties.
+  if (administration.isInitialised && !administration.isAdminNode)
+    throw new ServerError(
+      'AXONIQ-1100',
+      `${administration.node} is no node of ${ADMIN_CONTEXT}: ask one of those for the template`
+    )
   const contexts = new Map(administration.contexts().map(context => [context.context, context]))
   const admins = contexts.get(ADMIN_CONTEXT)
   const firstName =

@@ -15,8 +15,8 @@ const TEMPLATE = `axoniq.axonserver:
           - { node: c, role: PASSIVE_BACKUP }
           - { node: b, role: PRIMARY }
         contexts:
-          - { name: orders, metaData: { code: 007 }, dcbContext: true }
-      - { name: spare, roles: [{ node: a, role: MESSAGING_ONLY }, { node: c, role: PRIMARY }] }
+          - { name: orders, metaData: { code: 007, event.retention-time: 30d }, dcbContext: true }
+      - { name: spare, roles: [{ node: a, role: MESSAGING_ONLY }, { node: b, role: SECONDARY }, { node: c, role: PRIMARY }] }
     applications:
       - name: till
         token: a-token-that-is-long-enough
@@ -35,6 +35,7 @@ t.test('a template forms its cluster in any order of joining, and its export for
     for (const name of order) await join(await nodes.start(name), a, [])
     await nodes.settled()
     await until('the founder has handed the context over', () => !a.eventStore.has('orders'))
+    await t.rejects(clusterTemplate(nodes.node('c').administration), /c is no node of _admin/)
     const { access } = a.cluster.admin.catalogue
     const result = {
       access,
@@ -48,7 +49,10 @@ t.test('a template forms its cluster in any order of joining, and its export for
   t.same(roles, { b: 'PRIMARY', c: 'PASSIVE_BACKUP' })
   t.equal(access.applications[0]!.tokenHash, hashToken('a-token-that-is-long-enough'))
   t.ok(await new Passwords().verify('secret', access.users[0]!.password))
-  t.match(exported, /code: "007".*dcbContext: true.*MESSAGING_ONLY.*till.*USE_CONTEXT.*root.*ADMIN/s)
+  t.match(
+    exported,
+    /code: "007".*retention-time: 30d.*dcbContext: true.*MESSAGING_ONLY.*SECONDARY.*till.*USE_CONTEXT.*root.*ADMIN/s
+  )
   t.notMatch(exported, /token|password/)
   t.equal((await form(exported, ['b', 'c'])).exported, exported)
 })
@@ -62,6 +66,7 @@ t.test('a mistake is named with its line and key', async t => {
     ['name: shop', 'name: _admin', /line 6, .*name: _admin is named twice/],
     ['b, role: PRIMARY', 'b, role: ACTIVE_BACKUP', /line 7, .*needs a PRIMARY/],
     ['PASSIVE_BACKUP', 'BOSS', /line 8, .*\[1\]\.roles\[0\]\.role: .*no role BOSS/],
+    ['30d', 'soon', /line 11, .*event.retention-time must be a duration/],
     ['name: orders', 'name: ../x', /line 11, .*is no name/],
     ['-that-is-long-enough', '', /line 15, .*token: .*at least 16/],
     ['a-token-that-is-long-enough', `\${TOKEN_OF_THE_TILL}`, /line 15, .*token: placeholders are not/],

@@ -114,6 +114,7 @@ export const CLUSTER = group('Cluster', {
   },
   template: {
     summary: 'Get the configuration as a cluster template',
+    errors: ['AXONIQ-1100'],
     answers: {
       200: {
         description: 'The file `cluster-template.yml`',
