@@ -9,6 +9,7 @@ import {
   ClusterAdministration,
   ClusterWait,
   clientNodes,
+  Marks,
   RecoveryFile
 } from '../../src/cluster/index.js'
 import { ConsensusToken } from '../../src/consensus/index.js'
@@ -17,6 +18,7 @@ import {
   addressesOf,
   Clock,
   definePlugin,
+  Fatal,
   HealthCheck,
   Logger,
   MetricsSource,
@@ -26,7 +28,7 @@ import {
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService, PeerLink } from '../../src/peers/index.js'
-import { LogStorage } from '../../src/storage/index.js'
+import { FileSystem, LogStorage } from '../../src/storage/index.js'
 import { ContextGate, ContextPlaces, GrpcService, waitForLeaderMs } from '../../src/wire/grpc/index.js'
 import { HttpRoutes } from '../../src/wire/index.js'
 import { clusterHealth } from './cluster-health.js'
@@ -39,6 +41,7 @@ import { licenseService } from './license-service.js'
 import { nodeDescription } from './node-description.js'
 import { raftHealth } from './raft-health.js'
 import { raftRoutes } from './raft-routes.js'
+import { recoveryRoutes } from './recovery-routes.js'
 import { retentionHealth, retentionMetrics } from './retention-status.js'
 import { VerdictLog } from './verdict-log.js'
 
@@ -56,6 +59,8 @@ export default definePlugin({
     Sequencer,
     ConsensusToken,
     LogStorage,
+    FileSystem,
+    Fatal,
     MessagingToken,
     NodeCalls,
     PeerLink,
@@ -88,6 +93,7 @@ export default definePlugin({
     services.add(GrpcService, bound => contextAdminService(bound.get(Administration)))
     services.add(GrpcService, bound => groupAdminService(bound.get(Administration)))
     services.add(HttpRoutes, bound => raftRoutes(bound.get(Administration)))
+    services.add(HttpRoutes, bound => recoveryRoutes(bound.get(ClusterToken).lastResort))
     services.add(HealthCheck, bound => raftHealth(bound.get(Administration)))
     services.bind(ClusterWait, () => ({}))
     services.add(HealthCheck, bound => clusterHealth(bound.get(Administration), bound.get(ClusterWait)))
@@ -144,6 +150,8 @@ function makeCluster(services: Services, settings: Settings): Cluster {
       settings.boolean(`${PREFIX}.standalone`) ||
       settings.boolean(`${PREFIX}.standalone-dcb`),
     recoveryFile: readRecoveryFile(settings),
+    marks: new Marks(services.get(FileSystem), settings.string(`${PREFIX}.controldb-path`)!),
+    end: (reason, error) => services.get(Fatal).end(reason, error),
     continueAlone: settings.string('myelin.cluster.continue-alone') || undefined,
     backupsTakeMessages: !settings.boolean(`${PREFIX}.force-connection-to-primary-or-messaging-node`)
   })

@@ -161,6 +161,14 @@ export class AdminGroup {
     return removed
   }
 
+  /** Call this when the group has stopped, to `open` it again. */
+  closed(): void {
+    this.#isRunning = false
+    this.#isJournalLost = false
+    this.#damagedAt = undefined
+    this.#removedInReplay = []
+  }
+
   /** Begins a cluster with this node as its only member. */
   async found(): Promise<void> {
     if (this.#isRunning) return

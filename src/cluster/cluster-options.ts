@@ -4,6 +4,7 @@ import type { Clock, Logger } from '../kernel/index.js'
 import type { NodeCalls, PeerLink } from '../peers/index.js'
 import type { NodeDescription } from './catalogue/records.js'
 import type { Vocabulary } from './catalogue/vocabulary.js'
+import type { Marks } from './last-resort/marks.js'
 import type { RecoveryFile } from './moving/recovery-file.js'
 import type { RetentionOptions } from './retention/retention-options.js'
 
@@ -23,6 +24,8 @@ export interface ClusterOptions extends Pick<RetentionOptions, 'retentionMs' | '
     | 'proposeMembership'
     | 'transferLeadership'
     | 'surviveAlone'
+    | 'stop'
+    | 'observed'
     | 'campaign'
     | 'found'
     | 'locateMembers'
@@ -45,6 +48,9 @@ export interface ClusterOptions extends Pick<RetentionOptions, 'retentionMs' | '
   /** The properties let this node begin or join a cluster without a command. */
   readonly formsByItself?: boolean
   readonly recoveryFile?: RecoveryFile | undefined
+  readonly marks: Marks
+  /** Ends the process. */
+  readonly end: (reason: string, error: unknown) => void
   /** Name of a cluster whose majority is lost for good, and which this node is to continue alone. */
   readonly continueAlone?: string | undefined
 }

@@ -1,4 +1,4 @@
-import type { GroupPosition, Member } from '../consensus/index.js'
+import type { GroupPosition, Member, OpenedGroup } from '../consensus/index.js'
 import type { Timer } from '../kernel/index.js'
 import type { NodeService, PeerAddress } from '../peers/index.js'
 import { ServerError } from '../wire/index.js'
@@ -11,7 +11,11 @@ import type { ClusterOptions } from './cluster-options.js'
 import { Newcomer } from './joining/newcomer.js'
 import { Rejoining } from './joining/rejoining.js'
 import { clusterAt, ownIdAt } from './last-checkpoint.js'
-import { continueAlone, nameAnew } from './last-resort.js'
+import { continueCopy } from './last-resort/continue-copy.js'
+import { ownCopies } from './last-resort/copies.js'
+import { Fence } from './last-resort/fence.js'
+import { LastResort } from './last-resort/last-resort.js'
+import { continueAlone, foundLogs, nameAnew, type SurvivorOrder } from './last-resort/survivor.js'
 import { startFirstElection } from './local/first-election.js'
 import { KeptCopies } from './local/kept-copies.js'
 import { leftoverLogs } from './local/leftover-logs.js'
@@ -43,11 +47,13 @@ export class Cluster {
   readonly retention: Retention
   readonly newcomer: Newcomer
   readonly rejoining: Rejoining
+  readonly lastResort: LastResort
   readonly service: NodeService
   readonly survey: StoreSurvey
   readonly #returning: ReturningStores
   readonly #calls: ClusterCalls
   readonly #removals: Removals
+  readonly #fence: Fence
   readonly #moves: Moves
   readonly #own: OwnRecord
   readonly #local: LocalContexts
@@ -56,6 +62,8 @@ export class Cluster {
   readonly #listeners = new Set<() => void>()
   /** Contexts whose clients may connect to this node. */
   #served: ReadonlySet<string> = new Set()
+  /** The name of the cluster that this node has left to continue alone. It must never connect under this name again. */
+  #abandoned: string | undefined
   #isLeaving = false
   #isStopped = false
 
@@ -96,6 +104,13 @@ export class Cluster {
       leaderOf: group => this.reports.leaderOf(group),
       follow: () => void this.#local.follow().catch(() => {})
     })
+    const kept = new KeptCopies({ ...options, admin: this.admin })
+    this.#fence = new Fence({
+      ...options,
+      admin: this.admin,
+      calls: this.#calls,
+      connected: () => this.connected()
+    })
     this.#local = new LocalContexts({
       returning: this.#returning,
       catalogue,
@@ -103,7 +118,10 @@ export class Cluster {
       eventStore,
       clock,
       log,
-      kept: new KeptCopies({ ...options, admin: this.admin }),
+      kept,
+      isFenced: (record, id) => this.#fence.excludes(record, id),
+      continueCopy: (record, wanted) => continueCopy(record, wanted, { ...options, kept }),
+      stopGroup: group => consensus.stop(group),
       created: (record, member) =>
         startFirstElection(record, member, {
           consensus,
@@ -185,8 +203,29 @@ export class Cluster {
       connected: () => this.connected(),
       leave: () => this.#leave()
     })
+    const copies = () => ownCopies(catalogue().contexts, { ...options, kept })
+    this.lastResort = new LastResort({
+      ...options,
+      node,
+      admin,
+      changes,
+      reports,
+      copies,
+      calls: this.#calls,
+      reopenAlone: order => this.#reopenAlone(order)
+    })
     const { formsByItself = false } = options
-    this.service = clusterService({ admin, stores, changes, reports, consensus, formsByItself, clock, log })
+    this.service = clusterService({
+      admin,
+      stores,
+      copies,
+      changes,
+      reports,
+      consensus,
+      formsByItself,
+      clock,
+      log
+    })
     link.onConnection(({ node: other, isConnected }) => {
       if (isConnected) this.reports.tell()
       else this.reports.lost(other)
@@ -206,18 +245,31 @@ export class Cluster {
 
   /** Brings the node back to where it stopped: configuration first, then every context that it has. */
   async open(): Promise<void> {
-    const { eventStore } = this.options
-    const restored = await eventStore.open()
-    const opened = await eventStore.openLog()
+    const { eventStore, marks, continueAlone: named } = this.options
+    const cluster = clusterAt((await eventStore.open()).get(ADMIN_GROUP))
+    const isInterrupted = cluster !== undefined && (await marks.has('continuing', cluster))
+    const by = isInterrupted ? 'a command that was interrupted' : 'myelin.cluster.continue-alone'
+    await this.#openGroups(await eventStore.openLog(), isInterrupted ? cluster : named, {
+      by,
+      atMs: this.options.clock.now()
+    })
+  }
+
+  /** `lost`: the name of a cluster that this node is to continue alone, because of `order`. */
+  async #openGroups(
+    opened: readonly OpenedGroup[],
+    lost: string | undefined,
+    order: SurvivorOrder
+  ): Promise<void> {
+    const { eventStore, consensus, link, marks, log } = this.options
     const logs = new Map(opened.map(log => [log.group, log]))
-    const { consensus, continueAlone: lost, link, log } = this.options
     const groups = [...logs.keys()]
     const { node } = this.places
     const { checkpointer } = eventStore
     const isSurvivor =
       lost !== undefined && (await continueAlone(lost, { node, groups, checkpointer, consensus, log }))
     const newName = this.options.randomId()
-    const oldName = clusterAt(restored.get(ADMIN_GROUP))
+    const oldName = clusterAt(checkpointer.newest(ADMIN_GROUP))
     // Before any group runs: otherwise a survivor would tell the nodes of the old cluster that they are removed, and they would obey.
     link.belongTo(isSurvivor ? newName : oldName)
     const checkpoint = checkpointer.newest(ADMIN_GROUP)
@@ -226,11 +278,13 @@ export class Cluster {
     const removed = await this.admin.open(checkpoint, logs.get(ADMIN_GROUP), isLost)
     if (isSurvivor) {
       // Before the contexts open, which may take minutes: a change or a crash until then would connect this node to the old cluster again.
-      await nameAnew(this.admin, { cluster: newName, node, checkpointer }, log)
+      await nameAnew(this.admin, { cluster: newName, node, checkpointer, order }, log)
       await checkpointer.run()
+      if (clusterAt(checkpointer.newest(ADMIN_GROUP)) !== lost) await marks.remove('continuing', lost)
     }
     const { catalogue, standing, damage } = this.admin
     if (!isSurvivor) link.belongTo(catalogue.cluster ?? oldName)
+    await this.#fence.open()
     this.#moves.open()
     this.#own.check()
     if (link.problem !== undefined && catalogue.nodes.length > 1)
@@ -243,7 +297,7 @@ export class Cluster {
       if (damage === undefined)
         for (const group of leftoverLogs(catalogue, groups)) this.options.sequencer.remove(group)
       const damages = new Map(opened.map(log => [log.group, log.damage]))
-      await this.#local.open(new Set([...restored.keys(), ...groups]), damages)
+      await this.#local.open(new Set([...checkpointer.positions().keys(), ...groups]), damages)
     }
     this.#knowNodes()
     this.#serve()
@@ -299,6 +353,36 @@ export class Cluster {
     this.replicas.stop()
   }
 
+  /** Closes all groups, and opens them as a start with `myelin.cluster.continue-alone` does. After a crash, the mark leads there too. */
+  async #reopenAlone(order: SurvivorOrder): Promise<void> {
+    const { eventStore, consensus, marks, randomId, end } = this.options
+    const { checkpointer } = eventStore
+    const lost = this.admin.catalogue.cluster!
+    await checkpointer.reach(ADMIN_GROUP, this.admin.appliedIndex)
+    if ((checkpointer.newest(ADMIN_GROUP)?.position.index ?? 0) < this.admin.appliedIndex)
+      throw new ServerError(
+        'AXONIQ-9100',
+        'Nothing was changed, because this node cannot store its state now: see its log'
+      )
+    try {
+      await marks.set('continuing', lost)
+      this.#abandoned = lost
+      this.#know(randomId(), new Map())
+      this.#fence.forget()
+      this.rejoining.stop()
+      const logs = foundLogs(this.admin.catalogue, this.options)
+      await checkpointer.stop()
+      await this.#local.close()
+      await consensus.stop(ADMIN_GROUP)
+      this.admin.closed()
+      await this.#openGroups(logs, lost, order)
+      this.#tell()
+    } catch (error) {
+      end('this node could not finish to continue alone. Its next start goes on with that', error)
+      throw error
+    }
+  }
+
   /** Carries a committed change out on this node, also if another node has proposed it. */
   async #changed({ removed }: ContextChanges): Promise<void> {
     this.#knowNodes()
@@ -333,6 +417,7 @@ export class Cluster {
   }
 
   #know(cluster: string | undefined, nodes: ReadonlyMap<string, PeerAddress>): void {
+    if (cluster !== undefined && cluster === this.#abandoned) return
     this.options.link.belongTo(cluster)
     this.options.link.know(nodes)
   }
@@ -351,6 +436,7 @@ export class Cluster {
 
   #look(): void {
     this.#moves.look()
+    this.#fence.look()
     // The removal of its old id does not mean that this node was removed.
     if (this.admin.isJournalLost) return
     const { catalogue, ownId, standing } = this.admin
@@ -377,6 +463,7 @@ export class Cluster {
     try {
       const { contexts } = this.admin.catalogue
       await this.admin.leave(() => this.#local.remove(contexts))
+      this.#fence.forget()
       this.#knowNodes()
       this.#serve()
       this.#tell()

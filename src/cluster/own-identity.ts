@@ -22,7 +22,7 @@ export function identityChange(
   if (isMoved && catalogue.nodes.length > 1) {
     throw new ServerError(
       'AXONIQ-2500',
-      `This node is in the cluster as ${place(recorded)}, and was started as ${place(node)}, where the other nodes do not look for it. Set axoniq.axonserver.name, internal-hostname, internal-domain and internal-port as they were, or state exactly the new name and address in recovery.json ("Move nodes" in docs/operations.md): both lose nothing. If a majority of the other nodes runs, you can instead unregister ${recorded.name} there, and then let this node join with new, empty directories; keep the old ones until it has caught up. As the last resort, start the node with the most events with myelin.cluster.continue-alone=${catalogue.cluster}: see "When nodes are lost" in docs/operations.md`
+      `This node is in the cluster as ${place(recorded)}, and was started as ${place(node)}, where the other nodes do not look for it. Set axoniq.axonserver.name, internal-hostname, internal-domain and internal-port as they were, or state exactly the new name and address in recovery.json ("Move nodes" in docs/operations.md): both lose nothing. If a majority of the other nodes runs, you can instead unregister ${recorded.name} there, and then let this node join with new, empty directories; keep the old ones until it has caught up. As the last resort, start the node with the most events with myelin.cluster.continue-alone=${catalogue.cluster}: see "A majority lost for good" in docs/operations.md`
     )
   }
   return describes(recorded, node) ? undefined : 'describe'

@@ -12,7 +12,7 @@ import {
   type NodeDescription,
   storesEvents
 } from './catalogue/records.js'
-import { DELETES_LAST_COPY } from './context-properties.js'
+import { asRescued } from './catalogue/recovery-changes.js'
 import { ownIdAt } from './last-checkpoint.js'
 import { asOnlyMember } from './membership.js'
 
@@ -65,11 +65,10 @@ export class SavedCluster {
       groups: state.groups
         .filter(({ name }) => name !== ADMIN_CONTEXT)
         .map(({ preserving: _, ...group }) => ({ ...group, revision: 0 })),
-      contexts: state.contexts.map(({ founders: _, firstStore: _store, ...context }) => {
-        // Retention would delete the events of an old backup right after the start.
-        const { [DELETES_LAST_COPY]: _deletes, ...metaData } = context.metaData
-        return { ...context, metaData, settled: 0 }
-      })
+      contexts: state.contexts.map(({ founders: _, firstStore: _store, ...context }) => ({
+        ...asRescued(context),
+        settled: 0
+      }))
     }
     return adoptNode(withoutNodes, { kind: 'adoptNode', cluster, node })
   }

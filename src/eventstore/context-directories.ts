@@ -50,6 +50,18 @@ export class ContextDirectories {
     return (await this.options.fs.list(place)).some(name => this.#isSegment(name))
   }
 
+  /** Can be repeated after a crash. It replaces no file, because a start in between may have begun an empty one of the same name. */
+  async moveEvents(from: string, to: string): Promise<void> {
+    const { fs } = this.options
+    const moved = new Set(await fs.list(to))
+    const names = (await fs.list(from)).filter(name => this.#isSegment(name) && !moved.has(name))
+    if (names.length === 0) return
+    await fs.createDirectory(to)
+    for (const name of names) await fs.rename(join(from, name), join(to, name))
+    await fs.syncDirectory(to)
+    await fs.syncDirectory(from)
+  }
+
   /** A directory with events counts as free: older versions put contexts into directories that the server also used for other things. */
   async #isFree(place: string): Promise<boolean> {
     const { fs } = this.options

@@ -22,6 +22,7 @@ import { preserve } from './preserved/preserve.js'
 import { PreservedStores } from './preserved/preserved-stores.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
 import { pairWithLog } from './recovery/log-pairing.js'
+import { replayOnly } from './recovery/replay-only.js'
 import { RunningContext } from './running-context.js'
 import { firstKeySpace, KeyKind, otherKeySpace } from './state/keys.js'
 import { purgeKeySpace } from './state/purge.js'
@@ -172,6 +173,27 @@ export class EventStore {
     this.checkpointer.remove(definition.group)
   }
 
+  /** Closes a context and keeps its data, so that it can be opened again. `stopGroup` must end the applying of entries. */
+  async closeContext(definition: ContextDefinition, stopGroup: () => Promise<void>): Promise<void> {
+    const open = this.#running(definition)
+    open?.stop()
+    await open?.transfer.close()
+    await this.checkpointer.freeze(definition.group)
+    await stopGroup()
+    if (open !== undefined) this.#open.delete(definition.name)
+    await open?.close()
+  }
+
+  /** Moves the event files of a closed context to `<its directory>.<label>`, where `deleteContext` leaves them. Returns that path. */
+  async setAside(definition: ContextDefinition, label: string): Promise<string> {
+    const directory = await this.#directories.of(definition.directory)
+    const aside = `${directory}.${label}`
+    if (!(await this.#directories.holdsEvents(aside))) await this.#writeOutLog(definition)
+    await this.#directories.moveEvents(directory, aside)
+    await this.#removeFiles(directory)
+    return aside
+  }
+
   /** Equal on two nodes whose event files are equal up to this token. A transaction must begin at the token, or the store end there. */
   digest(name: string, upToToken: number): Promise<string> {
     return this.get(name).state.segments.digest(upToToken)
@@ -252,12 +274,27 @@ export class EventStore {
     await this.ports.store.close()
   }
 
-  async #openContext(definition: ContextDefinition): Promise<RunningContext> {
+  /** The newest events may be only in the log. The files of a damaged context stay as they are. */
+  async #writeOutLog(definition: ContextDefinition): Promise<void> {
+    const { group } = definition
+    const { found } = this.ports.sequencer
+    if (found === undefined || this.#isRefused(definition) || this.checkpointer.isBeingRemoved(group)) return
+    if (found.lastIndex(group) <= (this.checkpointer.newest(group)?.position.index ?? 0)) return
+    try {
+      const context = await this.#openContext(definition, { ...this.ports, sequencer: replayOnly(found) })
+      const { segments } = context.state
+      await segments.sync(segments.checkpointPosition()).finally(() => context.close())
+    } catch (error) {
+      if (!(error instanceof StorageDamagedError)) throw error
+    }
+  }
+
+  async #openContext(definition: ContextDefinition, ports = this.ports): Promise<RunningContext> {
     const options = {
       definition,
       directory: await this.#directories.of(definition.directory),
       store: this.options,
-      ports: this.ports,
+      ports,
       cache: this.cache,
       indexMemory: this.indexMemory,
       checkpointer: this.checkpointer,

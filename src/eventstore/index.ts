@@ -8,7 +8,7 @@ export type {
   GroupCheckpoint
 } from './checkpoint/checkpointer.js'
 export { ContextDirectories } from './context-directories.js'
-export type { AppendResult } from './context-state.js'
+export type { AppendResult, ContextCheckpoint } from './context-state.js'
 export type { OperationStats } from './context-stats.js'
 export type { ContextStore } from './context-store.js'
 export { EventStore, EventStoreToken } from './event-store.js'

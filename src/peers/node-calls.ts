@@ -8,7 +8,12 @@ export interface PeerAddress {
 }
 
 /** A node by its name, or the node that listens at an address. A new node knows an address before it knows a name. */
-export type PeerTarget = string | PeerAddress
+export type PeerTarget = string | AddressTarget
+
+interface AddressTarget extends PeerAddress {
+  /** Greets as a node without a cluster, so that a node of another cluster answers too. Token and certificate are checked as ever. */
+  readonly inAnyCluster?: true
+}
 
 export interface NodeCallRequest {
   /** `/package.Service/Method`: of a service for clients, or of a `NodeService`. */

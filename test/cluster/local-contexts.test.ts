@@ -39,6 +39,9 @@ t.test('a change that arrives during the start waits until all contexts on disk 
     log: silentLogger,
     returning: { isReady: async () => true, keepOnly: () => {} },
     kept: { has: () => false } as unknown as KeptCopies,
+    isFenced: () => false,
+    continueCopy: async () => false,
+    stopGroup: async () => {},
     created: () => {},
     ownIdIn: group => catalogue.membersOf(catalogue.contexts.find(other => other.group === group)!)[0]!.id,
     isRemoved: async () => false
@@ -71,6 +74,9 @@ t.test('a removal that fails is repeated later, without waiting for another chan
     log: silentLogger,
     returning: { isReady: async () => true, keepOnly: () => {} },
     kept: { has: () => false } as unknown as KeptCopies,
+    isFenced: () => false,
+    continueCopy: async () => false,
+    stopGroup: async () => {},
     created: () => {},
     ownIdIn: () => 1,
     isRemoved: async () => false

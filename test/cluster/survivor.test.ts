@@ -32,7 +32,8 @@ t.test('a survivor that restarts accepts nothing from its former cluster', async
   const lost = a!.administration.cluster!
   const [ofA, ofB, ofC] = ['a', 'b', 'c'].map(name => nodes.crash(name))
   await nodes.start('a', ofA, lost)
-  // The other nodes were not lost after all.
+  // The other nodes were not lost after all, and do not find out what has happened.
+  nodes.links.reachesOtherClusters = false
   const b = await nodes.start('b', ofB)
   const c = await nodes.start('c', ofC)
   await until('b and c go on', () => ['b', 'c'].includes(b.consensus.leaderOf(0) ?? ''))

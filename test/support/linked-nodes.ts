@@ -19,6 +19,8 @@ import { ServerError } from '../../src/wire/index.js'
 
 /** Nodes in one process. Their calls to each other use the same protocol as between processes, but no sockets. */
 export class LinkedNodes {
+  /** False: the questions get lost by which a node finds out that its cluster was given up. */
+  reachesOtherClusters = true
   readonly #nodes = new Map<string, LinkedNode>()
   readonly #cuts = new Set<string>()
 
@@ -108,7 +110,8 @@ export class LinkedNodes {
     listener: NodeCallListener
   ): OutgoingCall {
     const to = typeof target === 'string' ? target : target.host
-    if (!this.#nodes.has(to) || this.#cuts.has(pairOf(from, to)))
+    const isLost = typeof target !== 'string' && target.inAnyCluster && !this.reachesOtherClusters
+    if (isLost || !this.#nodes.has(to) || this.#cuts.has(pairOf(from, to)))
       return new RefusedCall(listener, new ServerError('AXONIQ-1500', `Node ${to} is not connected`))
     return this.pipeOf(from, to, request.lane).calls.open(request, listener)
   }

@@ -1,8 +1,9 @@
-import { Cluster, ClusterAdministration, type NodeDescription } from '../../src/cluster/index.js'
+import { Cluster, ClusterAdministration, Marks, type NodeDescription } from '../../src/cluster/index.js'
 import type { Consensus } from '../../src/consensus/index.js'
 import type { EventStore } from '../../src/eventstore/index.js'
 import { type Clock, silentLogger } from '../../src/kernel/index.js'
 import type { NodeCalls, PeerLink } from '../../src/peers/index.js'
+import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { ServerError } from '../../src/wire/index.js'
 
 export interface LoneClusterOptions {
@@ -62,6 +63,10 @@ export function loneCluster({
     randomId,
     resolve: async () => {},
     waitForLeaderMs: 1000,
+    marks: new Marks(new FaultyFileSystem({ seed: 1 }), '/'),
+    end: (_reason, error) => {
+      throw error
+    },
     backupsTakeMessages: false
   })
   return { cluster, administration: new ClusterAdministration({ cluster, describe, randomId, clock }) }

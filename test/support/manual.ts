@@ -15,7 +15,7 @@ export interface StepOptions {
   readonly directory?: string
   /** 0 unless given. */
   readonly exitCode?: number
-  /** Repeats the command until it prints what the manual shows. For commands that change nothing. */
+  /** Repeats the command until it prints what the manual shows. For commands that can be repeated. */
   readonly eventually?: boolean
   /** What the operator types. */
   readonly input?: string
@@ -53,6 +53,11 @@ export class Manual {
     return (
       this.#text.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? assert.fail(`no ${language} example`)
     )
+  }
+
+  /** Takes the next command without running it: for `start`, which does not end. */
+  takeNext(): string {
+    return this.#steps.shift()?.command ?? assert.fail('the manual has no further command')
   }
 
   /** Runs the next command, and resolves with its standard output. Rejects if exit code or output are not as expected. */

@@ -41,7 +41,7 @@ export class StreamClient {
 
   constructor(private readonly write: (request: Buffer) => void) {}
 
-  static over(client: BytesClient): StreamClient {
+  static over(client: Pick<BytesClient, 'duplex'>): StreamClient {
     const call = client.duplex(`${STREAM_SERVICE}/OpenStream`)
     const stream = new StreamClient(request => call.write(request))
     call.on('data', signal => stream.receive(signal))

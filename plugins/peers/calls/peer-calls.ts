@@ -7,7 +7,6 @@ import {
   type NodeCallRequest,
   type NodeCalls,
   type OutgoingCall,
-  type PeerAddress,
   type PeerTarget,
   RefusedCall
 } from '../../../src/peers/index.js'
@@ -41,6 +40,8 @@ interface CalledNode {
 
 /** Nodes that are called by address at the same time. */
 const ADDRESSES_MAX = 64
+/** Ends the name of an address that is greeted without a cluster. The metrics have its node under its own name already. */
+const ANY_CLUSTER = ' (any cluster)'
 const IDLE_MS = 10_000
 
 /** Calls to all other nodes: two connections for each, so that no command waits behind a megabyte of events. */
@@ -58,7 +59,8 @@ export class PeerCalls implements NodeCalls {
   }
 
   get stats(): readonly PeerCallStats[] {
-    return [...this.#nodes, ...this.#addresses].map(([node, called]) => {
+    const addresses = [...this.#addresses].filter(([name]) => !name.endsWith(ANY_CLUSTER))
+    return [...this.#nodes, ...addresses].map(([node, called]) => {
       const { messages, data, counters } = called
       const sum = (field: 'openCalls' | 'waitingBytes' | 'heldBytes') => messages[field] + data[field]
       const open = sum('openCalls')
@@ -129,13 +131,14 @@ export class PeerCalls implements NodeCalls {
     return called
   }
 
-  #addressed(address: PeerAddress): CalledNode | ServerError {
-    const name = formatAddress(address.host, address.port)
+  #addressed(address: Exclude<PeerTarget, string>): CalledNode | ServerError {
+    const name = formatAddress(address.host, address.port) + (address.inAnyCluster ? ANY_CLUSTER : '')
     let called = this.#addresses.get(name)
     if (called !== undefined) return called
     if (this.#addresses.size >= ADDRESSES_MAX)
       return new ServerError('AXONIQ-1900', `${ADDRESSES_MAX} addresses are called, which is the limit`)
     called = this.#made(name, {
+      ...(address.inAnyCluster && { identity: { ...this.options.identity, cluster: undefined } }),
       target: '',
       address: () => address,
       retryMsMax: undefined,
@@ -148,7 +151,10 @@ export class PeerCalls implements NodeCalls {
 
   #made(
     node: string,
-    reach: Pick<ConstructorParameters<typeof CallLane>[0], 'target' | 'address' | 'retryMsMax' | 'onChange'>
+    reach: Pick<
+      ConstructorParameters<typeof CallLane>[0],
+      'target' | 'address' | 'retryMsMax' | 'onChange'
+    > & { identity?: Identity }
   ): CalledNode {
     const { limits, log } = this.options
     const counters = { calls: 0, failed: 0 }

@@ -27,8 +27,10 @@ import {
   type ContextRecord,
   EMPTY_STATE,
   type GroupRecord,
-  type NodeRecord
+  type NodeRecord,
+  type Recovery
 } from './records.js'
+import { continueContexts } from './recovery-changes.js'
 import { applyTemplate, takePlannedRoles } from './template-changes.js'
 
 const NO_GROUP: GroupRecord = { name: '', members: [], revision: 0, changedAtMs: 0, isImplicit: false }
@@ -67,6 +69,10 @@ export class Catalogue {
   /** Applications and users. The same object until one of them changes. */
   get access(): AccessState {
     return this.#state.access ?? NOBODY
+  }
+
+  get recoveries(): readonly Recovery[] {
+    return this.#state.recoveries ?? []
   }
 
   /** `_admin` in the shape of a context. */
@@ -199,6 +205,8 @@ function changed(state: CatalogueState, change: CatalogueChange): CatalogueState
     }
     case 'continueAlone':
       return continueAlone(state, change)
+    case 'continueContexts':
+      return continueContexts(state, change)
     case 'settled':
       return settle(state, new Map(change.revisions))
     default:

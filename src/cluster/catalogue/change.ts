@@ -1,6 +1,6 @@
 import type { AccessChange, AccessState } from '../../access/index.js'
 import type { NodeAndRole } from '../administration.js'
-import type { ContextRecord, NodeDescription } from './records.js'
+import type { ContextRecord, NodeDescription, RecoveryOrder } from './records.js'
 
 /** What a new cluster is to have. Tokens and passwords are hashed already. */
 export interface ClusterTemplate {
@@ -111,6 +111,15 @@ export type CatalogueChange =
       readonly node?: string
       /** The survivor's member ids in contexts that it was to give up and still stores, by their `group`. */
       readonly copies?: Readonly<Record<number, number>>
+      readonly recovery?: RecoveryOrder
+    }
+  /** The contexts in `recovery`, all of this replication group, have lost their majority for good. This member goes on alone. */
+  | {
+      readonly kind: 'continueContexts'
+      readonly group: string
+      readonly node: string
+      readonly member: number
+      readonly recovery: RecoveryOrder
     }
   /** A leader reports that these revisions of the members are in force. Context id 0 is `_admin`. */
   | {

@@ -13,6 +13,7 @@ import {
   type NodeRecord,
   storesEvents
 } from './records.js'
+import { asRescued, withRecovery } from './recovery-changes.js'
 
 const PORT_MAX = 65_535
 
@@ -126,7 +127,7 @@ export function unregisterNode(
 /** Removes all other nodes, and the contexts whose events the survivor lacks. A removed node that comes back is in another cluster. */
 export function continueAlone(
   state: CatalogueState,
-  { cluster, member, node: ownName, copies = {} }: Change<'continueAlone'>
+  { cluster, member, node: ownName, copies = {}, recovery }: Change<'continueAlone'>
 ): CatalogueState {
   // A survivor that has just got a new id may not have the entry yet that gave it.
   const survivor =
@@ -155,12 +156,17 @@ export function continueAlone(
   const stays = ({ group, replicationGroup }: ContextRecord) =>
     group in copies ||
     state.groups.some(found => found.name === replicationGroup && ownIn(found) !== undefined)
-  const contexts = state.contexts.filter(stays).map(context => ({ ...context, settled: 0 }))
+  const contexts = state.contexts
+    .filter(stays)
+    .map(context => ({ ...(recovery ? asRescued(context) : context), settled: 0 }))
   const gone = state.contexts.filter(context => !stays(context))
   const access =
     state.access && gone.reduce((before, context) => withoutContext(before, context.name), state.access)
+  const without = state.nodes.filter(node => node !== survivor).map(node => node.name)
   return {
-    ...state,
+    ...(recovery
+      ? withRecovery(state, { ...recovery, node: name, without, lostCluster: state.cluster! })
+      : state),
     ...(access && { access }),
     cluster,
     nextMember,

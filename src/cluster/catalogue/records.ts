@@ -61,6 +61,8 @@ export interface ContextRecord {
   readonly firstStore?: number
   /** Revision of the group's members that is known to be in force in this context. */
   readonly settled: number
+  /** Set if the context has lost its majority once. */
+  readonly continued?: Continuation
   /** The event processors whose segments are kept balanced. */
   readonly balanced?: readonly { readonly name: string; readonly tokenStoreIdentifier: string }[]
 }
@@ -73,6 +75,33 @@ export interface PreservedContext {
   readonly dcb: boolean
   /** Nodes that were its primaries. Empty: not known, because the members were changing. */
   readonly primaries: readonly string[]
+}
+
+/** One copy of a context has continued alone. */
+export interface Continuation {
+  /** The id of this copy. */
+  readonly member: number
+  /** Members from this id on were added afterwards. */
+  readonly firstNewId: number
+  /** The other wanted members of that time. The log of the copy may not know all of them. */
+  readonly dropped: readonly number[]
+}
+
+/** An operator's decision to give up a majority. */
+export interface RecoveryOrder {
+  /** Milliseconds since the epoch. */
+  readonly atMs: number
+  readonly by: string
+  /** Up to these tokens nothing is missing. */
+  readonly contexts: readonly { readonly name: string; readonly lastToken: number }[]
+}
+
+/** The record that `node` has continued alone, `without` these nodes. */
+export interface Recovery extends RecoveryOrder {
+  readonly node: string
+  readonly without: readonly string[]
+  /** The former name of the cluster. Absent: only the contexts were concerned. */
+  readonly lostCluster?: string
 }
 
 /** A role from the cluster template, which waits until its node joins. */
@@ -106,6 +135,8 @@ export interface CatalogueState {
   readonly preserved?: readonly PreservedContext[]
   /** Ids of all contexts that were ever preserved, because a node may learn of a deletion at any later time. */
   readonly preservedIds?: readonly number[]
+  /** The oldest first. */
+  readonly recoveries?: readonly Recovery[]
   /** How many contexts of a name there have been: their directories must differ. */
   readonly generations: Readonly<Record<string, number>>
 }

@@ -36,6 +36,7 @@ const SECONDARY_SINCE = 2
 const GRANT = { context: 1, roles: 1 }
 const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
 const APPLICATION = { name: 1, description: 1, grants: GRANT, metaData: 1, ...TOKEN }
+const RECOVERY = { atMs: 2, by: 2, contexts: { name: 2, lastToken: 2 } }
 const USER = { name: 1, password: 1, grants: GRANT }
 
 /**
@@ -92,7 +93,8 @@ export const VOCABULARY: Since<CatalogueChange> = {
       deleteUser: { kind: 1, name: 1 }
     }
   },
-  continueAlone: { kind: 1, cluster: 1, member: 1, node: 1, copies: 1 },
+  continueAlone: { kind: 1, cluster: 1, member: 1, node: 1, copies: 1, recovery: RECOVERY },
+  continueContexts: { kind: 2, group: 2, node: 2, member: 2, recovery: RECOVERY },
   settled: { kind: 1, revisions: 1 }
 }
 

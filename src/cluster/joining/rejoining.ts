@@ -41,7 +41,7 @@ export class Rejoining {
   get reason(): string | undefined {
     const { isJournalLost, catalogue } = this.options.admin
     if (!isJournalLost) return undefined
-    return `its journal was lost, so it needs a new member id from a majority of the nodes (${this.#obstacle}). Start the other nodes, and keep all data. If no majority has its journal any more, start the node with the most events with myelin.cluster.continue-alone=${catalogue.cluster}: see "When nodes are lost" in docs/operations.md`
+    return `its journal was lost, so it needs a new member id from a majority of the nodes (${this.#obstacle}). Start the other nodes, and keep all data. If no majority has its journal any more, send "myelin continue-alone" to the node with the most events, or start it with myelin.cluster.continue-alone=${catalogue.cluster}: see "When nodes are lost" in docs/operations.md`
   }
 
   /** True until the new id is in force in all groups. A rolling restart that goes on before that costs the majority. */

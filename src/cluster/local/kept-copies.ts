@@ -43,11 +43,14 @@ export class KeptCopies {
     return isOwnMember(position) && isOne(position.membership!.members) && isOne(wanted)
   }
 
-  /** Opens the only copy as a single node does: with all events that are in its files. */
-  async openAlone(record: ContextRecord, member: Member): Promise<void> {
+  /** Opens the only copy as a single node does: with all events that are in its files. It will not listen to `dropped` members. */
+  async openAlone(record: ContextRecord, member: Member, dropped: readonly number[] = []): Promise<void> {
     const { eventStore } = this.options
     const { payload } = eventStore.checkpointer.newest(record.group)!
-    const position = asOnlyMember(this.#positionOf(record.group)!, member)
+    const before = this.#positionOf(record.group)!
+    const { members, removed = [] } = before.membership!
+    const gone = [...new Set([...removed, ...dropped, ...members.map(({ id }) => id)])]
+    const position = asOnlyMember({ ...before, membership: { ...before.membership!, removed: gone } }, member)
     await eventStore.checkpointer.put(record.group, { position, payload }, [])
     await eventStore.openContext(record)
   }

@@ -2,7 +2,8 @@ import type { Member } from '../../consensus/index.js'
 import type { EventStore } from '../../eventstore/index.js'
 import type { Clock, Logger, Timer } from '../../kernel/index.js'
 import type { Catalogue } from '../catalogue/catalogue.js'
-import { type ContextRecord, storesEvents } from '../catalogue/records.js'
+import { type ContextRecord, FOUNDER, storesEvents } from '../catalogue/records.js'
+import { isSuperseded } from '../catalogue/recovery-changes.js'
 import { firstMembership } from '../membership.js'
 import type { ReturningStores } from '../preserved/returning-stores.js'
 import type { KeptCopies } from './kept-copies.js'
@@ -16,6 +17,11 @@ export interface LocalContextsOptions {
   readonly log: Logger
   readonly kept: KeptCopies
   readonly returning: Pick<ReturningStores, 'isReady' | 'keepOnly'>
+  /** Another copy has continued the context alone, and the one of this member must never run again. */
+  readonly isFenced: (record: ContextRecord, id: number | undefined) => boolean
+  /** Lets the copy continue alone if that is due. True: it was opened anew. */
+  readonly continueCopy: (record: ContextRecord, wanted: Member | undefined) => Promise<boolean>
+  readonly stopGroup: (group: number) => Promise<void>
   /** Called when this node has created its copy of a context. */
   readonly created: (record: ContextRecord, member: Member) => void
   /** This node's member id in the group of a context that is here. Undefined: the group does not run, and no checkpoint has the id. */
@@ -98,6 +104,15 @@ export class LocalContexts {
     return this.#inTurn(() => this.#removeAll())
   }
 
+  /** Closes all contexts and keeps their data, until `open` is called again. */
+  close(): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#isOpen = false
+      await inParallel([...this.#homes.values()], ({ record }) => this.#close(record))
+      this.#homes.clear()
+    })
+  }
+
   stop(): void {
     this.#isStopped = true
     this.#retry?.cancel()
@@ -126,6 +141,7 @@ export class LocalContexts {
         this.options.kept.announce(record)
         return this.#note(record)
       }
+      if (this.options.isFenced(record, this.#idOnDisk(record))) return this.#note(record)
       // Until there is a checkpoint, the log names the members. A node without peers may have another name by now.
       const self = catalogue.nodes.length === 1 ? this.#wanted(catalogue, record) : undefined
       const membership = self && firstMembership(record, self)
@@ -147,6 +163,8 @@ export class LocalContexts {
       const wanted = this.#wanted(catalogue, record)
       // The entry that created the context may have been in the lost journal, so that the start did not know it.
       if (!this.#homes.has(record.contextId) && this.options.kept.has(record)) this.#note(record)
+      if (record.continued !== undefined) await this.#followSurvivor(record, wanted)
+      if (this.options.isFenced(record, wanted?.id)) continue
       const home = this.#homes.get(record.contextId)
       if (home !== undefined && !isStill(home, wanted)) {
         if (
@@ -165,6 +183,18 @@ export class LocalContexts {
     await inParallel(missing, ([record, member]) => this.#create(record, member))
     for (const record of catalogue.contexts)
       if (record.dcb) await this.options.eventStore.convertContext(record)
+  }
+
+  /** The context has lost its majority once. The chosen copy goes on, and all older ones make way. */
+  async #followSurvivor(record: ContextRecord, wanted: Member | undefined): Promise<void> {
+    if (await this.options.continueCopy(record, wanted)) this.#note(record)
+    else if (this.#homes.has(record.contextId) && isSuperseded(record.continued, this.#idOnDisk(record)))
+      await this.#delete(record)
+  }
+
+  /** Only the first node of a cluster has copies without a checkpoint, and so without a stored id. */
+  #idOnDisk({ group }: ContextRecord): number {
+    return this.options.ownIdIn(group) ?? FOUNDER
   }
 
   /** Opens a copy whose journal was lost under the new id, as soon as that is safe. False: the copy is of no use, and has to be replaced. */
@@ -232,8 +262,11 @@ export class LocalContexts {
 
   async #delete(record: ContextRecord): Promise<void> {
     const { eventStore } = this.options
+    const isFenced =
+      this.#homes.has(record.contextId) && this.options.isFenced(record, this.#idOnDisk(record))
+    if (isFenced) await this.#setAside(record)
     // The home stays until the store is preserved, so that a failure is tried again.
-    const isKept = this.#keepsStore(record)
+    const isKept = !isFenced && this.#keepsStore(record)
     if (isKept) await eventStore.preserveContext(record)
     this.#homes.delete(record.contextId)
     if (!isKept) await eventStore.deleteContext(record)
@@ -244,6 +277,20 @@ export class LocalContexts {
     const ownId = () => this.#homes.get(record.contextId)?.id ?? this.options.ownIdIn(record.group)
     const { preserving = [] } = catalogue.groupOf(record)
     return catalogue.isPreserved(record.contextId) || preserving.some(id => id === ownId())
+  }
+
+  async #setAside(record: ContextRecord): Promise<void> {
+    const label = `superseded-${this.#idOnDisk(record)}`
+    await this.#close(record)
+    const directory = await this.options.eventStore.setAside(record, label)
+    this.options.log.warn(
+      { context: record.name, directory },
+      'another node has continued this context alone. The event files of this node are set aside, because they may have events that it lacks'
+    )
+  }
+
+  #close(record: ContextRecord): Promise<void> {
+    return this.options.eventStore.closeContext(record, () => this.options.stopGroup(record.group))
   }
 
   #inTurn(task: () => Promise<void>): Promise<void> {

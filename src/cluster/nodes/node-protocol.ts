@@ -2,7 +2,8 @@ import type { GroupRole } from '../../consensus/index.js'
 import { callNode, type NodeCalls, type PeerAddress, type PeerTarget } from '../../peers/index.js'
 import type { TransactionStamp } from '../../storage/index.js'
 import type { CatalogueChange } from '../catalogue/change.js'
-import type { NodeDescription } from '../catalogue/records.js'
+import type { Continuation, NodeDescription } from '../catalogue/records.js'
+import type { Copy } from '../last-resort/copies.js'
 
 /** Methods that nodes call on each other to manage the cluster. Requests and answers are JSON. */
 export const ClusterMethod = {
@@ -12,6 +13,8 @@ export const ClusterMethod = {
   standing: '/myelin.Cluster/Standing',
   store: '/myelin.Cluster/PreservedStore',
   history: '/myelin.Cluster/History',
+  fate: '/myelin.Cluster/Fate',
+  copies: '/myelin.Cluster/Copies',
   report: '/myelin.Cluster/Report',
   transferLeadership: '/myelin.Cluster/TransferLeadership'
 } as const
@@ -53,6 +56,17 @@ export interface RejoinAnswer {
 export interface StandingCall {
   readonly group: number
   readonly member: number
+}
+
+/** Asks whether this cluster, or some of its contexts, have continued with a single node. */
+export interface FateCall {
+  readonly cluster: string
+}
+
+export interface FateAnswer {
+  /** The node that has continued the whole cluster, under a new name. */
+  readonly survivor?: string | undefined
+  readonly continued?: readonly (readonly [group: number, Continuation])[]
 }
 
 export interface TransferCall {
@@ -162,6 +176,14 @@ export class ClusterCalls {
     call: StandingCall
   ): Promise<{ readonly isRemoved: boolean; readonly hasConfiguration?: boolean }> {
     return this.#ask(node, ClusterMethod.standing, call, TIMEOUT_MS)
+  }
+
+  fate(address: PeerAddress, call: FateCall): Promise<FateAnswer> {
+    return this.#ask({ ...address, inAnyCluster: true }, ClusterMethod.fate, call, TIMEOUT_MS)
+  }
+
+  copies(node: string): Promise<readonly Copy[]> {
+    return this.#ask(node, ClusterMethod.copies, {}, CHANGE_TIMEOUT_MS)
   }
 
   /** `node` must be the leader of the group. */

@@ -7,9 +7,12 @@ import type { AdminGroup } from '../admin-group.js'
 import type { CatalogueChange } from '../catalogue/change.js'
 import { ADMIN_GROUP } from '../catalogue/names.js'
 import { Admission } from '../joining/admission.js'
+import type { Copy } from '../last-resort/copies.js'
+import { fateOf } from '../last-resort/fence.js'
 import type { StoreAnswers } from '../preserved/store-answers.js'
 import {
   ClusterMethod,
+  type FateCall,
   type HistoryCall,
   type JoinCall,
   type NodeReport,
@@ -27,6 +30,7 @@ export interface ClusterServiceOptions {
   readonly stores: StoreAnswers
   readonly reports: NodeReports
   readonly consensus: Pick<Consensus, 'status' | 'transferLeadership'>
+  readonly copies: () => readonly Copy[]
   readonly formsByItself: boolean
   readonly clock: Clock
   readonly log: Logger
@@ -55,6 +59,8 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
           (group === ADMIN_GROUP && admin.catalogue.hasRemoved(node, member)),
         hasConfiguration: admin.catalogue.nodes.length > 0
       })),
+      jsonMethod(ClusterMethod.fate, async ({ cluster }: FateCall) => fateOf(cluster, admin.catalogue)),
+      jsonMethod(ClusterMethod.copies, async () => options.copies()),
       jsonMethod(ClusterMethod.transferLeadership, async ({ group, to }: TransferCall) => ({
         leader: await consensus.transferLeadership(group, to)
       })),

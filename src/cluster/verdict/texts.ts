@@ -5,6 +5,7 @@ import { listed } from './listed.js'
 import type { Finding } from './verdict.js'
 
 const LOST_NODES = 'see "When nodes are lost" in docs/operations.md'
+const LOST_MAJORITY = 'see "A majority lost for good" in docs/operations.md'
 const INTERNAL_PORT = 8224
 
 export interface Subject extends Pick<Finding, 'kind' | 'severity' | 'contexts' | 'nodes'> {
@@ -43,13 +44,13 @@ function heldStoreTexts({ contexts, nodes, severity }: Subject, facts: ClusterFa
 }
 
 function brokenTexts(subject: Subject, facts: ClusterFacts): Texts {
-  const { kind, contexts, nodes } = subject
+  const { kind, contexts } = subject
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
   const text = stopped(contexts)
   const title = `${text[0]!.toUpperCase()}${text.slice(1)}`
   const isAlsoAdmin = stores.length > 0 && stores.length < contexts.length
   const also = isAlsoAdmin ? '. Nodes, contexts and users cannot be changed either' : ''
-  const { why, remedy } = kind === 'copiesLost' ? lostCopies(subject, facts) : stoppage(kind, nodes, stores)
+  const { why, remedy } = kind === 'copiesLost' ? lostCopies(subject, facts) : stoppage(subject, facts)
   return { title, meaning: `${why}${also}`, remedy }
 }
 
@@ -73,11 +74,21 @@ function lostCopies({ contexts, nodes }: Subject, facts: ClusterFacts) {
     : `The copies that are left, on ${listed(holders)}, are`
   return {
     why: `${lost}. ${left} no majority. So there is no leader that could complete the others, and waiting does not help`,
-    remedy: `Keep all data, and let ${isOne ? holders[0] : 'the node with the most events'} continue alone (myelin.cluster.continue-alone). That concerns the whole cluster, so first ${LOST_NODES}`
+    remedy: `Keep all data, and let ${isOne ? holders[0] : 'the node with the most events'} continue alone ${lastResort(contexts, facts)}`
   }
 }
 
-function stoppage(kind: Finding['kind'], nodes: readonly string[], contexts: readonly string[]) {
+/** The command for a majority that is lost for good, addressed to a node that still has a copy. It must end the remedy. */
+function lastResort(contexts: readonly string[], facts: ClusterFacts): string {
+  const name = contexts.includes(ADMIN_CONTEXT) ? ADMIN_CONTEXT : contexts[0]
+  const members = facts.contexts.find(({ context }) => context === name)?.members ?? []
+  const holder = members.find(({ role, state }) => role !== 'MESSAGING_ONLY' && state === 'works')
+  const node = facts.nodes.find(other => other.name === holder?.node)
+  const server = node === undefined ? '' : ` -S http://${formatAddress(node.hostName, node.httpPort)}`
+  return `(${LOST_MAJORITY}): myelin continue-alone${name === ADMIN_CONTEXT ? '' : ` -c ${name}`}${server}`
+}
+
+function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {
   const names = listed(nodes)
   const isOne = nodes.length === 1
   const answer = isOne ? 'does not answer' : 'do not answer'
@@ -85,12 +96,12 @@ function stoppage(kind: Finding['kind'], nodes: readonly string[], contexts: rea
     case 'noMajority':
       return {
         why: `${names} ${answer}, and the other primaries are no majority`,
-        remedy: `Start ${names} again${isOne ? '' : ': a majority of the primaries is enough'}. If ${isOne ? 'it is' : 'they are'} gone for good, ${LOST_NODES}`
+        remedy: `Start ${names} again${isOne ? '' : ': a majority of the primaries is enough'}. If ${isOne ? 'it is' : 'they are'} gone for good, let a surviving node continue alone ${lastResort(contexts, facts)}`
       }
     case 'backupMissing':
       return {
         why: `Every event has to be confirmed by an active backup, and ${names} ${answer}. Events can still be read`,
-        remedy: `Start ${names} again, or change the role: myelin add-node-to-context -c ${contexts[0]} -n ${nodes[0]} -r PASSIVE_BACKUP`
+        remedy: `Start ${names} again, or change the role: myelin add-node-to-context -c ${contexts.find(name => name !== ADMIN_CONTEXT) ?? ADMIN_CONTEXT} -n ${nodes[0]} -r PASSIVE_BACKUP`
       }
     case 'disksFull':
       return {

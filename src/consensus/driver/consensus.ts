@@ -113,8 +113,8 @@ export class Consensus {
   }
 
   /** Makes this node the only member of a group whose majority is lost for good (`survivor.ts`). Must be called before `start`. */
-  surviveAlone(group: number, applied: GroupPosition): Promise<void> {
-    return surviveAlone(group, applied, this.#shared)
+  surviveAlone(group: number, applied: GroupPosition, dropped: readonly number[] = []): Promise<void> {
+    return surviveAlone({ group, position: applied, dropped }, this.#shared)
   }
 
   /** Applies the entries of the log that are known to be committed, then accepts proposals. */
@@ -169,13 +169,21 @@ export class Consensus {
     return this.#groups.get(group)?.parts.reader.isLeftAlone ?? false
   }
 
+  /** Lets the writes of a group end before it halts, so that it can be started again. */
+  async stop(group: number): Promise<void> {
+    const stopped = this.#groups.get(group)
+    if (stopped === undefined) return
+    await finishGroups([stopped], this.#shared)
+    this.halt(group)
+  }
+
   /** Stops a group and deletes its log. */
   remove(group: number): void {
     this.halt(group)
     this.options.log.removeGroup(group)
   }
 
-  /** Stops a group for good. Its log stays readable until `remove`. */
+  /** Stops a group at once. Its log stays readable until `remove`. */
   halt(group: number): void {
     const removed = this.#groups.get(group)
     this.#groups.delete(group)

@@ -3,6 +3,7 @@ import {
   type Administration,
   Cluster,
   ClusterAdministration,
+  Marks,
   type NodeDescription
 } from '../../../src/cluster/index.js'
 import { Consensus } from '../../../src/consensus/index.js'
@@ -127,6 +128,8 @@ export class MemoryNode implements PeerLink {
       waitForLeaderMs: TIMING.waitForLeaderMs,
       secondaryTimeoutMs: nodes.secondaryTimeoutMs,
       backupsTakeMessages: false,
+      marks: new Marks(fs, '/events'),
+      end: (_reason, error) => onFatal(error),
       continueAlone
     })
     this.administration = new ClusterAdministration({

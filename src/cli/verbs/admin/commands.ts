@@ -5,6 +5,7 @@ import { applications } from './applications.js'
 import { clients } from './clients.js'
 import { cluster } from './cluster.js'
 import { contexts } from './contexts.js'
+import { continueAlone } from './continue-alone.js'
 import { convertContext } from './convert-context.js'
 import { deleteApplication } from './delete-application.js'
 import { deleteContext } from './delete-context.js'
@@ -16,6 +17,7 @@ import { events } from './events.js'
 import { initCluster } from './init-cluster.js'
 import { metrics } from './metrics.js'
 import { processors } from './processors.js'
+import { recoveries } from './recoveries.js'
 import { registerApplication } from './register-application.js'
 import { registerContext } from './register-context.js'
 import { registerNode } from './register-node.js'
@@ -36,6 +38,8 @@ export const ADMIN_COMMANDS: readonly AdminCommand[] = [
   unregisterNode,
   cluster,
   status,
+  continueAlone,
+  recoveries,
   updateLicense,
   registerContext,
   contexts,

@@ -35,6 +35,7 @@ export interface GroupStatus {
   readonly applied: Index
   readonly first: Index
   readonly last: Index
+  readonly lastTerm: Term
   /** Data of the entries that were written since the group was started here. */
   readonly writtenBytes: number
   readonly isTransferring: boolean
@@ -83,6 +84,7 @@ export function statusOf(id: number, group: DescribedGroup): GroupStatus {
     applied: replica.applied.index,
     first: raft.log.firstIndex,
     last: raft.log.lastIndex,
+    lastTerm: raft.log.term(raft.log.lastIndex) ?? replica.applied.term,
     writtenBytes: group.view.writtenBytes,
     isTransferring: raft.leadTransferee !== 0,
     pendingProposals: group.pending.count,

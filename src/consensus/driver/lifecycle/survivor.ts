@@ -20,11 +20,10 @@ import { type FoundationNeeds, foundationOf } from './foundation.js'
 /**
  * Makes this node the only member of a group whose majority is lost for good. Runs before the group starts. It appends entries
  * that remove all other members, and marks the whole log as committed. Entries that only the other members had are lost, and none
- * of these members may ever be in the same cluster as this node again.
+ * of these members may ever take part again. Nor may those in `dropped`, which this log need not know.
  */
 export async function surviveAlone(
-  group: number,
-  position: GroupPosition,
+  { group, position, dropped }: { group: number; position: GroupPosition; dropped: readonly MemberId[] },
   needs: FoundationNeeds
 ): Promise<void> {
   const { log } = needs
@@ -42,7 +41,7 @@ export async function surviveAlone(
   // A member that has kept the state of its predecessor may not have been added yet.
   const own: Member = { id: self, node: needs.node, role: 'PRIMARY', priority: 0 }
   const members = known.some(({ id }) => id === self) ? known : [...known, own]
-  const removed = tables.at(-1)?.removed ?? membership.removed ?? []
+  const removed = [...(tables.at(-1)?.removed ?? membership.removed ?? []), ...dropped]
   const conf = changes.reduce((state, change) => confStateAfter(state, change), membership.conf)
   const term = Math.max(hardState.term, (log.hardState(group) ?? EMPTY_HARD_STATE).term) + 1
   const entries = stepsToAlone(conf, self).map(

@@ -1,14 +1,14 @@
-import type { Consensus, GroupPosition } from '../consensus/index.js'
-import type { EventStore } from '../eventstore/index.js'
-import { type Logger, reasonOf } from '../kernel/index.js'
-import { StorageDamagedError } from '../storage/index.js'
-import type { AdminGroup } from './admin-group.js'
-import { ADMIN_GROUP } from './catalogue/names.js'
-import { type CatalogueState, FOUNDER, storesEvents } from './catalogue/records.js'
-import { isOfLostJournal, ownIdAt } from './last-checkpoint.js'
-import { asOnlyMember, isOwnMember } from './membership.js'
+import type { Consensus, GroupPosition, OpenedGroup } from '../../consensus/index.js'
+import type { ContextCheckpoint, EventStore } from '../../eventstore/index.js'
+import { type Logger, reasonOf } from '../../kernel/index.js'
+import { StorageDamagedError } from '../../storage/index.js'
+import type { AdminGroup } from '../admin-group.js'
+import { ADMIN_GROUP } from '../catalogue/names.js'
+import { type CatalogueState, FOUNDER, type RecoveryOrder, storesEvents } from '../catalogue/records.js'
+import { isOfLostJournal, ownIdAt } from '../last-checkpoint.js'
+import { asOnlyMember, isOwnMember } from '../membership.js'
 
-export interface LastResortOptions {
+export interface SurvivorOptions {
   /** Name of this node. */
   readonly node: string
   readonly groups: readonly number[]
@@ -17,6 +17,9 @@ export interface LastResortOptions {
   readonly log: Logger
 }
 
+/** A start does not know the tokens of its contexts yet. */
+export type SurvivorOrder = Omit<RecoveryOrder, 'contexts'> & Partial<RecoveryOrder>
+
 const START = { index: 0, term: 0 }
 
 /**
@@ -24,7 +27,7 @@ const START = { index: 0, term: 0 }
  * must be the name of that cluster. `nameAnew` then gives it a new name, so that the property has no effect a second time. False:
  * nothing was done.
  */
-export async function continueAlone(lostCluster: string, options: LastResortOptions): Promise<boolean> {
+export async function continueAlone(lostCluster: string, options: SurvivorOptions): Promise<boolean> {
   const { groups, checkpointer, consensus, log } = options
   const admin = checkpointer.newest(ADMIN_GROUP)
   const { cluster } = (admin?.payload ?? {}) as Partial<CatalogueState>
@@ -62,7 +65,12 @@ export async function continueAlone(lostCluster: string, options: LastResortOpti
 
 export async function nameAnew(
   admin: AdminGroup,
-  { cluster, node, checkpointer }: { cluster: string } & Pick<LastResortOptions, 'node' | 'checkpointer'>,
+  {
+    cluster,
+    node,
+    checkpointer,
+    order
+  }: { cluster: string; order: SurvivorOrder } & Pick<SurvivorOptions, 'node' | 'checkpointer'>,
   log: Logger
 ): Promise<void> {
   const { ownId } = admin
@@ -70,9 +78,16 @@ export async function nameAnew(
   const unwanted = unwantedCopies(admin, checkpointer)
   const copies = unwanted.length > 0 && { copies: Object.fromEntries(unwanted) }
   if (ownId !== undefined)
-    await admin.propose({ kind: 'continueAlone', cluster, member: ownId, node, ...copies })
+    await admin.propose({
+      kind: 'continueAlone',
+      cluster,
+      member: ownId,
+      node,
+      ...copies,
+      recovery: { contexts: checkpointedTokens(admin, checkpointer), ...order }
+    })
   log.warn(
-    { cluster },
+    { cluster, by: order.by },
     'this node goes on by itself: what only other nodes had is lost, and none of them can come back with its data'
   )
   const contexts = before.filter(name => admin.catalogue.find(name) === undefined)
@@ -81,6 +96,34 @@ export async function nameAnew(
       { contexts },
       'only other nodes have the events of these contexts: keep their directories (docs/operations.md)'
     )
+}
+
+/** The logs of a running node, as a start would find them. */
+export function foundLogs(
+  { contexts }: AdminGroup['catalogue'],
+  { eventStore, consensus }: { eventStore: EventStore; consensus: Pick<Consensus, 'groups' | 'found'> }
+): OpenedGroup[] {
+  const { refused, checkpointer } = eventStore
+  const damages = new Map(
+    contexts.filter(({ name }) => refused.has(name)).map(({ name, group }) => [group, refused.get(name)!])
+  )
+  const groups = new Set([...consensus.groups(), ...checkpointer.positions().keys(), ...damages.keys()])
+  return [...groups].map(group => ({
+    group,
+    lastIndex: consensus.found.lastIndex(group),
+    ...(damages.has(group) && { damage: damages.get(group)! })
+  }))
+}
+
+/** At a start the contexts are not open yet, so only their checkpoints tell what is certainly here. */
+function checkpointedTokens(
+  { catalogue }: AdminGroup,
+  checkpointer: EventStore['checkpointer']
+): RecoveryOrder['contexts'] {
+  return catalogue.contexts.map(({ name, group }) => {
+    const payload = checkpointer.newest(group)?.payload as Partial<ContextCheckpoint> | undefined
+    return { name, lastToken: (payload?.segments?.nextToken ?? 0) - 1 }
+  })
 }
 
 /** Contexts that this node was to give up, and still stores. They must stay, because these may be the last copies now. */
@@ -97,7 +140,7 @@ function unwantedCopies(
 }
 
 /** The checkpoint gets this node as its only member. The start then takes later events from the files, as on a single node. */
-function surviveWithoutLog(group: number, { node, checkpointer }: LastResortOptions): Promise<void> {
+function surviveWithoutLog(group: number, { node, checkpointer }: SurvivorOptions): Promise<void> {
   const { position, payload } = checkpointer.newest(group)!
   const alone = asOnlyMember(position as GroupPosition, { id: ownIdAt(position) ?? FOUNDER, node })
   return checkpointer.put(group, { position: alone, payload }, [])

@@ -1,0 +1,26 @@
+import type { FoundLog, Sequencer } from '../ports.js'
+
+/**
+ * A sequencer for a copy that is given up. Its start applies all entries of the log, committed or not, so that their events reach the event
+ * files. It talks to no other node, and reports a position before all others, so that no checkpoint is taken.
+ */
+export function replayOnly(found: FoundLog): Sequencer {
+  return {
+    found,
+    async start(group, machine, applied) {
+      machine.useRules?.(machine.rulesMax ?? 1)
+      for await (const entry of found.entries(group, applied.index + 1, found.lastIndex(group))) {
+        await machine.prepare(entry.data)
+        machine.apply(entry)
+        await machine.endRound()
+      }
+    },
+    applied: () => ({ index: -1, term: 0 }),
+    propose: () => Promise.reject(new Error('this copy was given up')),
+    replayBytes: 0,
+    open: async () => [],
+    remove: () => {},
+    checkpointed: () => {},
+    close: async () => {}
+  }
+}

@@ -1,0 +1,85 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { Manual } from '../../support/manual.js'
+
+const NAMES = ['node-1', 'node-2', 'node-3']
+
+t.test('the commands of the manual form, grow and shrink a cluster', async t => {
+  const nodes = new ClusterProcesses()
+  t.teardown(() => nodes.remove())
+  await Promise.all([...NAMES, 'node-4'].map(name => nodes.start(name)))
+  const first = `-h localhost -p ${(await nodes.ports('node-1')).internal}`
+  const manual = new Manual(
+    ['Form it', 'How many nodes', 'Grow, shrink, replace', 'See whether all is well'],
+    {
+      urlOf: name => nodes.server(name).url,
+      localise: command =>
+        command.replace('-h node-1', first) + (command.includes('-S') ? '' : ' -S http://node-1:8024')
+    }
+  )
+  // These can be repeated, if an election gets in their way.
+  for (let i = 0; i < 4; i++) await manual.runNext({ eventually: true })
+  await nodes.run('node-1', 'register-context', '-c', 'orders', '-n', 'node-1')
+  await nodes.run('node-4', 'register-node', '--no-contexts', ...first.split(' '))
+  const roles = async () =>
+    (await nodes.contexts('node-1'))
+      .at(-1)!
+      .roles.map(({ role }) => role)
+      .join()
+  await manual.runNext({ eventually: true })
+  await until('node-4 is a backup', async () => (await roles()) === 'PRIMARY,PASSIVE_BACKUP')
+  await manual.runNext({ eventually: true })
+  await until('node-4 has left', async () => (await roles()) === 'PRIMARY')
+  await manual.runNext({ eventually: true })
+  t.same(manual.left, [], 'every command was run')
+})
+
+t.test('the template of the manual forms a cluster, and its recovery.json moves it', async t => {
+  const nodes = new ClusterProcesses()
+  t.teardown(() => nodes.remove())
+  const manual = new Manual(['Form it from a template', 'Move nodes'], {
+    urlOf: name => nodes.server(name).url
+  })
+  const template = manual
+    .example('yaml')
+    .replace('node-1.example.com:8224', `localhost:${(await nodes.ports('node-1')).internal}`)
+  const root = t.testdir(Object.fromEntries(NAMES.map(name => [name, { 'cluster-template.yml': template }])))
+  const exportWith = async (wanted: RegExp) => {
+    let text = ''
+    await until(`the export matches ${wanted}`, async () => {
+      text = await (await fetch(`${nodes.server('node-3').url}/v1/cluster/download-template`)).text()
+      return wanted.test(text)
+    })
+    await nodes.settled('node-3')
+    return text
+  }
+  await Promise.all(NAMES.map(name => nodes.start(name, { directory: join(root, name) })))
+  t.match(
+    await exportWith(/shop.*node-1.*node-2.*node-3/s),
+    /orders.*team: sales.*till.*USE_CONTEXT.*userName: admin/s
+  )
+
+  const { internal, grpc, http } = await nodes.ports('moved')
+  const ports: Record<string, number> = { 9224: internal, 9124: grpc, 9024: http }
+  const moves = manual
+    .example('json')
+    .replaceAll('east-1.example.com', '127.0.0.1')
+    .replace(/9\d24/g, port => String(ports[port]))
+  await Promise.all(NAMES.map(name => nodes.server(name).stop()))
+  for (const name of NAMES) writeFileSync(join(root, name, 'recovery.json'), moves)
+  const moved = await Promise.all([
+    nodes.start('node-1', {
+      properties: { 'axoniq.axonserver.name': 'east-1', 'axoniq.axonserver.hostname': '127.0.0.1' }
+    }),
+    nodes.start('moved', {
+      directory: join(root, 'node-2'),
+      properties: { 'axoniq.axonserver.name': 'node-2' }
+    }),
+    nodes.start('node-3')
+  ])
+  for (const server of moved) await server.waitFor(/all nodes have moved/, 60_000)
+  t.match(await exportWith(/shop.*east-1/s), /first: 127.0.0.1/)
+  t.same(manual.left, [], 'every command was run')
+})
