@@ -35,6 +35,16 @@ export function raftMetrics(consensus: Consensus): MetricsSource {
         yield counter(`myelin.raft.${name}`, description, consensus.metrics[field] as number)
       }
       yield* transferMeasurements(consensus.transfers.stats)
+      yield gauge(
+        'myelin.raft.states.waiting',
+        'Groups that wait until they may send their state',
+        consensus.transfers.waiting
+      )
+      yield gauge(
+        'myelin.raft.groups.resting',
+        'Idle groups with fewer heartbeats',
+        consensus.metrics.restingGroups
+      )
       const { queuedBytes } = consensus
       yield gauge('myelin.raft.proposals.queued', 'Proposals without an answer', queuedBytes, {}, 'bytes')
     }

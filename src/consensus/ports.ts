@@ -77,6 +77,11 @@ export interface StateTransfer {
   openSource(atLeast?: Index): Promise<StateSource>
   /** Opens a sink that replaces this node's state. Only one at a time. */
   openSink(): Promise<StateSink>
+  /**
+   * True if the transfer of this node's state, or of the one in the manifest, mostly waits for syncs and answers. Many of these run at
+   * the same time. Absent: false.
+   */
+  isSmall?(manifest?: Buffer): boolean
 }
 
 export interface StateSource {

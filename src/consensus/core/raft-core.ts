@@ -7,7 +7,7 @@ import type { RaftOptions } from './options.js'
 import { Raft, type StepError } from './raft.js'
 import { releaseEarlyReads } from './reads.js'
 import type { Ready } from './ready.js'
-import { broadcastAppend, maybeCommit, resumeLoaded, tellCommit } from './replication.js'
+import { broadcastAppend, maybeCommit, resumeLoaded, resumeSnapshots, tellCommit } from './replication.js'
 import {
   APPEND_THREAD,
   APPLY_THREAD,
@@ -110,6 +110,11 @@ export class RaftCore {
   giveState(peer: MemberId, isNeeded: boolean): void {
     const progress = this.raft.tracker.progress.get(peer)
     if (progress !== undefined) progress.needsState = isNeeded
+  }
+
+  /** The log view may now have a snapshot that it did not have when it was asked. */
+  snapshotReady(): void {
+    if (this.raft.role === Role.leader) resumeSnapshots(this.raft)
   }
 
   /** The entries that the log view was asked for and did not have are in memory now. */

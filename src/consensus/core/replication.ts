@@ -81,6 +81,13 @@ export function resumeLoaded(raft: Raft): void {
   }
 }
 
+/** Continues with the peers that wait for a snapshot. */
+export function resumeSnapshots(raft: Raft): void {
+  for (const [id, { next, needsState }] of raft.tracker.progress) {
+    if (id !== raft.id && (needsState || next < raft.log.firstIndex)) sendAppend(raft, id)
+  }
+}
+
 function maybeSendSnapshot(raft: Raft, to: MemberId, progress: Progress): boolean {
   if (!progress.recentActive) {
     raft.trace.debug(() => `ignore sending snapshot to ${to.toString(16)} since it is not recently active`)

@@ -77,7 +77,7 @@ export class Consensus {
     this.observed = new ObservedGroups(options.node, ({ group, leader, term }) =>
       shared.events.leaderChanged(group, leader, term)
     )
-    options.transport?.receive(new Inbound(this.#groups, this.observed, this.metrics))
+    options.transport?.receive(new Inbound(this.#groups, this.observed, this.metrics, shared.heardNodes))
   }
 
   /** The listener gets the events of all groups from now on. */

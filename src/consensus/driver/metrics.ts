@@ -7,6 +7,8 @@ export class ConsensusMetrics {
   /** Messages that told a peer nothing but a commit index. */
   commitNotices = 0
   failedGroups = 0
+  /** At the last tick. */
+  restingGroups = 0
   droppedMessages = 0
   misdirectedMessages = 0
   receivedMessages = 0

@@ -31,6 +31,8 @@ export interface Limits {
   readonly readsMax: number
   /** How many committed entries the target of a leadership transfer may still have to apply. */
   readonly applyLagMax: number
+  /** Of the groups that this node leads, so many never rest, for each node with followers. */
+  readonly awakeGroupsMin: number
 }
 
 export const LIMITS_DEFAULTS: Limits = {
@@ -43,7 +45,8 @@ export const LIMITS_DEFAULTS: Limits = {
   sliceMessagesMax: 64,
   sliceMs: 2,
   readsMax: 10_000,
-  applyLagMax: 1000
+  applyLagMax: 1000,
+  awakeGroupsMin: 16
 }
 
 export interface ConsensusEvents {

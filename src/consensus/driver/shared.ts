@@ -12,6 +12,7 @@ import { Outbox } from './messages/outbox.js'
 import { ConsensusMetrics } from './metrics.js'
 import { type ConsensusOptions, type DriverSettings, settingsOf } from './options.js'
 import type { ProposalBudget } from './requests/pending-proposals.js'
+import { HeardNodes } from './scheduling/heard-nodes.js'
 import { Loop } from './scheduling/loop.js'
 
 /** What the groups of a process share. Only `Consensus` and `Group` know all of it, and hand each part what it needs. */
@@ -30,6 +31,7 @@ export interface Shared extends DriverSettings {
   readonly budget: ProposalBudget
   /** By member id; see `Consensus.locateMembers`. */
   readonly locatedNodes: Map<number, string>
+  readonly heardNodes: HeardNodes
   readonly outbox: Outbox
   readonly commitNotices: CommitNotices
   readonly transfers: StateTransfers
@@ -76,6 +78,7 @@ export function createShared(options: ConsensusOptions): Shared {
     watchdog: new DiskWatchdog({ writer, timing, logger, onFatal }),
     cache: new LogCache(log, limits),
     locatedNodes: new Map(),
+    heardNodes: new HeardNodes(2 * settings.ticks.heartbeatTicks),
     budget: { bytes: 0 },
     outbox,
     commitNotices: new CommitNotices(timing.commitNoticeMs, clock, metrics),

@@ -4,3 +4,4 @@ export {
   type TransferResult
 } from './state-transfers.js'
 export { decodeTransferHeader, encodeTransferHeader, type TransferHeader } from './transfer-header.js'
+export type { TransferPlaces } from './transfer-places.js'

@@ -6,7 +6,7 @@ import { asFailure, TransferFailure } from './transfer-failure.js'
 export interface StateReceiverOptions {
   readonly frames: FrameStream
   readonly self: number
-  readonly accept: (position: GroupPosition) => Promise<StateSink>
+  readonly accept: (position: GroupPosition, manifest: Buffer) => Promise<StateSink>
   readonly install: (commit: () => Promise<void>, position: GroupPosition) => Promise<void>
   readonly onPiece: (bytes: number) => void
 }
@@ -24,7 +24,7 @@ export class StateReceiver {
     const position = this.#ownPosition(await this.#blob())
     this.position = position
     const manifest = await this.#blob()
-    const sink = await this.#here(() => accept(position))
+    const sink = await this.#here(() => accept(position, manifest))
     let isCommitted = false
     try {
       const have = await this.#here(() => sink.begin(manifest))

@@ -9,10 +9,15 @@ import { StateReceiver } from './state-receiver.js'
 import { StateSender } from './state-sender.js'
 import { asFailure, type FailureReason, TransferFailure } from './transfer-failure.js'
 import { encodeTransferHeader, type TransferHeader } from './transfer-header.js'
+import { TransferPlaces } from './transfer-places.js'
 
 export interface TransferLimits {
+  /** Large states that are sent, and received, at the same time. */
   readonly outMax: number
   readonly inMax: number
+  /** The same for small states. Each one that is sent holds a connection, and an iteration of the state store for each kind of key. */
+  readonly smallOutMax: number
+  readonly smallInMax: number
   /** axoniq.axonserver.replication.snapshot-flow-buffer */
   readonly windowPieces: number
   /** Of all streams together; 0: no limit. */
@@ -26,6 +31,8 @@ export interface TransferLimits {
 export const TRANSFER_DEFAULTS: TransferLimits = {
   outMax: 2,
   inMax: 1,
+  smallOutMax: 12,
+  smallInMax: 48,
   windowPieces: defaultNumber('axoniq.axonserver.replication.snapshot-flow-buffer'),
   bytesPerSecondMax: 0,
   stallMs: 60_000,
@@ -51,12 +58,14 @@ export interface SendRequest {
   readonly header: TransferHeader
   /** Released in every case. */
   readonly source: StateSource
+  readonly isSmall?: boolean
   open(header: Buffer): PeerStream
 }
 
 export interface ReceiveRequest {
   readonly header: TransferHeader
   readonly stream: PeerStream
+  isSmall?(manifest: Buffer): boolean
   /** Throws an error to refuse the state; the peer gets its message. */
   accept(position: GroupPosition): Promise<StateSink>
   /** Calls `commit` when nothing of the group is being applied, and tells the core; throws to refuse. */
@@ -87,6 +96,9 @@ export class StateTransfers {
   /** A failed transfer is repeated after a second, again and again while its cause lasts: only the first failure is logged. */
   readonly #failures: RefusalLog
   readonly #withoutOffer: RefusalLog
+  readonly #places: Readonly<Record<'small' | 'large', TransferPlaces>>
+  readonly #largeOut = new Set<SendRequest>()
+  readonly #largeIn = new Set<ReceiveRequest>()
   #closed = false
 
   constructor(
@@ -98,9 +110,21 @@ export class StateTransfers {
   ) {
     this.#limits = { ...TRANSFER_DEFAULTS, ...options.limits }
     this.#rate = new RateLimit(options.clock, this.#limits.bytesPerSecondMax)
+    const { smallOutMax, outMax } = this.#limits
+    this.#places = { small: new TransferPlaces(smallOutMax), large: new TransferPlaces(outMax) }
     const { log, clock } = options
     this.#failures = new RefusalLog(log, clock, 'the state of a group was not transferred')
     this.#withoutOffer = new RefusalLog(log, clock, 'no state can be offered to a peer')
+  }
+
+  /** Groups that wait until they may send their state. */
+  get waiting(): number {
+    return this.#places.small.waiting + this.#places.large.waiting
+  }
+
+  /** A group takes one of these before it opens its state. Small states have their own, so that they never wait for a large one. */
+  places(isSmall: boolean): TransferPlaces {
+    return this.#places[isSmall ? 'small' : 'large']
   }
 
   /**
@@ -112,14 +136,16 @@ export class StateTransfers {
     const pin = { group: header.group, index: source.position.index }
     this.#sources.add(pin)
     this.stats.sending++
+    if (!request.isSmall) this.#largeOut.add(request)
     try {
-      if (this.#closed || this.stats.sending > this.#limits.outMax) throw busy('sends', this.#limits.outMax)
+      if (this.#closed || this.#largeOut.size > this.#limits.outMax) throw busy('sends', this.#limits.outMax)
       const stream = request.open(encodeTransferHeader(header))
       return this.#ended(header, await this.#run(stream, frames => this.#send(source, frames)))
     } catch (error) {
       return this.#failed(header, asFailure(error, 'failed'))
     } finally {
       this.stats.sending--
+      this.#largeOut.delete(request)
       this.#sources.delete(pin)
       source.release()
     }
@@ -135,6 +161,7 @@ export class StateTransfers {
       return this.#failed(header, asFailure(error, 'failed'))
     } finally {
       this.stats.receiving--
+      this.#largeIn.delete(request)
     }
   }
 
@@ -176,8 +203,9 @@ export class StateTransfers {
   }
 
   async #receive(request: ReceiveRequest, frames: FrameStream): Promise<TransferResult> {
-    if (this.#closed || this.stats.receiving > this.#limits.inMax) {
-      const failure = busy('receives', this.#limits.inMax)
+    const most = this.#limits.inMax + this.#limits.smallInMax
+    if (this.#closed || this.stats.receiving > most) {
+      const failure = busy('receives', most)
       await frames.writeBlob(FrameKind.refused, Buffer.from(failure.message, 'utf8'))
       throw failure
     }
@@ -188,12 +216,20 @@ export class StateTransfers {
     const receiver = new StateReceiver({
       frames,
       self: request.header.to,
-      accept: position => request.accept(position),
+      accept: (position, manifest) => this.#accept(request, position, manifest),
       install: (commit, position) => request.install(commit, position),
       onPiece
     })
     const position = await receiver.run()
     return { ok: true, position, pieces: receiver.pieces, bytes: receiver.bytes }
+  }
+
+  #accept(request: ReceiveRequest, position: GroupPosition, manifest: Buffer): Promise<StateSink> {
+    if (!request.isSmall?.(manifest)) {
+      if (this.#largeIn.size >= this.#limits.inMax) throw busy('receives', this.#limits.inMax)
+      this.#largeIn.add(request)
+    }
+    return request.accept(position)
   }
 
   /** Ends or aborts the stream in every case. */

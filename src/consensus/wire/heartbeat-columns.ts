@@ -6,7 +6,17 @@ import type { GroupMessage } from '../ports.js'
  * Heartbeats of all groups, or their answers, as columns: a column in which all values are equal is written as one value.
  * 500 groups take about 3 KiB.
  */
-const COLUMNS = ['to', 'from', 'term', 'index', 'commit', 'readSequence', 'context', 'vote'] as const
+const COLUMNS = [
+  'to',
+  'from',
+  'term',
+  'index',
+  'commit',
+  'readSequence',
+  'context',
+  'vote',
+  'logTerm'
+] as const
 type Column = (typeof COLUMNS)[number]
 
 const ColumnKind = { zero: 0, constant: 1, values: 2 } as const
@@ -15,7 +25,6 @@ const ColumnKind = { zero: 0, constant: 1, values: 2 } as const
 export function fitsColumns(message: Message): boolean {
   return (
     (message.type === MessageType.heartbeat || message.type === MessageType.heartbeatResponse) &&
-    message.logTerm === 0 &&
     !message.reject &&
     message.hint === 0 &&
     !message.force &&
@@ -35,8 +44,10 @@ export function writeColumns(writer: ByteWriter, rows: readonly GroupMessage[]):
     writer.varint(row.group - group)
     group = row.group
   }
-  writer.varint(COLUMNS.length)
-  for (const column of COLUMNS) writeColumn(writer, column, sorted)
+  // Only resting groups need the last column.
+  const columns = sorted.some(({ message }) => message.logTerm !== 0) ? COLUMNS : COLUMNS.slice(0, -1)
+  writer.varint(columns.length)
+  for (const column of columns) writeColumn(writer, column, sorted)
 }
 
 export function readColumns(reader: ByteReader, type: MessageType, rowsMax: number): GroupMessage[] {

@@ -48,9 +48,9 @@ const leadsOf = (cluster: TestCluster) =>
     ({ consensus }) => consensus.groups().filter(group => consensus.status(group)?.role === 'leader').length
   )
 
-async function allLedByOne(balanceMs: number): Promise<TestCluster> {
+async function allLedByOne(balanceMs: number, groups = 9): Promise<TestCluster> {
   const cluster = await TestCluster.start({
-    groups: 9,
+    groups,
     options: { timing: { balanceMs, preferPauseMs: 5000 } }
   })
   for (const group of cluster.a.consensus.groups().slice(1)) cluster.a.consensus.campaign(group)
@@ -88,4 +88,11 @@ t.test('a node whose disk is stalled gets no leadership', async t => {
   t.same(leadsOf(cluster), [6, 0, 3])
   t.equal(cluster.a.consensus.metrics.transfersFailed, 0)
   cluster.b.log.release()
+})
+
+t.test('a node that leads far too many groups hands several over at each check', async t => {
+  const cluster = await allLedByOne(1000, 60)
+  await cluster.advance(22_000)
+  t.same(leadsOf(cluster), [22, 19, 19])
+  t.equal(cluster.a.consensus.metrics.transfersStarted, 38)
 })

@@ -218,3 +218,56 @@ t.test(
     t.equal(recorderOf(cluster.c).installs, 0)
   }
 )
+
+t.test('a member that has missed only elections needs no state, also after a checkpoint', async t => {
+  const cluster = await startCluster(t)
+  const { a, b, c } = cluster
+  await cluster.propose(a, 'before')
+  await cluster.advance(3000)
+  cluster.network.isolate('c')
+  for (const [from, to] of [
+    [a, b],
+    [b, a]
+  ] as const) {
+    await from.consensus.transferLeadership(GROUP, to.name)
+    await cluster.advance(400)
+    for (const node of [a, b]) recorderOf(node).takeCheckpoint!()
+  }
+  t.equal(a.log.firstIndex(GROUP), c.status.last + 3, 'the journal does not have the two entries')
+  cluster.network.heal()
+  await cluster.until(() => c.status.applied === a.status.applied)
+  t.equal(recorderOf(c).installs, 0)
+  t.equal(c.consensus.applied(GROUP).digest, a.consensus.applied(GROUP).digest)
+})
+
+t.test('a node holds few states open, and the other groups follow without a pause', async t => {
+  const machine = () => {
+    const recorder = new CheckpointingRecorder()
+    recorder.transfer.isSmall = () => true
+    return recorder
+  }
+  const cluster = await TestCluster.start({ groups: 10, machine, options: { transfer: { smallOutMax: 3 } } })
+  t.teardown(() => cluster.close())
+  const { a, c } = cluster
+  const recordersOf = ({ machines }: TestNode) => [...machines.values()] as CheckpointingRecorder[]
+  const openSources = () => recordersOf(a).reduce((sum, recorder) => sum + recorder.openSources, 0)
+  for (const group of a.consensus.groups().slice(1)) a.consensus.campaign(group)
+  await cluster.advance(400)
+  cluster.network.isolate('c')
+  for (const [i, recorder] of recordersOf(a).entries()) {
+    await cluster.propose(a, 'missed', GROUP + i)
+    recorder.connect(a.consensus, GROUP + i)
+    recorder.takeCheckpoint!()
+  }
+  let release = () => {}
+  const held = new Promise<void>(resolve => {
+    release = resolve
+  })
+  for (const recorder of recordersOf(c)) recorder.onCommit = () => held
+  cluster.network.heal()
+  await cluster.advance(900)
+  t.same([openSources(), a.consensus.transfers.waiting, c.consensus.transfers.stats.receiving], [3, 7, 3])
+  release()
+  await cluster.until(() => recordersOf(c).every(({ installs }) => installs === 1), 200)
+  t.same([openSources(), a.consensus.metrics.snapshotsFailed], [0, 0])
+})

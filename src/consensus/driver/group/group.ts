@@ -106,7 +106,8 @@ export class Group {
   }
 
   #roleChanged({ leader, role }: SoftState): void {
-    const { replica, peers, reads } = this.parts
+    const { replica, peers, reads, rest } = this.parts
+    rest.roleChanged()
     const { id } = this
     const { events, logger, metrics } = this.shared
     const { term } = replica.core.hardState

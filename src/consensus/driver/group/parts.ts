@@ -21,6 +21,7 @@ import { PendingProposals } from '../requests/pending-proposals.js'
 import { Proposer } from '../requests/proposer.js'
 import { ReadBarriers } from '../requests/read-barriers.js'
 import { Reader } from '../requests/reader.js'
+import { Rest } from '../scheduling/rest.js'
 import type { Shared } from '../shared.js'
 import { StateReceiver } from '../snapshots/state-receiver.js'
 import { StateSender } from '../snapshots/state-sender.js'
@@ -93,12 +94,14 @@ export function createParts(
     transfers,
     transport,
     stateOnJoin,
+    clock,
     metrics,
     now
   })
-  const sender = new Sender({ replica, machine, peers, disks, stateSender, watchdog, outbox, metrics })
+  const rest = new Rest({ replica, peers, heardNodes: shared.heardNodes })
+  const sender = new Sender({ replica, rest, machine, peers, disks, stateSender, watchdog, outbox, metrics })
   const notices = new Notices({ replica, sender, peers, disks })
-  const inbox = new Inbox({ replica, notices, sender, peers, limits, now })
+  const inbox = new Inbox({ rest, replica, notices, sender, peers, limits, now })
   const commits = shared.commitNotices.of(replica)
 
   // Callers that wait.
@@ -173,6 +176,7 @@ export function createParts(
   })
 
   return {
+    rest,
     view,
     replica,
     peers,

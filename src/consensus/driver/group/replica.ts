@@ -61,8 +61,9 @@ export class Replica {
     this.digest = new DigestChain(position.index === 0 ? 0 : position.digest)
     this.wake = needs.wake
     this.core = new RaftCore({
-      ...needs.raft,
       id: membership.self,
+      // Not in the first place: V8 would give the options of each group a class of their own, which makes every tick slow.
+      ...needs.raft,
       log: needs.view,
       hardState,
       applied: position.index,
@@ -94,8 +95,9 @@ export class Replica {
 
   /** What a checkpoint stores of the group. */
   get position(): GroupPosition {
+    const { index, term } = this.applied
     const digest = this.digest.value
-    return { ...this.applied, membership: this.membership, ...(digest === undefined ? {} : { digest }) }
+    return { index, term, membership: this.membership, ...(digest === undefined ? {} : { digest }) }
   }
 
   /** Calls the core between two turns, and asks for the next turn. */

@@ -7,6 +7,8 @@ import type { Preference } from './preference.js'
 
 /** How many groups more than its share a node may lead. With a lower limit, leaderships would move back and forth. */
 const EXCESS_MAX = 2
+/** The part of its excess that a node hands over at one check, but at least one group. */
+const EXCESS_PART = 1 / 4
 
 export interface BalancedGroup {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader' | 'failure'>
@@ -21,8 +23,8 @@ interface HandOver {
 }
 
 /**
- * Spreads leaderships over the nodes: a node that leads too many groups hands one over to the node that leads the fewest. Only
- * one at a time, because other nodes do the same meanwhile, and each node sees only its own groups.
+ * Spreads leaderships over the nodes: a node that leads too many groups hands some over to the nodes that lead the fewest. Only
+ * a part at a time, because other nodes do the same meanwhile, and each node sees only its own groups.
  */
 export class LeaderBalance {
   #nextMs = 0
@@ -46,10 +48,14 @@ export class LeaderBalance {
     for (const count of ledBy.values()) others += count
     const share = (own.length + others) / (ledBy.size + 1)
     if (own.length <= share + EXCESS_MAX) return
-    const [best] = offers
-      .filter(({ group }) => group.preference.isSettled(nowMs))
-      .sort((a, b) => ledBy.get(a.node)! - ledBy.get(b.node)!)
-    best?.group.leadership.handOver(best.node)
+    let left = offers.filter(({ group }) => group.preference.isSettled(nowMs))
+    const count = Math.max(1, Math.floor((own.length - share) * EXCESS_PART))
+    for (let i = 0; i < count && left.length > 0; i++) {
+      const best = left.reduce((a, b) => (ledBy.get(b.node)! < ledBy.get(a.node)! ? b : a))
+      best.group.leadership.handOver(best.node)
+      ledBy.set(best.node, ledBy.get(best.node)! + 1)
+      left = left.filter(({ group }) => group !== best.group)
+    }
   }
 }
 

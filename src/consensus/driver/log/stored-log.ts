@@ -7,6 +7,7 @@ import {
   type SnapshotMeta,
   type Term
 } from '../../core/index.js'
+import { EmptyEnd } from './empty-end.js'
 import { EntryTail } from './entry-tail.js'
 import type { CachedLog, LoadedPiece, LogCache } from './log-cache.js'
 
@@ -29,6 +30,7 @@ const SLICE_ENTRIES_MAX = 4096
  */
 export class StoredLog implements LogView, CachedLog {
   readonly #tail: EntryTail
+  readonly #emptyEnd = new EmptyEnd()
   readonly #pieces: LoadedPiece[] = []
   readonly #loading = new Set<Index>()
   #last: Index
@@ -50,7 +52,7 @@ export class StoredLog implements LogView, CachedLog {
   }
 
   firstIndex(): Index {
-    return this.options.log.firstIndex(this.options.group)
+    return Math.min(this.options.log.firstIndex(this.options.group), this.#emptyEnd.first)
   }
 
   lastIndex(): Index {
@@ -60,13 +62,14 @@ export class StoredLog implements LogView, CachedLog {
   term(index: Index): Term | undefined {
     if (index > this.#last) return undefined
     const entry = this.#tail.get(index)
-    return entry === undefined ? this.options.log.term(this.options.group, index) : entry.term
+    return entry?.term ?? this.options.log.term(this.options.group, index) ?? this.#emptyEnd.term(index)
   }
 
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] | undefined {
     if (from >= this.#tail.first) {
       return limitSize(this.#tail.slice(from, Math.min(to, from + SLICE_ENTRIES_MAX)), bytesMax)
     }
+    if (from >= this.#emptyEnd.first) return limitSize(this.#emptyEnd.slice(from, to), bytesMax)
     const piece = this.#pieces.find(({ first, entries }) => first <= from && from < first + entries.length)
     if (piece !== undefined) {
       return limitSize(piece.entries.slice(from - piece.first, to - piece.first), bytesMax)
@@ -87,12 +90,14 @@ export class StoredLog implements LogView, CachedLog {
     const before = this.#tail.bytes
     this.#tail.put(entries)
     this.#last = this.#tail.next - 1
+    this.#emptyEnd.put(entries, this)
     this.options.cache.changed(this, this.#tail.bytes - before)
   }
 
   /** A snapshot has replaced the log. */
   installed(index: Index): void {
     this.#dropPiecesFrom(0)
+    this.#emptyEnd.clear()
     const before = this.#tail.bytes
     this.#tail.reset(index + 1)
     this.#last = index

@@ -103,14 +103,15 @@ export class Disks {
    * without an identity has none, and is not waited for.
    */
   get hasNews(): boolean {
-    const { known } = this
     const { self } = this.needs.replica.membership
     const members = this.needs.replica.membership.members.filter(storesLog)
+    if (members.length <= 1 || members.every(({ id }) => this.#agreedOf(id) !== undefined)) return false
+    const { known } = this
     const { peers } = this.needs
     const isAwaited = ({ id }: Member) =>
       id !== self && known[id] === undefined && peers.isActive(id) && peers.reportOf(id) === undefined
     const isUntold = ({ id }: Member) => known[id] !== undefined && this.#agreedOf(id) === undefined
-    return members.length > 1 && members.some(isUntold) && !members.some(isAwaited)
+    return members.some(isUntold) && !members.some(isAwaited)
   }
 
   #agreedOf(id: MemberId): number | undefined {

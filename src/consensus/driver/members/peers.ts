@@ -14,6 +14,7 @@ export interface PeersNeeds {
 }
 
 export interface PeerReport extends Report {
+  readonly isResting: boolean
   readonly heardMs: number
 }
 
@@ -58,8 +59,8 @@ export class Peers {
     this.#learned.delete(oldest!)
   }
 
-  noteReport(id: MemberId, { applied, rules, isDiskStalled }: Report): void {
-    this.#reports.set(id, { applied, rules, isDiskStalled, heardMs: this.needs.now() })
+  noteReport(id: MemberId, { applied, rules, isDiskStalled }: Report, isResting = false): void {
+    this.#reports.set(id, { applied, rules, isDiskStalled, isResting, heardMs: this.needs.now() })
   }
 
   reportOf(id: MemberId): PeerReport | undefined {

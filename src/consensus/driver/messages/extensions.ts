@@ -19,6 +19,7 @@ import { decodeTable, tableUpdate } from '../members/membership.js'
  * | disk           | all but append, heartbeat, snapshot   | vote: identity of the sender's log; 0: none                     |
  * | digest         | heartbeat                             | index: where it was taken, 0: none; context: the digest         |
  * | report         | heartbeatResponse                     | index: applied; context: newest rules; hint: 1 if disk stalled  |
+ * | rest mark      | heartbeat, heartbeatResponse          | logTerm: 1 if the group is to rest                              |
  * | removal notice | preVoteResponse with reject and force | hint: 0; index: an entry at which the receiver is removed       |
  * | refusal notice | preVoteResponse with reject and force | hint: the refused identity, never 0                             |
  * | members notice | append with force                     | entries: one configuration entry with the table of members      |
@@ -84,6 +85,16 @@ export function attachReport(response: Message, { applied, rules, isDiskStalled 
 export function reportIn({ type, index, context, hint }: Message): Report | undefined {
   if (type !== MessageType.heartbeatResponse) return undefined
   return { applied: index, rules: Math.max(1, context), isDiskStalled: hint !== 0 }
+}
+
+export function attachRestMark(message: Message): void {
+  if (message.type === MessageType.heartbeat || message.type === MessageType.heartbeatResponse)
+    message.logTerm = 1
+}
+
+/** Only for heartbeats and their answers. */
+export function hasRestMark({ logTerm }: Message): boolean {
+  return logTerm === 1
 }
 
 export function encodeExclusion(envelope: Envelope, exclusion: Exclusion): Message {

@@ -4,6 +4,7 @@ import { decodeTransferHeader } from '../../transfer/index.js'
 import type { Replica } from '../group/replica.js'
 import type { Peers } from '../members/peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
+import type { HeardNodes } from '../scheduling/heard-nodes.js'
 import type { StateReceiver } from '../snapshots/state-receiver.js'
 import type { Inbox } from './inbox.js'
 import type { ObservedGroups } from './observed-groups.js'
@@ -20,10 +21,12 @@ export class Inbound implements TransportReceiver {
   constructor(
     private readonly groups: ReadonlyMap<number, { readonly parts: ReceivingGroup }>,
     private readonly observed: ObservedGroups,
-    private readonly metrics: ConsensusMetrics
+    private readonly metrics: ConsensusMetrics,
+    private readonly heardNodes: Pick<HeardNodes, 'heard'>
   ) {}
 
   received(node: string, messages: readonly GroupMessage[]): void {
+    this.heardNodes.heard(node)
     for (const { group, message } of messages) {
       this.metrics.receivedMessages++
       const target = this.groups.get(group)?.parts

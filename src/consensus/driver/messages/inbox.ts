@@ -2,7 +2,8 @@ import type { Message } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
 import type { Peers } from '../members/peers.js'
 import type { Limits } from '../options.js'
-import { digestIn, reportIn } from './extensions.js'
+import type { Rest } from '../scheduling/rest.js'
+import { digestIn, hasRestMark, reportIn } from './extensions.js'
 import type { Notices } from './notices.js'
 import type { Sender } from './sender.js'
 
@@ -11,6 +12,7 @@ export interface InboxNeeds {
   readonly notices: Pick<Notices, 'intercept' | 'hearRemoval'>
   readonly sender: Pick<Sender, 'send'>
   readonly peers: Pick<Peers, 'noteReport'>
+  readonly rest: Pick<Rest, 'hear'>
   readonly limits: Limits
   readonly now: () => number
 }
@@ -78,13 +80,14 @@ export class Inbox {
   }
 
   #step(message: Message): void {
-    const { replica, notices, peers } = this.needs
+    const { replica, notices, peers, rest } = this.needs
     if (notices.intercept(message)) return
     const taken = digestIn(message)
     if (taken !== undefined && !replica.digest.expect(taken.index, taken.digest))
       replica.digestDiffers(taken.index)
     const report = reportIn(message)
-    if (report !== undefined) peers.noteReport(message.from, report)
+    if (report !== undefined) peers.noteReport(message.from, report, hasRestMark(message))
     if (replica.failure === undefined) replica.core.step(message)
+    rest.hear(message)
   }
 }

@@ -5,14 +5,16 @@ import type { DiskWatchdog } from '../log/disk-watchdog.js'
 import type { Disks } from '../members/disks.js'
 import type { Peers } from '../members/peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
+import type { Rest } from '../scheduling/rest.js'
 import type { StateSender } from '../snapshots/state-sender.js'
-import { attachDigest, attachDisk, attachReport, type Report } from './extensions.js'
+import { attachDigest, attachDisk, attachReport, attachRestMark, type Report } from './extensions.js'
 import type { Outbox } from './outbox.js'
 
 export interface SenderNeeds {
   readonly replica: Pick<Replica, 'group' | 'membership' | 'applied' | 'digest'>
   readonly machine: Pick<StateMachine, 'rulesMax' | 'isShortOfSpace'>
   readonly peers: Pick<Peers, 'nodeOf'>
+  readonly rest: Pick<Rest, 'isMarking'>
   readonly disks: Pick<Disks, 'own'>
   readonly stateSender: Pick<StateSender, 'send'>
   readonly watchdog: Pick<DiskWatchdog, 'isStalled'>
@@ -25,13 +27,14 @@ export class Sender {
   constructor(private readonly needs: SenderNeeds) {}
 
   send(message: Message): void {
-    const { replica, peers, disks, stateSender, outbox, metrics } = this.needs
+    const { replica, peers, rest, disks, stateSender, outbox, metrics } = this.needs
     if (message.type === MessageType.snapshot) {
       stateSender.send(message)
       return
     }
     if (message.type === MessageType.heartbeat) attachDigest(message, replica.digest.newest)
     else if (message.type === MessageType.heartbeatResponse) attachReport(message, this.#report())
+    if (rest.isMarking) attachRestMark(message)
     // A message that is forwarded for another member says nothing about this node's disk.
     if (message.from === replica.membership.self) attachDisk(message, disks.own)
     const node = peers.nodeOf(message.to)

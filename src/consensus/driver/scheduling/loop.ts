@@ -21,6 +21,12 @@ export interface LoopOptions {
 }
 
 /**
+ * A run gets one more slice of time for so many waiting groups. Otherwise a busy process would produce ticks and read heartbeats
+ * faster than its groups handle them, and they would lose their leaders.
+ */
+const GROUPS_PER_SLICE = 64
+
+/**
  * Gives turns to the groups that have work. Work that arrives while the loop is idle is handled in the same turn of the event
  * loop. A run that has used up its time continues in a later turn, so that sockets are read in between.
  */
@@ -72,7 +78,8 @@ export class Loop {
     if (this.#isRunning || this.#isScheduled) return
     this.#isRunning = true
     try {
-      this.#runUntil(this.options.now() + this.options.sliceMs)
+      const slices = 1 + Math.floor((this.#dirty.size + this.#applying.size) / GROUPS_PER_SLICE)
+      this.#runUntil(this.options.now() + slices * this.options.sliceMs)
     } finally {
       this.#isRunning = false
     }

@@ -29,10 +29,11 @@ export class StateReceiver {
 
   /** A peer offers a state on this stream. */
   async receive(header: TransferHeader, stream: PeerStream): Promise<void> {
-    const { transfers, metrics } = this.needs
+    const { transfers, machine, metrics } = this.needs
     const result = await transfers.receive({
       header,
       stream,
+      isSmall: manifest => machine.transfer?.isSmall?.(manifest) === true,
       accept: position => this.#accept(header, position),
       install: (commit, position) => this.#install(header, commit, position)
     })

@@ -1,7 +1,8 @@
+import type { Clock } from '../../../kernel/index.js'
 import type { LogStorage } from '../../../storage/index.js'
 import { type Index, isMember, type MemberId, type Message, type SnapshotMeta } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine, StateSource, Transport } from '../../ports.js'
-import type { StateTransfers, TransferHeader } from '../../transfer/index.js'
+import type { StateTransfers, TransferHeader, TransferPlaces } from '../../transfer/index.js'
 import type { Replica } from '../group/replica.js'
 import { memberById, storesLog } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
@@ -12,9 +13,10 @@ export interface StateSenderNeeds {
   readonly machine: Pick<StateMachine, 'transfer'>
   readonly peers: Pick<Peers, 'nodeOf'>
   readonly log: Pick<LogStorage, 'term' | 'dropPrefix'>
-  readonly transfers: Pick<StateTransfers, 'send' | 'pinnedIndex' | 'notOffered'>
+  readonly transfers: Pick<StateTransfers, 'send' | 'pinnedIndex' | 'notOffered' | 'places'>
   readonly transport: Pick<Transport, 'openStream'> | undefined
   readonly stateOnJoin: boolean
+  readonly clock: Pick<Clock, 'after'>
   readonly metrics: ConsensusMetrics
   readonly now: () => number
 }
@@ -26,6 +28,8 @@ const OFFER_MS = 10_000
 
 interface Offer {
   readonly source: StateSource
+  /** Says which place the offer holds. */
+  readonly isSmall: boolean
   readonly untilMs: number
 }
 
@@ -37,6 +41,7 @@ export class StateSender {
   readonly #sending = new Set<MemberId>()
   readonly #notBeforeMs = new Map<MemberId, number>()
   #received: GroupPosition | undefined
+  readonly #askAgain = () => this.needs.replica.tell(core => core.snapshotReady())
 
   constructor(
     position: GroupPosition,
@@ -91,9 +96,9 @@ export class StateSender {
   send(message: Message): void {
     const { replica, peers, transfers, transport, metrics } = this.needs
     const { to: peer, from, term } = message
-    const source = this.#offers.get(peer)?.source
+    const offer = this.#offers.get(peer)
     const node = peers.nodeOf(peer)
-    if (source === undefined || node === undefined || transport === undefined) {
+    if (offer === undefined || node === undefined || transport === undefined) {
       replica.tell(core => core.reportSnapshot(peer, false))
       return
     }
@@ -101,9 +106,10 @@ export class StateSender {
     this.#sending.add(peer)
     metrics.snapshotsSent++
     const header: TransferHeader = { group: replica.group, from, to: peer, term }
+    const { source, isSmall } = offer
     void transfers
-      .send({ header, source, open: bytes => transport.openStream(node, bytes) })
-      .then(({ ok }) => this.#sent(peer, ok))
+      .send({ header, source, isSmall, open: bytes => transport.openStream(node, bytes) })
+      .then(({ ok }) => this.#sent(peer, ok, transfers.places(isSmall)))
   }
 
   /** The state machine now contains the state at this position. The core is told next. */
@@ -120,10 +126,11 @@ export class StateSender {
 
   /** Releases offered states that the core has not sent in time. */
   tidy(nowMs: number): void {
-    for (const [peer, { source, untilMs }] of this.#offers) {
+    for (const [peer, { source, isSmall, untilMs }] of this.#offers) {
       if (nowMs < untilMs) continue
       this.#offers.delete(peer)
       source.release()
+      this.needs.transfers.places(isSmall).release()
     }
   }
 
@@ -137,6 +144,8 @@ export class StateSender {
     const nowMs = now()
     if (transfer === undefined || this.#opening.has(peer) || this.#sending.has(peer)) return
     if (nowMs < (this.#notBeforeMs.get(peer) ?? 0)) return
+    const isSmall = transfer.isSmall?.() === true
+    if (!transfers.places(isSmall).take(this.#askAgain)) return
     this.#opening.add(peer)
     this.#notBeforeMs.set(peer, nowMs + RETRY_MS)
     try {
@@ -144,7 +153,7 @@ export class StateSender {
       const { membership } = source.position
       const isUsable =
         replica.failure === undefined && membership !== undefined && isMember(membership.conf, peer)
-      if (isUsable) this.#offers.set(peer, { source, untilMs: now() + OFFER_MS })
+      if (isUsable) this.#offers.set(peer, { source, isSmall, untilMs: now() + OFFER_MS })
       else source.release()
     } catch (error) {
       transfers.notOffered(replica.group, peer, error)
@@ -153,6 +162,8 @@ export class StateSender {
     } finally {
       this.#opening.delete(peer)
     }
+    if (this.#offers.has(peer)) this.#askAgain()
+    else transfers.places(isSmall).release()
   }
 
   /**
@@ -166,10 +177,13 @@ export class StateSender {
     return isThere ? index : replica.core.raft.confIndex
   }
 
-  #sent(peer: MemberId, isInstalled: boolean): void {
-    const { replica, metrics, now } = this.needs
+  #sent(peer: MemberId, isInstalled: boolean, places: TransferPlaces): void {
+    const { replica, clock, metrics, now } = this.needs
     this.#sending.delete(peer)
-    if (!isInstalled) {
+    if (isInstalled) places.release()
+    else {
+      // Otherwise all waiting groups would try a busy or broken peer without a pause.
+      clock.after(RETRY_MS, () => places.release())
       metrics.snapshotsFailed++
       this.#notBeforeMs.set(peer, now() + RETRY_MS)
     }

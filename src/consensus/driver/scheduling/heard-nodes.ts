@@ -1,0 +1,21 @@
+/** Which nodes send messages, of whatever group. Counts ticks, not time, so that a blocked process takes no node for silent. */
+export class HeardNodes {
+  readonly #silentTicks = new Map<string, number>()
+
+  constructor(private readonly silentTicksMax: number) {}
+
+  heard(node: string): void {
+    this.#silentTicks.set(node, 0)
+  }
+
+  has(node: string | undefined): boolean {
+    return node !== undefined && this.#silentTicks.has(node)
+  }
+
+  tick(): void {
+    for (const [node, ticks] of this.#silentTicks) {
+      if (ticks < this.silentTicksMax) this.#silentTicks.set(node, ticks + 1)
+      else this.#silentTicks.delete(node)
+    }
+  }
+}

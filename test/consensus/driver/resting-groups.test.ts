@@ -1,0 +1,86 @@
+import t, { type Test } from 'tap'
+import { MessageType } from '../../../src/consensus/core/index.js'
+import { TestCluster, type TestNode } from './test-cluster.js'
+
+const GROUPS = 6
+const LAST = GROUPS
+
+const restingOf = ({ nodes }: TestCluster) => nodes.map(({ consensus }) => consensus.metrics.restingGroups)
+const changesOf = ({ nodes }: TestCluster) => nodes.map(({ consensus }) => consensus.metrics.leaderChanges)
+const ledBy = ({ consensus }: TestNode) =>
+  consensus.groups().filter(group => consensus.status(group)?.role === 'leader').length
+
+/** a leads all groups, and all but the first rest. */
+async function atRest(t: Test): Promise<TestCluster> {
+  const options = { limits: { awakeGroupsMin: 1 }, timing: { balanceMs: 0 } }
+  const cluster = await TestCluster.start({ groups: GROUPS, options })
+  t.teardown(() => cluster.close())
+  for (const group of cluster.a.consensus.groups().slice(1)) cluster.a.consensus.campaign(group)
+  await cluster.until(() => restingOf(cluster).every(count => count === GROUPS - 1))
+  return cluster
+}
+
+async function heartbeatsIn(cluster: TestCluster, ms: number): Promise<number> {
+  cluster.network.sent.length = 0
+  await cluster.advance(ms)
+  return cluster.network.sent
+    .flatMap(({ to, messages }) => (to === 'b' ? messages : []))
+    .filter(({ group, message }) => group === LAST && message.type === MessageType.heartbeat).length
+}
+
+t.test('an idle group sends a fifth of the heartbeats, and keeps its leader', async t => {
+  const cluster = await atRest(t)
+  const changes = changesOf(cluster)
+  t.equal(await heartbeatsIn(cluster, 30_000), 20)
+  t.same(changesOf(cluster), changes)
+})
+
+t.test('a resting group answers without a tick, and stays awake while it is used', async t => {
+  const cluster = await atRest(t)
+  const changes = changesOf(cluster)
+  await cluster.b.consensus.readBarrier(LAST)
+  for (let i = 0; i < 6; i++) {
+    t.equal(await cluster.propose(cluster.a, 'x', LAST), 'result of x')
+    await cluster.advance(500)
+  }
+  t.same(restingOf(cluster), [4, 4, 4])
+  t.same(changesOf(cluster), changes)
+})
+
+t.test('a leader that falls silent is replaced in time, and steps down', async t => {
+  const cluster = await atRest(t)
+  cluster.network.isolate('a')
+  await cluster.advance(5000)
+  t.equal(ledBy(cluster.b) + ledBy(cluster.c), GROUPS)
+  await cluster.advance(2000)
+  t.equal(ledBy(cluster.a), 0)
+})
+
+t.test('groups also rest without one follower, and its return changes no leader', async t => {
+  const cluster = await atRest(t)
+  const [a, b] = changesOf(cluster)
+  cluster.crash(cluster.c)
+  await cluster.advance(9000)
+  t.match(restingOf(cluster), [5, 5])
+  t.match(cluster.a.consensus.status(LAST)!.peers, [{ isActive: true }, { isActive: false }])
+  await cluster.restart(cluster.c)
+  await cluster.advance(6000)
+  t.same(restingOf(cluster), [5, 5, 5])
+  t.match(changesOf(cluster), [a, b])
+})
+
+t.test('a group that stops on its leader gets another one, although that node is still heard', async t => {
+  const cluster = await atRest(t)
+  cluster.a.consensus.remove(LAST)
+  await t.resolves(cluster.until(() => ledBy(cluster.b) + ledBy(cluster.c) === 1, 15_000))
+})
+
+t.test('a follower of an earlier version, which ignores the mark, gets all heartbeats', async t => {
+  const cluster = await atRest(t)
+  cluster.network.filter = (_from, to, { message }) => {
+    if (to === 'b' && message.type === MessageType.heartbeat) message.logTerm = 0
+    return true
+  }
+  await cluster.advance(3000)
+  t.equal(await heartbeatsIn(cluster, 3000), 10)
+})
