@@ -25,8 +25,12 @@ import { pairWithLog } from './recovery/log-pairing.js'
 import { replayOnly } from './recovery/replay-only.js'
 import { RunningContext } from './running-context.js'
 import { firstKeySpace, KeyKind, otherKeySpace } from './state/keys.js'
-import { purgeKeySpace } from './state/purge.js'
+import { purgeKeySpaces } from './state/purge.js'
+import { sharedTurn } from './state/shared-turn.js'
 import { removeIncoming, type SegmentPlace } from './transfer/segment-install.js'
+
+/** All contexts together cache as many of their newest events as so many contexts may. */
+const FULL_TAILS_MAX = 16
 
 /** All contexts of this node that store events. */
 export class EventStore {
@@ -41,12 +45,19 @@ export class EventStore {
   readonly #guard: DiskGuard
   readonly #directories: ContextDirectories
   #purging: Promise<void> = Promise.resolve()
+  readonly #purge = sharedTurn<number>(
+    task => this.#afterPurges(task),
+    keySpaces => purgeKeySpaces(this.ports.store, keySpaces)
+  )
 
   constructor(
     private readonly options: EventStoreOptions,
     private readonly ports: EventStorePorts
   ) {
-    this.cache = new ReadCache({ bytesMax: options.readCacheBytesMax })
+    this.cache = new ReadCache({
+      bytesMax: options.readCacheBytesMax,
+      tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax
+    })
     this.indexMemory = new IndexMemory(options.index)
     this.checkpointer = new Checkpointer({
       ...ports,
@@ -349,8 +360,8 @@ export class EventStore {
     )
   }
 
-  #purge(keySpace: number): Promise<void> {
-    const purging = this.#purging.then(() => purgeKeySpace(this.ports.store, keySpace))
+  #afterPurges(task: () => Promise<void>): Promise<void> {
+    const purging = this.#purging.then(task)
     this.#purging = purging.catch(() => {})
     return purging
   }

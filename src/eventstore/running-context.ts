@@ -1,5 +1,11 @@
 import type { CommittedEntry, GroupPosition, StateMachine } from '../consensus/index.js'
-import { type ReadCache, type ReadDropped, StorageDamagedError, StorageFullError } from '../storage/index.js'
+import {
+  parseSegmentFileName,
+  type ReadCache,
+  type ReadDropped,
+  StorageDamagedError,
+  StorageFullError
+} from '../storage/index.js'
 import type { Checkpointer, GroupCheckpoint } from './checkpoint/checkpointer.js'
 import { ContextParticipant } from './checkpoint/context-participant.js'
 import { type ContextCheckpoint, ContextState } from './context-state.js'
@@ -30,7 +36,7 @@ export interface RunningContextOptions {
   readonly refuseWrites: () => string | undefined
   /** Called when a state received from a peer cannot be opened: the context must refuse all calls. */
   readonly onDamaged: (words: string) => void
-  /** Removes the keys of a former state. Contexts do this one after another, so that a start does not open many iterators at once. */
+  /** Removes the keys of a former state. Contexts do this together, so that a start opens few iterators. */
   readonly purge: (keySpace: number) => Promise<void>
 }
 
@@ -55,7 +61,7 @@ export class RunningContext implements StateMachine {
     restored: GroupPosition | undefined
   ) {
     const { definition, ports, store, checkpointer } = options
-    this.transfer = new ContextTransfer(this, { ...ports, ...store, checkpointer })
+    this.transfer = new ContextTransfer(this, { checkpointer, purge: options.purge, ...ports, ...store })
     this.#participant = new ContextParticipant(definition.group, state, ports.sequencer, restored)
     this.store = new ContextStore(state, () => this.#writeRefusal)
   }
@@ -68,24 +74,28 @@ export class RunningContext implements StateMachine {
     const { definition, directory, store, ports, cache, checkpointer } = options
     const place = { fs: ports.fs, directory, suffix: store.suffix }
     const received = restored?.payload as ContextCheckpoint | undefined
-    if (received?.installed === undefined) await removeIncoming(place)
-    else await finishInstall(place, received)
+    // One listing saves most contexts the search for each kind of leftover.
+    const hasOtherFiles = (await ports.fs.list(directory)).some(
+      name => parseSegmentFileName(name, store.suffix) === undefined
+    )
+    if (received?.installed !== undefined) await finishInstall(place, received)
+    else if (hasOtherFiles) await removeIncoming(place)
     const { otherDirectories, takeOverUnknown = false } = store
     const resumed = definition.resumeAt && { position: definition.resumeAt, payload: received }
     const checkpoint =
       resumed ??
       (await takeOverEvents(
-        { ...ports, definition, place, checkpointer, otherDirectories, takeOverUnknown },
+        { definition, ...ports, place, checkpointer, otherDirectories, takeOverUnknown },
         restored
       ))
     const payload = checkpoint?.payload as ContextCheckpoint | undefined
     const state = await ContextState.open(
       {
+        cache,
         ...store,
         ...ports,
         ...definition,
         directory,
-        cache,
         indexMemory: options.indexMemory,
         readDropped: options.readDropped,
         tail: new TailNotifier()
@@ -93,8 +103,8 @@ export class RunningContext implements StateMachine {
       payload
     )
     if (resumed !== undefined) await checkpointer.put(definition.group, resumed, [])
-    await new PreservedFolder(place).remove()
-    if (state.segments.nextToken > 0) await new ReturnedSegments(place).remove()
+    if (hasOtherFiles) await new PreservedFolder(place).remove()
+    if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(place).remove()
     const context = new RunningContext(options, state, checkpoint?.position)
     context.#purge(otherKeySpace(state.keySpace))
     const position = checkpoint?.position ?? (await beginAsMember(options, state))

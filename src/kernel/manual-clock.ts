@@ -13,6 +13,11 @@ export class ManualClock implements Clock {
 
   constructor(private readonly startMs = 1_700_000_000_000) {}
 
+  /** Number of timers that are still to run. */
+  get pending(): number {
+    return this.#entries.size
+  }
+
   now(): number {
     return this.startMs + this.#elapsedMs
   }

@@ -1,3 +1,4 @@
+export { CacheBudget } from './cache-budget.js'
 export { CheckpointChain, type CheckpointChainOptions } from './checkpoint-chain.js'
 export { FileSystem, type OpenFile } from './file-system.js'
 export { Journal, type JournalOptions } from './journal/journal.js'

@@ -133,3 +133,17 @@ t.test('contexts with the same aggregate id do not get the runs of each other', 
   t.match(await one.index.runs('a', 0), [{ positions: [0] }])
   t.match(await other.index.runs('a', 0), [{ positions: [1] }])
 })
+
+t.test('the cached sequence numbers of all contexts are bounded together', async t => {
+  const memory = new IndexMemory({ knownMax: 12 })
+  const stored = ids('order', 8)
+  const [{ index: idle }, { index: busy }] = [await context(memory, stored), await context(memory, stored)]
+  await idle.load(stored)
+  await idle.prepare(['order-0'])
+  await busy.load(stored)
+  t.equal(memory.known.used, 8)
+  t.same([idle.highestSequence('order-1'), busy.highestSequence('order-1')], [undefined, 0])
+  t.equal(idle.highestSequence('order-0'), 0, 'what the next entry needs stays')
+  busy.close()
+  t.equal(memory.known.used, 0)
+})

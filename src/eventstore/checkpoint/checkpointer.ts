@@ -8,6 +8,7 @@ import {
   StorageFullError
 } from '../../storage/index.js'
 import type { Sequencer } from '../ports.js'
+import { sharedTurn } from '../state/shared-turn.js'
 
 /** A group's state at one moment, taken between two applies. */
 export interface CheckpointCut {
@@ -31,6 +32,15 @@ export interface CheckpointParticipant {
 export interface GroupCheckpoint {
   readonly position: GroupPosition
   readonly payload: unknown
+}
+
+/** A checkpoint of one group that does not come from a cut. */
+interface Replacement {
+  readonly group: number
+  readonly checkpoint: GroupCheckpoint
+  readonly changes: Iterable<(batch: KeyValueBatch) => void>
+  /** Asked right before the write. */
+  readonly isWanted?: () => boolean
 }
 
 interface RemovalPayload {
@@ -76,6 +86,11 @@ export class Checkpointer {
   #isDiskFull = false
   /** Checkpoints are written and opened for transfers one after another, in this chain. */
   #turn: Promise<unknown> = Promise.resolve()
+  /** Each batch repeats the checkpoints of all groups, so groups that wait at the same time share one. */
+  readonly #replace = sharedTurn<Replacement>(
+    task => this.between(task),
+    all => this.#replaceAll(all)
+  )
 
   constructor(private readonly options: CheckpointerOptions) {}
 
@@ -174,12 +189,11 @@ export class Checkpointer {
    * Replaces a group's checkpoint with a state received from a peer, in one synced batch. The keys of this state are already in the store,
    * but they are not read before this batch.
    */
-  replace(group: number, checkpoint: GroupCheckpoint): Promise<void> {
-    return this.between(async () => {
-      assert(this.#participants.has(group), `group ${group} was removed`)
-      await this.#writeBatch(this.options.store.batch(), new Map([...this.#groups, [group, checkpoint]]))
-      this.#groups.set(group, checkpoint)
-    })
+  async replace(group: number, checkpoint: GroupCheckpoint): Promise<void> {
+    let isThere = false
+    const isWanted = () => (isThere = this.#participants.has(group))
+    await this.#replace({ group, checkpoint, changes: [], isWanted })
+    assert(isThere, `group ${group} was removed`)
   }
 
   /** Like `replace`, for a group that does not run, and with these changes in the same batch. */
@@ -188,12 +202,19 @@ export class Checkpointer {
     checkpoint: GroupCheckpoint,
     changes: Iterable<(batch: KeyValueBatch) => void>
   ): Promise<void> {
-    return this.between(async () => {
-      const batch = this.options.store.batch()
+    return this.#replace({ group, checkpoint, changes })
+  }
+
+  async #replaceAll(all: readonly Replacement[]): Promise<void> {
+    const wanted = all.filter(({ isWanted }) => isWanted?.() ?? true)
+    const batch = this.options.store.batch()
+    const groups = new Map(this.#groups)
+    for (const { group, checkpoint, changes } of wanted) {
       for (const change of changes) change(batch)
-      await this.#writeBatch(batch, new Map([...this.#groups, [group, checkpoint]]))
-      this.#groups.set(group, checkpoint)
-    })
+      groups.set(group, checkpoint)
+    }
+    await this.#writeBatch(batch, groups)
+    for (const { group, checkpoint } of wanted) this.#groups.set(group, checkpoint)
   }
 
   async #run(): Promise<void> {
@@ -281,7 +302,14 @@ export class Checkpointer {
   }
 }
 
+/** Most checkpoints of a node repeat those of idle groups, which are encoded only once. */
+const texts = new WeakMap<GroupCheckpoint, string>()
+
 /** The payload of a node's checkpoint in the `CheckpointChain`. */
 export function encodeCheckpoints(groups: ReadonlyMap<number, GroupCheckpoint>): Buffer {
-  return Buffer.from(JSON.stringify(Object.fromEntries(groups)), 'utf8')
+  const fields = Array.from(groups, ([group, checkpoint]) => {
+    if (!texts.has(checkpoint)) texts.set(checkpoint, JSON.stringify(checkpoint))
+    return `"${group}":${texts.get(checkpoint)}`
+  })
+  return Buffer.from(`{${fields.join()}}`, 'utf8')
 }

@@ -24,6 +24,7 @@ export class AggregateIndex {
   #written = 0
   /** Highest sequence numbers read from the store, for aggregates that are not in memory; oldest first. */
   readonly #known = new Map<string, number>()
+  readonly #emptyKnown = () => this.#known.clear()
   /** Highest sequence numbers that the next entry needs. They stay until an event is added, even when other caches drop them. */
   #prepared: ReadonlyMap<string, number> = NOTHING
   #forgotten = 0
@@ -81,6 +82,7 @@ export class AggregateIndex {
         if (values[i] === -1) this.#filter.searchedInVain()
         if (!this.#inMemory(id)) this.#known.set(id, values[i]!)
       })
+      this.options.indexMemory.known.filled(this.#emptyKnown, this.#known.size)
       return
     }
   }
@@ -124,9 +126,10 @@ export class AggregateIndex {
     this.#forgetWritten()
   }
 
-  /** Frees the memory of the filter for other contexts. */
+  /** Frees the memory of filter and cache for other contexts. */
   close(): void {
     this.#filter.close()
+    this.options.indexMemory.known.forget(this.#emptyKnown)
   }
 
   /** Drops the indexes that the store has from memory, except those of the active segment. */

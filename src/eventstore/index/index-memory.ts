@@ -1,4 +1,4 @@
-import { ReadSlots } from '../../storage/index.js'
+import { CacheBudget, ReadSlots } from '../../storage/index.js'
 import { RunCache } from './run-cache.js'
 
 const SEARCHES_AT_ONCE_MAX = 128
@@ -8,6 +8,8 @@ export interface IndexMemoryOptions {
   readonly cacheBytesMax?: number
   /** myelin.event.aggregate-filter-size. Default 64 MiB. */
   readonly filterBytesMax?: number
+  /** Aggregates of all contexts whose highest sequence number, or whether they have a snapshot, is cached. Default 400,000. */
+  readonly knownMax?: number
   /** A context builds its filter after it has searched the store in vain for so many aggregates. Default 256. */
   readonly searchesBeforeFilter?: number
 }
@@ -15,6 +17,7 @@ export interface IndexMemoryOptions {
 /** The memory that the aggregate indexes of all contexts of a node share. Nothing is allocated before it is needed. */
 export class IndexMemory {
   readonly cache: RunCache
+  readonly known: CacheBudget
   /** A store refuses iterations beyond its limit. Readers of aggregates wait here, so that they leave enough for applying entries. */
   readonly searchSlots = new ReadSlots(SEARCHES_AT_ONCE_MAX)
   readonly filterBytesMax: number
@@ -32,6 +35,7 @@ export class IndexMemory {
 
   constructor(options: IndexMemoryOptions = {}) {
     this.cache = new RunCache(options.cacheBytesMax ?? 32 * 1024 * 1024)
+    this.known = new CacheBudget(options.knownMax ?? 400_000)
     this.filterBytesMax = options.filterBytesMax ?? 64 * 1024 * 1024
     this.searchesBeforeFilter = options.searchesBeforeFilter ?? 256
   }

@@ -71,11 +71,11 @@ async function open(
   const markers = stored.markers.filter(marker => marker.part < part)
   const times = new TimeIndex(markers)
   const index = new AggregateIndex(
-    { ...options, keySpace, knownMax: KNOWN_AGGREGATES_MAX },
+    { keySpace, ...options, knownMax: KNOWN_AGGREGATES_MAX },
     new SegmentIndex(part, times.timestampMaxMs ?? NO_TIMESTAMP, segment),
     markers.length > 0
   )
-  const segments = await EventSegments.open({ ...options, parts }, checkpoint, (record, at) =>
+  const segments = await EventSegments.open({ parts, ...options }, checkpoint, (record, at) =>
     addTransaction(index, scanFrames(record.events, record.count), at)
   )
   await refuseWithoutBeginning(segments, markers, options.deletedBefore)

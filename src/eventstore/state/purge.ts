@@ -1,15 +1,45 @@
-import type { KeyValueStore } from '../../storage/index.js'
+import { type KeyValueStore, ReadSlots } from '../../storage/index.js'
 import { CONTEXT_KEY_KINDS } from '../parts/all-parts.js'
 import { contextBucket, prefixEnd } from './keys.js'
 
 const PURGE_BATCH = 1000
+const SEARCHES_AT_ONCE = 4
 
-/** Removes every key of a key space. Keys that a crash leaves behind are removed when the context is opened again. */
-export async function purgeKeySpace(store: KeyValueStore, keySpace: number): Promise<void> {
-  for (const kind of CONTEXT_KEY_KINDS) {
-    const gte = contextBucket(kind, keySpace)
-    await purgeRange(store, gte, prefixEnd(gte))
+/**
+ * Removes every key of these key spaces. Keys that a crash leaves behind are removed when the context is opened again. Most of the
+ * spaces are empty then, and one search skips all of them up to the next key.
+ */
+export async function purgeKeySpaces(store: KeyValueStore, keySpaces: readonly number[]): Promise<void> {
+  const sorted = keySpaces.toSorted((a, b) => a - b)
+  const slots = new ReadSlots(SEARCHES_AT_ONCE)
+  const firsts = await Promise.all(
+    CONTEXT_KEY_KINDS.map(kind => slots.run(() => firstUsed(store, kind, sorted)))
+  )
+  for (const [i, kind] of CONTEXT_KEY_KINDS.entries()) {
+    for (let next = firsts[i]; next !== undefined; ) {
+      const used = next
+      const gte = contextBucket(kind, used)
+      if (sorted.includes(used)) await purgeRange(store, gte, prefixEnd(gte))
+      next = await firstUsed(
+        store,
+        kind,
+        sorted.filter(keySpace => keySpace > used)
+      )
+    }
   }
+}
+
+/** The first key space with a key of this kind, among `sorted` or between them. */
+async function firstUsed(
+  store: KeyValueStore,
+  kind: number,
+  sorted: readonly number[]
+): Promise<number | undefined> {
+  if (sorted.length === 0) return undefined
+  const gte = contextBucket(kind, sorted[0]!)
+  const lt = prefixEnd(contextBucket(kind, sorted.at(-1)!))
+  for await (const [key] of store.iterate({ gte, lt, limit: 1 })) return key.readUInt32BE(1)
+  return undefined
 }
 
 export async function purgeRange(store: KeyValueStore, gte: Buffer, lt: Buffer): Promise<void> {

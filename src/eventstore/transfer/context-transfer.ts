@@ -10,10 +10,9 @@ import { savedParts } from '../parts/all-parts.js'
 import { firstTokenOf } from '../parts/retention/retention-state.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { firstKeySpace, otherKeySpace } from '../state/keys.js'
-import { purgeKeySpace } from '../state/purge.js'
 import { ContextSink, type Staging } from './context-sink.js'
 import { ContextSource } from './context-source.js'
-import { MANIFEST_FORMAT, PLAIN_FORMAT } from './manifest.js'
+import { decodeManifest, MANIFEST_FORMAT, PLAIN_FORMAT } from './manifest.js'
 import { incomingName, nextIncoming, removeIncoming } from './segment-install.js'
 import { SegmentStaging } from './segment-staging.js'
 import { StateStaging } from './state-staging.js'
@@ -32,6 +31,8 @@ export interface TransferableContext {
 export interface ContextTransferOptions {
   readonly store: KeyValueStore
   readonly checkpointer: Checkpointer
+  /** Removes all keys of a key space. */
+  readonly purge: (keySpace: number) => Promise<void>
   readonly clock: Clock
   readonly log: Logger
   /** A transfer is refused at its beginning if it would leave less free space than this on the disk. */
@@ -46,6 +47,8 @@ export interface ContextTransferStats {
 }
 
 const SOURCES_MAX = 4
+/** A context with at most so many bytes of events has a small state. */
+const SMALL_BYTES_MAX = 4 * 1024 * 1024
 /** How long the data of an interrupted transfer is kept for the next attempt. */
 const STAGING_KEPT_MS = 10 * 60_000
 
@@ -114,6 +117,12 @@ export class ContextTransfer implements StateTransfer {
       ...(old.isDropped(summary.segment) && { fetch: (from: number) => old.pieces(summary, from) })
     }))
     return { group, position: newest.position, checkpoint, keySpace, segments, hold: () => old.hold() }
+  }
+
+  isSmall(manifest?: Buffer): boolean {
+    const segments =
+      manifest === undefined ? this.context.state.segments.summaries() : decodeManifest(manifest).segments
+    return segments.reduce((sum, { fileLength }) => sum + fileLength, 0) <= SMALL_BYTES_MAX
   }
 
   async openSink(): Promise<StateSink> {
@@ -217,7 +226,7 @@ export class ContextTransfer implements StateTransfer {
     const incoming = incomingName(nextIncoming(newest?.installed))
     this.#staging = {
       segments: new SegmentStaging({ ...state.options, incoming, ownDirectory }),
-      state: new StateStaging(this.options.store, otherKeySpace(state.keySpace))
+      state: new StateStaging(this.options.store, otherKeySpace(state.keySpace), this.options.purge)
     }
     return this.#staging
   }
@@ -266,6 +275,6 @@ export class ContextTransfer implements StateTransfer {
     if (staging === undefined || this.#sink !== undefined) return
     this.#staging = undefined
     await removeIncoming(this.context.state.options)
-    await purgeKeySpace(this.options.store, staging.state.keySpace)
+    await this.options.purge(staging.state.keySpace)
   }
 }

@@ -29,6 +29,10 @@ export class PayloadTransfer implements StateTransfer {
 
   constructor(private readonly options: PayloadTransferOptions) {}
 
+  isSmall(): boolean {
+    return true
+  }
+
   async openSource(atLeast = 1): Promise<StateSource> {
     const { checkpointer, group } = this.options
     await checkpointer.reach(group, atLeast)

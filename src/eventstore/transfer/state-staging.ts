@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import type { KeyValueStore } from '../../storage/index.js'
 import { CONTEXT_KEY_KINDS } from '../parts/all-parts.js'
 import { contextBucket, prefixEnd } from '../state/keys.js'
-import { purgeKeySpace, purgeRange } from '../state/purge.js'
+import { purgeKeySpaces, purgeRange } from '../state/purge.js'
 import type { StateRange } from './manifest.js'
 import { decodeItems, type RangePiece } from './pieces.js'
 import { absoluteKey, isLast, rangeDigest } from './state-walk.js'
@@ -23,7 +23,8 @@ export class StateStaging {
 
   constructor(
     private readonly store: KeyValueStore,
-    readonly keySpace: number
+    readonly keySpace: number,
+    private readonly purge = (keySpace: number) => purgeKeySpaces(store, [keySpace])
   ) {}
 
   /** Everything was received, up to the end. */
@@ -39,7 +40,7 @@ export class StateStaging {
     this.#at = START
     this.#parts = []
     this.#complete = false
-    if (this.#earlier.length === 0) await purgeKeySpace(this.store, this.keySpace)
+    if (this.#earlier.length === 0) await this.purge(this.keySpace)
     return this.#earlier
   }
 

@@ -32,6 +32,8 @@ export function rangeDigest(items: Buffer): string {
 /** Iterates once over all keys of a key space, as they were when this object was created. */
 export class StateWalk {
   readonly #iterators: AsyncIterator<Item>[]
+  /** The first read of each iterator, until it is taken. */
+  #firsts: (Promise<IteratorResult<Item>> | undefined)[] | undefined
   #peeked: Item | undefined
   #current = 0
   #reading: Promise<unknown> = Promise.resolve()
@@ -109,10 +111,21 @@ export class StateWalk {
     return { items, last }
   }
 
+  /** Most kinds have no keys, so all iterators begin at the same time. */
+  async #next(): Promise<IteratorResult<Item>> {
+    if (this.#firsts === undefined) {
+      this.#firsts = this.#iterators.map(iterator => iterator.next())
+      await Promise.allSettled(this.#firsts)
+    }
+    const first = this.#firsts[this.#current]
+    this.#firsts[this.#current] = undefined
+    return first ?? this.#iterators[this.#current]!.next()
+  }
+
   async #hasItem(end: Buffer | undefined): Promise<boolean> {
     while (this.#peeked === undefined && this.#current < this.#iterators.length) {
       assert(!this.#closed, 'a walk that is closed does not go on')
-      const reading = this.#iterators[this.#current]!.next()
+      const reading = this.#next()
       this.#reading = reading
       const next = await reading
       if (next.done === true) this.#current++

@@ -73,6 +73,9 @@ export class EventSegments {
   readonly #points: PointReader
   readonly #headers = new RecordHeaderEncoder()
   readonly #heads = new ChecksumChain()
+  readonly #shrinkTail = () => this.#tail.shrink(this.#readableToken)
+  /** Events before this one can be read from the files. */
+  #readableToken = 0
   #closed = false
 
   private constructor(
@@ -82,9 +85,11 @@ export class EventSegments {
   ) {
     this.#list = new SegmentList(segments, options.deletedBefore)
     this.#tail = tail
-    this.#writer = new SegmentWriter(options.fs, options.directory, segment =>
+    this.#writer = new SegmentWriter(options.fs, options.directory, segment => {
       tail.trim(options.tailBytesMax, segment.readableToken)
-    )
+      this.#countTail(segment)
+    })
+    this.#countTail(this.#list.active)
     this.#blocks = new BlockReader(options.cache, options.readDropped)
     this.#points = new PointReader(this.#blocks, tail)
     this.old = new OldSegments(options, this.#list, this.#blocks)
@@ -271,6 +276,7 @@ export class EventSegments {
       )
     )
     await this.#writer.idle()
+    this.options.cache.tails.forget(this.#shrinkTail)
     for (const segment of this.#list.all) await this.#release(segment)
   }
 
@@ -278,6 +284,11 @@ export class EventSegments {
   async remove(): Promise<void> {
     await this.close()
     await removeSegments(this.options)
+  }
+
+  #countTail(lastWritten: Segment): void {
+    this.#readableToken = lastWritten.readableToken
+    this.options.cache.tails.filled(this.#shrinkTail, this.#tail.bytes)
   }
 
   #collectHeads({ events, count }: TransactionRecord): void {

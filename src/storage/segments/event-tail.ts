@@ -60,6 +60,13 @@ export class EventTail {
     if (this.#head >= COMPACT_MIN && this.#head * 2 >= this.#events.length) this.#compact()
   }
 
+  /** Keeps only the records that can't be read from the file, as copies: the originals may be slices of much larger buffers. */
+  shrink(readableToken: number): void {
+    this.trim(0, readableToken)
+    this.#compact()
+    this.#events = this.#events.map(events => Buffer.from(events!))
+  }
+
   /** Events from `place.token` on, which must be in the tail: at least one, and as many as both limits allow. Advances `place`. */
   run(place: TailPlace, countMax: number, bytesMax: number, positions?: number[]): EventRun {
     if (place.record < this.#removed + this.#head) this.#locate(place)

@@ -57,6 +57,8 @@ class LaterSearch {
   readonly #chain = new ChecksumChain()
   /** False while `#end` comes from a checkpoint of an older version, which has no checksum. */
   #isChainKnown = true
+  /** The file ends at `#end`, as that of every idle context does, so it need not be read. */
+  #isAtFileEnd = false
 
   constructor(
     private readonly place: SegmentDirectory,
@@ -91,6 +93,8 @@ class LaterSearch {
   async #readSegment(): Promise<boolean> {
     const { segment } = this.#end
     return this.#withFile(segment, async (file, size) => {
+      this.#isAtFileEnd = size === this.#end.length
+      if (this.#isAtFileEnd) return false
       const trailer = decodeTrailer(await readAt(file, Math.max(0, size - TRAILER_BYTES), size), size)
       const length = trailer?.firstToken === segment ? trailer.dataLength : size
       if (!(await this.#readRecords(file, length)) || length === size) return false
@@ -140,7 +144,7 @@ class LaterSearch {
     const { segment, length } = this.#end
     let isFound = false
     for (const token of tokens) {
-      if (token < segment) continue
+      if (token < segment || (token === segment && this.#isAtFileEnd)) continue
       // Begins one byte later, because a torn record at this place may have a valid header.
       const newest = await this.#withFile(token, (file, size) =>
         newestHeader(file, token === segment ? length + 1 : 0, size)

@@ -1,10 +1,13 @@
 import { defaultNumber } from '../../kernel/index.js'
+import { CacheBudget } from '../cache-budget.js'
 import { ReadFiles } from './read-files.js'
 import { ReadSlots } from './read-slots.js'
 
 export interface ReadCacheOptions {
   /** Bytes that stay in memory. Default 32 MiB. */
   readonly bytesMax?: number
+  /** Bytes of the newest events of all contexts together. Default: no bound. */
+  readonly tailsBytesMax?: number
   /** Segment files open for reading. Default 128. */
   readonly openFilesMax?: number
   /** Reads in the thread pool at once. Default 8. */
@@ -38,6 +41,7 @@ const PARTS_MAX = 2 ** 20
 export class ReadCache {
   readonly files: ReadFiles
   readonly slots: ReadSlots
+  readonly tails: CacheBudget
   readonly bytesMax: number
   readonly #entries = new Map<number, Entry>()
   readonly #loading = new Map<number, Promise<Cacheable>>()
@@ -51,6 +55,7 @@ export class ReadCache {
   constructor(options: ReadCacheOptions = {}) {
     this.bytesMax = options.bytesMax ?? defaultNumber('myelin.event.read-cache-size')
     this.files = new ReadFiles(options.openFilesMax ?? 128)
+    this.tails = new CacheBudget(options.tailsBytesMax ?? Number.POSITIVE_INFINITY)
     this.slots = new ReadSlots(options.readsMax ?? 8)
   }
 

@@ -163,12 +163,14 @@ class PieceReader {
 
   /** Returns `carry` and the bytes that follow it in the file, at least `bytesMin` together. */
   async extend(carry: Buffer, bytesMin: number): Promise<Buffer> {
-    let bytes = carry
-    do {
+    // The first piece needs no free bytes. It may be all of a small file, and then stays in memory.
+    const isFirst = carry.length === 0 && this.#ahead === undefined
+    let bytes = isFirst ? await this.#read(bytesMin, 0) : carry
+    while (bytes === carry || bytes.length < bytesMin) {
       const piece = await (this.#ahead ?? this.#read(bytesMin - bytes.length))
       this.#ahead = undefined
       bytes = joined(bytes, piece)
-    } while (bytes.length < bytesMin)
+    }
     this.#readAhead()
     return bytes
   }
@@ -182,12 +184,12 @@ class PieceReader {
   }
 
   /** Leaves free bytes before the piece for the rest of the previous one. */
-  async #read(bytesMin: number): Promise<Buffer> {
+  async #read(bytesMin: number, headroomBytes = HEADROOM_BYTES): Promise<Buffer> {
     const position = this.#position
     const length = Math.min(Math.max(PIECE_BYTES, bytesMin), this.source.length - position)
     this.#position += length
-    const piece = Buffer.allocUnsafeSlow(HEADROOM_BYTES + length)
-    await this.source.read(piece.subarray(HEADROOM_BYTES), position)
+    const piece = Buffer.allocUnsafeSlow(headroomBytes + length)
+    await this.source.read(piece.subarray(headroomBytes), position)
     return piece
   }
 }

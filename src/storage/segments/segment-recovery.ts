@@ -51,8 +51,8 @@ export class SegmentRecovery {
 
   /** Full segments in order, then the active one. */
   async run(): Promise<Segment[]> {
-    await this.options.fs.createDirectory(this.options.directory)
     const found = await this.#list()
+    if (found.length === 0) await this.options.fs.createDirectory(this.options.directory)
     const { deletedBefore = 0 } = this.options
     const sealed = found.filter(token => token < this.#checkpoint.segment)
     const deleted = sealed.filter((_, i) => (sealed[i + 1] ?? this.#checkpoint.segment) <= deletedBefore)
@@ -192,8 +192,12 @@ export class SegmentRecovery {
   }
 
   async #openForWriting({ path }: Segment): Promise<OpenFile> {
-    if (await this.options.fs.exists(path)) return this.options.fs.open(path, 'write')
-    throw damaged({ path, position: 0 }, 'the file is not there')
+    const { fs } = this.options
+    try {
+      return await fs.open(path, 'write')
+    } catch (error) {
+      throw (await fs.exists(path)) ? error : damaged({ path, position: 0 }, 'the file is not there')
+    }
   }
 
   /** Removes files above the checkpoint, and an active file without any checkpointed record: the journal still has their records. */

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { ReadCache } from '../../../src/storage/index.js'
 import { BLOCK_BYTES } from '../../../src/storage/segments/block-index.js'
 import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/record-header.js'
 import { FRAME, MIB, newDisk, start } from './stores.js'
@@ -34,3 +35,26 @@ t.test('events that are read from the tail are views of its buffers, not copies'
   t.equal(events[0]!.buffer, model.records[0]!.events.buffer, 'the event uses the buffer that was appended')
   t.same(events[1], eventOf(1, 20))
 })
+
+t.test(
+  'the tails of all contexts are bounded together, and no unwritten event is dropped for that',
+  async t => {
+    const options = {
+      cache: new ReadCache({ tailsBytesMax: 300_000 }),
+      segmentBytesMax: 250_000,
+      tailBytesMax: 200_000
+    }
+    const [idle, busy] = [await start(newDisk(), options), await start(newDisk(), options)]
+    const [model, other] = [new Model(), new Model()]
+    for (let i = 0; i < 500; i++) model.append(idle, [400])
+    await idle.flush()
+    for (let i = 0; i < 100; i++) model.append(idle, [400])
+    for (let i = 0; i < 500; i++) other.append(busy, [400])
+    await busy.flush()
+    t.ok(idle.stats.tailBytes < idle.stats.unwrittenBytes + BLOCK_BYTES + 500)
+    t.ok(busy.stats.tailBytes > 150_000)
+    t.equal(firstDifference(await readFrom(idle, 0), model.events), -1)
+    await Promise.all([idle.close(), busy.close()])
+    t.equal(options.cache.tails.used, 0)
+  }
+)

@@ -30,7 +30,11 @@ export class SnapshotState implements PartState<number> {
     count: number
   ) {
     const { keySpace, overlay } = context
-    this.stored = new SnapshotStore({ keySpace, state: overlay, knownMax: KNOWN_AGGREGATES_MAX }, count)
+    const budget = context.options.indexMemory.known
+    this.stored = new SnapshotStore(
+      { keySpace, state: overlay, knownMax: KNOWN_AGGREGATES_MAX, budget },
+      count
+    )
   }
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
@@ -48,6 +52,10 @@ export class SnapshotState implements PartState<number> {
 
   save(): number {
     return this.stored.count
+  }
+
+  async close(): Promise<void> {
+    this.stored.close()
   }
 
   #check({ aggregateIdentifier, sequenceNumber }: EventHead): ServerError | undefined {

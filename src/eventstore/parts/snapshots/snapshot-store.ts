@@ -1,3 +1,4 @@
+import type { CacheBudget } from '../../../storage/index.js'
 import { aggregateBucket, contextBucket, decodeOrdered, encodeOrdered } from '../../state/keys.js'
 import type { StateOverlay } from '../../state/state-overlay.js'
 
@@ -27,6 +28,7 @@ const PRESENT = Buffer.alloc(0)
 export class SnapshotStore {
   /** Cache: whether an aggregate has any snapshot; oldest entry first. */
   readonly #known = new Map<string, boolean>()
+  readonly #emptyKnown = () => this.#known.clear()
   readonly #watchers = new Set<(aggregateId: string, sequenceNumber: number) => void>()
 
   constructor(
@@ -34,6 +36,7 @@ export class SnapshotStore {
       readonly keySpace: number
       readonly state: StateOverlay
       readonly knownMax: number
+      readonly budget: CacheBudget
     },
     /** Snapshots ever stored: zero means that no aggregate has one. */
     private stored: number
@@ -91,6 +94,10 @@ export class SnapshotStore {
     return items.map(item => ({ sequenceNumber: decodeOrdered(item.suffix), event: item.value }))
   }
 
+  close(): void {
+    this.options.budget.forget(this.#emptyKnown)
+  }
+
   /** A point read that the store's bloom filter answers for the many aggregates without snapshots. */
   async #loadPresence(aggregateId: string): Promise<boolean> {
     const before = this.stored
@@ -106,6 +113,7 @@ export class SnapshotStore {
   #remember(aggregateId: string, present: boolean): void {
     this.#known.delete(aggregateId)
     this.#known.set(aggregateId, present)
+    this.options.budget.filled(this.#emptyKnown, this.#known.size)
     if (this.#known.size <= this.options.knownMax) return
     for (const oldest of this.#known.keys()) {
       this.#known.delete(oldest)

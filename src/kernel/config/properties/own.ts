@@ -144,7 +144,12 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
     'Most memory for the filters that tell that an aggregate is new, for all contexts together. An aggregate takes 2 to 4 bytes; 0: no filters.',
     { min: 0 }
   ),
-  dataSize('.event.tail-cache-size', '4MB', 'Memory for caching the newest events of a context.', { min: 0 }),
+  dataSize(
+    '.event.tail-cache-size',
+    '4MB',
+    'Memory for caching the newest events of a context. All contexts together use at most 16 times as much.',
+    { min: 0 }
+  ),
   flag(
     '.event.take-over-unknown',
     false,
@@ -223,7 +228,7 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
   duration(
     '.raft.leader-balance-interval',
     '10s',
-    'How often a node checks how many replication groups it leads. If it leads more than two above its share, it hands one over. 0: never.',
+    'How often a node checks how many replication groups it leads. If it leads more than two above its share, it hands a quarter of the excess over. 0: never.',
     { min: 0 }
   ),
   text(
