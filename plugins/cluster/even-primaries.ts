@@ -1,5 +1,6 @@
 import type { Administration } from '../../src/cluster/index.js'
 import type { Logger } from '../../src/kernel/index.js'
+import { shortened } from './shortened.js'
 
 const ADMIN = '_admin'
 
@@ -13,13 +14,16 @@ export function warnOfEvenPrimaries(administration: Administration, log: Logger)
     const even = evenGroups(administration)
     const added = even.filter(({ name }) => !known.has(name))
     known = new Set(even.map(({ name }) => name))
+    if (added.length === 0) return
     const admin = administration.groups().find(({ name }) => name === ADMIN)
     if (admin?.leader !== administration.node) return
-    for (const { name, primaries } of added)
+    for (const primaries of new Set(added.map(group => group.primaries))) {
+      const names = added.filter(group => group.primaries === primaries).map(({ name }) => name)
       log.warn(
-        { replicationGroup: name, primaries },
+        { replicationGroup: shortened(names), primaries },
         `an even number of primaries: a group of ${primaries} can lose no more of them than one of ${primaries - 1}`
       )
+    }
   })
 }
 

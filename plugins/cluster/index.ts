@@ -39,6 +39,7 @@ import { startFormation } from './formation.js'
 import { groupAdminService } from './group-admin-service.js'
 import { licenseService } from './license-service.js'
 import { nodeDescription } from './node-description.js'
+import { warnOfOpenFiles } from './open-files.js'
 import { raftHealth } from './raft-health.js'
 import { raftRoutes } from './raft-routes.js'
 import { recoveryRoutes } from './recovery-routes.js'
@@ -103,6 +104,7 @@ export default definePlugin({
     const cluster = services.get(ClusterToken)
     await cluster.open()
     warnOfEvenPrimaries(services.get(Administration), log)
+    warnOfOpenFiles(services.get(Administration), () => services.get(EventStoreToken).stores().length, log)
     const verdictLog = new VerdictLog(services.get(Administration), services.get(Clock), log)
     services.get(MessagingToken).follow(clientNodes(cluster, nodeDescription(services, settings)))
     services

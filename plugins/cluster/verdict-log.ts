@@ -1,12 +1,17 @@
-import type { Administration, ContextDescription, Finding } from '../../src/cluster/index.js'
+import {
+  type Administration,
+  type ContextDescription,
+  type Finding,
+  repeatSurvey
+} from '../../src/cluster/index.js'
 import type { Clock, Logger, Timer } from '../../src/kernel/index.js'
+import { shortened } from './shortened.js'
 
 const LOOK_MS = 1000
 /** Shorter problems are not logged: an election takes less than the first time, and the restart of a node less than the second. */
 const PATIENCE_MS = { broken: 3000, degraded: 10_000 }
 /** While nothing can be stored in a context, that is logged again after this time. */
 const REPEAT_MS = 60_000
-const NAMES_MAX = 10
 
 /** Logs what the verdict finds, every change of a leader, and when events can be stored again; always with the names of the contexts. */
 export class VerdictLog {
@@ -21,7 +26,12 @@ export class VerdictLog {
     private readonly clock: Clock,
     private readonly log: Logger
   ) {
-    this.#timer = clock.every(LOOK_MS, () => this.#look())
+    this.#timer = repeatSurvey(
+      clock,
+      LOOK_MS,
+      () => this.#leaders.size,
+      () => this.#look()
+    )
   }
 
   stop(): void {
@@ -89,9 +99,4 @@ function isBroken({ severity }: Finding): boolean {
 
 function keyOf({ kind, nodes }: Finding): string {
   return JSON.stringify([kind, nodes])
-}
-
-function shortened(names: readonly string[]): string {
-  const shown = names.slice(0, NAMES_MAX).join(', ')
-  return names.length > NAMES_MAX ? `${shown} and ${names.length - NAMES_MAX} more` : shown
 }

@@ -10,7 +10,8 @@ export function mountPoint(path: string): string {
   return highest
 }
 
-function deviceOf(path: string): number | undefined {
+/** The number of the file system; undefined if the path cannot be read. */
+export function deviceOf(path: string): number | undefined {
   try {
     return statSync(path).dev
   } catch {

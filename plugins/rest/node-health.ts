@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises'
 import type { HealthCheck } from '../../src/kernel/index.js'
-import { mountPoint } from './mount-point.js'
+import { deviceOf, mountPoint } from './mount-point.js'
 
 export interface DiskSpaceOptions {
   /** Name of the store, for example `default-event`, to its directory. */
@@ -23,9 +23,13 @@ export function diskSpace({ stores, thresholdBytes }: DiskSpaceOptions): HealthC
     check: async () => {
       const byName = stores()
       const spaces = new Map<string, Space>()
+      // Each context has a directory, and most share their file system.
+      const byDevice = new Map<number | string, Space>()
       for (const path of new Set(byName.values())) {
-        const space = await spaceOf(path)
+        const device = deviceOf(path) ?? path
+        const space = byDevice.get(device) ?? (await spaceOf(path))
         if (space instanceof Error) return { status: 'DOWN', details: { path, error: space.message } }
+        byDevice.set(device, space)
         spaces.set(path, space)
       }
       const isLow = [...spaces.values()].some(({ free }) => free < thresholdBytes)

@@ -37,10 +37,10 @@ export function readiness(
 function missing(administration: Administration): string | undefined {
   if (administration.isRejoining) return 'This node has lost its journal, and is not a full member again yet'
   const replicas = administration.replicas()
+  const stored = new Set(replicas.map(({ context }) => context))
   // Ignores contexts without a replica here: their copy is damaged, which health reports and waiting does not repair.
   const canServe = (context: string, { node, role }: NodeAndRole) =>
-    node === administration.node &&
-    (role === 'MESSAGING_ONLY' || replicas.some(replica => replica.context === context))
+    node === administration.node && (role === 'MESSAGING_ONLY' || stored.has(context))
   const own = administration
     .contexts()
     .filter(({ context, roles }) => roles.some(member => canServe(context, member)))

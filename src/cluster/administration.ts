@@ -142,7 +142,7 @@ export interface Administration {
   replicas(): readonly ReplicaStatus[]
   /** Whether all is well. `isVisible`: the contexts that it may name; all unless given. */
   verdict(isVisible?: (context: string) => boolean): Verdict
-  /** Called after the lists may have changed. */
+  /** Called after the lists may have changed, but not for a new leader of a context. */
   onChange(listener: () => void): void
 
   /** Hands the leadership of a context over, to the best primary unless one is named. Resolves with the name of the new leader's node. */

@@ -171,8 +171,11 @@ export class ClusterAdministration implements Administration {
   groups(): GroupInfo[] {
     const { catalogue } = this.options.cluster.admin
     if (!catalogue.initialised) return []
+    const byGroup = new Map(catalogue.groups.map(({ name }) => [name, [] as ContextRecord[]]))
+    for (const context of [catalogue.admin, ...catalogue.contexts])
+      byGroup.get(context.replicationGroup)?.push(context)
     return catalogue.groups.map(group => {
-      const contexts = this.#recordsOf(group)
+      const contexts = byGroup.get(group.name)!
       const leading = contexts.find(({ name }) => name === group.name) ?? contexts[0]
       return {
         name: group.name,
@@ -277,12 +280,6 @@ export class ClusterAdministration implements Administration {
   #hasFounded(): boolean {
     const { record } = this.options.cluster
     return record === undefined || record.member === 1
-  }
-
-  #recordsOf({ name }: GroupRecord): readonly ContextRecord[] {
-    const { catalogue } = this.options.cluster.admin
-    if (name === ADMIN_CONTEXT) return [catalogue.admin]
-    return catalogue.contexts.filter(({ replicationGroup }) => replicationGroup === name)
   }
 
   #leaderOf({ group }: ContextRecord): string | null {

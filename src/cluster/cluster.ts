@@ -233,7 +233,10 @@ export class Cluster {
     })
     consensus.subscribe({
       removed: group => void (group === ADMIN_GROUP ? this.#leave() : this.#local.follow().catch(() => {})),
-      leaderChanged: () => this.#tell()
+      // Listeners look at all contexts, so they must not be called for the election of each one.
+      leaderChanged: group => {
+        if (group === ADMIN_GROUP) this.#tell()
+      }
     })
     this.#watch = clock.every(WATCH_MS, () => this.#look())
   }

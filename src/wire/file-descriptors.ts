@@ -3,6 +3,8 @@ import { readFileSync } from 'node:fs'
 /** How the ports share the descriptors that are not kept for files. There can be two HTTP ports. */
 const SHARES = { grpc: 0.7, internal: 0.1, http: 0.1 }
 const RESERVE_WANTED = 4096
+/** The rest of the reserve is for journal, state, reads and outgoing connections. */
+const CONTEXTS_SHARE = 0.5
 
 let limitOfProcess: number | undefined
 
@@ -17,8 +19,17 @@ export function descriptorsMax(): number {
  * outgoing connections: half of a small limit, else 4,096 or an eighth, whichever is more.
  */
 export function affordableConnections(port: keyof typeof SHARES, descriptors = descriptorsMax()): number {
-  const forPorts = Math.min(Math.max(descriptors / 2, descriptors - RESERVE_WANTED), (descriptors * 7) / 8)
-  return Math.floor(forPorts * SHARES[port])
+  return Math.floor(forPorts(descriptors) * SHARES[port])
+}
+
+/** The most contexts that can keep their newest event file open while all ports are full. */
+export function affordableContexts(descriptors = descriptorsMax()): number {
+  if (descriptors === Number.POSITIVE_INFINITY) return descriptors
+  return Math.floor((descriptors - forPorts(descriptors)) * CONTEXTS_SHARE)
+}
+
+function forPorts(descriptors: number): number {
+  return Math.min(Math.max(descriptors / 2, descriptors - RESERVE_WANTED), (descriptors * 7) / 8)
 }
 
 function readLimit(): unknown {

@@ -29,7 +29,7 @@ export {
   toClassicEvent,
   toDcbEvent
 } from './event-translation.js'
-export { affordableConnections, descriptorsMax } from './file-descriptors.js'
+export { affordableConnections, affordableContexts, descriptorsMax } from './file-descriptors.js'
 export { GrpcStatus } from './grpc-status.js'
 export { BrowserPages } from './http/browser-pages.js'
 export { type Html, html } from './http/html.js'

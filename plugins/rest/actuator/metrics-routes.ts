@@ -12,9 +12,10 @@ import type { Routes } from '../http-server.js'
 import { needs } from '../needs.js'
 import { BadRequest, pathParameter } from '../parameters.js'
 import { sendActuatorJson } from './actuator-json.js'
+import { inSlices } from './in-slices.js'
 import { metricJson, percentileJson } from './metric-json.js'
 import { hasPercentiles, PERCENTILE_SUFFIX, PHIS } from './percentiles.js'
-import { prometheusText } from './prometheus-text.js'
+import { prometheusLines } from './prometheus-text.js'
 
 export interface MetricsRoutesOptions {
   readonly basePath: string
@@ -27,7 +28,7 @@ export interface MetricsRoutesOptions {
 /** `/actuator/metrics`, collected once for the requests that arrive together. */
 export function metricsRoutes(options: MetricsRoutesOptions): Routes {
   const { basePath } = options
-  const collected = sharedRounds(systemClock, () => collect(options))
+  const collected = sharedRounds(systemClock, () => collect(options), { isSliced: true })
   return app => {
     app.get(`${basePath}/metrics`, needs('OPEN', ACTUATOR.metrics), async (request, reply) => {
       const names = [...new Set((await collected()).flatMap(namesOf))].sort()
@@ -42,7 +43,7 @@ export function metricsRoutes(options: MetricsRoutesOptions): Routes {
 
 /** `/actuator/prometheus`. */
 export function prometheusRoutes(options: MetricsRoutesOptions): Routes {
-  const text = sharedRounds(systemClock, () => Buffer.from(prometheusText(collect(options))))
+  const text = sharedRounds(systemClock, () => scrape(options), { isSliced: true })
   return app => {
     app.get(`${options.basePath}/prometheus`, needs('OPEN', ACTUATOR.prometheus), async (_request, reply) =>
       reply.type('text/plain; version=0.0.4; charset=utf-8').send(await text())
@@ -78,19 +79,26 @@ function having(measurements: readonly Measurement[], tags: TagFilter): Measurem
   return measurements.filter(measurement => tags.every(([key, value]) => measurement.tags?.[key] === value))
 }
 
-function collect({ sources, nodeName, logging }: MetricsRoutesOptions): Measurement[] {
-  return sources.flatMap(source =>
-    read(source, logging.logger).map(measurement => ({
-      ...measurement,
-      tags: { ...measurement.tags, axonserver: nodeName }
-    }))
-  )
+async function scrape(options: MetricsRoutesOptions): Promise<Buffer> {
+  const pieces: Buffer[] = []
+  for await (const lines of inSlices(prometheusLines(await collect(options))))
+    pieces.push(Buffer.from(lines.join('')))
+  return Buffer.concat(pieces)
+}
+
+async function collect({ sources, nodeName, logging }: MetricsRoutesOptions): Promise<Measurement[]> {
+  let all: Measurement[] = []
+  for (const source of sources) all = all.concat(await read(source, nodeName, logging.logger))
+  return all
 }
 
 /** Empty for a source that fails, so that the metrics of the others are still available. */
-function read(source: MetricsSource, log: Logger): Measurement[] {
+async function read(source: MetricsSource, axonserver: string, log: Logger): Promise<Measurement[]> {
   try {
-    return [...source.measurements()]
+    const all: Measurement[] = []
+    for await (const slice of inSlices(source.measurements()))
+      for (const one of slice) all.push({ ...one, tags: Object.assign({}, one.tags, { axonserver }) })
+    return all
   } catch (error) {
     log.error({ error }, 'metrics are missing, because their source failed')
     return []

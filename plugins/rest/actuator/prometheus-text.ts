@@ -2,7 +2,7 @@ import type { Measurement } from '../../../src/kernel/index.js'
 import { hasPercentiles, PHIS, percentilesSeconds } from './percentiles.js'
 
 /** The text exposition format 0.0.4. */
-export function prometheusText(measurements: readonly Measurement[]): string {
+export function* prometheusLines(measurements: readonly Measurement[]): Iterable<string> {
   const families = new Map<string, Measurement[]>()
   for (const measurement of measurements) {
     const name = prometheusName(measurement)
@@ -10,7 +10,7 @@ export function prometheusText(measurements: readonly Measurement[]): string {
     if (family === undefined) families.set(name, [measurement])
     else family.push(measurement)
   }
-  return [...families].flatMap(([name, family]) => lines(name, family)).join('')
+  for (const [name, family] of families) yield* lines(name, family)
 }
 
 function lines(name: string, family: readonly Measurement[]): string[] {
@@ -36,7 +36,7 @@ function lines(name: string, family: readonly Measurement[]): string[] {
 function quantiles(name: string, timer: Measurement): string[] {
   if (!hasPercentiles(timer)) return []
   return percentilesSeconds([timer]).map((seconds, index) =>
-    sample(name, { ...timer, tags: { ...timer.tags, quantile: PHIS[index]! } }, seconds)
+    sample(name, { ...timer, tags: { quantile: PHIS[index]!, ...timer.tags } }, seconds)
   )
 }
 

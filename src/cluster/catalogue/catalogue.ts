@@ -10,6 +10,7 @@ import {
   purgeContext,
   updateContext
 } from './context-changes.js'
+import { findByName } from './find-by-name.js'
 import { createGroup, deleteGroup, removeMember, setMember } from './group-changes.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
 import {
@@ -89,11 +90,11 @@ export class Catalogue {
   }
 
   find(name: string): ContextRecord | undefined {
-    return this.#state.contexts.find(context => context.name === name)
+    return findByName(this.#state.contexts, name)
   }
 
   groupOf({ replicationGroup }: Pick<ContextRecord, 'replicationGroup'>): GroupRecord {
-    return this.#state.groups.find(({ name }) => name === replicationGroup) ?? NO_GROUP
+    return findByName(this.#state.groups, replicationGroup) ?? NO_GROUP
   }
 
   /** The wanted members of the Raft group of a context. For `_admin` these are all nodes, because every node follows its log. */
@@ -261,10 +262,10 @@ export function contextsBetween(
   before: readonly ContextRecord[],
   after: readonly ContextRecord[]
 ): { readonly removed: readonly ContextRecord[]; readonly added: readonly ContextRecord[] } {
-  const isIn = (records: readonly ContextRecord[], { contextId }: ContextRecord) =>
-    records.some(record => record.contextId === contextId)
-  return {
-    removed: before.filter(record => !isIn(after, record)),
-    added: after.filter(record => !isIn(before, record))
-  }
+  return { removed: without(before, after), added: without(after, before) }
+}
+
+function without(records: readonly ContextRecord[], others: readonly ContextRecord[]): ContextRecord[] {
+  const ids = new Set(others.map(({ contextId }) => contextId))
+  return records.filter(({ contextId }) => !ids.has(contextId))
 }

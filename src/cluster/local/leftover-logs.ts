@@ -6,10 +6,6 @@ import { ADMIN_GROUP } from '../catalogue/names.js'
  * group is applied here, and no context has the group, a later change has removed the context.
  */
 export function leftoverLogs(catalogue: Catalogue, groups: readonly number[]): number[] {
-  return groups.filter(
-    group =>
-      group !== ADMIN_GROUP &&
-      catalogue.hasSeenGroup(group) &&
-      !catalogue.contexts.some(context => context.group === group)
-  )
+  const used = new Set(catalogue.contexts.map(({ group }) => group))
+  return groups.filter(group => group !== ADMIN_GROUP && catalogue.hasSeenGroup(group) && !used.has(group))
 }

@@ -40,7 +40,8 @@ interface Home {
   isAsking: boolean
 }
 
-const OPENINGS_AT_ONCE = 8
+/** Contexts that open together share the syncs of journal and state store. */
+const OPENINGS_AT_ONCE = 32
 const RETRY_MS = 500
 /** Pause after a change that this node could not carry out. Its disk may have free space by then. */
 const RETRY_CHANGE_MS = 5000
@@ -65,8 +66,8 @@ export class LocalContexts {
 
   /** The store of the context is open here. */
   has(name: string): boolean {
-    for (const { record } of this.#homes.values()) if (record.name === name) return true
-    return false
+    const record = this.options.catalogue().find(name)
+    return record !== undefined && this.#homes.has(record.contextId)
   }
 
   /** At the start: opens all contexts that are on disk, also those that this node is to give up. Then creates the missing ones. */

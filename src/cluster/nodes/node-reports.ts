@@ -1,6 +1,7 @@
 import type { Consensus, GroupStatus } from '../../consensus/index.js'
 import type { Clock, Timer } from '../../kernel/index.js'
 import type { FollowerStatus } from '../administration.js'
+import { repeatSurvey } from '../survey.js'
 import type { GroupReport, HeldStore, NodeReport, ReportAnswer } from './node-protocol.js'
 
 export interface NodeReportsOptions {
@@ -23,6 +24,8 @@ export interface NodeReportsOptions {
 
 /** Changes within this time are sent in one report. */
 const GATHER_MS = 10
+/** A report names all groups, so a node with many of them gathers longer. */
+const GATHER_MS_PER_GROUP = 0.5
 /** Sends lost reports again, and changes that no event announces, such as the texts of `waitsFor`. */
 const REPEAT_MS = 1000
 /** A member that is this far behind could not replace the leader if it failed now. */
@@ -48,7 +51,12 @@ export class NodeReports {
 
   constructor(private readonly options: NodeReportsOptions) {
     options.consensus.subscribe({ leaderChanged: () => this.tell() })
-    this.#timer = options.clock.every(REPEAT_MS, () => this.#tellAll())
+    this.#timer = repeatSurvey(
+      options.clock,
+      REPEAT_MS,
+      () => options.consensus.groups().length,
+      () => this.#tellAll()
+    )
   }
 
   /** Name of the node that leads a group, as far as it is known here. */
@@ -128,7 +136,7 @@ export class NodeReports {
   /** Call this when something may have changed on this node. */
   tell(): void {
     this.#wake()
-    this.#gathering ??= this.options.clock.after(GATHER_MS, () => {
+    this.#gathering ??= this.options.clock.after(this.#gatherMs(), () => {
       this.#gathering = undefined
       this.#tellAll()
     })
@@ -152,6 +160,10 @@ export class NodeReports {
     this.#timer.cancel()
     this.#gathering?.cancel()
     this.#wake()
+  }
+
+  #gatherMs(): number {
+    return Math.max(GATHER_MS, this.options.consensus.groups().length * GATHER_MS_PER_GROUP)
   }
 
   /** If two nodes report that they lead, the one with the later term is right. */

@@ -3,6 +3,7 @@ import type { Clock, Timer } from '../../kernel/index.js'
 import type { FollowerStatus, ReplicaStatus } from '../administration.js'
 import type { Catalogue } from '../catalogue/catalogue.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../catalogue/names.js'
+import { repeatSurvey } from '../survey.js'
 import { LagHistory, type LogLength } from './lag-history.js'
 
 export interface ReplicasOptions {
@@ -22,7 +23,12 @@ export class Replicas {
   readonly #timer: Timer
 
   constructor(private readonly options: ReplicasOptions) {
-    this.#timer = options.clock.every(SAMPLE_MS, () => this.#sample())
+    this.#timer = repeatSurvey(
+      options.clock,
+      SAMPLE_MS,
+      () => this.#histories.size,
+      () => this.#sample()
+    )
   }
 
   list(): ReplicaStatus[] {

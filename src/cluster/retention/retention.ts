@@ -1,5 +1,6 @@
 import { reasonOf, type Timer } from '../../kernel/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
+import { repeatSurvey } from '../survey.js'
 import { CopyCalls, copyMethods } from './copy-calls.js'
 import { LeaveGuard } from './leave-guard.js'
 import { LocalCopy } from './local-copy.js'
@@ -50,7 +51,12 @@ export class Retention {
     this.guard = new LeaveGuard(options, this.#calls)
     this.methods = copyMethods(options)
     options.eventStore.readDropped = (context, read) => this.reads.read(context, read)
-    this.#timer = options.clock.every(LOOK_MS, () => this.#look())
+    this.#timer = repeatSurvey(
+      options.clock,
+      LOOK_MS,
+      () => options.catalogue().contexts.length,
+      () => this.#look()
+    )
   }
 
   stop(): void {

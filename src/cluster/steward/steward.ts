@@ -2,6 +2,7 @@ import type { Consensus, GroupStatus, Member, MemberChange } from '../../consens
 import { type Clock, type Logger, reasonOf, type Timer } from '../../kernel/index.js'
 import type { Catalogue } from '../catalogue/catalogue.js'
 import type { ContextRecord } from '../catalogue/records.js'
+import { repeatSurvey } from '../survey.js'
 import { nextStepKeeping } from './next-step.js'
 
 export interface StewardOptions {
@@ -17,7 +18,7 @@ export interface StewardOptions {
 
 const LOOK_MS = 250
 /** Groups whose members change at the same time: a node that joins many must not stop them all. */
-const CHANGES_MAX = 4
+const CHANGES_MAX = 256
 
 /**
  * Changes the members of every group that this node leads, until they are the wanted ones. It stores no tasks: after a crash, the next
@@ -36,7 +37,12 @@ export class Steward {
   #isReporting = false
 
   constructor(private readonly options: StewardOptions) {
-    this.#timer = options.clock.every(LOOK_MS, () => this.look())
+    this.#timer = repeatSurvey(
+      options.clock,
+      LOOK_MS,
+      () => options.catalogue().contexts.length,
+      () => this.look()
+    )
   }
 
   /** Text for operators; undefined if this node does not lead the group, or the group waits for nothing. */
@@ -74,7 +80,7 @@ export class Steward {
     }
     const sinceMs = this.#sinceMs(context, catalogue.groupOf(context).revision, status.term)
     const needed = this.options.needed(context, status.membership.members)
-    const step = nextStepKeeping(needed, catalogue.membersOf(context), { ...status, sinceMs })
+    const step = nextStepKeeping(needed, catalogue.membersOf(context), { sinceMs, ...status })
     if (step.kind === 'settled') return true
     if (step.kind === 'wait') this.#waits.set(context.contextId, step.for)
     else this.#waits.delete(context.contextId)

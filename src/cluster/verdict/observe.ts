@@ -24,11 +24,12 @@ export function observe(observation: Observation): ClusterFacts {
   const connected = new Set(nodes.filter(({ connected }) => connected).map(({ name }) => name))
   const own = reports.ownReport()
   const groupsOf = (name: string) => (name === node ? own : reports.reportOf(name))
+  const knowledge = { connected, groupsOf, ...observation }
   return {
     node,
     notJoined,
     nodes: nodes.map(info => ({ ...info, isEmpty: reports.isEmpty(info.name) })),
-    contexts: contexts.map(context => factsOf(context, { ...observation, connected, groupsOf }))
+    contexts: contexts.map(context => factsOf(context, knowledge))
   }
 }
 

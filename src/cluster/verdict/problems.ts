@@ -33,7 +33,7 @@ export function problemsOf({ node, notJoined, nodes, contexts }: ClusterFacts): 
 function problemsIn(facts: ContextFacts): Problem[] {
   const { context, members, primaries } = facts
   const stoppage = stoppageOf(facts)
-  if (stoppage !== undefined) return [{ ...stoppage, severity: 'broken', context }]
+  if (stoppage !== undefined) return [{ severity: 'broken', context, ...stoppage }]
   const spare = members.filter(isRunningPrimary).length - majorityOf(primaries)
   const wanted = members.filter(isPrimary).length
   const isShort = spare < wanted - majorityOf(wanted)
@@ -42,7 +42,7 @@ function problemsIn(facts: ContextFacts): Problem[] {
     if (member.held !== undefined) return [{ ...degraded('storeHeld', node), context }]
     const kind = state === 'incomplete' && !(isShort && isPrimary(member)) ? undefined : KINDS[state]
     const isAtRisk = (isPrimary(member) && spare <= 0) || role === 'ACTIVE_BACKUP'
-    return kind === undefined ? [] : [{ ...degraded(kind, node), context, isAtRisk }]
+    return kind === undefined ? [] : [{ context, isAtRisk, ...degraded(kind, node) }]
   })
 }
 

@@ -2,6 +2,7 @@ import type { Clock, Timer } from '../../kernel/index.js'
 import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
 import { nodeStops } from '../admission.js'
 import type { ContextEnd } from '../context-end.js'
+import { ClosedLinks } from './closed-links.js'
 import { OfferedHandlers, type OfferedHandlersParts } from './offered-handlers.js'
 import { RemoteHandlers, type RemoteHandlersParts } from './remote-handlers.js'
 import type { ServedContexts } from './served-contexts.js'
@@ -23,6 +24,7 @@ export interface HandlerLinksPorts extends RemotePorts, OfferedPorts {
 export class HandlerLinks {
   /** By context and node. */
   readonly #remote = new Map<string, RemoteHandlers>()
+  readonly #waiting = new ClosedLinks()
   readonly #offered = new Set<OfferedHandlers>()
   /** Nodes that have not reported their handlers yet, by context and node. The timer ends the wait for them. */
   readonly #unheard = new Map<string, Timer>()
@@ -44,8 +46,8 @@ export class HandlerLinks {
   /** Another node wants to use the handlers here. */
   offer(call: StreamCall): StreamListener {
     const offered = new OfferedHandlers(call, {
-      ...this.ports,
-      closed: closed => this.#offered.delete(closed)
+      closed: closed => this.#offered.delete(closed),
+      ...this.ports
     })
     this.#offered.add(offered)
     if (this.#isWithdrawn) offered.withdraw()
@@ -84,6 +86,7 @@ export class HandlerLinks {
   /** Opens and closes connections, so that they match the nodes that the cluster reports. */
   #adapt(): void {
     if (this.#isStopped) return
+    this.#waiting.releaseProbes()
     const wanted = new Set<string>()
     for (const [context, nodes] of this.ports.served.knownPeers) {
       for (const node of nodes) this.#meet(context, node)
@@ -92,7 +95,8 @@ export class HandlerLinks {
       for (const node of nodes) {
         const key = keyOf(context, node)
         wanted.add(key)
-        if (!this.#remote.has(key)) this.#open(context, node)
+        if (this.#waiting.has(context, node)) this.#adaptLater()
+        else if (!this.#remote.has(key)) this.#open(context, node)
       }
     }
     for (const [key, remote] of [...this.#remote])
@@ -102,9 +106,12 @@ export class HandlerLinks {
 
   #open(context: string, node: string): void {
     const remote = new RemoteHandlers(context, node, {
-      ...this.ports,
-      ready: () => this.#heard(context, node),
-      closed: closed => this.#closed(closed)
+      ready: () => {
+        this.#heard(context, node)
+        this.#waiting.releaseAll(node)
+      },
+      closed: closed => this.#closed(closed),
+      ...this.ports
     })
     this.#remote.set(keyOf(context, node), remote)
   }
@@ -135,6 +142,11 @@ export class HandlerLinks {
 
   #closed(remote: RemoteHandlers): void {
     this.#remote.delete(keyOf(remote.context, remote.node))
+    this.#waiting.add(remote.context, remote.node)
+    this.#adaptLater()
+  }
+
+  #adaptLater(): void {
     if (this.#isStopped || this.#retry !== undefined) return
     this.#retry = this.ports.clock.after(RETRY_MS, () => {
       this.#retry = undefined

@@ -79,8 +79,11 @@ export class ServedContexts {
   }
 
   #others(isConnected: boolean): string[] {
-    const nodes = [...this.#contexts.values()].flat().filter(({ connected }) => connected === isConnected)
-    return [...new Set(nodes.map(({ name }) => name))].filter(name => name !== this.node)
+    const names = new Set<string>()
+    for (const nodes of this.#contexts.values())
+      for (const { name, connected } of nodes) if (connected === isConnected) names.add(name)
+    names.delete(this.node)
+    return [...names]
   }
 
   #look(contexts: ReadonlyMap<string, readonly ClientNode[]>): void {

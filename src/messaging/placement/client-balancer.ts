@@ -53,9 +53,9 @@ export class ClientBalancer {
   #look(): void {
     const { clock, served } = this.ports
     if (clock.monotonicMs() - this.#movedAtMs < this.options.rateMs) return
-    for (const [context, others] of served.peers) {
-      if (others.length === 0) continue
-      for (const client of this.#toMove(context)) {
+    for (const [context, here] of this.#clientsByContext()) {
+      if (!served.peers.get(context)?.length) continue
+      for (const client of this.#toMove(context, here)) {
         this.#movedAtMs = clock.monotonicMs()
         this.moved++
         this.ports.moves.move(client.clientId, 'another node has fewer clients', context)
@@ -63,12 +63,19 @@ export class ClientBalancer {
     }
   }
 
+  #clientsByContext(): Map<string, ConnectedClient[]> {
+    const byContext = new Map<string, ConnectedClient[]>()
+    for (const client of this.ports.clients.all()) {
+      if (!byContext.has(client.context)) byContext.set(client.context, [])
+      byContext.get(client.context)!.push(client)
+    }
+    return byContext
+  }
+
   /** Clients that have been connected longest move first, so that no client is moved twice in a row. */
-  #toMove(context: string): ConnectedClient[] {
+  #toMove(context: string, connected: readonly ConnectedClient[]): ConnectedClient[] {
     const { clients, node, placement } = this.ports
-    const here = [...clients.all()].filter(
-      client => client.context === context && !clients.isMoving(client.clientId)
-    )
+    const here = connected.filter(client => !clients.isMoving(client.clientId))
     const moving: ConnectedClient[] = []
     const candidates = placement.candidates(context, '').map(candidate => ({ ...candidate }))
     const current = candidates.find(({ name }) => name === node)

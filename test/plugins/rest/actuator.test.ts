@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { type ActuatorOptions, actuatorRoutes } from '../../../plugins/rest/actuator/actuator-routes.js'
-import { prometheusText } from '../../../plugins/rest/actuator/prometheus-text.js'
+import { prometheusLines } from '../../../plugins/rest/actuator/prometheus-text.js'
 import { mountPoint } from '../../../plugins/rest/mount-point.js'
 import { diskSpace } from '../../../plugins/rest/node-health.js'
 import { restOptions } from '../../../plugins/rest/rest-options.js'
@@ -281,7 +281,7 @@ t.test('every line of the Prometheus text is valid, whatever names, tags and tex
   })
   fc.assert(
     fc.property(fc.array(measurement, { minLength: 1, maxLength: 5 }), list => {
-      const lines = prometheusText(list).split('\n')
+      const lines = [...prometheusLines(list)].join('').split('\n')
       if (lines.pop() !== '') throw new Error('the last line does not end')
       const bad = lines.find(text => !line.test(text))
       if (bad !== undefined) throw new Error(`not readable: ${bad}`)

@@ -1,0 +1,22 @@
+import type { Administration } from '../../src/cluster/index.js'
+import type { Logger } from '../../src/kernel/index.js'
+import { affordableContexts, descriptorsMax } from '../../src/wire/index.js'
+
+/** Warns once when this node stores more contexts than its limit of open files is certain to allow. */
+export function warnOfOpenFiles(
+  administration: Pick<Administration, 'onChange'>,
+  countContexts: () => number,
+  log: Logger
+): void {
+  let hasWarned = false
+  const look = () => {
+    if (hasWarned || countContexts() <= affordableContexts()) return
+    hasWarned = true
+    log.warn(
+      { contexts: countContexts(), openFilesMax: descriptorsMax() },
+      'this node may run out of open files, because each context keeps one open: raise the limit (ulimit -n, LimitNOFILE) to 65536'
+    )
+  }
+  administration.onChange(look)
+  look()
+}

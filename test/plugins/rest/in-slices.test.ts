@@ -1,0 +1,19 @@
+import t from 'tap'
+import { inSlices } from '../../../plugins/rest/actuator/in-slices.js'
+import { ManualClock, sharedRounds } from '../../../src/kernel/index.js'
+
+t.test('other work runs between slices, but the next round waits for the last one', async t => {
+  const order: (number | string)[] = []
+  let second: Promise<void> | undefined
+  const work = async () => {
+    setImmediate(() => order.push('other'))
+    for await (const slice of inSlices(new Array(2500).keys())) {
+      order.push(slice.length)
+      second ??= round()
+    }
+  }
+  const round = sharedRounds(new ManualClock(), work, { isSliced: true })
+  await round()
+  await second
+  t.same(order, [1000, 'other', 1000, 500, 1000, 'other', 1000, 500])
+})
