@@ -28,14 +28,22 @@ export interface AppendAnswer {
 /** A node's event store as clients call it, with numbers for events and aggregates. */
 export class EventCalls {
   readonly #client: Client
-  readonly #metadata = new Metadata()
+  #metadata = new Metadata()
 
   constructor(address: string, { channel, token }: Entry = {}) {
     if (token !== undefined) this.#metadata.set('AxonIQ-Access-Token', token)
     this.#client = new Client(address, channel ?? credentials.createInsecure(), {
       'grpc.use_local_subchannel_pool': 1,
-      'grpc.max_receive_message_length': -1
+      'grpc.max_receive_message_length': -1,
+      'grpc.max_reconnect_backoff_ms': 1000
     })
+  }
+
+  /** The calls that begin from now on go to this context. */
+  in(context: string): this {
+    this.#metadata = this.#metadata.clone()
+    this.#metadata.set('AxonIQ-Context', context)
+    return this
   }
 
   append({ values, aggregate, firstSequence }: NumberedAppend, deadlineMs: number): Promise<AppendAnswer> {

@@ -1,0 +1,135 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import { ContextHistories } from '../test/cluster/processes/context-histories.js'
+import { ManyContexts, NODES } from '../test/cluster/processes/many-contexts.js'
+import { BytesClient } from './client.js'
+import { median, verdict } from './raft/figures.js'
+import { cpuMicros } from './raft/process-cpu.js'
+import { Appender } from './scenarios/append.js'
+
+const IN_FLIGHT = 64
+/** Time for the last checkpoint, and for groups to come to rest. */
+const CALM_DOWN_MS = 6000
+
+const { values } = parseArgs({
+  options: { contexts: { type: 'string', default: '1000' }, seconds: { type: 'string', default: '10' } }
+})
+const contexts = Number(values.contexts)
+const durationMs = 1000 * Number(values.seconds)
+const one = await measure(1)
+const many = await measure(contexts)
+judge('start, times as long', many.startMs / one.startMs, 5)
+judge('idle, % of a core on the busiest node', many.idlePercent, 10)
+judge('MB for each context on the largest node', (many.megabytes - one.megabytes) / (contexts - 1), 0.3)
+// Two runs with the same number of contexts differ by about a tenth.
+judge('appends, times as long', one.appendsPerSecond / many.appendsPerSecond, 1.1)
+
+async function measure(count: number) {
+  console.log(`${count} contexts on three nodes`)
+  const cluster = new ManyContexts(count)
+  const clients = new ContextHistories(cluster)
+  try {
+    await timed('forming', () => cluster.form())
+    await timed('an append to each', () => clients.appendToAll(NODES[0]))
+    const startMs = await timed('rolling restart', () => restartAll(cluster))
+    await delay(CALM_DOWN_MS)
+    const figures = { startMs, ...(await idle(cluster)), appendsPerSecond: await appends(cluster) }
+    await cluster.nodes.kill(NODES[0])
+    await timed('new leaders after a kill', () => cluster.ledWithout(NODES[0]))
+    await timed('return, and a read of each', () =>
+      cluster.nodes.start(NODES[0]).then(() => clients.readAll(NODES[0]))
+    )
+    await timed('joining a fourth node', () => cluster.grow())
+    return figures
+  } finally {
+    await clients.close()
+    await cluster.nodes.remove()
+  }
+}
+
+/** Resolves with the median time of a start in milliseconds. */
+async function restartAll(cluster: ManyContexts): Promise<number> {
+  const startsMs: number[] = []
+  const cpuMs: number[] = []
+  for (const node of NODES) {
+    await cluster.nodes.server(node).stop('SIGTERM', cluster.deadlineMs)
+    const beganMs = performance.now()
+    const { pid } = await cluster.nodes.start(node)
+    startsMs.push(performance.now() - beganMs)
+    cpuMs.push(cpuMicros([pid]) / 1000)
+    await cluster.ready(node)
+  }
+  show('start, ms', startsMs)
+  show('start, ms of processor time', cpuMs)
+  return median(startsMs)
+}
+
+async function idle(cluster: ManyContexts): Promise<{ idlePercent: number; megabytes: number }> {
+  const pids = pidsOf(cluster)
+  const before = pids.map(pid => cpuMicros([pid]))
+  await delay(durationMs)
+  const percents = pids.map((pid, i) => (cpuMicros([pid]) - before[i]!) / durationMs / 10)
+  const megabytes = pids.map(
+    pid => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1]) / 1024
+  )
+  const listed = await cluster.nodes.contexts(NODES[0])
+  show(
+    'contexts led',
+    NODES.map(node => listed.filter(({ leader }) => leader === node).length)
+  )
+  show('idle, % of a core', percents)
+  show('resident MB', megabytes)
+  show(
+    'open files',
+    pids.map(pid => readdirSync(`/proc/${pid}/fd`).length)
+  )
+  return { idlePercent: Math.max(...percents), megabytes: Math.max(...megabytes) }
+}
+
+/** Resolves with the appends per second to one context, on its leader. */
+async function appends(cluster: ManyContexts): Promise<number> {
+  const { context, leader } = (await cluster.nodes.contexts(NODES[0])).at(-1)!
+  const client = new BytesClient(cluster.nodes.server(leader ?? NODES[0]).address, context)
+  try {
+    await appendFor(client, durationMs / 2)
+    const before = cpuMicros(pidsOf(cluster))
+    const count = await appendFor(client, durationMs)
+    const perSecond = (1000 * count) / durationMs
+    show('appends to one context per second', [perSecond])
+    show('µs of all nodes for each append', [(cpuMicros(pidsOf(cluster)) - before) / count])
+    return perSecond
+  } finally {
+    client.close()
+  }
+}
+
+async function appendFor(client: BytesClient, ms: number): Promise<number> {
+  const endMs = performance.now() + ms
+  let count = 0
+  const work = async () => {
+    for (const appender = new Appender(client, 1); performance.now() < endMs; count++) await appender.append()
+  }
+  await Promise.all(Array.from({ length: IN_FLIGHT }, work))
+  return count
+}
+
+function pidsOf({ nodes }: ManyContexts): number[] {
+  return NODES.map(node => nodes.server(node).pid)
+}
+
+async function timed<T>(what: string, task: () => Promise<T>): Promise<T> {
+  const beganMs = performance.now()
+  const result = await task()
+  show(`${what}, s`, [(performance.now() - beganMs) / 1000])
+  return result
+}
+
+function show(what: string, figures: readonly number[]): void {
+  console.log(`  ${what}: ${figures.map(figure => Number(figure.toFixed(figure < 100 ? 1 : 0))).join(', ')}`)
+}
+
+function judge(what: string, figure: number, max: number): void {
+  console.log(`${what}: ${figure.toFixed(2)} ${verdict(figure <= max, `at most ${max}`)}`)
+  if (figure > max) process.exitCode = 1
+}

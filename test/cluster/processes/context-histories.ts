@@ -1,0 +1,107 @@
+import assert from 'node:assert/strict'
+import { setTimeout as delay } from 'node:timers/promises'
+import { SeededRandom } from '../../../src/storage/testing.js'
+import type { LoggedValue } from '../../simulation/history/operation.js'
+import { EventCalls } from './event-calls.js'
+import { History } from './history.js'
+import { type ManyContexts, NODES } from './many-contexts.js'
+
+const CALL_DEADLINE_MS = 10_000
+const CLIENTS = 4
+const PAUSE_MS = 100
+
+/** Clients of many contexts, with a history for each context. */
+export class ContextHistories {
+  readonly #histories: ReadonlyMap<string, History>
+  readonly #calls = new Map<string, EventCalls>()
+  #nextValue = 1
+  #isOver = false
+  #working: Promise<unknown> = Promise.resolve()
+
+  constructor(private readonly cluster: ManyContexts) {
+    this.#histories = new Map(cluster.names.map(name => [name, new History()]))
+  }
+
+  /** Appends and reads in random contexts on random nodes, until `stop`. */
+  start(): void {
+    const { names } = this.cluster
+    const random = new SeededRandom(1)
+    const anyNode = () => NODES[random.below(NODES.length)]!
+    const work = async () => {
+      while (!this.#isOver) {
+        const context = names[random.below(names.length)]!
+        await this.#append(anyNode(), context)
+        await this.#read(anyNode(), context)
+        await delay(PAUSE_MS)
+      }
+    }
+    this.#working = Promise.all(Array.from({ length: CLIENTS }, work))
+  }
+
+  async stop(): Promise<void> {
+    this.#isOver = true
+    await this.#working
+  }
+
+  async close(): Promise<void> {
+    await this.stop()
+    for (const calls of this.#calls.values()) calls.close()
+  }
+
+  appendToAll(node: string): Promise<void> {
+    return this.cluster.each(`confirms an append on ${node}`, context => this.#append(node, context))
+  }
+
+  readAll(node: string): Promise<void> {
+    return this.cluster.each(`answers a read on ${node}`, context => this.#read(node, context))
+  }
+
+  /** Throws unless these nodes have the same events, which explain every answer. Resolves with the number of events. */
+  async judge(nodes: readonly string[]): Promise<number> {
+    const copies = new Map<string, LoggedValue[][]>()
+    await this.cluster.each('is read from all nodes', async context => {
+      const count = 1 + (await this.#on(nodes[0]!).in(context).lastToken(CALL_DEADLINE_MS))
+      const logs = await Promise.all(
+        nodes.map(node => this.#on(node).in(context).stream(0, count, CALL_DEADLINE_MS, true))
+      )
+      copies.set(context, logs)
+      return logs.every(log => log.length === count)
+    })
+    let events = 0
+    for (const [context, [log, ...others]] of copies) {
+      for (const other of others) assert.deepEqual(other, log, `the copies of ${context} differ`)
+      this.#histories.get(context)!.judge(log!)
+      events += log!.length
+    }
+    return events
+  }
+
+  async #append(node: string, context: string): Promise<boolean> {
+    const history = this.#histories.get(context)!
+    const values = [this.#nextValue++, this.#nextValue++]
+    const aggregate = values[0]!
+    const invocation = history.invoke({ kind: 'append', values, aggregate, expected: 0 })
+    const { outcome } = await this.#on(node)
+      .in(context)
+      .append({ values, aggregate, firstSequence: 0 }, CALL_DEADLINE_MS)
+    history.end(invocation, outcome)
+    return outcome.kind === 'ok'
+  }
+
+  async #read(node: string, context: string): Promise<boolean> {
+    const history = this.#histories.get(context)!
+    const invocation = history.invoke({ kind: 'read' })
+    const token = await this.#on(node)
+      .in(context)
+      .lastToken(CALL_DEADLINE_MS)
+      .catch(() => undefined)
+    history.end(invocation, token === undefined ? { kind: 'unknown' } : { kind: 'ok', length: token + 1 })
+    return token !== undefined
+  }
+
+  #on(node: string): EventCalls {
+    const calls = this.#calls.get(node) ?? new EventCalls(this.cluster.nodes.server(node).address)
+    this.#calls.set(node, calls)
+    return calls
+  }
+}

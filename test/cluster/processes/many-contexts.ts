@@ -1,0 +1,101 @@
+import { mkdtempSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { ClusterProcesses, type ListedContext, until } from '../../support/cluster-processes.js'
+
+export const NODES = ['node-1', 'node-2', 'node-3'] as const
+export const NEWCOMER = 'node-4'
+const CALLS_AT_ONCE = 16
+
+/** Three nodes with many contexts, each in a replication group of its own. */
+export class ManyContexts {
+  readonly nodes = new ClusterProcesses()
+  readonly names: readonly string[]
+  readonly deadlineMs: number
+
+  constructor(count: number) {
+    this.names = Array.from({ length: count }, (_, i) => `tenant-${i}`)
+    this.deadlineMs = 120_000 + 500 * count
+  }
+
+  /** Starts empty nodes with a template, and waits until all have all contexts. */
+  async form(): Promise<void> {
+    const roles = NODES.map(node => ({ node, role: 'PRIMARY' }))
+    const template = {
+      first: `localhost:${(await this.nodes.ports(NODES[0])).internal}`,
+      replicationGroups: [
+        { name: '_admin', roles },
+        ...this.names.map(name => ({ name, roles, contexts: [{ name }] }))
+      ]
+    }
+    const text = JSON.stringify({ axoniq: { axonserver: { 'cluster-template': template } } })
+    await Promise.all(
+      NODES.map(node => {
+        const directory = mkdtempSync(join(tmpdir(), 'myelin-server-'))
+        writeFileSync(join(directory, 'cluster-template.yml'), text)
+        return this.nodes.start(node, { directory, startDeadlineMs: this.deadlineMs })
+      })
+    )
+    await this.#haveMembers(NODES.length)
+  }
+
+  /** Registers a fourth node, and waits until it is a primary of all contexts. */
+  async grow(): Promise<void> {
+    await this.nodes.start(NEWCOMER)
+    const port = String((await this.nodes.ports(NODES[0])).internal)
+    const register = () => this.nodes.run(NEWCOMER, 'register-node', '-h', 'localhost', '-p', port)
+    const isListed = async () => (await this.nodes.contexts(NEWCOMER).catch(() => [])).length > 0
+    await until(
+      'the node is registered',
+      async () => (await isListed()) || (await register()).exitCode === 0,
+      this.deadlineMs
+    )
+    await this.#haveMembers(NODES.length + 1)
+  }
+
+  ledWithout(lost: string): Promise<void> {
+    const other = NODES.find(node => node !== lost)!
+    return this.#all(`are led without ${lost}`, other, ({ leader }) => leader !== null && leader !== lost)
+  }
+
+  /** Waits as an operator does between two restarts. */
+  async ready(node: string): Promise<void> {
+    const url = `${this.nodes.server(node).url}/actuator/health/readiness`
+    await this.#until(`${node} is ready`, async () => (await fetch(url)).ok)
+  }
+
+  /** Repeats the attempt for each context until it resolves with true. */
+  async each(what: string, attempt: (context: string) => Promise<boolean>): Promise<void> {
+    const waiting = this.names.values()
+    const work = async () => {
+      for (const name of waiting)
+        await until(`${name} ${what}`, () => attempt(name).catch(() => false), this.deadlineMs)
+    }
+    await Promise.all(Array.from({ length: CALLS_AT_ONCE }, work))
+  }
+
+  #haveMembers(count: number): Promise<void> {
+    return this.#all(
+      `have ${count} members`,
+      NODES[1],
+      ({ leader, roles, changePending }) => leader !== null && !changePending && roles.length === count
+    )
+  }
+
+  #all(what: string, node: string, holds: (context: ListedContext) => boolean): Promise<void> {
+    return this.#until(`all contexts ${what}`, async () => {
+      const listed = await this.nodes.contexts(node)
+      return listed.length > this.names.length && listed.every(holds)
+    })
+  }
+
+  /** Asks more seldom with more contexts, because each answer costs the node more. */
+  #until(what: string, holds: () => Promise<boolean>): Promise<void> {
+    return until(
+      what,
+      async () => (await holds().catch(() => false)) || delay(this.names.length, false),
+      this.deadlineMs
+    )
+  }
+}
