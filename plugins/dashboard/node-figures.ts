@@ -7,6 +7,7 @@ import { MessageFigures } from './message-figures.js'
 import { Rates } from './rates.js'
 import type { Client, Connection, Handler, NodeProcess, PersistentStream, Store } from './state.js'
 import { streamFigures } from './stream-figures.js'
+import { readTransformations, type TransformationFigures } from './transformation-figures.js'
 
 export interface EventPosition {
   readonly context: string
@@ -21,6 +22,7 @@ export interface NodeFigures {
   readonly handlers: readonly Handler[]
   readonly stores: readonly Store[]
   readonly streams?: readonly PersistentStream[]
+  readonly transformations?: readonly TransformationFigures[]
   /** The contexts that the node leads. */
   readonly led: readonly Pick<ReplicaStatus, 'context' | 'followers'>[]
   /** Of the positions in the question, those in contexts that the node leads. */
@@ -81,6 +83,7 @@ export function nodeFigures({
         eventsPerSecond: rates.perSecond(store, store.lastToken())
       })),
       streams: streamFigures(eventStore.stores()),
+      transformations: await readTransformations(eventStore.stores()),
       led,
       timestamps
     }

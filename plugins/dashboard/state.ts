@@ -74,9 +74,35 @@ export interface ContextState extends Replicated {
   readonly leader: string | null
   readonly metaData: Readonly<Record<string, string>>
   readonly store: Store | undefined
+  /** Undefined: it has none, or the user may not see them. */
+  readonly transformations?: Transformations | undefined
   readonly mayReadEvents: boolean
   /** The user may control processors, and ask clients to reconnect. */
   readonly maySteer: boolean
+}
+
+export interface Transformations {
+  readonly newest: readonly TransformationRow[]
+  readonly work: readonly TransformationWork[]
+}
+
+export interface TransformationRow {
+  readonly id: string
+  readonly description: string
+  readonly state: 'ACTIVE' | 'CANCELLED' | 'APPLYING' | 'APPLIED'
+  /** Of its last change, from 0. */
+  readonly sequence: number
+  /** −1 until it is applied. */
+  readonly appliedAtMs: number
+  readonly applyRequester: string
+}
+
+/** How far one node is with the transformations of a context. */
+export interface TransformationWork {
+  readonly node: string
+  readonly eventsLeft: number
+  readonly oldContent: 'kept' | 'erasing' | 'erased'
+  readonly obstacle: string | undefined
 }
 
 export interface Store {

@@ -8,6 +8,7 @@ import type { Clock } from '../../src/kernel/index.js'
 import { ALL_RIGHTS, type CallRights } from '../../src/wire/index.js'
 import type { ClusterFigures } from './cluster-figures.js'
 import type { ContextState, State } from './state.js'
+import { transformationsOf } from './transformation-figures.js'
 
 export interface StateSources {
   readonly administration: Administration
@@ -81,6 +82,9 @@ function contextState(
       return { ...member, behindEntries: follower?.behindEntries, behindMs: follower?.behindMs }
     }),
     store: figures.stores.get(name),
+    transformations: rights.may(name, 'PREPARE_TRANSFORMATION')
+      ? transformationsOf(name, description.leader, figures.byNode)
+      : undefined,
     mayReadEvents: name !== ADMIN_CONTEXT && rights.may(name, 'LIST_EVENTS'),
     maySteer: rights.may(name, 'PAUSE_EVENT_PROCESSOR')
   }

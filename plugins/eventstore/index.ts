@@ -29,6 +29,7 @@ import { eventStoreMetrics } from './metrics.js'
 import { ReadLimits } from './read-limits.js'
 import { schedulerService } from './scheduler-service.js'
 import { streamService } from './streams/stream-service.js'
+import { transformationService } from './transformations/transformation-service.js'
 
 const PREFIX = 'axoniq.axonserver'
 const RECEIVE_BYTES_MAX = 256 * 1024 * 1024
@@ -71,6 +72,13 @@ export default definePlugin({
       })
     )
     services.add(GrpcService, bound => streamService(bound.get(EventStoreToken), bound.get(Clock)))
+    services.add(GrpcService, bound =>
+      transformationService(bound.get(EventStoreToken), {
+        isEnabled: settings.boolean(`${PREFIX}.event-transformation.enabled`),
+        interception: interceptionOf(bound, settings),
+        messageBytesMax: messageBytesMax(settings)
+      })
+    )
     services.add(HealthCheck, bound => eventStoreHealth(bound.get(EventStoreToken)))
     services.add(MetricsSource, () => readLimits)
     services.add(MetricsSource, bound =>

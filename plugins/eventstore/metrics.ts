@@ -11,6 +11,7 @@ import {
 import type { SharedBytes } from '../../src/wire/grpc/index.js'
 import { dcbMetrics } from './dcb/dcb-metrics.js'
 import { streamMetrics } from './streams/stream-metrics.js'
+import { transformationMetrics } from './transformations/transformation-metrics.js'
 
 /** Metrics of each context, and of the parts that all contexts share. */
 export function eventStoreMetrics(
@@ -26,6 +27,7 @@ export function eventStoreMetrics(
         yield* streamMetrics(store, tags)
         if (withOldNames) yield* oldNames(store, tags)
         yield* storage(store, tags)
+        yield* transformationMetrics(store, tags)
         if (store.options.dcb) yield* dcbMetrics(store, tags)
       }
       yield gauge('myelin.event.receiving', 'Transactions being received', budget.usedBytes, {}, 'bytes')

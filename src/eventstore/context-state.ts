@@ -8,7 +8,7 @@ import { addTransaction, type IndexedSegments } from './index/index-loading.js'
 import { openIndexed } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
 import { PARTS, type PartName, type PartStates, type SavedParts, savedParts } from './parts/all-parts.js'
-import type { PartState } from './parts/part.js'
+import type { MemberServices, PartState } from './parts/part.js'
 import { firstTokenOf } from './parts/retention/retention-state.js'
 import { firstKeySpace } from './state/keys.js'
 import { SegmentFlush } from './state/segment-flush.js'
@@ -129,6 +129,16 @@ export class ContextState {
     addTransaction(this.index, scan, at)
     for (const part of this.#eventObservers) part.eventsStored?.(record, at)
     return { firstToken, count }
+  }
+
+  /** Ends the active segment, which must have events. A part calls this while it applies an entry. */
+  sealSegment(): void {
+    this.segments.seal()
+    this.index.roll(this.segments.nextToken)
+  }
+
+  beginWork(services: MemberServices): void {
+    for (const { state } of this.#opened) state.beginWork?.(services)
   }
 
   endRound(): Promise<void> | undefined {

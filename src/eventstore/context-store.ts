@@ -9,6 +9,7 @@ import type { ContextOptions } from './event-store-options.js'
 import { PARTS, type PartCalls } from './parts/all-parts.js'
 import { EventTracker, type TrackerSink } from './read/event-tracker.js'
 import { type EventReader, ReadersAhead } from './read/readers-ahead.js'
+import { awaitStreamStart } from './read/stream-start.js'
 import { searchToken } from './read/token-search.js'
 import { ReplaceableState } from './state/replaceable-state.js'
 import { readError, throwIfRefused, writeError } from './storage-error.js'
@@ -115,6 +116,7 @@ export class ContextStore {
     this.#trackers.add(tracker)
     void this.readersAhead.check(tracker, start)
     if (this.#state.isBeingReplaced) tracker.hold()
+    else if (start < this.state.segments.nextToken) void this.#startWhenCurrent(tracker)
     // The call was opened before `endStreams`, but its first request arrives only now.
     if (this.streamsEnded.aborted) tracker.close()
     return tracker
@@ -144,7 +146,7 @@ export class ContextStore {
   }
 
   /**
-   * A read shows everything that any node confirmed before the read began. Only tracking streams do not wait for this. A backup node
+   * A read shows everything that any node confirmed before the read began. Only tracking streams do not fail without this. A backup node
    * without a leader answers from its own copy.
    */
   caughtUp(): Promise<void> | undefined {
@@ -181,6 +183,12 @@ export class ContextStore {
     } catch (error) {
       throw writeError(error)
     }
+  }
+
+  async #startWhenCurrent(tracker: EventTracker): Promise<void> {
+    tracker.hold()
+    await awaitStreamStart(this, () => this.#trackers.has(tracker))
+    if (!this.#state.isBeingReplaced) tracker.release()
   }
 
   /** Reports damaged data to the client, and in the health of the node until a restart. */

@@ -5,6 +5,7 @@ import {
   type DroppedRead,
   ReadCache,
   removeSegments,
+  type SegmentSummary,
   StorageDamagedError
 } from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
@@ -40,8 +41,11 @@ export class EventStore {
   /** Reads dropped segments from other nodes. The cluster sets it before it opens a context. */
   readDropped: ((context: ContextDefinition, read: DroppedRead) => Promise<void>) | undefined
   readonly preserved: PreservedStores
+  /** Asks other nodes which file they have of a segment. The cluster sets it too. */
+  findCopies: ((context: ContextDefinition, segment: number) => Promise<SegmentSummary[]>) | undefined
   readonly #open = new Map<string, RunningContext>()
   readonly #refused = new Map<string, { readonly group: number; readonly words: string }>()
+  readonly #pinned = new Set<PinnedState>()
   readonly #guard: DiskGuard
   readonly #directories: ContextDirectories
   #purging: Promise<void> = Promise.resolve()
@@ -151,7 +155,7 @@ export class EventStore {
         'the context becomes a DCB context as soon as its events are indexed by tag'
       )
     store.options.dcb = true
-    await store.read(state => state.parts.dcb.index.open())
+    await store.read(state => state.parts.dcb.indexes.open())
   }
 
   /**
@@ -220,7 +224,9 @@ export class EventStore {
         `Context ${definition.name} is damaged on this node, or is being added or removed: see /actuator/health, or use another node`
       )
     })
-    return new PinnedState(this.ports.store, contexts)
+    const pinned: PinnedState = new PinnedState(this.ports.store, contexts, () => this.#pinned.delete(pinned))
+    this.#pinned.add(pinned)
+    return pinned
   }
 
   /** The tokens of a group's newest checkpoint. The segments before `fullBefore` are full and synced. */
@@ -310,6 +316,9 @@ export class EventStore {
       indexMemory: this.indexMemory,
       checkpointer: this.checkpointer,
       readDropped: this.readDropped?.bind(undefined, definition),
+      findCopies: async (segment: number) => this.findCopies?.(definition, segment) ?? [],
+      isCopying: () =>
+        this.#pinned.size > 0 || [...this.#open.values()].some(({ transfer }) => transfer.isRunning),
       refuseWrites: () => this.#guard.refusal,
       purge: (keySpace: number) => this.#purge(keySpace),
       onDamaged: (words: string) => {

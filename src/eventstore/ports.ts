@@ -36,11 +36,15 @@ export interface Sequencer {
   remove(group: number): void
   /** The checkpoint is durable: entries up to it are not needed any more. */
   checkpointed(group: number, position: GroupPosition): void
+  /** See `LogStorage.beginErasure`. */
+  beginErasure?(): Promise<() => Promise<boolean>> | undefined
   applied(group: number): GroupPosition
   /** True while the first entries of a new group count as applied, and are not on disk yet. */
   isUnwritten?(group: number): boolean
   /** Resolves when this node has applied everything that any node confirmed before the call. Absent where there are no other nodes. */
   readBarrier?(group: number): Promise<void>
+  /** Name of the node that leads the group, as far as this node knows. */
+  leaderOf?(group: number): string | undefined
   /** True on a backup node that has had no leader for as long as a read waits for one. It then answers reads from its own copy. */
   isLeftAlone?(group: number): boolean
   /** Bytes of log that a restart would have to read again. */

@@ -13,7 +13,7 @@ import { ContextStore } from './context-store.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
 import type { IndexMemory } from './index/index-memory.js'
 import { PARTS, RULES_MAX } from './parts/all-parts.js'
-import type { LeaderWork } from './parts/part.js'
+import type { LeaderWork, MemberServices } from './parts/part.js'
 import { PreservedFolder } from './preserved/preserved-folder.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
 import { TailNotifier } from './read/tail-notifier.js'
@@ -22,7 +22,7 @@ import { otherKeySpace } from './state/keys.js'
 import { ContextTransfer } from './transfer/context-transfer.js'
 import { finishInstall, removeIncoming } from './transfer/segment-install.js'
 
-export interface RunningContextOptions {
+export interface RunningContextOptions extends Pick<MemberServices, 'isCopying' | 'findCopies'> {
   readonly definition: ContextDefinition
   /** Directory of its event files. */
   readonly directory: string
@@ -112,7 +112,7 @@ export class RunningContext implements StateMachine {
     checkpointer.add(context.#participant)
     context.transfer.begin()
     context.#phase = 'running'
-    context.#renewLeaderWork()
+    context.#beginWork()
     return context
   }
 
@@ -174,7 +174,7 @@ export class RunningContext implements StateMachine {
       else this.options.ports.onFatal(error)
       throw error
     }
-    this.#renewLeaderWork()
+    this.#beginWork()
     this.#purge(old.keySpace)
   }
 
@@ -199,6 +199,12 @@ export class RunningContext implements StateMachine {
       refuseWrites() ??
       (this.state.isBehind ? `The disk of ${store.directory} is full: free some space` : undefined)
     )
+  }
+
+  #beginWork(): void {
+    const { checkpointer, isCopying, findCopies } = this.options
+    this.state.beginWork({ store: this.store, transfer: this.transfer, checkpointer, isCopying, findCopies })
+    this.#renewLeaderWork()
   }
 
   #renewLeaderWork(): void {

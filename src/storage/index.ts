@@ -56,6 +56,7 @@ export { removeSegments } from './segments/segment-removal.js'
 export { writeStub } from './segments/segment-stub.js'
 export { sameSegment, verifySegment } from './segments/segment-summary.js'
 export type {
+  Corrections,
   DroppedRead,
   EventRun,
   ReadDropped,

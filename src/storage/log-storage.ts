@@ -76,6 +76,11 @@ export interface LogStorage {
   hardState(group: number): HardState | undefined
   /** Frees entries up to the checkpoint; files without any needed record are recycled. */
   dropPrefix(group: number, checkpoint: LogCheckpoint): void
+  /**
+   * Makes sure that the bytes of all entries so far leave the disk when these entries are dropped. The returned function tells whether they
+   * have. A restart forgets the request. Absent when dropped entries leave nothing behind.
+   */
+  beginErasure?(): Promise<() => Promise<boolean>>
   /** Forgets a group. Entries that are still appended for it are not written. */
   removeGroup(group: number): void
   /** Accepts entries for a removed group again: this node joins the group once more, with an empty log. */

@@ -81,6 +81,7 @@ export {
   eventWithToken,
   int64Fields,
   markSnapshot,
+  replaceFields,
   withEmbeddedMessage,
   withInt64,
   withProcessingInstructions,

@@ -23,7 +23,7 @@ t.test(
     })
     t.teardown(() => server.remove())
     t.teardown(() => server.stop())
-    reportChecks(t, await run(await command('Suites', `${server.grpcPort}`), { deadlineMs: 240_000 }), 50)
+    reportChecks(t, await run(await command('Suites', `${server.grpcPort}`), { deadlineMs: 240_000 }), 54)
     const application = await enrolling(t, [server.address])
     await application.tell('enrol')
     await application.check()

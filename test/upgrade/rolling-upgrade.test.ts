@@ -4,6 +4,7 @@ import { Application } from '../cluster/processes/application.js'
 import { command } from '../messaging/fixtures.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
+import { TransformationClient } from '../support/transformation-client.js'
 import { autocluster, formed, lastReleaseServer, NODES } from './last-release.js'
 
 const EVENTS_PER_APPEND = 3
@@ -48,6 +49,7 @@ t.test('a cluster of the last release is upgraded node by node while clients app
         /Nothing was changed.*SECONDARY/
       )
     await checkCommands(t, nodes, upgraded)
+    if (upgraded !== NODES[0]) await checkTransformations(nodes, upgraded === NODES[2])
   }
 
   await Promise.all(writers.map(writer => writer.stop()))
@@ -101,6 +103,16 @@ function checkStreams(nodes: ClusterProcesses, upgraded: string): Promise<void> 
     })
     return expected.test(await response.text())
   })
+}
+
+/** Transformations are refused in words until all nodes are new, also by a new leader. */
+async function checkTransformations(nodes: ClusterProcesses, areAllNew: boolean): Promise<void> {
+  const client = new TransformationClient(nodes.server(NODES[0]).address)
+  const wanted = areAllNew ? /^accepted$/ : /Transformations cannot be used.*older version/
+  await until(`the answer to Compact is ${wanted}`, async () => {
+    if (!areAllNew) await lead(nodes, NODES[0])
+    return wanted.test(await client.call('Compact').then(() => 'accepted', String))
+  }).finally(() => client.close())
 }
 
 function createContext(nodes: ClusterProcesses, node: string, body: object): Promise<Response> {

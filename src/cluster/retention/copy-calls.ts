@@ -19,7 +19,12 @@ interface ConfirmCall extends ContextName {
   readonly revision: number
 }
 
+interface SummaryCall extends ContextName {
+  readonly segment: number
+}
+
 const CopyMethod = {
+  summary: '/myelin.Retention/Summary',
   read: '/myelin.Retention/Read',
   confirm: '/myelin.Retention/Confirm',
   holding: '/myelin.Retention/Holding'
@@ -42,6 +47,11 @@ export class CopyCalls {
   /** Resolves if the node is a SECONDARY in the same revision, has the segment durably, and has just read it without finding damage. */
   async confirm(node: string, call: ConfirmCall): Promise<void> {
     await this.#call(node, CopyMethod.confirm, call)
+  }
+
+  /** Null: the node has no file of a full segment that begins with this token. */
+  async summary(node: string, call: SummaryCall): Promise<SegmentSummary | null> {
+    return JSON.parse(String(await this.#call(node, CopyMethod.summary, call))) as SegmentSummary | null
   }
 
   /** Null: the context does not run on the node. */
@@ -77,6 +87,10 @@ export function copyMethods(options: RetentionOptions): GrpcMethod[] {
       await copy.state.segments.old.verify(call.summary)
       if (!copy.isCurrent) throw new Error('its role is changing')
       return Buffer.alloc(0)
+    }),
+    method(CopyMethod.summary, async (call: SummaryCall) => {
+      const stored = LocalCopy.of(options, call)?.state.segments.old.storedBefore(Number.POSITIVE_INFINITY)
+      return Buffer.from(JSON.stringify(stored?.find(({ segment }) => segment === call.segment) ?? null))
     }),
     method(CopyMethod.holding, async (call: ContextName) =>
       Buffer.from(JSON.stringify((await LocalCopy.of(options, call)?.holding()) ?? null))

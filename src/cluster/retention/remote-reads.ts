@@ -1,5 +1,5 @@
 import { defaultNumber, reasonOf } from '../../kernel/index.js'
-import { type DroppedRead, ReadSlots } from '../../storage/index.js'
+import { type DroppedRead, ReadSlots, type SegmentSummary } from '../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
 import { storesEvents } from '../catalogue/records.js'
 import { type CopyCalls, READ_BYTES_MAX } from './copy-calls.js'
@@ -16,7 +16,7 @@ export class RemoteReads {
 
   constructor(
     private readonly options: RetentionOptions,
-    private readonly calls: Pick<CopyCalls, 'read'>
+    private readonly calls: Pick<CopyCalls, 'read' | 'summary'>
   ) {}
 
   /** Fills the target, or rejects with AXONIQ-7000. */
@@ -31,6 +31,15 @@ export class RemoteReads {
     } finally {
       this.stats.active--
     }
+  }
+
+  /** The files that the answering members have of a segment. They differ while a transformation rewrites it. */
+  async findCopies({ name, group }: ContextName, segment: number): Promise<SegmentSummary[]> {
+    const nodes = this.#candidates(group).filter(node => this.options.connected().includes(node))
+    const answers = await Promise.all(
+      nodes.map(node => this.calls.summary(node, { name, group, segment }).catch(() => null))
+    )
+    return answers.filter(summary => summary !== null)
   }
 
   async #readPiece(

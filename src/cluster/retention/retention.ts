@@ -51,6 +51,7 @@ export class Retention {
     this.guard = new LeaveGuard(options, this.#calls)
     this.methods = copyMethods(options)
     options.eventStore.readDropped = (context, read) => this.reads.read(context, read)
+    options.eventStore.findCopies = (context, segment) => this.reads.findCopies(context, segment)
     this.#timer = repeatSurvey(
       options.clock,
       LOOK_MS,

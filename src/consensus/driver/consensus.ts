@@ -199,6 +199,11 @@ export class Consensus {
     else target.stateSender.checkpointed(position)
   }
 
+  /** See `LogStorage.beginErasure`. */
+  beginErasure(): Promise<() => Promise<boolean>> | undefined {
+    return this.options.log.beginErasure?.()
+  }
+
   /** The applied position. The caller stores it with each checkpoint, and passes it to `start` after a restart. */
   applied(group: number): GroupPosition {
     return this.#groups.get(group)?.parts.replica.position ?? { index: 0, term: 0 }

@@ -44,7 +44,8 @@ export class PinnedState {
   /** Must run between two checkpoints. One iterator serves all contexts, because a store allows fewer iterators than contexts. */
   constructor(
     store: KeyValueStore,
-    readonly contexts: readonly PinnedContext[]
+    readonly contexts: readonly PinnedContext[],
+    private readonly onClose: () => void
   ) {
     const range = { gte: Buffer.of(CONTEXT_KEY_KINDS[0]!), lt: Buffer.of(CONTEXT_KEY_KINDS.at(-1)! + 1) }
     this.#iterator = store.iterate(range)[Symbol.asyncIterator]()
@@ -73,6 +74,7 @@ export class PinnedState {
 
   async close(): Promise<void> {
     for (const release of this.#releases) release()
+    this.onClose()
     await this.#iterator.return?.()
   }
 }

@@ -178,6 +178,16 @@ export class Checkpointer {
     }
   }
 
+  /** Takes a checkpoint, and lets the log drop all that it can: also entries of idle groups that it has kept for a transfer. */
+  async releaseLog(): Promise<void> {
+    await this.run()
+    await this.between(() => {
+      for (const [group, { position }] of this.#groups)
+        if (position.index > 0 && position.index === this.options.sequencer.applied(group).index)
+          this.options.sequencer.checkpointed(group, position)
+    })
+  }
+
   /** Runs the task while no checkpoint is being written, so that the content of the store matches `newest`. */
   between<T>(task: () => T | Promise<T>): Promise<T> {
     const result = this.#turn.then(task)

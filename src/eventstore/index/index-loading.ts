@@ -22,7 +22,7 @@ export interface IndexedSegments {
 /** Adds the next transaction. Begins a new part of the index where the segment file begins a new part. */
 export function addTransaction(index: AggregateIndex, scan: TransactionScan, at: RecordLocation): void {
   if (at.part !== index.active.part) index.roll(at.part, at.segment)
-  addEvents(index, scan, at.position)
+  addEvents(index, scan, at)
 }
 
 /**
@@ -54,7 +54,7 @@ async function indexSegment(
   await segments.scan(segment, (record, at) => {
     if (parts.at(-1)?.part !== at.part)
       parts.push(new SegmentIndex(at.part, parts.at(-1)?.timestampMaxMs ?? timestampMaxBeforeMs, at.segment))
-    addEvents(parts.at(-1)!, scanFrames(record.events, record.count), at.position)
+    addEvents(parts.at(-1)!, scanFrames(record.events, record.count), at)
   })
   return parts
 }
@@ -63,14 +63,14 @@ interface EventIndex {
   add(aggregateId: string | undefined, sequenceNumber: number, timestampMs: number, position: number): void
 }
 
-function addEvents(index: EventIndex, scan: TransactionScan, recordPosition: number): void {
-  const framesAt = recordPosition + RECORD_HEADER_BYTES
+function addEvents(index: EventIndex, scan: TransactionScan, at: RecordLocation): void {
   for (let i = 0; i < scan.count; i++) {
+    const offset = RECORD_HEADER_BYTES + scan.frameOffsets[i]!
     index.add(
       scan.aggregateIds[i],
       scan.sequenceNumbers[i]!,
       scan.timestampsMs[i]!,
-      framesAt + scan.frameOffsets[i]!
+      at.positionOf?.(offset) ?? at.position + offset
     )
   }
 }

@@ -8,6 +8,7 @@ import { retentionPart } from './retention/retention-part.js'
 import { schedulePart } from './schedules/schedule-part.js'
 import { snapshotPart } from './snapshots/snapshot-part.js'
 import { streamPart } from './streams/stream-part.js'
+import { transformationPart } from './transformations/transformation-part.js'
 
 /** The features of a context, in the order in which they are opened. The names are fields of checkpoints, so they never change. */
 const PARTS_BY_NAME = {
@@ -15,6 +16,7 @@ const PARTS_BY_NAME = {
   snapshots: snapshotPart,
   schedules: schedulePart,
   streams: streamPart,
+  transformations: transformationPart,
   dcb: dcbPart,
   retention: retentionPart,
   keyedSnapshots: keyedSnapshotPart

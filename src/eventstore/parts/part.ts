@@ -1,9 +1,11 @@
 import type { CommittedEntry } from '../../consensus/index.js'
-import type { RecordLocation, TransactionRecord } from '../../storage/index.js'
+import type { RecordLocation, SegmentSummary, TransactionRecord } from '../../storage/index.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint, ContextState } from '../context-state.js'
 import type { ContextStore } from '../context-store.js'
 import type { EntryHeader } from '../entry.js'
 import type { StateOverlay } from '../state/state-overlay.js'
+import type { ContextTransfer } from '../transfer/context-transfer.js'
 import type { SegmentPlace } from '../transfer/segment-install.js'
 
 /**
@@ -43,8 +45,20 @@ export interface PartState<Saved = undefined> {
   save?(): Saved
   /** This checkpoint is durable: files that only earlier states need may be deleted. */
   checkpointed?(checkpoint: ContextCheckpoint): void
+  /** The context runs, and takes part in checkpoints. Work that every member does on its own disk may begin; `close` ends it. */
+  beginWork?(services: MemberServices): void
   /** Called before the event files are closed. */
   close?(): Promise<void>
+}
+
+export interface MemberServices {
+  readonly store: ContextStore
+  readonly checkpointer: Checkpointer
+  readonly transfer: ContextTransfer
+  /** True while a backup or a transfer of any context uses files and keys of this node. */
+  readonly isCopying: () => boolean
+  /** The files that other members have of the segment that begins with this token. */
+  readonly findCopies: (segment: number) => Promise<readonly SegmentSummary[]>
 }
 
 export interface LeaderWork {

@@ -6,12 +6,15 @@ const BYTES_PER_STEP = 1024 * 1024
 
 /** Token of the first event whose timestamp is at least `instantMs`; the next token when all are older; −1 without events. */
 export async function searchToken(
-  { segments, index, times }: ContextState,
+  { segments, index, times, parts }: ContextState,
   instantMs: number
 ): Promise<number> {
   if (segments.nextToken === segments.firstToken) return -1
-  const start = times.searchFrom(instantMs, [...index.pending, index.active])
-  if (start === undefined) return segments.nextToken
+  let start = times.searchFrom(instantMs, [...index.pending, index.active]) ?? segments.nextToken
+  // The index has the timestamps with which the events were appended.
+  const { postdated } = parts.transformations.saved.extent
+  if (postdated !== undefined && postdated.timestampMs >= instantMs) start = Math.min(start, postdated.token)
+  if (start === segments.nextToken) return start
   const cursor = segments.cursor(start)
   try {
     for (;;) {

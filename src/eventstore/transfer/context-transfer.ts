@@ -76,6 +76,19 @@ export class ContextTransfer implements StateTransfer {
     this.#isReady = true
   }
 
+  get isRunning(): boolean {
+    return this.stats.openSources > 0 || this.#sink !== undefined
+  }
+
+  /** Removes what earlier transfers have left: the data of an interrupted one, and the keys of a replaced state. */
+  async discardReceived(): Promise<void> {
+    this.#discardTimer?.cancel()
+    const discarding = this.#discarding.then(() => this.#discard())
+    this.#discarding = discarding.catch(() => {})
+    await discarding
+    await this.context.purged()
+  }
+
   async openSource(atLeast = 1): Promise<StateSource> {
     const { checkpointer } = this.options
     this.#assertReady()
@@ -218,8 +231,8 @@ export class ContextTransfer implements StateTransfer {
 
   async #openStaging(ownDirectory: string | undefined): Promise<Staging> {
     this.#discardTimer?.cancel()
-    await this.#discarding
     await this.context.purged()
+    await this.#discarding
     if (this.#staging !== undefined) return this.#staging
     const { state, group } = this.context
     const newest = this.options.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined

@@ -143,7 +143,7 @@ export class SegmentStaging {
    */
   async #copyOwn(wanted: SegmentSummary, mine: SegmentSummary): Promise<void> {
     const length = Math.min(mine.dataLength, wanted.dataLength)
-    if (length === 0) return
+    if (length === 0 || mine.version !== wanted.version) return
     const source = await this.options.fs.open(this.#ownPath(wanted.segment), 'read')
     try {
       const file = await this.#fileOf(wanted.segment)
@@ -228,8 +228,9 @@ export class SegmentStaging {
   }
 
   async #removeUnwanted(wanted: readonly SegmentSummary[]): Promise<void> {
-    const tokens = new Set(wanted.map(({ segment }) => segment))
-    for (const segment of [...this.#staged.keys()]) if (!tokens.has(segment)) await this.#remove(segment)
+    const versions = new Map(wanted.map(({ segment, version = 0 }) => [segment, version]))
+    for (const { segment, version = 0 } of this.#wanted)
+      if (this.#staged.has(segment) && versions.get(segment) !== version) await this.#remove(segment)
   }
 
   async #remove(segment: number): Promise<void> {

@@ -4,6 +4,7 @@ import type { JournalOptions } from './journal-options.js'
 import { SpareFiles } from './spare-files.js'
 
 const NAME = /^(\d{10})\.journal$/
+const DAMAGED_NAME = /^\d{10}\.journal\.damaged$/
 /** A file that was not prepared stays small, so that a prepared one soon replaces it. */
 const UNPREPARED_SHARE = 1 / 16
 const UNPREPARED_BYTES_MIN = 1024 * 1024
@@ -32,6 +33,7 @@ export class JournalFiles {
   readonly #files = new Map<number, JournalFile>()
   readonly #spares: SpareFiles
   readonly #fs: FileSystem
+  #erasedThrough = 0
 
   constructor(private readonly options: JournalOptions) {
     this.#fs = options.fs
@@ -83,9 +85,30 @@ export class JournalFiles {
     const size = await file.file.size()
     await file.file.close()
     const { path } = file.file
-    if (file.isDamaged) await this.#fs.rename(path, `${path}.damaged`)
+    if (file.serial <= this.#erasedThrough) await this.#fs.remove(path)
+    else if (file.isDamaged) await this.#fs.rename(path, `${path}.damaged`)
     else await this.#spares.take(path, size)
     await this.#fs.syncDirectory(this.options.directory)
+  }
+
+  /** Removes the files that were retired. Those up to `serial` are removed when they are retired, and not kept. */
+  async eraseThrough(serial: number): Promise<void> {
+    const { directory } = this.options
+    this.#erasedThrough = serial
+    await this.#spares.removeAll()
+    for (const name of await this.#fs.list(directory))
+      if (DAMAGED_NAME.test(name)) await this.#fs.remove(join(directory, name))
+    await this.#fs.syncDirectory(directory)
+  }
+
+  /** True when no earlier file is left, also after a power cut. A retirement that failed may have left one. */
+  async isErasedBelow(serial: number): Promise<boolean> {
+    if (this.below(serial).length > 0) return false
+    const { directory } = this.options
+    for (const name of await this.#fs.list(directory))
+      if (Number(NAME.exec(name)?.[1]) < serial) await this.#fs.remove(join(directory, name))
+    await this.#fs.syncDirectory(directory)
+    return true
   }
 
   async close(): Promise<void> {

@@ -114,6 +114,13 @@ export class JournalWriter {
     this.parts.files.prepareAhead(file, end)
   }
 
+  /** Begins a new file, so that the current one can be retired. The first write gives it the identity of the journal. */
+  async beginFile(): Promise<void> {
+    if (this.failure !== undefined) throw this.failure
+    await this.#nextFile()
+    await this.write([])
+  }
+
   /** Creates the reserve file. After a full disk, only once the free space is twice its size. */
   async takeReserve(): Promise<void> {
     const { fs, directory, reserveBytes } = this.options
@@ -147,7 +154,11 @@ export class JournalWriter {
     const current = this.#current
     const endsAt = this.#position + bytes + BLOCK_BYTES
     if (current !== undefined && (this.#position === 0 || endsAt <= current.bytesMax)) return current
-    if (current !== undefined) await this.#endFile(current, this.#position)
+    return this.#nextFile()
+  }
+
+  async #nextFile(): Promise<JournalFile> {
+    if (this.#current !== undefined) await this.#endFile(this.#current, this.#position)
     this.#current = await this.#activateNext()
     this.#lastSerial = this.#current.serial
     this.#position = 0

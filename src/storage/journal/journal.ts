@@ -38,6 +38,8 @@ export class Journal implements LogStorage {
   readonly #writer: JournalWriter
   readonly #retirement: FileRetirement
   readonly #queue: AppendQueue
+  /** Tasks that run between two writes; one at most for each caller of `beginErasure`. */
+  readonly #chores: (() => Promise<void>)[] = []
   #writing: Promise<void> | undefined
   #isClosed = false
   #batches = 0
@@ -135,6 +137,19 @@ export class Journal implements LogStorage {
     this.#kick()
   }
 
+  async beginErasure(): Promise<() => Promise<boolean>> {
+    const firstClean = await this.#betweenWrites(async () => {
+      await this.#files.eraseThrough(this.#writer.lastSerial)
+      await this.#writer.beginFile()
+      return this.#writer.lastSerial
+    })
+    return () =>
+      this.#betweenWrites(async () => {
+        await this.#keepHouse()
+        return this.#files.isErasedBelow(firstClean)
+      })
+  }
+
   removeGroup(group: number): void {
     if (!this.#groups.delete(group)) return
     this.#removed.add(group)
@@ -184,18 +199,31 @@ export class Journal implements LogStorage {
     )
   }
 
+  #betweenWrites<T>(chore: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      if (this.#isClosed) return reject(new Error(`the journal in ${this.options.directory} is closed`))
+      this.#chores.push(() => chore().then(resolve, reject))
+      this.#kick()
+    })
+  }
+
+  get #hasWork(): boolean {
+    return !this.#queue.isEmpty || this.#chores.length > 0
+  }
+
   #kick(): void {
     this.#writing ??= this.#run()
       .catch((error: unknown) => this.#noteHouseKeeping(error))
       .finally(() => {
         this.#writing = undefined
-        if (!this.#queue.isEmpty) this.#kick()
+        if (this.#hasWork) this.#kick()
       })
   }
 
   async #run(): Promise<void> {
-    while (!this.#queue.isEmpty) {
-      await this.#writeNext()
+    while (this.#hasWork) {
+      if (!this.#queue.isEmpty) await this.#writeNext()
+      if (this.#chores.length > 0) await this.#chores.shift()!()
       // Between writes, so that constant load does not delay it forever.
       if (this.#retirement.isDue) await this.#keepHouse()
     }

@@ -55,6 +55,14 @@ export class SpareFiles {
     this.#ready.push(spare)
   }
 
+  /** Removes the files that are ready, because retired ones still hold their old records. The caller syncs the directory. */
+  async removeAll(): Promise<void> {
+    while (this.#ready[0] !== undefined) {
+      await this.options.fs.remove(this.#ready[0])
+      this.#ready.shift()
+    }
+  }
+
   /** Prepares a spare file in the background. When there is little free space, it does not, and the next file grows as it is written. */
   prepare(): void {
     if (this.#closed || this.#ready.length > 0 || this.#preparing !== undefined) return

@@ -111,7 +111,13 @@ export class BlockReader {
   }
 
   async #readElsewhere(segment: Segment, target: Buffer, position: number): Promise<number> {
-    const { signal } = this.closing
+    const signal = {
+      throwIfAborted: () => {
+        this.closing.signal.throwIfAborted()
+        if (segment.replacement !== undefined)
+          throw new Error(`A transformation has replaced ${segment.path} while it was read: try again`)
+      }
+    }
     signal.throwIfAborted()
     if (this.readDropped === undefined)
       throw damaged({ path: segment.path, position }, 'retention has dropped its events')

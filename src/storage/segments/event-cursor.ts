@@ -2,17 +2,23 @@ import assert from 'node:assert'
 import { BlockIndex } from './block-index.js'
 import type { BlockReader } from './block-reader.js'
 import type { EventTail, TailPlace } from './event-tail.js'
+import { leading } from './point-reader.js'
 import type { Segment } from './segment.js'
 import type { SegmentBlock } from './segment-block.js'
 import type { SegmentList } from './segment-list.js'
-import type { EventRun } from './types.js'
+import { ShiftReader } from './shift-reader.js'
+import { Side } from './shift-table.js'
+import type { Corrections, EventRun } from './types.js'
 
 /** The sources of a cursor. */
 export interface EventSource {
   readonly segments: SegmentList
   readonly tail: EventTail
   readonly blocks: BlockReader
+  corrections?: Corrections
 }
+
+type Bounds = [countMax: number, bytesMax: number, positions: number[] | undefined]
 
 const READ_AHEAD_BLOCKS = 2
 
@@ -42,39 +48,77 @@ export class EventCursor {
   /**
    * The next events: at least one unless the cursor has caught up, and at most `countMax`. Together they have at most `bytesMax` bytes,
    * unless the first one alone is larger. One call at a time. After `close` there are no more events. `positions` receives the byte of
-   * its segment file at which the frame of each event begins.
+   * its segment file at which the frame of each event was first written.
    */
   next(countMax: number, bytesMax: number, positions?: number[]): EventRun | Promise<EventRun> {
     assert(countMax >= 1 && !this.#reading, 'a cursor reads one run at a time, of at least one event')
-    const { tail } = this.source
+    const { tail, corrections } = this.source
     const { token } = this.#place
     if (token >= tail.nextToken || this.#closed) return { firstToken: token, events: [] }
-    if (token >= tail.firstToken) return tail.run(this.#place, countMax, bytesMax, positions)
-    const segment = this.source.segments.ofToken(token)
-    const index = this.source.blocks.index(segment)
-    if (index instanceof Promise) return this.#wait(segment, index, countMax, bytesMax, positions)
-    const block = this.#block(segment, index)
-    if (block instanceof Promise) return this.#wait(segment, block, countMax, bytesMax, positions)
-    return this.#take(block, countMax, bytesMax, positions)
+    const run = corrections?.covers(token, token + countMax)
+      ? this.#corrected(corrections, countMax, bytesMax, positions)
+      : this.#stored(countMax, bytesMax, positions)
+    if (!(run instanceof Promise)) return run
+    this.#reading = true
+    return run.finally(() => {
+      this.#reading = false
+    })
   }
 
   close(): void {
     this.#closed = true
   }
 
+  async #corrected(corrections: Corrections, ...[countMax, bytesMax, positions]: Bounds): Promise<EventRun> {
+    const { token: firstToken } = this.#place
+    for (;;) {
+      const { replacements } = this.source.segments
+      const found: number[] = []
+      const run = await this.#stored(countMax, bytesMax, positions && found)
+      if (run.events.length === 0) return run
+      this.#moveTo(firstToken)
+      const corrected = await corrections.correct(run)
+      if (this.#closed) return { firstToken, events: [] }
+      // The corrections of a segment may be gone once it is replaced.
+      if (replacements !== this.source.segments.replacements) continue
+      const events = leading(corrected, Math.max(bytesMax, corrected[0]!.length))
+      positions?.push(...found.slice(0, events.length))
+      this.#moveTo(firstToken + events.length)
+      return { firstToken, events }
+    }
+  }
+
+  #stored(countMax: number, bytesMax: number, positions: number[] | undefined): EventRun | Promise<EventRun> {
+    const { tail, segments, blocks } = this.source
+    const { token } = this.#place
+    if (token >= tail.firstToken) return tail.run(this.#place, countMax, bytesMax, positions)
+    const segment = segments.ofToken(token)
+    const index = blocks.index(segment)
+    if (index instanceof Promise) return this.#wait(segment, index, countMax, bytesMax, positions)
+    const block = this.#block(segment, index)
+    if (block instanceof Promise || (positions !== undefined && segment.version > 0))
+      return this.#wait(segment, block, countMax, bytesMax, positions)
+    return this.#pass(block.run(token, countMax, bytesMax, positions))
+  }
+
   async #wait(
     segment: Segment,
-    waiting: Promise<BlockIndex | SegmentBlock>,
-    ...bounds: [countMax: number, bytesMax: number, positions: number[] | undefined]
+    waiting: SegmentBlock | Promise<BlockIndex | SegmentBlock>,
+    ...[countMax, bytesMax, positions]: Bounds
   ): Promise<EventRun> {
-    this.#reading = true
     try {
       const loaded = await waiting
       const block = loaded instanceof BlockIndex ? await this.#block(segment, loaded) : loaded
       if (this.#closed) return { firstToken: this.#place.token, events: [] }
-      return this.#take(block, ...bounds)
-    } finally {
-      this.#reading = false
+      const current: number[] = []
+      const run = block.run(this.#place.token, countMax, bytesMax, positions && current)
+      positions?.push(
+        ...(await new ShiftReader(this.source.blocks, segment).translate(current, Side.current))
+      )
+      return this.#pass(run)
+    } catch (error) {
+      await segment.awaitReplacement(error)
+      return this.#stored(countMax, bytesMax, positions)
     }
   }
 
@@ -97,11 +141,14 @@ export class EventCursor {
     }
   }
 
-  #take(block: SegmentBlock, countMax: number, bytesMax: number, positions?: number[]): EventRun {
-    const run = block.run(this.#place.token, countMax, bytesMax, positions)
-    this.#place.token += run.events.length
-    this.#place.record = -1
-    this.#sequentialAt = this.#place.token
+  #pass(run: EventRun): EventRun {
+    this.#moveTo(run.firstToken + run.events.length)
     return run
+  }
+
+  #moveTo(token: number): void {
+    this.#place.token = token
+    this.#place.record = -1
+    this.#sequentialAt = token
   }
 }

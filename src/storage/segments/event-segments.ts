@@ -4,11 +4,11 @@ import type { FileSystem } from '../file-system.js'
 import { BLOCK_BYTES } from './block-index.js'
 import { BlockReader } from './block-reader.js'
 import { ChecksumChain } from './checksum-chain.js'
-import { EventCursor } from './event-cursor.js'
+import { EventCursor, type EventSource } from './event-cursor.js'
 import { FRAME_HEADER_BYTES, readU32 } from './event-frames.js'
 import { EventTail } from './event-tail.js'
+import { IndexedReader } from './indexed-reader.js'
 import { OldSegments } from './old-segments.js'
-import { PointReader } from './point-reader.js'
 import type { ReadCache } from './read-cache.js'
 import { RECORD_HEADER_BYTES, RecordHeaderEncoder } from './record-header.js'
 import type { Segment } from './segment.js'
@@ -19,6 +19,7 @@ import { newSegment, SegmentRecovery } from './segment-recovery.js'
 import { removeSegments } from './segment-removal.js'
 import { scanSealed } from './segment-scan.js'
 import { segmentsDigest, summaryOf } from './segment-summary.js'
+import { SegmentVersions } from './segment-versions.js'
 import { SegmentWriter } from './segment-writer.js'
 import type {
   ReadDropped,
@@ -66,11 +67,13 @@ const LENGTH_MAX = 2 ** 31 - 1
 /** The committed transactions of one context, in token order, in files of which only the newest changes. */
 export class EventSegments {
   readonly old: OldSegments
+  readonly versions: SegmentVersions
   readonly #list: SegmentList
   readonly #tail: EventTail
   readonly #writer: SegmentWriter
   readonly #blocks: BlockReader
-  readonly #points: PointReader
+  readonly #source: EventSource
+  readonly #points: IndexedReader
   readonly #headers = new RecordHeaderEncoder()
   readonly #heads = new ChecksumChain()
   readonly #shrinkTail = () => this.#tail.shrink(this.#readableToken)
@@ -91,7 +94,9 @@ export class EventSegments {
     })
     this.#countTail(this.#list.active)
     this.#blocks = new BlockReader(options.cache, options.readDropped)
-    this.#points = new PointReader(this.#blocks, tail)
+    this.#source = { segments: this.#list, tail, blocks: this.#blocks }
+    this.#points = new IndexedReader(this.#source)
+    this.versions = new SegmentVersions(options, this.#source)
     this.old = new OldSegments(options, this.#list, this.#blocks)
   }
 
@@ -159,8 +164,8 @@ export class EventSegments {
     }))
   }
 
-  /** The tokens of the segment in which this token is or would be. */
-  segmentOf(token: number): { readonly firstToken: number; readonly nextToken: number } {
+  /** The segment in which this token is or would be. */
+  segmentOf(token: number): Readonly<Pick<Segment, 'firstToken' | 'nextToken' | 'fileLength' | 'version'>> {
     return this.#list.ofToken(token)
   }
 
@@ -182,6 +187,12 @@ export class EventSegments {
     this.#tail.push(record, position)
     this.#writer.add(segment, position, header, record.events)
     return { segment: segment.firstToken, part: segment.part, position }
+  }
+
+  /** Ends the active segment early, so that it can be rewritten. */
+  seal(): void {
+    assert(this.#list.active.dataLength > 0, 'a full segment has records')
+    this.#roll()
   }
 
   /** Complete parts of the active segment, in order. A full segment needs none, because its footer has the whole index. */
@@ -224,7 +235,7 @@ export class EventSegments {
 
   /** Reads from this token on, or from the first stored event if the token lies before it. */
   cursor(fromToken: number): EventCursor {
-    return new EventCursor({ segments: this.#list, tail: this.#tail, blocks: this.#blocks }, fromToken)
+    return new EventCursor(this.#source, fromToken)
   }
 
   /**
@@ -238,7 +249,7 @@ export class EventSegments {
     to: number,
     bytesMax = Number.POSITIVE_INFINITY
   ): Buffer[] | Promise<Buffer[]> {
-    return this.#points.eventsAt(this.#list.ofToken(token), positions.slice(from, to), bytesMax)
+    return this.#points.eventsAt(token, positions.slice(from, to), bytesMax)
   }
 
   /** Like `eventsAt`, for events that were read a moment ago. They are in the page cache, so they need not go through the thread pool. */
@@ -247,7 +258,7 @@ export class EventSegments {
     positions: readonly number[],
     bytesMax = Number.POSITIVE_INFINITY
   ): Buffer[] | Promise<Buffer[]> {
-    return this.#points.eventsAt(this.#list.ofToken(token), positions, bytesMax, true)
+    return this.#points.eventsAt(token, positions, bytesMax, true)
   }
 
   /** Reads and verifies a full segment, record by record. */
@@ -309,9 +320,7 @@ export class EventSegments {
   #roll(): void {
     const full = this.#list.active
     const footer = encodeFooter(full)
-    full.sealed = true
-    full.parts = []
-    full.fileLength = full.dataLength + footer.length
+    full.seal(footer.length)
     this.#writer.add(full, full.dataLength, footer)
     this.#list.push(newSegment(this.options, full.nextToken))
   }

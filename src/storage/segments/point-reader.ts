@@ -177,7 +177,7 @@ function firstSpans(spans: Span[], bytesMax: number): Span[] {
 }
 
 /** The events before the first hole, as far as they fit. */
-function leading(events: Buffer[], bytesMax: number): Buffer[] {
+export function leading(events: Buffer[], bytesMax: number): Buffer[] {
   let bytes = 0
   for (let i = 0; i < events.length; i++) {
     bytes += events[i]?.length ?? Number.POSITIVE_INFINITY

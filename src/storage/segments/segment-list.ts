@@ -11,6 +11,8 @@ export class EventDeletedError extends Error {
 /** The segments of a context in order: full ones, then the active one. There is always an active one. */
 export class SegmentList {
   readonly #segments: Segment[]
+  /** How often a segment was replaced by a newer version. */
+  replacements = 0
 
   constructor(
     segments: readonly Segment[],
@@ -48,6 +50,12 @@ export class SegmentList {
   push(segment: Segment): void {
     assert(segment.firstToken === this.active.nextToken, 'segments follow each other')
     this.#segments.push(segment)
+  }
+
+  replace(old: Segment, next: Segment): void {
+    assert(old.sealed && this.#segments.includes(old), 'a full segment of the list is replaced')
+    this.#segments[this.#segments.indexOf(old)] = next
+    this.replacements++
   }
 
   /** The segment in which this token is or would be. Throws EventDeletedError when that segment is gone. */

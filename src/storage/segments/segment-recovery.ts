@@ -100,6 +100,7 @@ export class SegmentRecovery {
     segment.written = segment.fileLength
     segment.dataLength = trailer?.dataLength ?? segment.fileLength
     segment.footerCrc = trailer?.recordsCrc
+    segment.version = trailer?.version ?? 0
     if (trailer === undefined) {
       this.options.log.error(
         { file: segment.path },
@@ -128,7 +129,7 @@ export class SegmentRecovery {
       if (stub === undefined) return decodeTrailer(bytes, segment.fileLength)
       segment.isDropped = true
       segment.fileLength = stub.fileLength
-      return { ...stub, firstToken: stub.segment }
+      return { version: 0, ...stub, firstToken: stub.segment }
     } finally {
       await file.close()
     }

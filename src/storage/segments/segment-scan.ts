@@ -3,6 +3,8 @@ import { scanRecords } from './record-scan.js'
 import type { Segment } from './segment.js'
 import { damaged } from './segment-damage.js'
 import { decodeTrailer, TRAILER_BYTES } from './segment-footer.js'
+import { ShiftReader } from './shift-reader.js'
+import { Side, shifted } from './shift-table.js'
 import type { TransactionVisitor } from './types.js'
 
 /** Reads a full segment record by record, without the cache, and compares the result with the footer. */
@@ -14,10 +16,18 @@ export async function scanSealed(
   const { path, firstToken, dataLength: length } = segment
   const read = (target: Buffer, position: number) =>
     blocks.slotsOf(segment).run(() => blocks.readFully(segment, target, position))
+  const shifts = await new ShiftReader(blocks, segment).all()
   let part = { firstToken, position: 0 }
-  const found = await scanRecords({ path, firstToken, length, read }, (record, position) => {
+  const found = await scanRecords({ path, firstToken, length, read }, (record, current) => {
+    const position = shifted(shifts, current, Side.current)
     if (position - part.position >= segment.partBytes) part = { firstToken: record.firstToken, position }
-    visit(record, { segment: firstToken, part: part.firstToken, position })
+    const at = { segment: firstToken, part: part.firstToken, position }
+    visit(
+      record,
+      shifts === undefined
+        ? at
+        : { ...at, positionOf: offset => shifted(shifts, current + offset, Side.current) }
+    )
   })
   const tail = Buffer.allocUnsafe(Math.min(TRAILER_BYTES, segment.fileLength))
   await read(tail, segment.fileLength - tail.length)

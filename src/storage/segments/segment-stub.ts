@@ -6,7 +6,7 @@ import type { SegmentSummary } from './types.js'
 
 /**
  * A stub stands in the place of a dropped segment, under the same name: `"dropped\n", u64 firstToken, u64 nextToken, u32 bytes of records,
- * u32 bytes of the file, u32 checksum over the record headers' checksums, u32 zero, u32 checksum of the stub`. No segment is this short.
+ * u32 bytes of the file, u32 checksum over the record headers' checksums, u32 version, u32 checksum of the stub`. No segment is this short.
  */
 const STUB_BYTES = TRAILER_BYTES
 const MARK = 'dropped\n'
@@ -42,6 +42,7 @@ function encodeStub(summary: SegmentSummary): Buffer {
   stub.writeUInt32BE(summary.dataLength, 24)
   stub.writeUInt32BE(summary.fileLength, 28)
   stub.writeUInt32BE(summary.recordsCrc, 32)
+  stub.writeUInt32BE(summary.version ?? 0, 36)
   stub.writeUInt32BE(crc32(stub.subarray(0, CRC_AT)), CRC_AT)
   return stub
 }
@@ -54,12 +55,14 @@ export function decodeStub(bytes: Buffer): SegmentSummary | undefined {
     bytes.readUInt32BE(CRC_AT) !== crc32(bytes.subarray(0, CRC_AT))
   )
     return undefined
+  const version = bytes.readUInt32BE(36)
   return {
     segment: readU64(bytes, 8),
     nextToken: readU64(bytes, 16),
     dataLength: bytes.readUInt32BE(24),
     fileLength: bytes.readUInt32BE(28),
-    recordsCrc: bytes.readUInt32BE(32)
+    recordsCrc: bytes.readUInt32BE(32),
+    ...(version > 0 && { version })
   }
 }
 

@@ -6,13 +6,21 @@ import { type ScanResult, scanRecords } from './record-scan.js'
 import type { Segment } from './segment.js'
 import { damaged } from './segment-damage.js'
 import { decodeFooterIndex, decodeTrailer } from './segment-footer.js'
+import { decodeShifts } from './shift-table.js'
 import type { SegmentSummary } from './types.js'
 
 /** Undefined when the footer of a full segment is damaged, because then the right content is unknown. */
 export function summaryOf(segment: Segment): SegmentSummary | undefined {
-  const { firstToken, nextToken, dataLength, fileLength, recordsCrc } = segment
+  const { firstToken, nextToken, dataLength, fileLength, recordsCrc, version } = segment
   if (recordsCrc === undefined) return undefined
-  return { segment: firstToken, nextToken, dataLength, fileLength, recordsCrc }
+  return {
+    segment: firstToken,
+    nextToken,
+    dataLength,
+    fileLength,
+    recordsCrc,
+    ...(version > 0 && { version })
+  }
 }
 
 export function sameSegment(a: SegmentSummary, b: SegmentSummary): boolean {
@@ -21,7 +29,8 @@ export function sameSegment(a: SegmentSummary, b: SegmentSummary): boolean {
     a.nextToken === b.nextToken &&
     a.dataLength === b.dataLength &&
     a.fileLength === b.fileLength &&
-    a.recordsCrc === b.recordsCrc
+    a.recordsCrc === b.recordsCrc &&
+    a.version === b.version
   )
 }
 
@@ -105,6 +114,8 @@ async function footerFits(file: OpenFile, expected: SegmentSummary): Promise<boo
     trailer.nextToken === nextToken &&
     trailer.dataLength === dataLength &&
     trailer.recordsCrc === recordsCrc &&
+    trailer.version === (expected.version ?? 0) &&
+    (trailer.version === 0 || decodeShifts(bytes) !== undefined) &&
     decodeFooterIndex(bytes, trailer) !== undefined
   )
 }

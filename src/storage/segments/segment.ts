@@ -24,6 +24,10 @@ export class Segment {
   isDropped = false
   /** When its first record was stored; undefined until somebody has asked. */
   begunAtMs: number | undefined
+  /** Above 0 when the file was rewritten, and has a table of shifts. */
+  version = 0
+  /** Set when a newer version takes the place of this one. Resolves when the list of segments has it. */
+  replacement: Promise<void> | undefined
   /** Where blocks begin; undefined when this is read from the synced footer. */
   index: BlockIndex | undefined
   /** This process wrote or scanned the file from this byte on, so the page cache probably has that part. */
@@ -79,6 +83,19 @@ export class Segment {
     this.fileLength = this.dataLength
     this.nextToken = record.firstToken + record.count
     this.records++
+  }
+
+  /** No more records follow. */
+  seal(footerBytes: number): void {
+    this.sealed = true
+    this.parts = []
+    this.fileLength = this.dataLength + footerBytes
+  }
+
+  /** For a read that has failed: resolves when it can begin again with a newer version, and throws its error if there is none. */
+  async awaitReplacement(error: unknown): Promise<void> {
+    if (this.replacement === undefined) throw error
+    await this.replacement
   }
 
   #endPart(): void {

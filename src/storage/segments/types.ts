@@ -13,13 +13,15 @@ export interface TransactionRecord {
   readonly events: Buffer
 }
 
-/** Where a record is: `position` is the byte of the file at which the record begins. */
+/** Where a record is: `position` is the byte of the file at which the record was first written. */
 export interface RecordLocation {
   /** First token of the segment, which also names its file. */
   readonly segment: number
   /** First token of the part of the segment to which the record belongs (`segment-part.ts`). */
   readonly part: number
   readonly position: number
+  /** In a rewritten segment: where the frame that begins so many bytes into the record was first written. */
+  readonly positionOf?: (offset: number) => number
 }
 
 export type TransactionVisitor = (record: TransactionRecord, at: RecordLocation) => void
@@ -49,9 +51,11 @@ export interface SegmentSummary {
   /** Bytes of the file: more than `dataLength` when the segment is full and has its footer. */
   readonly fileLength: number
   readonly recordsCrc: number
+  /** Rises each time that events of the segment are replaced; absent: they never were. */
+  readonly version?: number
 }
 
-/** A full segment, which never changes again. */
+/** A full segment, to which nothing is appended any more. */
 export interface SealedSegment {
   readonly segment: number
   readonly lastToken: number
@@ -70,9 +74,17 @@ export interface DroppedRead {
   readonly summary: SegmentSummary
   readonly position: number
   readonly target: Buffer
-  /** Aborted when the segments are closed. */
-  readonly signal: AbortSignal
+  /** Aborted when the segments are closed, or a newer version replaces this one. */
+  readonly signal: Pick<AbortSignal, 'throwIfAborted'>
 }
 
 /** Fills the target from another node, or rejects. */
 export type ReadDropped = (read: DroppedRead) => Promise<void>
+
+/** New content of events that readers must get already, although the files still have the old one. */
+export interface Corrections {
+  /** False when no event with `from` ≤ token < `to` needs a correction. */
+  covers(from: number, to: number): boolean
+  /** The first events of the run as they should be, at least one. */
+  correct(run: EventRun): Promise<Buffer[]>
+}

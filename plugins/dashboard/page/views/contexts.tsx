@@ -14,6 +14,7 @@ import {
 import { AdminNodes, ContextTable, isDown, Members, Progress } from './context-table.js'
 import { AddMember, MemberActions } from './member-forms.js'
 import { ProcessorTable } from './processor-table.js'
+import { TransformationTables } from './transformation-tables.js'
 
 const WHY_MISSING = 'Somebody may have deleted it, or you may have no role in it.'
 
@@ -96,6 +97,7 @@ function OneContext({ context, state }: { context: ContextState; state: State })
         state={state}
       />
       <ProcessorTable processors={state.processors.filter(row => row.context === name)} />
+      {context.transformations && <TransformationTables {...context.transformations} />}
       <Table
         title="Properties"
         rows={Object.entries(context.metaData)}

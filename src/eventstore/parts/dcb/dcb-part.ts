@@ -24,7 +24,7 @@ export const dcbPart: Part<DcbState, DcbCalls, SavedTagChanges | undefined> = {
   keyKinds: TagKey,
   async open(context, saved) {
     const state = new DcbState(context, saved)
-    if (context.options.dcb === true) await state.index.open()
+    if (context.options.dcb === true) await state.indexes.open()
     return state
   },
   serve(store) {

@@ -8,7 +8,8 @@ import type { PartState } from '../part.js'
 import { matches, readSelection, type Selection } from './criteria.js'
 import { type Checked, DcbEntry, decodeAppendIf, decodeTagChange, eventsOfAppendIf } from './dcb-entries.js'
 import { decodeEventTags, type EventTags } from './event-tags.js'
-import { TagIndex } from './index/tag-index.js'
+import { IndexVersions } from './index/index-versions.js'
+import type { TagIndex } from './index/tag-index.js'
 import { Cost, Pace } from './pace.js'
 import { type SavedTagChanges, TagChanges } from './tag-changes.js'
 import { type Searched, TagSearch } from './tag-search.js'
@@ -21,7 +22,7 @@ export interface Conflict {
 /** Decides conditional appends, and changes tags. The verdict depends on events and tags alone, never on the state of the index. */
 export class DcbState implements PartState<SavedTagChanges | undefined>, Searched {
   readonly segments: EventSegments
-  readonly index: TagIndex
+  readonly indexes: IndexVersions
   readonly changes: TagChanges
   /** Conditions of the entries that this node is proposing, so that `prepare` need not read them again. */
   readonly proposed = new Map<Buffer, Selection>()
@@ -34,8 +35,16 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
     saved: SavedTagChanges | undefined
   ) {
     this.segments = context.segments
-    this.index = new TagIndex(context.options, context.segments)
+    this.indexes = new IndexVersions(context)
     this.changes = new TagChanges(context.overlay, context.keySpace, saved)
+  }
+
+  get index(): TagIndex {
+    return this.indexes.current
+  }
+
+  get transformedBefore(): number {
+    return this.context.parts.transformations.saved.extent.to
   }
 
   /** How far a check that begins now will have looked. */
@@ -73,9 +82,9 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
     } finally {
       pace.release()
     }
-    const { segments, index, changes } = this
+    const { segments, index, changes, transformedBefore } = this
     // Events that came after a check were also changed after it, so the loop above has seen all tags that they gained.
-    const searched = { segments, index, changes, skipsGained: checked.head > 0 }
+    const searched = { segments, index, changes, transformedBefore, skipsGained: checked.head > 0 }
     return new TagSearch(searched, criteria, pace).first(Math.max(from, checked.head), head)
   }
 
@@ -99,6 +108,7 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
 
   eventsStored(record: TransactionRecord, at: RecordLocation): void {
     this.index.eventsStored(record, at)
+    this.indexes.next?.eventsStored(record, at)
   }
 
   save(): SavedTagChanges | undefined {
@@ -107,11 +117,12 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
 
   checkpointed({ segments }: ContextCheckpoint): void {
     this.index.checkpointed(segments.nextToken)
+    this.indexes.next?.checkpointed(segments.nextToken)
   }
 
   close(): Promise<void> {
     this.#life.cancelled = true
-    return this.index.close()
+    return this.indexes.close()
   }
 
   #prepareAppend(entry: Buffer): Promise<void> | undefined {
@@ -119,6 +130,11 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
     const isUnchanged = checked.head === this.segments.nextToken && checked.tagChanges === this.changes.count
     const condition =
       bytes === undefined || isUnchanged ? undefined : (this.proposed.get(entry) ?? readSelection(bytes))
+    // Members may see different names of an event that is being transformed, so they must not judge by it.
+    if (condition !== undefined && Math.max(condition.from, checked.head) < this.transformedBefore) {
+      this.#prepared = { conflict: this.transformedBefore - 1 }
+      return undefined
+    }
     if (condition === undefined || this.isSurelyMet(condition, checked)) {
       this.#prepared = {}
       return undefined

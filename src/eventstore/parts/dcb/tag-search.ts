@@ -7,11 +7,13 @@ import { UnusableTableError } from './index/tag-table.js'
 import { BYTES_PER_READ, EVENTS_PER_READ, type FoundEvent, isLarge, readMatches } from './match-reader.js'
 import { Cost, type Pace } from './pace.js'
 import type { TagChanges } from './tag-changes.js'
-import { termsOf } from './terms.js'
+import { type Term, termsOf } from './terms.js'
 
 export interface Searched {
   readonly segments: EventSegments
   readonly index: TagIndex
+  /** Events below this token may have got another name since they were stored. */
+  readonly transformedBefore?: number
   /** Absent: events count with the tags with which they were stored. */
   readonly changes?: TagChanges
   /** True: events that match only with an added tag are left out, which saves a read of the state store for each tag of the criteria. */
@@ -92,13 +94,39 @@ export class TagSearch {
     // Retention has deleted events since the last page.
     if (range.from < segments.firstToken) return { found: [], next: segments.firstToken }
     try {
-      const page = await this.#asStored(range)
+      const hasOldNames =
+        range.from < this.searched.index.oldNamesBefore && this.criteria.some(({ names }) => names.length > 0)
+      const page = await (hasOldNames ? this.#checkingNames(range) : this.#asStored(range))
       if (changes === undefined || range.from >= changes.unchangedFrom || this.criteria.length === 0)
         return page
       return await this.#withChanges(changes, page.found, { ...range, to: page.next })
     } finally {
       this.pace.release()
     }
+  }
+
+  /** Asks the index only for tags, and reads the names from the events. */
+  async #checkingNames(range: SearchRange): Promise<Page> {
+    const { searched, criteria, pace } = this
+    if (criteria.some(({ tags }) => tags.length === 0)) return this.#scan(range)
+    const byTags = criteria.map(({ tags }) => ({ tags, names: [] }))
+    const { found: candidates, next } = await new TagSearch(searched, byTags, pace).#asStored(range)
+    const found: Match[] = []
+    for (let read = 0; read < candidates.length; ) {
+      for (const { event } of await readMatches(searched.segments, candidates, read)) {
+        if (matchesTerms(criteria, termsOf(event))) found.push(candidates[read]!)
+        read++
+        if (pace.spend(Cost.event + termCount(criteria))) await pace.pause()
+      }
+    }
+    return { found, next }
+  }
+
+  /** Undefined when no transformation can have changed the name. */
+  async #newName(match: Match): Promise<Term | undefined> {
+    const { segments, transformedBefore = 0 } = this.searched
+    if (match.token >= transformedBefore) return undefined
+    return termsOf((await readMatches(segments, [match], 0))[0]!.event)[0]
   }
 
   /** A long search ends its page after each piece of the index, so that a waiting search gets its place. */
@@ -176,7 +204,8 @@ export class TagSearch {
     const found: Match[] = []
     for (const candidate of candidates) {
       const now = await changes.current(candidate.token)
-      if (now === undefined || matches(criteria, term => term === now.name || now.tags.has(term)))
+      const name = now && ((await this.#newName(candidate)) ?? now.name)
+      if (now === undefined || matches(criteria, term => term === name || now.tags.has(term)))
         found.push(candidate)
       if (pace.spend(cost)) await pace.pause()
     }

@@ -45,7 +45,7 @@ export class RetentionState implements PartState<SavedRetention | undefined> {
     } else if (token > saved.deletedBefore) {
       this.saved = { ...saved, deletedBefore: token }
       this.context.segments.old.deleteBefore(token)
-      this.context.parts.dcb.index.forgetDeleted()
+      this.context.parts.dcb.indexes.forgetDeleted()
     }
   }
 

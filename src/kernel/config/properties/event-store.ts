@@ -56,9 +56,7 @@ export const EVENT_STORE_PROPERTIES = group('Event store', 'axoniq.axonserver', 
     ...LED
   }),
   duration('.event.leader.retry.delay', 100, 'Pause between two attempts to find the leader.', LED),
-  flag('.event-transformation.enabled', true, 'Offer event transformations.', {
-    accepted: 'Event transformations are not available.'
-  })
+  flag('.event-transformation.enabled', true, 'Offer event transformations.')
 ])
 
 export const EVENT_FILE_PROPERTIES = storeProperties(

@@ -31,7 +31,7 @@ export const LOCATION_PROPERTIES = group('File locations', 'axoniq.axonserver', 
     accepted: 'No license is needed.'
   }),
   path('.transformation.storage', 'transformation', 'Directory of event transformations in progress.', {
-    accepted: 'Event transformations are not available.'
+    accepted: 'The state store holds their changes.'
   }),
   path('.clustertemplate.path', './cluster-template.yml', 'Cluster template, applied once by an empty node.')
 ])

@@ -11,7 +11,8 @@ import { type TableRange, TagTable, UnusableTableError } from './tag-table.js'
 
 /** Part of every checksum, so that tables of another format are built again. */
 const FORMAT = 2
-const FOLDER = 'tags'
+/** Each version of the index has its own folder. */
+const FOLDER_NAME = /^tags(?:-([1-9]\d*))?$/
 /** First token, next token, level, number of blocks, checksum of the last event. */
 const TABLE_NAME = /^(\d+)-(\d+)-(\d+)-(\d+)-(\d+)\.tags$/
 const UNFINISHED = '.unfinished'
@@ -28,9 +29,10 @@ export class TableFiles {
 
   constructor(
     private readonly options: ContextOptions,
-    private readonly segments: EventSegments
+    private readonly segments: EventSegments,
+    version: number
   ) {
-    this.#directory = join(options.directory, FOLDER)
+    this.#directory = folderOf(options.directory, version)
   }
 
   /** Opens the largest tables that follow each other from the first event on and match the event files. Deletes all others. */
@@ -136,13 +138,26 @@ export class TableFiles {
   }
 }
 
-/** Deletes the tables of a context that is removed. */
-export async function removeTables({ fs, directory }: SegmentPlace): Promise<void> {
-  const folder = join(directory, FOLDER)
-  if (!(await fs.isDirectory(folder))) return
-  for (const name of (await fs.list(folder)).filter(isTableFile)) await fs.remove(join(folder, name))
-  await fs.syncDirectory(folder)
-  await fs.removeIfEmpty(folder)
+/** The versions of the index that have a folder. */
+export async function tableVersions({ fs, directory }: SegmentPlace): Promise<number[]> {
+  const found = (await fs.list(directory)).map(name => FOLDER_NAME.exec(name))
+  return found.filter(match => match !== null).map(match => Number(match[1] ?? 0))
+}
+
+/** Deletes the tables of a context, except those of the `kept` versions. */
+export async function removeTables(place: SegmentPlace, kept: readonly number[] = []): Promise<void> {
+  const { fs, directory } = place
+  for (const version of await tableVersions(place)) {
+    const folder = folderOf(directory, version)
+    if (kept.includes(version) || !(await fs.isDirectory(folder))) continue
+    for (const name of (await fs.list(folder)).filter(isTableFile)) await fs.remove(join(folder, name))
+    await fs.syncDirectory(folder)
+    await fs.removeIfEmpty(folder)
+  }
+}
+
+function folderOf(directory: string, version: number): string {
+  return join(directory, version === 0 ? 'tags' : `tags-${version}`)
 }
 
 function isTableFile(name: string): boolean {

@@ -24,6 +24,12 @@ const TABLE_BYTES_MAX = 1024 * 1024 * 1024
 const EVENTS_PER_STEP = 256
 const BYTES_PER_STEP = 128 * 1024
 
+interface Edition {
+  /** The number of applied transformations whose names it has. */
+  readonly version: number
+  readonly onCaughtUp: () => void
+}
+
 export interface TagIndexStats {
   readonly tables: number
   readonly tableBytes: number
@@ -40,6 +46,8 @@ export interface TagIndexStats {
  * in the background, and searches read the remaining events themselves. So no answer depends on how far it is.
  */
 export class TagIndex {
+  /** Events below this token may have other names than the index says (`index-versions.ts`). */
+  oldNamesBefore = 0
   #tables: TagTable[] = []
   /** Full pieces that wait for their tables, oldest first. */
   #waiting: RecentTags[] = []
@@ -48,7 +56,6 @@ export class TagIndex {
   /** A start deletes tables beyond the checkpoint, so only those below this token are merged into large ones. */
   #durableToken: number
   #isOpen = false
-  #opening: Promise<void> | undefined
   readonly #files: TableFiles
   readonly #tasks: readonly BackgroundTask[]
   readonly #life = { cancelled: false }
@@ -56,22 +63,26 @@ export class TagIndex {
 
   constructor(
     private readonly options: ContextOptions,
-    private readonly segments: EventSegments
+    private readonly segments: EventSegments,
+    private readonly edition: Edition
   ) {
-    this.#files = new TableFiles(options, segments)
+    this.#files = new TableFiles(options, segments, edition.version)
     this.#active = new RecentTags(segments.firstToken)
     this.#durableToken = segments.nextToken
     const steps = [() => this.#nextCatchUp(), () => this.#nextWrite(), () => this.#nextMerge()]
     this.#tasks = steps.map(step => new BackgroundTask(options.clock, step, error => this.#failed(error)))
   }
 
-  /** Begins to index. A context may do so at any time, and more than once; until then the index is empty and costs nothing. */
-  open(): Promise<void> {
-    this.#opening ??= this.#open().catch((error: unknown) => {
-      this.#opening = undefined
-      throw error
-    })
-    return this.#opening
+  /** Begins to index. Until then the index is empty and costs nothing. */
+  async open(): Promise<void> {
+    this.#tables = await this.#files.openAll()
+    this.#active = new RecentTags(this.#tables.at(-1)?.nextToken ?? this.segments.firstToken)
+    this.#isOpen = true
+    this.#wake()
+  }
+
+  get version(): number {
+    return this.edition.version
   }
 
   get stats(): TagIndexStats {
@@ -97,7 +108,9 @@ export class TagIndex {
   rulesOut(criteria: Criteria, from: number): boolean {
     const active = this.#active
     return (
-      from >= active.firstToken && this.#unindexed === 0 && !matches(criteria, term => active.has(term, from))
+      from >= Math.max(active.firstToken, this.oldNamesBefore) &&
+      this.#unindexed === 0 &&
+      !matches(criteria, term => active.has(term, from))
     )
   }
 
@@ -143,18 +156,10 @@ export class TagIndex {
 
   async close(): Promise<void> {
     this.#life.cancelled = true
-    await this.#opening?.catch(() => {})
     await Promise.all(this.#tasks.map(task => task.stop()))
     const tables = [...this.#tables.splice(0), ...this.#unusable.splice(0)]
     this.#active = new RecentTags(this.segments.firstToken)
     for (const table of tables) await table.close()
-  }
-
-  async #open(): Promise<void> {
-    this.#tables = await this.#files.openAll()
-    this.#active = new RecentTags(this.#tables.at(-1)?.nextToken ?? this.segments.firstToken)
-    this.#isOpen = true
-    this.#wake()
   }
 
   get #unindexed(): number {
@@ -195,6 +200,7 @@ export class TagIndex {
       )
         break
     } while (this.#unindexed > goal)
+    if (this.#unindexed === 0) this.edition.onCaughtUp()
     this.#wake()
   }
 

@@ -26,6 +26,7 @@ public final class Suites implements TestExecutionListener {
         var request = LauncherDiscoveryRequestBuilder.request().selectors(
                 DiscoverySelectors.selectClass(EventChecks.class),
                 DiscoverySelectors.selectClass(SnapshotChecks.class),
+                DiscoverySelectors.selectClass(TransformationChecks.class),
                 DiscoverySelectors.selectClass(StorageEngineSuite.class));
         LauncherFactory.create().execute(request.build(), new Suites());
         System.exit(0);
@@ -33,8 +34,12 @@ public final class Suites implements TestExecutionListener {
 
     /** Creates an empty DCB context, and connects to it. */
     static AxonServerConnection newContext() {
+        return newContext(true);
+    }
+
+    static AxonServerConnection newContext(boolean isDcb) {
         String name = "dcb" + contexts++;
-        var request = CreateContextRequest.newBuilder().setName(name).setReplicationGroupName("default").setDcbContext(true);
+        var request = CreateContextRequest.newBuilder().setName(name).setReplicationGroupName("default").setDcbContext(isDcb);
         factory.connect("default").adminChannel().createContext(request.build()).join();
         return factory.connect(name);
     }

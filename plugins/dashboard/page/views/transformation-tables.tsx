@@ -1,0 +1,49 @@
+import type { Transformations } from '../../state.js'
+import { number } from '../format.js'
+import { Status } from '../parts/layout.js'
+import { Table } from '../parts/table.js'
+import { Time } from '../parts/time.js'
+
+const STATES = {
+  ACTIVE: 'Collecting changes',
+  CANCELLED: 'Cancelled',
+  APPLYING: 'Applying',
+  APPLIED: 'Applied'
+}
+const OLD_CONTENT = { kept: 'May be on disk until Compact', erasing: 'Being erased', erased: 'Erased' }
+
+/** The newest transformations of a context, and how far each node is with them. */
+export function TransformationTables({ newest, work }: Transformations) {
+  return (
+    <>
+      <Table
+        title="Transformations"
+        rows={newest}
+        textOf={row => row.id}
+        isExcerpt
+        columns={[
+          { title: 'Description', cell: row => row.description },
+          { title: 'State', cell: row => STATES[row.state] },
+          { title: 'Changes', kind: 'figure', cell: row => number(row.sequence + 1) },
+          { title: 'Applied at', cell: row => row.appliedAtMs >= 0 && <Time ms={row.appliedAtMs} /> },
+          { title: 'Applied by', cell: row => row.applyRequester },
+          { title: 'Id', kind: 'code', cell: row => row.id }
+        ]}
+      />
+      <Table
+        title="Progress of transformations"
+        rows={work}
+        textOf={row => row.node}
+        columns={[
+          { title: 'Node', cell: row => row.node },
+          { title: 'Events left to rewrite', kind: 'figure', cell: row => number(row.eventsLeft) },
+          { title: 'Old content', cell: row => OLD_CONTENT[row.oldContent] },
+          work.some(row => row.obstacle) && {
+            title: 'Held up because',
+            cell: row => row.obstacle && <Status is="broken">{row.obstacle}</Status>
+          }
+        ]}
+      />
+    </>
+  )
+}

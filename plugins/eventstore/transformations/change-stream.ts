@@ -1,0 +1,99 @@
+import type { ChangeRequest, ContextStore } from '../../../src/eventstore/index.js'
+import { TransformRequestAck } from '../../../src/wire/generated/event.js'
+import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
+import { encodeMessage } from '../../../src/wire/index.js'
+
+/** With so much waiting, flow control holds the client back. */
+const WAITING_MAX = 256
+const WAITING_BYTES_MAX = 1024 * 1024
+
+interface ChangeStreamOptions {
+  readonly store: ContextStore
+  /** The stream is in this set while it is open. */
+  readonly streams: Set<ChangeStream>
+  /** Throws for a message that is no valid request. */
+  readonly read: (message: Buffer) => ChangeRequest
+}
+
+/** One call of TransformEvents. Requests are stored and acknowledged in order; the first one that is refused ends the call. */
+export class ChangeStream implements StreamListener {
+  readonly #waiting: (ChangeRequest & { readonly bytes: number })[] = []
+  #waitingBytes = 0
+  #isStoring = false
+  /** The client does not take its acknowledgements. */
+  #isBlocked = false
+  /** Ends the call, after the requests that wait. */
+  #end: (() => void) | undefined
+
+  constructor(
+    private readonly call: StreamCall,
+    private readonly options: ChangeStreamOptions
+  ) {
+    options.streams.add(this)
+  }
+
+  fail(error: unknown): void {
+    this.onCancel()
+    this.call.fail(error)
+  }
+
+  onMessage(message: Buffer): void {
+    if (this.#end !== undefined) return
+    try {
+      this.#waiting.push({ ...this.options.read(message), bytes: message.length })
+      this.#count(message.length)
+      if (this.#isFull) this.call.pause()
+    } catch (error) {
+      this.#end = () => this.call.fail(error)
+    }
+    this.#work()
+  }
+
+  onHalfClose(): void {
+    this.#end ??= () => this.call.end()
+    this.#work()
+  }
+
+  onCancel(): void {
+    this.options.streams.delete(this)
+    this.#take(this.#waiting.length)
+  }
+
+  onDrain(): void {
+    this.#isBlocked = false
+    this.#work()
+  }
+
+  get #isFull(): boolean {
+    return this.#waiting.length >= WAITING_MAX || this.#waitingBytes >= WAITING_BYTES_MAX
+  }
+
+  #work(): void {
+    if (this.#isStoring) return
+    this.#isStoring = true
+    this.#storeWaiting().catch((error: unknown) => this.fail(error))
+  }
+
+  async #storeWaiting(): Promise<void> {
+    while (this.#waiting.length > 0 && !this.#isBlocked) {
+      const count = await this.options.store.parts.transformations.change([...this.#waiting])
+      for (const { sequence } of this.#take(count))
+        if (!this.call.write(encodeMessage(TransformRequestAck, { sequence }))) this.#isBlocked = true
+      if (!this.#isFull) this.call.resume()
+    }
+    this.#isStoring = false
+    if (this.#waiting.length === 0 && this.#end !== undefined && this.options.streams.delete(this))
+      this.#end()
+  }
+
+  #take(count: number): ChangeRequest[] {
+    const taken = this.#waiting.splice(0, count)
+    this.#count(-taken.reduce((sum, { bytes }) => sum + bytes, 0))
+    return taken
+  }
+
+  #count(bytes: number): void {
+    this.#waitingBytes += bytes
+    this.call.occupy?.(bytes)
+  }
+}

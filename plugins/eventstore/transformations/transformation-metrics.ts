@@ -1,0 +1,25 @@
+import type { ContextStore } from '../../../src/eventstore/index.js'
+import { gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'
+
+const PREFIX = 'myelin.transformation'
+
+/** Only a context that has used transformations has these metrics. */
+export function* transformationMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
+  const { saved, backlog, oldContent, obstacle } = store.state.parts.transformations
+  if (saved.newest === undefined) return
+  yield gauge(`${PREFIX}.requests`, 'Changes of the newest transformation', saved.newest.sequence + 1, tags)
+  yield gauge(`${PREFIX}.applied`, 'Applied transformations', saved.version, tags)
+  yield gauge(
+    `${PREFIX}.events.left`,
+    'Events that this node has yet to go through',
+    backlog.eventsLeft,
+    tags
+  )
+  yield gauge(
+    `${PREFIX}.old.content`,
+    '1 while old content may be on the disks of this node',
+    Number(oldContent !== 'erased'),
+    tags
+  )
+  yield gauge(`${PREFIX}.blocked`, '1 while the work waits or fails', Number(obstacle !== undefined), tags)
+}

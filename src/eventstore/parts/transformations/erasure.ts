@@ -1,0 +1,41 @@
+import { contextBucket, otherKeySpace, prefixEnd } from '../../state/keys.js'
+import { ScheduleKey } from '../schedules/schedule-store.js'
+import { SnapshotKey } from '../snapshots/snapshot-store.js'
+import { TransformationKey } from './transformation-store.js'
+import type { Workplace } from './transformation-work.js'
+
+/** The state store keeps deleted and overwritten values until it compacts their keys. The values of these kinds are events. */
+const KINDS_WITH_EVENTS = [TransformationKey.transformation, ScheduleKey.schedule, SnapshotKey.snapshot]
+
+/** Removes the copies of old content outside the segments: in the journal, in interrupted transfers, and in the state store. */
+export async function eraseOldContent({
+  state,
+  waits,
+  checkpointer,
+  isCopying,
+  transfer
+}: Workplace): Promise<void> {
+  const { keySpace, options, segments } = state.context
+  const isErased = await options.sequencer.beginErasure?.()
+  await waits.until(
+    'old journal files are still needed, by a transfer or by a context that is damaged or has no leader',
+    async () => {
+      await checkpointer.releaseLog()
+      return isErased?.() ?? true
+    }
+  )
+  // Their iterators would keep old values in the store.
+  await waits.until('a backup or a transfer is copying the state of this node', () => !isCopying())
+  await waits.until(
+    'retention has not removed the files of deleted events yet',
+    () => !segments.old.hasDeleted
+  )
+  await transfer.discardReceived()
+  for (const kind of KINDS_WITH_EVENTS) {
+    for (const space of [keySpace, otherKeySpace(keySpace)]) {
+      waits.throwIfStopped()
+      const gte = contextBucket(kind, space)
+      await options.store.compact({ gte, lt: prefixEnd(gte) })
+    }
+  }
+}

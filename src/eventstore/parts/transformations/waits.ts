@@ -1,0 +1,55 @@
+import type { ContextStore } from '../../context-store.js'
+
+const LOOK_AGAIN_MS = 500
+const REPORT_AFTER_MS = 5000
+
+/** The waits of the work on transformations. They have no deadline, because the work must be done; a long one is reported instead. */
+export class Waits {
+  /** Why the work does not advance, for operators. */
+  obstacle: string | undefined
+  #isStopped = false
+  #interrupt: (() => void) | undefined
+
+  constructor(private readonly store: ContextStore) {}
+
+  get isStopped(): boolean {
+    return this.#isStopped || this.store.streamsEnded.aborted
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#interrupt?.()
+  }
+
+  throwIfStopped(): void {
+    if (this.isStopped) throw new Error(`context ${this.store.name} is being closed`)
+  }
+
+  /** Repeats `attempt` until it gives true. `reason` says why it would not. */
+  async until(reason: string, attempt: () => boolean | Promise<boolean>): Promise<void> {
+    this.throwIfStopped()
+    for (let waitedMs = 0; !(await attempt()); waitedMs += LOOK_AGAIN_MS) {
+      if (waitedMs === REPORT_AFTER_MS) {
+        this.obstacle = reason
+        this.store.options.log.warn(
+          { context: this.store.name, reason },
+          'the work on a transformation waits'
+        )
+      }
+      await this.#sleep(LOOK_AGAIN_MS)
+    }
+    this.obstacle = undefined
+  }
+
+  async #sleep(ms: number): Promise<void> {
+    this.throwIfStopped()
+    await new Promise<void>(resolve => {
+      const timer = this.store.options.clock.after(ms, resolve)
+      this.#interrupt = () => {
+        timer.cancel()
+        resolve()
+      }
+    })
+    this.throwIfStopped()
+  }
+}

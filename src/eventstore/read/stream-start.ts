@@ -1,0 +1,29 @@
+import type { ContextStore } from '../context-store.js'
+
+const LOOK_AGAIN_MS = 1000
+
+/**
+ * Resolves when a new stream may send stored events. A node that is behind may have missed a transformation, so it first catches up with
+ * its leader. A node without a leader serves what it has. Never rejects.
+ */
+export async function awaitStreamStart(store: ContextStore, isWanted: () => boolean): Promise<void> {
+  const { clock, sequencer, group } = store.options
+  let isAsking = false
+  await new Promise<void>(resolve => {
+    const start = () => {
+      timer.cancel()
+      resolve()
+    }
+    const ask = () => {
+      isAsking = true
+      Promise.resolve(store.caughtUp()).then(start, () => {
+        isAsking = false
+      })
+    }
+    const timer = clock.every(LOOK_AGAIN_MS, () => {
+      if (!isWanted() || sequencer.leaderOf?.(group) === undefined) start()
+      else if (!isAsking) ask()
+    })
+    ask()
+  })
+}

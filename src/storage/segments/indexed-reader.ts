@@ -1,0 +1,80 @@
+import { BLOCK_BYTES } from './block-index.js'
+import { EventCursor, type EventSource } from './event-cursor.js'
+import { PointReader } from './point-reader.js'
+import type { Segment } from './segment.js'
+import { damaged } from './segment-damage.js'
+import { EventDeletedError } from './segment-list.js'
+import { ShiftReader } from './shift-reader.js'
+import { Side } from './shift-table.js'
+
+/** Reads events by the positions that indexes have for them, also when their segment is rewritten before or during the read. */
+export class IndexedReader {
+  readonly #points: PointReader
+
+  constructor(private readonly source: EventSource) {
+    this.#points = new PointReader(source.blocks, source.tail)
+  }
+
+  /** Like `PointReader.eventsAt`, in the segment of this token. */
+  eventsAt(
+    token: number,
+    positions: readonly number[],
+    bytesMax: number,
+    wereJustRead = false
+  ): Buffer[] | Promise<Buffer[]> {
+    const { segments, corrections } = this.source
+    const segment = segments.ofToken(token)
+    let found: Buffer[] | Promise<Buffer[]>
+    if (corrections?.covers(segment.firstToken, segment.nextToken))
+      found = this.#corrected(segment, positions, bytesMax)
+    else if (segment.version === 0) found = this.#points.eventsAt(segment, positions, bytesMax, wereJustRead)
+    else
+      found = this.#current(segment, positions).then(current =>
+        this.#points.eventsAt(segment, current, bytesMax, wereJustRead)
+      )
+    if (!(found instanceof Promise)) return found
+    return found.catch(async (error: unknown) => {
+      await segment.awaitReplacement(error)
+      return this.eventsAt(token, positions, bytesMax)
+    })
+  }
+
+  #current(segment: Segment, positions: readonly number[]): Promise<readonly number[]> {
+    return new ShiftReader(this.source.blocks, segment).translate(positions, Side.original)
+  }
+
+  /** Corrections go by token, and only a cursor knows the token at a position. So this reads whole blocks. */
+  async #corrected(segment: Segment, positions: readonly number[], bytesMax: number): Promise<Buffer[]> {
+    const index = await this.source.blocks.index(segment)
+    const current = await this.#current(segment, positions)
+    const events: Buffer[] = []
+    let bytes = 0
+    for (
+      let token = Math.max(segment.firstToken, this.source.segments.firstToken);
+      events.length < positions.length;
+    ) {
+      const position = current[events.length]!
+      token = Math.max(token, index.firstToken(index.blockOfPosition(position)))
+      if (token >= segment.nextToken)
+        throw damaged(
+          { path: segment.path, position },
+          'the index has an event here, but no event begins here'
+        )
+      const found: number[] = []
+      const run = await new EventCursor(this.source, token).next(
+        segment.nextToken - token,
+        BLOCK_BYTES,
+        found
+      )
+      if (run.firstToken !== token) throw new EventDeletedError(token, run.firstToken)
+      token += run.events.length
+      for (const [i, event] of run.events.entries()) {
+        if (found[i] !== positions[events.length]) continue
+        bytes += event.length
+        if (bytes > bytesMax) return events
+        events.push(Buffer.from(event))
+      }
+    }
+    return events
+  }
+}

@@ -1,0 +1,151 @@
+import type { OpenFile } from '../file-system.js'
+import type { BlockReader } from './block-reader.js'
+import { ChecksumChain } from './checksum-chain.js'
+import { encodeEventFrames, FRAME_HEADER_BYTES, readU32 } from './event-frames.js'
+import {
+  RECORD_CHECKSUMS_AT,
+  RECORD_HEADER_BYTES,
+  type RecordHeader,
+  RecordHeaderEncoder
+} from './record-header.js'
+import type { Segment } from './segment.js'
+import { readHeader } from './segment-block.js'
+import { damaged } from './segment-damage.js'
+import { encodeFooter } from './segment-footer.js'
+import { ShiftReader } from './shift-reader.js'
+import { ShiftTableWriter, Side, shifted } from './shift-table.js'
+
+export interface RewriteOptions {
+  /** Of the new file; above that of the old one. */
+  readonly version: number
+  /** Where the new file is written: a path that does not exist, on the disk of the segments. */
+  readonly path: string
+  /** New events by token, at least all with `from` ≤ token < `to`. Asked for one range after the other. It throws to end the work. */
+  replacements(from: number, to: number): Promise<ReadonlyMap<number, Buffer>>
+}
+
+interface ReadRecord {
+  readonly header: RecordHeader
+  readonly frames: Buffer
+  readonly position: number
+}
+
+/** An append may wait for one piece in each of its turns of the event loop, so pieces are small. */
+const PIECE_BYTES = 64 * 1024
+/** A sync of more at once would delay the syncs of the journal. */
+const SYNC_BYTES = 1024 * 1024
+
+/**
+ * Writes the next version of a full segment: the same records, with some events replaced. Equal input gives equal files. Other events keep
+ * their checksums without being verified: a damaged one stays recognisable, and does not keep the rest from being changed.
+ */
+export class SegmentRewrite {
+  readonly #shifts = new ShiftTableWriter()
+  readonly #headers = new RecordHeaderEncoder()
+  #oldShifts: Buffer | undefined
+
+  constructor(
+    private readonly blocks: BlockReader,
+    private readonly old: Segment,
+    /** Empty. Afterwards it describes the new file. */
+    private readonly next: Segment
+  ) {}
+
+  /** The file is synced when this resolves. */
+  async write(options: RewriteOptions): Promise<void> {
+    const { next } = this
+    this.#oldShifts = await new ShiftReader(this.blocks, this.old).all()
+    const file = await next.fs.open(options.path, 'create')
+    try {
+      await this.#writeRecords(file, options)
+      next.version = options.version
+      const footer = Buffer.concat([this.#shifts.encode(), encodeFooter(next)])
+      await file.write([footer], next.dataLength)
+      await file.sync()
+      next.seal(footer.length)
+    } finally {
+      await file.close()
+    }
+  }
+
+  async #writeRecords(file: OpenFile, options: RewriteOptions): Promise<void> {
+    let syncedTo = 0
+    for await (const records of this.#readRecords()) {
+      const { nextToken, dataLength: position } = this.next
+      const last = records.at(-1)!.header
+      const replacements = await options.replacements(nextToken, last.firstToken + last.count)
+      await file.write(
+        [Buffer.concat(records.flatMap(record => this.#rewrite(record, replacements)))],
+        position
+      )
+      if (position - syncedTo < SYNC_BYTES) continue
+      await file.sync()
+      syncedTo = position
+    }
+  }
+
+  async *#readRecords(): AsyncGenerator<ReadRecord[]> {
+    const { path, dataLength, recordsCrc } = this.old
+    const chain = new ChecksumChain()
+    let neededBytes = RECORD_HEADER_BYTES
+    for (let position = 0; position < dataLength; ) {
+      if (neededBytes > dataLength - position)
+        throw damaged({ path, position }, 'a record reaches beyond the end')
+      const bytes = Buffer.allocUnsafe(Math.min(Math.max(PIECE_BYTES, neededBytes), dataLength - position))
+      await this.blocks.readFully(this.old, bytes, position)
+      const records: ReadRecord[] = []
+      let offset = 0
+      while (offset + RECORD_HEADER_BYTES <= bytes.length) {
+        const header = readHeader({ path, position }, bytes, offset)
+        neededBytes = header.length
+        if (offset + header.length > bytes.length) break
+        chain.add(bytes, offset + RECORD_CHECKSUMS_AT)
+        const frames = bytes.subarray(offset + RECORD_HEADER_BYTES, offset + header.length)
+        records.push({ header, frames, position: position + offset })
+        offset += header.length
+        neededBytes = RECORD_HEADER_BYTES
+      }
+      position += offset
+      if (records.length > 0) yield records
+    }
+    if (chain.value !== recordsCrc)
+      throw damaged({ path, position: dataLength }, 'its footer does not match its records')
+  }
+
+  /** Returns header and frames of the new record. */
+  #rewrite({ header, frames, position }: ReadRecord, replacements: ReadonlyMap<number, Buffer>): Buffer[] {
+    const { firstToken, count, logIndex, logTerm, storedAtMs } = header
+    if (framesCrc(frames) !== header.framesCrc)
+      throw damaged(
+        { path: this.old.path, position },
+        `the events of the record with token ${firstToken} are not those that were written`
+      )
+    const pieces: Buffer[] = []
+    let keptFrom = 0
+    let current = this.next.dataLength + RECORD_HEADER_BYTES
+    for (let token = firstToken, offset = 0; offset < frames.length; token++) {
+      const length = readU32(frames, offset)
+      const end = offset + FRAME_HEADER_BYTES + length
+      const event = replacements.get(token)
+      if (event !== undefined) {
+        pieces.push(frames.subarray(keptFrom, offset), encodeEventFrames([event]))
+        keptFrom = end
+      }
+      current += FRAME_HEADER_BYTES + (event?.length ?? length)
+      this.#shifts.add(shifted(this.#oldShifts, position + RECORD_HEADER_BYTES + end, Side.current), current)
+      offset = end
+    }
+    const events = keptFrom === 0 ? frames : Buffer.concat([...pieces, frames.subarray(keptFrom)])
+    const record = { logIndex, logTerm, firstToken, count, storedAtMs, events }
+    const encoded = this.#headers.encode(record, events === frames ? header.framesCrc : framesCrc(events))
+    this.next.add(record, encoded, 0)
+    return [encoded, events]
+  }
+}
+
+function framesCrc(frames: Buffer): number {
+  const heads = new ChecksumChain()
+  for (let at = 0; at + FRAME_HEADER_BYTES <= frames.length; at += FRAME_HEADER_BYTES + readU32(frames, at))
+    heads.add(frames, at)
+  return heads.value
+}

@@ -1,0 +1,70 @@
+import type { BlockReader } from './block-reader.js'
+import { partKey } from './read-cache.js'
+import type { Segment } from './segment.js'
+import { damaged } from './segment-damage.js'
+import {
+  COUNT_RANGE,
+  decodeShifts,
+  directoryRange,
+  findShift,
+  pageRange,
+  type Side,
+  shifted,
+  type TableRange,
+  verifiedContent
+} from './shift-table.js'
+
+/** Numbers in the read cache, above those of the blocks of the largest segment. */
+const CachePart = { count: 0x8000, directory: 0x8001, firstPage: 0x8002 } as const
+
+/** Reads the shift table of a segment. */
+export class ShiftReader {
+  constructor(
+    private readonly blocks: BlockReader,
+    private readonly segment: Segment
+  ) {}
+
+  /** Translates positions from one side to the other. It loads only the pages that they need, through the cache. */
+  async translate(positions: readonly number[], from: Side): Promise<readonly number[]> {
+    if (this.segment.version === 0) return positions
+    const shifts = (await this.#read(CachePart.count, COUNT_RANGE)).readUInt32BE()
+    const directory = await this.#read(CachePart.directory, directoryRange(shifts))
+    const translated: number[] = []
+    let last: { page: number; shifts: Buffer } | undefined
+    for (const position of positions) {
+      const page = findShift(directory, position, from)
+      if (last?.page !== page)
+        last = { page, shifts: await this.#read(CachePart.firstPage + page, pageRange(shifts, page)) }
+      translated.push(shifted(last.shifts, position, from))
+    }
+    return translated
+  }
+
+  /** All shifts, for a walk through the whole segment; undefined when it was never rewritten. */
+  async all(): Promise<Buffer | undefined> {
+    const { version, fileLength, dataLength } = this.segment
+    if (version === 0) return undefined
+    return this.#load({ offset: 0, bytes: fileLength - dataLength }, decodeShifts)
+  }
+
+  #read(part: number, range: TableRange): Buffer | Promise<Buffer> {
+    const { cache } = this.blocks
+    const key = partKey(this.segment.cacheId, part)
+    return (
+      cache.get<Buffer>(key) ??
+      cache.load(key, () => this.#load(range, verifiedContent), this.blocks.slotsOf(this.segment))
+    )
+  }
+
+  async #load(range: TableRange, decode: (bytes: Buffer) => Buffer | undefined): Promise<Buffer> {
+    const position = this.segment.dataLength + range.offset
+    const bytes = Buffer.allocUnsafeSlow(range.bytes)
+    await this.blocks.readFully(this.segment, bytes, position)
+    const content = decode(bytes)
+    if (content !== undefined) return content
+    throw damaged(
+      { path: this.segment.path, position },
+      'its table of moved events does not match its checksum'
+    )
+  }
+}

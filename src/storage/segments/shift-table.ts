@@ -1,0 +1,101 @@
+import { crc32 } from 'node:zlib'
+import { readU32 } from './event-frames.js'
+
+/**
+ * Indexes name an event by the position at which it was first written. A rewritten segment says in this table where its bytes are now, so
+ * that no index has to change. A shift is `u32 original position, u32 current position`, and holds up to the next one. The table follows the
+ * records: `u32 number of shifts`, a directory with the first shift of each page, then the pages. Each of these ends with a checksum.
+ */
+const SHIFTS_PER_PAGE = 512
+const SHIFT_BYTES = 8
+const CRC_BYTES = 4
+const CRC_SEED = 0x53686674
+const PAGE_BYTES = SHIFTS_PER_PAGE * SHIFT_BYTES + CRC_BYTES
+
+/** The two positions of a shift, as offsets in it. */
+export const Side = { original: 0, current: 4 } as const
+export type Side = (typeof Side)[keyof typeof Side]
+
+/** Bytes within the table, with their checksum. */
+export interface TableRange {
+  readonly offset: number
+  readonly bytes: number
+}
+
+export const COUNT_RANGE: TableRange = { offset: 0, bytes: 4 + CRC_BYTES }
+
+export function directoryRange(shifts: number): TableRange {
+  return { offset: COUNT_RANGE.bytes, bytes: Math.ceil(shifts / SHIFTS_PER_PAGE) * SHIFT_BYTES + CRC_BYTES }
+}
+
+export function pageRange(shifts: number, page: number): TableRange {
+  const { offset, bytes } = directoryRange(shifts)
+  const count = Math.min(SHIFTS_PER_PAGE, shifts - page * SHIFTS_PER_PAGE)
+  return { offset: offset + bytes + page * PAGE_BYTES, bytes: count * SHIFT_BYTES + CRC_BYTES }
+}
+
+/** The content of a range; undefined when it does not match its checksum. */
+export function verifiedContent(bytes: Buffer): Buffer | undefined {
+  const end = bytes.length - CRC_BYTES
+  const content = bytes.subarray(0, end)
+  return end > 0 && crc32(content, CRC_SEED) === readU32(bytes, end) ? content : undefined
+}
+
+/** All shifts of the table with which these bytes begin; undefined when it is damaged. */
+export function decodeShifts(table: Buffer): Buffer | undefined {
+  const read = ({ offset, bytes }: TableRange) => verifiedContent(table.subarray(offset, offset + bytes))
+  const shifts = read(COUNT_RANGE)?.readUInt32BE()
+  if (shifts === undefined || read(directoryRange(shifts)) === undefined) return undefined
+  const length = Math.ceil(shifts / SHIFTS_PER_PAGE)
+  const pages = Array.from({ length }, (_, page) => read(pageRange(shifts, page)))
+  return pages.every(page => page !== undefined) ? Buffer.concat(pages) : undefined
+}
+
+/** The number of the last of these shifts that begins at or before the position. */
+export function findShift(shifts: Buffer, position: number, side: Side): number {
+  let low = 0
+  let high = shifts.length / SHIFT_BYTES
+  while (low + 1 < high) {
+    const middle = (low + high) >>> 1
+    if (readU32(shifts, middle * SHIFT_BYTES + side) <= position) low = middle
+    else high = middle
+  }
+  return low
+}
+
+/** The position on the other side. Without shifts nothing has moved. */
+export function shifted(shifts: Buffer | undefined, position: number, from: Side): number {
+  if (shifts === undefined) return position
+  const at = findShift(shifts, position, from) * SHIFT_BYTES
+  return position - readU32(shifts, at + from) + readU32(shifts, at + Side.current - from)
+}
+
+export class ShiftTableWriter {
+  /** The first shift is from 0 to 0. */
+  readonly #pages = [Buffer.alloc(SHIFTS_PER_PAGE * SHIFT_BYTES)]
+  #shifts = 1
+  #distance = 0
+
+  /** Notes where a byte has moved. Positions ascend. */
+  add(original: number, current: number): void {
+    if (current - original === this.#distance) return
+    this.#distance = current - original
+    const at = (this.#shifts++ % SHIFTS_PER_PAGE) * SHIFT_BYTES
+    if (at === 0) this.#pages.push(Buffer.alloc(SHIFTS_PER_PAGE * SHIFT_BYTES))
+    this.#pages.at(-1)!.writeUInt32BE(original, at + Side.original)
+    this.#pages.at(-1)!.writeUInt32BE(current, at + Side.current)
+  }
+
+  encode(): Buffer {
+    const directory = Buffer.concat(this.#pages.map(page => page.subarray(0, SHIFT_BYTES)))
+    const pages = this.#pages.map((page, i) => page.subarray(0, pageRange(this.#shifts, i).bytes - CRC_BYTES))
+    const contents = [u32(this.#shifts), directory, ...pages]
+    return Buffer.concat(contents.flatMap(content => [content, u32(crc32(content, CRC_SEED))]))
+  }
+}
+
+function u32(value: number): Buffer {
+  const bytes = Buffer.allocUnsafe(4)
+  bytes.writeUInt32BE(value)
+  return bytes
+}

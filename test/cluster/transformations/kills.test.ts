@@ -1,0 +1,179 @@
+import { createHash } from 'node:crypto'
+import { setTimeout } from 'node:timers/promises'
+import t from 'tap'
+import { TransformationState } from '../../../src/wire/generated/event.js'
+import { embeddedMessage, eventWithToken, scanEvent, wrapMessage } from '../../../src/wire/index.js'
+import { event } from '../../eventstore/store-fixture.js'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { EventClient } from '../../support/event-client.js'
+import { filesWith } from '../../support/files-with.js'
+import { TransformationClient } from '../../support/transformation-client.js'
+import { autocluster, formed, NODES } from '../../upgrade/last-release.js'
+
+const IS_FULL = process.env.CI_FULL === '1'
+const EVENTS = IS_FULL ? 2_000_000 : 10_000
+const CHANGES = EVENTS / 10
+const EVENTS_PER_AGGREGATE = 250
+const DEADLINE_MS = IS_FULL ? 900_000 : 120_000
+const SECRET = 'Qx7#Zk9!Wv3'
+const [FIRST, SECOND, THIRD] = NODES
+
+function eventAt(token: number, isReplaced: boolean): Buffer {
+  const text = token % 10 !== 0 ? 'nothing personal' : isReplaced ? '*'.repeat(token % 23) : SECRET
+  return event(`a${Math.floor(token / EVENTS_PER_AGGREGATE)}`, token % EVENTS_PER_AGGREGATE, 1000, text)
+}
+
+function* replacements(from: number) {
+  for (let sequence = from; sequence < CHANGES; sequence++)
+    yield { sequence, token: sequence * 10, event: eventAt(sequence * 10, true) }
+}
+
+/** Repeats a step that may meet a dead node or an election, until it gives anything but false. */
+async function insist(what: string, step: () => Promise<unknown>): Promise<void> {
+  let cause: unknown
+  const attempt = () =>
+    step().then(
+      result => result !== false,
+      error => {
+        cause = error
+        return false
+      }
+    )
+  await until(what, attempt, DEADLINE_MS).catch(error => Promise.reject(new Error(`${error}; ${cause}`)))
+}
+
+t.test(
+  'every tenth event is replaced under load while each node is killed',
+  { timeout: 4 * DEADLINE_MS },
+  async t => {
+    const nodes = new ClusterProcesses({
+      'axoniq.axonserver.event.segment-size': IS_FULL ? '4MB' : '16KB',
+      'myelin.journal.segment-size': IS_FULL ? '16MB' : '1MB'
+    })
+    t.teardown(() => nodes.remove())
+    const properties = autocluster((await nodes.ports(FIRST)).internal)
+    await Promise.all(NODES.map(name => nodes.start(name, { properties })))
+    await formed(nodes)
+    const clients = NODES.map(name => new TransformationClient(nodes.server(name).address))
+    const writers = NODES.map(name => new EventClient(nodes.server(name).address))
+    t.teardown(() => [...clients, ...writers].map(each => each.close()))
+    const client = clients[0]!
+    const crash = async (...names: string[]) => {
+      await Promise.all(names.map(name => nodes.kill(name)))
+      await Promise.all(names.map(name => nodes.start(name)))
+    }
+    await insist('the events are stored', async () => {
+      for (let next = (await writers[0]!.lastToken()) + 1; next < EVENTS; next += EVENTS_PER_AGGREGATE)
+        await writers[0]!.appendEncoded(
+          Array.from({ length: EVENTS_PER_AGGREGATE }, (_, i) => eventAt(next + i, false))
+        )
+    })
+    t.not(
+      filesWith(nodes.server(FIRST).directory, SECRET).length +
+        filesWith(nodes.server(SECOND).directory, SECRET).length,
+      0
+    )
+    const stopLoad = startLoad(clients, writers)
+    t.teardown(stopLoad)
+
+    let id = ''
+    await insist('it has started', async () => {
+      id = (await client.newest())?.transformationId?.id ?? (await client.start('every tenth'))
+    })
+    const leader = (await nodes.contexts(FIRST)).find(({ context }) => context === 'default')?.leader ?? FIRST
+    await Promise.all([
+      insist('all changes are stored', async () =>
+        client.replace(id, replacements((await client.newest())!.sequence + 1))
+      ),
+      insist('some are stored', async () => (await client.newest())!.sequence >= 0).then(() => crash(leader))
+    ])
+    const isApplied = async (each: TransformationClient) =>
+      (await each.newest())!.state === TransformationState.APPLIED
+    await Promise.all([
+      insist(
+        'it is applying',
+        async () =>
+          (await client.newest())!.state !== TransformationState.ACTIVE || client.apply(id, CHANGES - 1)
+      ),
+      ...NODES.map(async (name, i) => {
+        // A node that is far behind gets the finished files, and rewrites none.
+        await insist(
+          `${name} is at work`,
+          async () => nodes.server(name).output.includes('was rewritten') || isApplied(clients[i]!)
+        )
+        await crash(name)
+      })
+    ])
+    await insist('it is applied', () => isApplied(client))
+    const { confirmed, wrongReads } = await stopLoad()
+    t.same(wrongReads, [], 'aggregates had their old or their new events all the time')
+
+    let count = 0
+    await insist('the end is known', async () => {
+      count = (await writers[0]!.lastToken()) + 1
+    })
+    const copies: Awaited<ReturnType<typeof readAll>>[] = []
+    for (const each of clients)
+      await insist('all is read', async () => copies.push(await readAll(each, count, confirmed)))
+    t.same(
+      copies,
+      NODES.map(() => ({ wrong: 0, missing: [], digest: copies[0]!.digest })),
+      'all nodes serve the same, new bytes'
+    )
+
+    await insist('it is compacting', () => client.call('Compact'))
+    await crash(THIRD)
+    for (const name of NODES) {
+      const { url, directory } = nodes.server(name)
+      await insist(`${name} has erased the old content`, async () =>
+        /^myelin_transformation_old_content\{.*\} 0/m.test(
+          await (await fetch(`${url}/actuator/prometheus`)).text()
+        )
+      )
+      t.same(filesWith(directory, SECRET), [], `no file of ${name} holds an old payload`)
+    }
+  }
+)
+
+/** Appends, and reads old aggregates, through each node in turn. Returns the function that stops it. */
+function startLoad(clients: readonly TransformationClient[], writers: readonly EventClient[]) {
+  const seen = { confirmed: [] as string[], wrongReads: [] as string[] }
+  let isStopped = false
+  const round = async (n: number) => {
+    await writers[n % writers.length]!.append(`load-${n}`, 0, 1)
+    seen.confirmed.push(`load-${n}`)
+    const aggregate = (n * 37) % (EVENTS / EVENTS_PER_AGGREGATE)
+    const request = wrapMessage(1, Buffer.from(`a${aggregate}`))
+    const events = await clients[n % clients.length]!.call('ListAggregateEvents', [request], 'EventStore')
+    const isRight = (read: Buffer, i: number) =>
+      [false, true].some(isNew => read.equals(eventAt(aggregate * EVENTS_PER_AGGREGATE + i, isNew)))
+    if (events.length !== EVENTS_PER_AGGREGATE || !events.every(isRight))
+      seen.wrongReads.push(`a${aggregate}`)
+  }
+  const work = async () => {
+    for (let n = 0; !isStopped; n++) {
+      await round(n).catch(error => /damaged/.test(error) && seen.wrongReads.push(String(error)))
+      await setTimeout(20)
+    }
+    return seen
+  }
+  const working = work()
+  return () => {
+    isStopped = true
+    return working
+  }
+}
+
+async function readAll(client: TransformationClient, count: number, confirmed: readonly string[]) {
+  const hash = createHash('sha256')
+  const missing = new Set(confirmed)
+  let wrong = 0
+  // A node that has just started may not know a leader yet, and would then serve what it has.
+  await client.newest()
+  await client.read(count, (message, token) => {
+    hash.update(message)
+    if (token >= EVENTS) missing.delete(scanEvent(embeddedMessage(message, 2)!).aggregateIdentifier)
+    else if (!message.equals(eventWithToken(token, eventAt(token, true)))) wrong++
+  })
+  return { wrong, missing: [...missing], digest: hash.digest('hex') }
+}

@@ -1,0 +1,88 @@
+import t from 'tap'
+import { event } from '../../eventstore/store-fixture.js'
+import { streamOf } from '../../eventstore/transfer-fixture.js'
+import {
+  beginApplying,
+  collect,
+  isFinished
+} from '../../eventstore/transformations/transformation-fixture.js'
+import { until } from '../../support/cluster-processes.js'
+import { AT_ONCE, CONTEXT, DELETING, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
+
+// The cases spend their time waiting for timers. Node `a` is the only primary, so there are no elections.
+t.jobs = 3
+
+const COUNT = 35
+const ALL_NEW = new Map(range(0, COUNT).map(n => [n, event('long', n, 1000 + n, 'new'.repeat(n))]))
+const NEW_TEXTS = [...ALL_NEW.values()].map(each => each.toString('latin1'))
+
+async function dropOld(tiered: TieredNodes): Promise<void> {
+  await tiered.fill(COUNT)
+  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+  await tiered.untilFiles({ a: '---E', s: 'EEEE' })
+}
+
+async function compact(tiered: TieredNodes, names: readonly string[]): Promise<void> {
+  await eventually(() => tiered.store('a').parts.transformations.compact())
+  for (const name of names) {
+    const { fs } = tiered.nodes.node(name).disk
+    await until(
+      `${name} has compacted`,
+      () =>
+        tiered.store(name).state.parts.transformations.oldContent === 'erased' &&
+        tiered.store(name).state.parts.transformations.erased > 0
+    )
+    const old = fs.paths.filter(path => fs.contentOf(path).includes('x'.repeat(100)))
+    if (old.length > 0) throw new Error(`${name} has old content in ${old}`)
+  }
+}
+
+t.test('dropped events are transformed on a SECONDARY, also on members that were away', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', p: 'PASSIVE_BACKUP' })
+  await dropOld(tiered)
+  await tiered.untilFiles({ p: 'EEEE' })
+  const id = await collect(tiered.store('a'), ALL_NEW)
+  const disks = { s: tiered.nodes.crash('s'), p: tiered.nodes.crash('p') }
+  await tiered.store('a').parts.transformations.apply(id, COUNT - 1, '')
+  await until('it waits', () =>
+    /SECONDARY/.test(tiered.store('a').state.parts.transformations.obstacle ?? '')
+  )
+  await tiered.nodes.start('s', disks.s)
+  await until('it is applied', () => isFinished(tiered.store('a')))
+  await tiered.restart('a')
+  await tiered.nodes.start('p', disks.p)
+  await compact(tiered, ['a', 's', 'p'])
+  t.match(tiered.files('a'), /^---/, 'the primary has fetched nothing')
+  for (const name of ['a', 's', 'p']) {
+    t.same(await eventually(() => tiered.read(name)), range(0, COUNT))
+    t.same(await streamOf(tiered.store(name)), NEW_TEXTS)
+  }
+})
+
+t.test('reads of dropped events go on while the SECONDARY exchanges their files', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
+  await dropOld(tiered)
+  const store = tiered.store('a')
+  await beginApplying(store, ALL_NEW)
+  await until(
+    'the SECONDARY has a new file',
+    () => tiered.store('s').state.segments.segmentOf(0).version === 1
+  )
+  for (let id = store.options.cache.newId(); id > 0; id--) store.options.cache.forget(id)
+  t.same(await tiered.read('a'), range(0, COUNT))
+  await compact(tiered, ['a', 's'])
+})
+
+t.test('changes of events that retention deletes meanwhile are left out', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  await tiered.fill(COUNT)
+  const store = tiered.store('a')
+  const id = await collect(store, ALL_NEW)
+  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await tiered.untilFiles({ a: 'E' })
+  const late = { id, sequence: COUNT, token: 0, replacement: undefined }
+  await t.rejects(store.parts.transformations.change([late]), /no event with token 0/)
+  await store.parts.transformations.apply(id, COUNT - 1, '')
+  await compact(tiered, ['a'])
+  t.same(await streamOf(store), NEW_TEXTS.slice(30))
+})

@@ -1,0 +1,105 @@
+package myelin.compat.dcb;
+
+import static org.awaitility.Awaitility.await;
+import static org.junit.jupiter.api.Assertions.*;
+
+import com.google.protobuf.ByteString;
+import io.axoniq.axonserver.connector.AxonServerConnection;
+import io.axoniq.axonserver.connector.event.transformation.*;
+import io.axoniq.axonserver.connector.event.transformation.EventTransformation.State;
+import io.axoniq.axonserver.grpc.MetaDataValue;
+import io.axoniq.axonserver.grpc.SerializedObject;
+import io.axoniq.axonserver.grpc.event.Event;
+import java.util.*;
+import java.util.concurrent.*;
+import java.util.stream.*;
+import org.junit.jupiter.api.*;
+
+/** EventTransformationService through the connector. Each test has its own classic context. */
+class TransformationChecks {
+
+    /** More than the server takes from a stream at once. */
+    private static final int COUNT = 600;
+    private final AxonServerConnection connection = Suites.newContext(false);
+    private final EventTransformationChannel channel = connection.eventTransformationChannel();
+    private final List<Event> events = IntStream.range(0, COUNT).mapToObj(n -> event(n, "old")).collect(Collectors.toList());
+
+    @BeforeEach
+    void append() {
+        connection.eventChannel().appendEvents(events.toArray(Event[]::new)).join();
+    }
+
+    @Test
+    void aDeletedEventKeepsItsTokenAndHasThePayloadTypeEmpty() throws Exception {
+        channel.transform("delete", appender -> appender.deleteEvent(0)).join();
+        events.set(0, events.get(0).toBuilder().clearMetaData().setPayload(SerializedObject.newBuilder().setType("empty")).build());
+        awaitApplied();
+        channel.startCompacting().join();
+        assertStored();
+    }
+
+    @Test
+    void replacedEventsHaveTheNewContentAtTheSameTokens() throws Exception {
+        events.replaceAll(old -> event(old.getAggregateSequenceNumber(), "new and longer"));
+        channel.transform("replace", appender -> IntStream.range(0, COUNT).forEach(n -> appender.replaceEvent(n, events.get(n)))).join();
+        awaitApplied();
+        assertEquals(COUNT - 1, list().get(0).lastSequence());
+        assertStored();
+    }
+
+    @Test
+    void theActiveTransformationIsFoundAndContinuedAfterARefusedRequest() throws Exception {
+        events.set(1, event(1, "first"));
+        events.set(2, event(2, "second"));
+        var active = channel.newTransformation("twice").join().transform(appender -> appender.replaceEvent(1, events.get(1))).join();
+        assertThrows(CompletionException.class, () -> active.transform(appender -> appender.replaceEvent(3, events.get(4))).join());
+        channel.activeTransformation().join().transform(appender -> appender.replaceEvent(2, events.get(2))).join().startApplying().join();
+        awaitApplied();
+        assertStored();
+    }
+
+    @Test
+    void aCancelledTransformationChangesNothingAndTheNewestIsListedFirst() throws Exception {
+        assertEquals(List.of(), list());
+        var first = channel.newTransformation("first").join().transform(appender -> appender.deleteEvent(5)).join();
+        assertThrows(CompletionException.class, () -> channel.newTransformation("too early").join());
+        assertThrows(CompletionException.class, () -> channel.startCompacting().join());
+        assertEquals(State.CANCELLED, first.cancel().join().state());
+        channel.newTransformation("second").join();
+        assertEquals(
+                List.of("second ACTIVE -1", "first CANCELLED 0"),
+                list().stream().map(each -> each.description() + " " + each.state() + " " + each.lastSequence()).toList());
+        assertStored();
+    }
+
+    private List<EventTransformation> list() {
+        return StreamSupport.stream(channel.transformations().join().spliterator(), false).toList();
+    }
+
+    private void awaitApplied() {
+        await().atMost(60, TimeUnit.SECONDS).until(() -> list().get(0).state() == State.APPLIED);
+    }
+
+    private void assertStored() throws InterruptedException {
+        assertEquals(events, connection.eventChannel().openAggregateStream("order").asStream().toList());
+        try (var stream = connection.eventChannel().openStream(-1, COUNT)) {
+            for (int token = 0; token < COUNT; token++) {
+                var next = stream.nextIfAvailable(60, TimeUnit.SECONDS);
+                assertEquals(token, next.getToken());
+                assertEquals(events.get(token), next.getEvent());
+            }
+        }
+    }
+
+    private static Event event(long sequence, String text) {
+        return Event.newBuilder()
+                .setMessageIdentifier("event-" + sequence)
+                .setAggregateIdentifier("order")
+                .setAggregateType("Order")
+                .setAggregateSequenceNumber(sequence)
+                .setTimestamp(1000)
+                .setPayload(SerializedObject.newBuilder().setType("Noted").setRevision("1").setData(ByteString.copyFromUtf8(text)))
+                .putMetaData("by", MetaDataValue.newBuilder().setTextValue(text).build())
+                .build();
+    }
+}

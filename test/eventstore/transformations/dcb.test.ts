@@ -1,0 +1,78 @@
+import t from 'tap'
+import { asClassicEvent } from '../../../src/eventstore/append/event-views.js'
+import { eventAt } from '../../../src/eventstore/parts/dcb/match-reader.js'
+import type { FaultyFileSystem } from '../../../src/storage/testing.js'
+import { tagsRequest } from '../../support/dcb-messages.js'
+import { append, dcbDisk, settled, source } from '../dcb/dcb-fixture.js'
+import { event } from '../store-fixture.js'
+import type { Member } from '../transfer-fixture.js'
+import { collect, filesWithSecret, openMember, SECRET, soon, transform } from './transformation-fixture.js'
+
+const COUNT = 100
+
+t.test('in a DCB context, transformed events are found by their tags and their new names', async t => {
+  const options = dcbDisk()
+  const fs = options.fs as FaultyFileSystem
+  const first = await openMember(options)
+  const { store } = first
+  for (let n = 0; n < COUNT; n++)
+    await store.parts.aggregates.append([event(`a${n}`, 0, 1000, n < 3 ? SECRET : 'x'.repeat(n))])
+  await append(store, [{ id: 'tagged', name: 'Other', tags: [] }])
+  await store.parts.dcb.tags.add(tagsRequest(2, ['added=1']))
+  await settled(store)
+  const replacement = event('a1', 1, 1000, 'y'.repeat(500))
+  const check = async ({ store }: Member, when: string) => {
+    const find = (tags: string[], names: string[]) => source(store, { from: 0, criteria: [{ tags, names }] })
+    const found = [
+      await find([], ['empty']),
+      await find(['Order=a0'], ['Happened']),
+      await find(['added=1'], ['empty']),
+      await find(['Order=a1'], ['Happened']),
+      await find(['Order=a9'], [])
+    ]
+    t.same(found, [['a0/0', 'a2/0'], [], ['a2/0'], ['a1/1'], ['a9/0']], when)
+    const unless = { from: 0, criteria: [{ tags: ['Order=a0'], names: ['empty'] }] }
+    t.equal(await append(store, [{ id: 'no', name: 'No', tags: [] }], unless), 'conflict')
+  }
+
+  fs.injectFault((operation, path) =>
+    operation === 'open' && path.includes('tags-1/') ? new Error('not now') : undefined
+  )
+  await transform(
+    store,
+    new Map([
+      [0, undefined],
+      [1, replacement],
+      [2, undefined]
+    ])
+  )
+  await check(first, 'with the old index')
+  t.match(store.state.parts.dcb.index, { version: 0, stats: { unindexedEvents: 0 } })
+  const stored = await eventAt(store.state.segments, 1)
+  t.same(stored.subarray(1), replacement)
+  t.not(asClassicEvent(stored, 1), stored, 'it keeps its form')
+  t.same(filesWithSecret(fs), [])
+  await first.close()
+
+  fs.injectFault(undefined)
+  const second = await openMember(options)
+  await check(second, 'after a restart')
+  await soon(() => !fs.paths.some(path => path.includes('/tags/')))
+  t.equal(second.store.state.parts.dcb.index.version, 1)
+  await check(second, 'with the new index')
+  await t.rejects(collect(second.store, new Map([[COUNT, undefined]])), /appended with tags/)
+})
+
+t.test('an append whose check has not seen a transformed event is a conflict on every member', async t => {
+  const { store, sequencer } = await openMember(dcbDisk())
+  const propose = sequencer.propose.bind(sequencer)
+  sequencer.propose = async (group, entry) => {
+    sequencer.propose = propose
+    await store.parts.aggregates.append([event('a', 0)])
+    await transform(store, new Map([[0, undefined]]))
+    return propose(group, entry)
+  }
+  const unless = { from: 0, criteria: [{ tags: [], names: ['Happened'] }] }
+  t.equal(await append(store, [{ id: 'late', name: 'Late', tags: [] }], unless), 'conflict')
+  t.equal(await append(store, [{ id: 'again', name: 'Late', tags: [] }], unless), 1)
+})

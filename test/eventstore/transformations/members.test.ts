@@ -1,0 +1,226 @@
+import t from 'tap'
+import { KeyKind } from '../../../src/eventstore/state/keys.js'
+import { purgeRange } from '../../../src/eventstore/state/purge.js'
+import { FaultyFileSystem } from '../../../src/storage/testing.js'
+import { event } from '../store-fixture.js'
+import { GroupHistory, type Member, type MemberOptions, move, receive } from '../transfer-fixture.js'
+import { disk, sameContent } from '../transfer-pair.js'
+import {
+  beginApplying,
+  changed,
+  collect,
+  eventAt,
+  filesWithSecret,
+  fill,
+  finished,
+  isFinished,
+  openMember,
+  soon,
+  transform,
+  withoutSecrets,
+  wrongTokens
+} from './transformation-fixture.js'
+
+const COUNT = 150
+const ERASING = withoutSecrets(COUNT)
+
+async function group(count = COUNT, event: MemberOptions['event'] = {}) {
+  const history = new GroupHistory()
+  const open = (isLeader = false) => openMember(disk(history, { isLeader, event }))
+  const leader = await open(true)
+  const follow = (member: Member) => member.sequencer.follow(history.lastIndex)
+  return { leader, open, follow, events: await fill(leader.store, count) }
+}
+
+const diskOf = ({ options }: Member) => options.fs as FaultyFileSystem
+
+/** Lets the time of the member pass until the condition holds. */
+function inTime({ clock }: Member, condition: () => boolean): Promise<void> {
+  return soon(() => {
+    clock.advance(500)
+    return condition()
+  })
+}
+
+t.test(
+  'indexes find events that have moved twice, also when they are built again from the files',
+  async t => {
+    const { leader, events } = await group(2400, { segmentBytesMax: 330_000, partBytes: 50_000 })
+    const first = withoutSecrets(events.length)
+    const second = new Map([2399, 0, 1, 900].map(token => [token, eventAt(token, 'z'.repeat(150_000))]))
+    let before = events
+    for (const changes of [first, second]) {
+      const after = changed(before, changes)
+      await beginApplying(leader.store, changes)
+      t.same(await wrongTokens(leader.store, before, after), [], 'readers go on meanwhile')
+      await finished(leader.store)
+      before = [...after, ...(await fill(leader.store, 10))]
+      t.same(await wrongTokens(leader.store, before), [])
+    }
+    t.same(filesWithSecret(diskOf(leader)).length, 1, 'only later events have the secret')
+    await leader.close()
+    const { store } = leader.options
+    await purgeRange(store, Buffer.of(KeyKind.partMarker), Buffer.of(KeyKind.partMarker + 1))
+    t.same(await wrongTokens((await openMember(leader.options)).store, before), [])
+  }
+)
+
+t.test('a read that meets the exchange of its file goes on in the new one', async t => {
+  const { leader, events } = await group(COUNT, { tailBytesMax: 0 })
+  const after = changed(events, ERASING)
+  const fs = diskOf(leader)
+  const rename = fs.rename.bind(fs)
+  const reads: Promise<unknown>[] = []
+  const request = { aggregateId: 'aggregate-1', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
+  fs.rename = async (from, to) => {
+    await rename(from, to)
+    reads.push(wrongTokens(leader.store, events, after))
+    reads.push(
+      leader.store.parts.aggregates
+        .events(request)
+        .next()
+        .then(() => [])
+    )
+    await new Promise(setImmediate)
+  }
+  await transform(leader.store, ERASING)
+  t.ok(reads.length > 4)
+  t.same((await Promise.all(reads)).flat(), [])
+})
+
+t.test('a member without space serves the new content, hands it on, and later gets equal files', async t => {
+  const { leader, open, follow, events } = await group()
+  const slow = await open()
+  diskOf(slow).freeBytes = async () => 0
+  const second = new Map(events.slice(5).map((_, token) => [token, eventAt(token, `${token}`)]))
+  await transform(leader.store, ERASING)
+  await leader.store.parts.transformations.cancel(await collect(leader.store, new Map([[149, undefined]])))
+  await transform(leader.store, second)
+  await follow(slow)
+  await soon(() => /too little space/.test(slow.store.state.parts.transformations.obstacle ?? ''))
+  t.not(filesWithSecret(diskOf(slow)).length, 0)
+  t.same(await wrongTokens(slow.store, changed(changed(events, ERASING), second)), [])
+
+  await slow.checkpoint()
+  const newcomer = await open()
+  await move(slow, newcomer)
+  await finished(newcomer.store)
+  await sameContent(t, leader, newcomer, 'the receiver does the work')
+  diskOf(slow).freeBytes = FaultyFileSystem.prototype.freeBytes
+  await inTime(slow, () => isFinished(slow.store))
+  await sameContent(t, leader, slow, 'with space the work goes on')
+})
+
+t.test('transfers keep the files that they have begun with, and leave no old content', async t => {
+  const { leader, open, follow } = await group()
+  const [away, resumed, byLog] = [await open(), await open(), await open()]
+  for (const member of [resumed, byLog]) await t.rejects(move(leader, member, { breakAt: 2 }))
+  const source = await leader.transfer.openSource()
+  await beginApplying(leader.store, ERASING)
+  await inTime(leader, () =>
+    /transfer is copying/.test(leader.store.state.parts.transformations.obstacle ?? '')
+  )
+  await t.rejects(leader.store.parts.transformations.compact(), /is APPLYING/)
+  await receive(source, away)
+  source.release()
+  await inTime(leader, () => isFinished(leader.store))
+  await leader.store.parts.transformations.compact()
+  await finished(leader.store)
+  await move(leader, away)
+  await move(leader, resumed)
+  await follow(byLog)
+  for (const member of [away, resumed, byLog]) {
+    await inTime(member, () => isFinished(member.store))
+    await sameContent(t, leader, member, 'equal')
+    t.same(filesWithSecret(diskOf(member)), [])
+  }
+})
+
+t.test('a new stream waits until its node has caught up, unless there is no leader', async t => {
+  const { leader, open, follow } = await group()
+  const late = await open()
+  await follow(late)
+  await transform(leader.store, ERASING)
+  const sequencer = Object.assign(late.sequencer, {
+    leaderOf: (): string | undefined => undefined,
+    readBarrier: (): Promise<unknown> => Promise.reject(new Error('too far behind'))
+  })
+  const sent: string[] = []
+  const track = () =>
+    late.store.track(0, { send: message => sent.push(String(message)) > 0, end() {} }).start(1)
+  track()
+  await inTime(late, () => sent.length === 1)
+  sequencer.leaderOf = () => 'leader'
+  track()
+  const untilMs = late.clock.now() + 5000
+  await inTime(late, () => late.clock.now() > untilMs)
+  sequencer.readBarrier = () => follow(late)
+  await inTime(late, () => sent.length === 2)
+  t.match(sent, [/Jane Roe/, /empty/])
+})
+
+t.test('a search by time finds the new timestamps', async t => {
+  const { store } = (await group()).leader
+  await transform(
+    store,
+    new Map([
+      [100, eventAt(100, '', 5000)],
+      [20, eventAt(20, '', 0)]
+    ])
+  )
+  t.same([await store.tokenAt(1020), await store.tokenAt(4000), await store.tokenAt(5001)], [21, 100, COUNT])
+})
+
+t.test('bad requests are refused, and change nothing', async t => {
+  const { leader, events } = await group()
+  const calls = leader.store.parts.transformations
+  await t.rejects(calls.start('x'.repeat(2001)), /at most 2000 characters/)
+  const id = await collect(leader.store, new Map([[3, eventAt(3, 'overridden')]]))
+  const before = await calls.list()
+  const good = { id, sequence: 1, token: 3, replacement: undefined }
+  const otherType = Buffer.from(events[3]!.toString('latin1').replace('Order', 'Offer'), 'latin1')
+  const refused = [
+    [{ id: 'other' }, /other is unknown/],
+    [{ sequence: 0 }, /Wrong sequence.*Go on with sequence 1/],
+    [{ sequence: 2 }, /Wrong sequence/],
+    [{ token: -1 }, /no event with token -1/],
+    [{ token: COUNT }, /no event with token 150/],
+    [{ replacement: event('other', 0) }, /aggregate identifier "other"/],
+    [{ replacement: event('aggregate-3', 1) }, /sequence number "1"/],
+    [{ replacement: otherType }, /aggregate type "Offer"/],
+    [{ replacement: Buffer.of(0, 1) }, /./]
+  ] as const
+  for (const [fault, words] of refused) await t.rejects(calls.change([{ ...good, ...fault }]), words)
+  await t.rejects(calls.start('second'), /is ACTIVE, and a context has only one at a time/)
+  await t.rejects(calls.apply(id, 1, ''), /Wrong sequence/)
+  diskOf(leader).freeBytes = async () => 1000
+  await t.rejects(calls.apply(id, 0, ''), { code: 'AXONIQ-9100', message: /Free \d+ more bytes/ })
+  diskOf(leader).freeBytes = FaultyFileSystem.prototype.freeBytes
+  t.same(await calls.list(), before)
+
+  const rivals = await Promise.allSettled([
+    calls.change([good, { ...good, sequence: 2, token: -1 }]),
+    calls.change([good])
+  ])
+  t.same(
+    rivals.flatMap(each => (each.status === 'fulfilled' ? each.value : [])),
+    [1],
+    'a sequence is stored once'
+  )
+  await calls.apply(id, 1, '')
+  await t.rejects(calls.cancel(id), /only an ACTIVE one/)
+  await finished(leader.store)
+  t.same(await wrongTokens(leader.store, changed(events, new Map([[3, undefined]]))), [])
+})
+
+t.test('a damaged table of shifts fails reads and transfers', async t => {
+  const { leader, open, events } = await group()
+  await transform(leader.store, ERASING)
+  const [first] = leader.store.state.segments.summaries()
+  diskOf(leader).flipBit(diskOf(leader).paths[0]!, first!.dataLength + 35, 0)
+  await t.rejects(wrongTokens(leader.store, events), {
+    code: 'AXONIQ-9000',
+    message: /table of moved events/
+  })
+  await t.rejects(move(leader, await open()), /not the segment that was announced/)
+})

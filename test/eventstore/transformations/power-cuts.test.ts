@@ -1,0 +1,76 @@
+import t from 'tap'
+import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../../src/storage/testing.js'
+import { StoreFixture } from '../store-fixture.js'
+import {
+  changed,
+  collect,
+  filesWithSecret,
+  fill,
+  isFinished,
+  soon,
+  withoutSecrets,
+  wrongTokens
+} from './transformation-fixture.js'
+
+const COUNT = 60
+const CHANGES = withoutSecrets(COUNT)
+
+t.test('after a power cut at any disk operation, applying and compacting go on by themselves', async t => {
+  let isCut = true
+  let operations = 1
+  for (; isCut; operations++) {
+    const fs = new FaultyFileSystem({ seed: operations })
+    const store = new CrashingKeyValueStore()
+    const open = () =>
+      StoreFixture.open({
+        store,
+        fs: fs.attach(),
+        directory: '/data',
+        event: { segmentBytesMax: 2500 },
+        journalFileBytes: 64 * 1024
+      })
+    const first = await open()
+    await soon(() => {
+      first.clock.advance(100)
+      return first.store.state.rules >= 3
+    })
+    const events = await fill(first.store, COUNT)
+    await collect(first.store, CHANGES)
+    fs.stopAfter(operations)
+    isCut = await applyAndCompact(first).then(
+      () => false,
+      () => true
+    )
+    first.store.endStreams()
+    await new Promise(setImmediate)
+    fs.crash()
+    store.crash(new SeededRandom(operations))
+
+    const second = await open()
+    await applyAndCompact(second)
+    t.same(
+      [await wrongTokens(second.store, changed(events, CHANGES)), filesWithSecret(fs)],
+      [[], []],
+      `cut at ${operations}`
+    )
+    await second.eventStore.close()
+    t.same(await wrongTokens((await open()).store, changed(events, CHANGES)), [], 'and the node starts again')
+  }
+  t.ok(operations > 30)
+})
+
+/** Repeats only the calls that were not stored. Rejects when the work fails. */
+async function applyAndCompact({ store, clock }: StoreFixture): Promise<void> {
+  const state = store.state.parts.transformations
+  const workEnds = () =>
+    soon(() => {
+      if (state.obstacle !== undefined) throw new Error(state.obstacle)
+      clock.advance(50)
+      return isFinished(store)
+    })
+  const { id, state: phase, sequence } = state.saved.newest!
+  if (phase === 'ACTIVE') await store.parts.transformations.apply(id, sequence, '')
+  await workEnds()
+  if (state.saved.compactions === 0) await store.parts.transformations.compact()
+  await workEnds()
+}

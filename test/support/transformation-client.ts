@@ -1,0 +1,110 @@
+import { Readable, type Writable } from 'node:stream'
+import { Client, credentials } from '@grpc/grpc-js'
+import {
+  ApplyTransformationRequest,
+  StartTransformationRequest,
+  Transformation,
+  TransformationId
+} from '../../src/wire/generated/event.js'
+import {
+  decodeMessage,
+  encodeMessage,
+  eventWithToken,
+  int64Fields,
+  wrapMessage
+} from '../../src/wire/index.js'
+
+const PACKAGE = '/io.axoniq.axonserver.grpc.event'
+const DEADLINE_MS = 600_000
+const bytes = (message: Buffer) => message
+
+export interface Replacement {
+  readonly sequence: number
+  readonly token: number
+  readonly event: Buffer
+}
+
+/** Transforms the events of the context `default` over the real port of a server. */
+export class TransformationClient {
+  readonly #client: Client
+
+  constructor(address: string) {
+    this.#client = new Client(address, credentials.createInsecure(), {
+      'grpc.use_local_subchannel_pool': 1,
+      'grpc.max_reconnect_backoff_ms': 1000
+    })
+  }
+
+  async start(description: string): Promise<string> {
+    const [answer] = await this.call('StartTransformation', [
+      encodeMessage(StartTransformationRequest, { description })
+    ])
+    return decodeMessage(TransformationId, answer!).id
+  }
+
+  async newest(): Promise<Transformation | undefined> {
+    const [first] = await this.call('Transformations')
+    return first && decodeMessage(Transformation, first)
+  }
+
+  /** Resolves with the number of acknowledgements. */
+  async replace(id: string, replacements: Iterable<Replacement>): Promise<number> {
+    const idField = wrapMessage(1, encodeMessage(TransformationId, { id }))
+    function* requests() {
+      for (const { sequence, token, event } of replacements)
+        yield Buffer.concat([
+          idField,
+          int64Fields([sequence], 2),
+          wrapMessage(3, eventWithToken(token, event))
+        ])
+    }
+    return (await this.call('TransformEvents', requests())).length
+  }
+
+  async apply(id: string, lastSequence: number): Promise<void> {
+    await this.call('ApplyTransformation', [
+      encodeMessage(ApplyTransformationRequest, { transformationId: { id }, lastSequence })
+    ])
+  }
+
+  /** Sends the requests as fast as the server takes them, and resolves with all answers. */
+  call(
+    method: string,
+    requests: Iterable<Buffer> = [Buffer.alloc(0)],
+    service = 'EventTransformationService'
+  ): Promise<Buffer[]> {
+    const call = this.#open(`${service}/${method}`)
+    const answers: Buffer[] = []
+    Readable.from(requests).pipe(call as Writable)
+    return new Promise((resolve, reject) =>
+      call
+        .on('data', answer => answers.push(answer))
+        .on('error', reject)
+        .on('end', () => resolve(answers))
+    )
+  }
+
+  /** Gives `visit` the first `count` messages of ListEvents, each an encoded `EventWithToken`. */
+  read(count: number, visit: (message: Buffer, token: number) => void): Promise<void> {
+    const call = this.#open('EventStore/ListEvents')
+    call.write(int64Fields([0, count]))
+    let token = 0
+    return new Promise<void>((resolve, reject) => {
+      call.on('error', reject).on('end', () => reject(new Error(`the stream ended at ${token}`)))
+      call.on('data', message => {
+        visit(message, token)
+        if (++token === count) resolve()
+      })
+    }).finally(() => call.cancel())
+  }
+
+  close(): void {
+    this.#client.close()
+  }
+
+  #open(method: string) {
+    return this.#client.makeBidiStreamRequest<Buffer, Buffer>(`${PACKAGE}.${method}`, bytes, bytes, {
+      deadline: Date.now() + DEADLINE_MS
+    })
+  }
+}
