@@ -1,5 +1,6 @@
 import t from 'tap'
 import { event } from '../eventstore/store-fixture.js'
+import { beginApplying, isFinished } from '../eventstore/transformations/transformation-fixture.js'
 import { until } from '../support/cluster-processes.js'
 import type { MemoryNode } from './memory/memory-node.js'
 import { checkpointed, type MemoryNodes, nodesOf } from './memory/memory-nodes.js'
@@ -27,6 +28,23 @@ t.test('a node that comes back receives only what it lacks, and a damaged store 
   await comeBack(a)
   t.match(await refusal(a), { meaning: /0\.events is damaged/ })
 })
+
+t.test(
+  'a store with transformed events comes back, and gets the transformation that it has missed',
+  async t => {
+    const [a, b] = await withBackup(nodesOf(t))
+    const store = a.eventStore.get('default')
+    await fill(a, 20)
+    await until('both know transformations', () => store.state.rules >= 3)
+    await beginApplying(store, new Map([0, 19].map(token => [token, undefined])))
+    await until('both have the new files', () => isFinished(store) && filesOf(b) === filesOf(a))
+    await leave(a, b)
+    await beginApplying(store, new Map([[1, undefined]]))
+    await until('it is applied', () => isFinished(store))
+    await comeBack(a)
+    await until('b has the same files', () => filesOf(b) === filesOf(a))
+  }
+)
 
 t.test('a store that is longer or differs is refused and not cut, until it is moved away', async t => {
   const nodes = nodesOf(t)

@@ -127,6 +127,6 @@ async function fromFooter(file: OpenFile): Promise<ClosedSegment | undefined> {
   if (stub !== undefined) return { ...stub, isDropped: true }
   const trailer = decodeTrailer(bytes, fileLength)
   if (trailer === undefined) return undefined
-  const { firstToken: segment, nextToken, dataLength, recordsCrc } = trailer
-  return { segment, nextToken, dataLength, fileLength, recordsCrc }
+  const { firstToken: segment, nextToken, dataLength, recordsCrc, version } = trailer
+  return { segment, nextToken, dataLength, fileLength, recordsCrc, ...(version > 0 && { version }) }
 }

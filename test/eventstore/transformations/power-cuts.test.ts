@@ -8,6 +8,7 @@ import {
   fill,
   isFinished,
   soon,
+  transform,
   withoutSecrets,
   wrongTokens
 } from './transformation-fixture.js'
@@ -30,10 +31,7 @@ t.test('after a power cut at any disk operation, applying and compacting go on b
         journalFileBytes: 64 * 1024
       })
     const first = await open()
-    await soon(() => {
-      first.clock.advance(100)
-      return first.store.state.rules >= 3
-    })
+    await agreeOnRules(first)
     const events = await fill(first.store, COUNT)
     await collect(first.store, CHANGES)
     fs.stopAfter(operations)
@@ -58,6 +56,38 @@ t.test('after a power cut at any disk operation, applying and compacting go on b
   }
   t.ok(operations > 30)
 })
+
+t.test(
+  'rewritten files that have lost state and journal are taken over, and can be transformed again',
+  async t => {
+    const fs = new FaultyFileSystem({ seed: 1 })
+    const open = () =>
+      StoreFixture.open({
+        fs,
+        store: new CrashingKeyValueStore(),
+        directory: '/data',
+        event: { takeOverUnknown: true }
+      })
+    const first = await open()
+    await agreeOnRules(first)
+    const events = changed(await fill(first.store, COUNT), CHANGES)
+    await transform(first.store, CHANGES)
+    await first.eventStore.close()
+    for (const path of fs.paths) if (path.startsWith('/data/log/')) await fs.remove(path)
+    const second = await open()
+    await agreeOnRules(second)
+    const more = new Map([[1, undefined]])
+    await transform(second.store, more)
+    t.same(await wrongTokens(second.store, changed(events, more)), [])
+  }
+)
+
+function agreeOnRules({ store, clock }: StoreFixture): Promise<void> {
+  return soon(() => {
+    clock.advance(100)
+    return store.state.rules >= 3
+  })
+}
 
 /** Repeats only the calls that were not stored. Rejects when the work fails. */
 async function applyAndCompact({ store, clock }: StoreFixture): Promise<void> {

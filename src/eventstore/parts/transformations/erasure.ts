@@ -1,3 +1,4 @@
+import { ReturnedSegments } from '../../preserved/returned-segments.js'
 import { contextBucket, otherKeySpace, prefixEnd } from '../../state/keys.js'
 import { ScheduleKey } from '../schedules/schedule-store.js'
 import { SnapshotKey } from '../snapshots/snapshot-store.js'
@@ -31,6 +32,8 @@ export async function eraseOldContent({
     () => !segments.old.hasDeleted
   )
   await transfer.discardReceived()
+  // A member that has caught up by the log, and not by a transfer, still has the files of its preserved store.
+  await new ReturnedSegments(options).remove()
   for (const kind of KINDS_WITH_EVENTS) {
     for (const space of [keySpace, otherKeySpace(keySpace)]) {
       waits.throwIfStopped()

@@ -43,7 +43,10 @@ export class TransformationCalls {
       )
     await this.#awaitReadiness()
     const id = this.store.options.randomId()
-    await proposeStep(this.store, { kind: 'start', id, description })
+    const filesVersion = this.store.state.segments
+      .summaries()
+      .reduce((max, { version = 0 }) => Math.max(max, version), 0)
+    await proposeStep(this.store, { kind: 'start', id, filesVersion, description })
     return id
   }
 

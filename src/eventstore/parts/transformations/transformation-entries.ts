@@ -11,7 +11,13 @@ export const TRANSFORMATION_RULES = 3
 export const TransformationEntry = { step: 50 } as const
 
 export type Step =
-  | { readonly kind: 'start'; readonly id: string; readonly description: string }
+  /** `filesVersion`: the highest of the leader's segments, which may have outlived the state that knew their transformations. */
+  | {
+      readonly kind: 'start'
+      readonly id: string
+      readonly filesVersion: number
+      readonly description: string
+    }
   /** The entry has a new event for each token. */
   | (Expectation & { readonly kind: 'change'; readonly tokens: readonly number[]; readonly extent: Extent })
   | (Expectation & { readonly kind: 'cancel' })

@@ -123,7 +123,7 @@ export class TransformationState implements PartState<SavedTransformations | und
     const active = this.saved.newest!
     switch (step.kind) {
       case 'start':
-        this.#start(step.id, step.description)
+        this.#start(step)
         break
       case 'change': {
         this.stored.putChanges(active, step.tokens, events)
@@ -151,11 +151,11 @@ export class TransformationState implements PartState<SavedTransformations | und
     }
   }
 
-  #start(id: string, description: string): void {
+  #start({ id, description, filesVersion }: Extract<Step, { kind: 'start' }>): void {
     const { newest, version } = this.saved
     if (newest !== undefined) this.stored.putEnded(newest)
     this.#enter({
-      number: (newest?.number ?? 0) + 1,
+      number: Math.max(newest?.number ?? 0, filesVersion) + 1,
       id,
       description,
       state: 'ACTIVE',

@@ -2,7 +2,7 @@ import { ServerError } from '../../../wire/index.js'
 
 /** One transformation of a context, as all members know it. Stored as JSON. */
 export interface Transformation {
-  /** Counts the transformations of the context from 1, cancelled ones too. Its rewritten segments have this as their version. */
+  /** Rises with each transformation of the context, also a cancelled one. Its rewritten segments have this as their version. */
   readonly number: number
   readonly id: string
   readonly description: string
