@@ -129,7 +129,12 @@ function departure(
   const { self } = membership
   const demoted = wanted.filter(member => rise(membership, member) < 0)
   const going = [...leavers, ...demoted].filter(member => staysUsable(facts, member))
-  const next = going.find(({ id }) => id !== self) ?? going[0]
+  const primaries = wanted.filter(({ role }) => role === 'PRIMARY')
+  // As the last primary, a member could never make room for the new member of its own node. So it goes while there are others.
+  const urgent = primaries.some(member => roleOf(membership, member) === 'PRIMARY')
+    ? undefined
+    : going.find(({ node }) => primaries.some(member => member.node === node))
+  const next = urgent ?? going.find(({ id }) => id !== self) ?? going[0]
   if (next === undefined) return undefined
   // A dead member becomes PASSIVE_BACKUP, because an active backup would have to catch up first.
   const isThere = next.id === self || facts.peers.some(({ id, isActive }) => id === next.id && isActive)
@@ -182,7 +187,10 @@ function roleOf({ members }: Membership, { id }: Pick<Member, 'id'>): Member['ro
   return members.find(member => member.id === id)?.role
 }
 
-function progressOf({ id, node, role }: Member, { peers, last }: GroupFacts): string {
+function progressOf({ id, node, role }: Member, { membership, peers, last }: GroupFacts): string {
+  const primaries = membership.members.filter(member => member.role === 'PRIMARY')
+  if (role === 'PRIMARY' && primaries.every(member => member.node === node && member.id !== id))
+    return `another PRIMARY: ${node} was removed and added again, and another node must lead while it starts anew`
   const peer = peers.find(other => other.id === id)
   if (peer === undefined) return `${node}, which is to become ${role}`
   if (!peer.isActive) return `${node}, which does not answer`

@@ -61,6 +61,21 @@ const TABLE: readonly [claim: string, wanted: Member[], GroupFacts, Step | 'wait
     { kind: 'settled' }
   ],
   [
+    'a node that is to be the only primary under a new id loses its old id while others can lead',
+    [member(3, P, 'n1'), member(2, PB)],
+    facts([member(1), member(2)]),
+    change(remove(1), add(member(3, PB, 'n1')))
+  ],
+  [
+    'if no other node can lead, the operator learns what is missing',
+    [member(3, P, 'n1')],
+    facts([member(1)]),
+    {
+      kind: 'wait',
+      for: 'another PRIMARY: n1 was removed and added again, and another node must lead while it starts anew'
+    }
+  ],
+  [
     'a new primary is first added as a passive backup',
     [member(1), member(2)],
     facts([member(1)]),
