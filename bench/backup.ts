@@ -23,7 +23,19 @@ try {
   await fill([client], Number(values.events))
   await appendsPerSecond(() => true)
   const ratios: number[] = []
-  for (let round = 1; round <= Number(values.rounds); round++) ratios.push(await compare(round))
+  const rates = [await appendsPerSecond(() => true)]
+  for (let round = 1; round <= Number(values.rounds); round++) {
+    const during = await rateDuringBackup(round)
+    rates.push(await appendsPerSecond(() => true))
+    const [before = 0, after = 0] = rates.slice(-2)
+    // The mean of both neighbours cancels a drift of the machine, and that of the growing store.
+    ratios.push(during / ((before + after) / 2))
+    console.log(
+      `  appends/s: ${before.toFixed(0)} before, ${during.toFixed(0)} during, ${after.toFixed(0)} after`
+    )
+  }
+  const noise = median(rates.slice(1).map((rate, i) => Math.abs(rate / rates[i]! - 1)))
+  console.log(`rates without a backup differ from one to the next by ${(noise * 100).toFixed(0)} %`)
   console.log(
     `appends during a backup: ${median(ratios).toFixed(2)} times their rate (at least ${RATIO_MIN})`
   )
@@ -35,8 +47,7 @@ try {
 }
 
 /** Each round has its own parent folder, so that the backup shares nothing and copies everything. */
-async function compare(round: number): Promise<number> {
-  const without = await appendsPerSecond(() => true)
+async function rateDuringBackup(round: number): Promise<number> {
   const body = JSON.stringify({ folder: `round-${round}/backup` })
   const begun = await fetch(`${server.url}/v1/backups`, {
     method: 'POST',
@@ -49,10 +60,8 @@ async function compare(round: number): Promise<number> {
   const { last, failed } = await status()
   if (failed !== undefined) throw new Error(failed.reason)
   const backup = `${(last!.writtenBytes / 1e6).toFixed(0)} MB in ${((Date.now() - last!.takenAtMs) / 1000).toFixed(1)} s`
-  console.log(
-    `round ${round}: ${without.toFixed(0)} appends/s without a backup, ${during.toFixed(0)} during one (${backup})`
-  )
-  return during / without
+  console.log(`round ${round}: ${backup}`)
+  return during
 }
 
 /** Appends while `goesOn` holds, for `--seconds` at most. */
