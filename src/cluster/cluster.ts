@@ -297,7 +297,8 @@ export class Cluster {
       await this.#local.open(new Set(), new Map())
     } else {
       await this.#local.remove(removed).catch(() => {})
-      if (damage === undefined)
+      // A store that could not be preserved yet still needs its log.
+      if (damage === undefined && !this.#local.isBehind)
         for (const group of leftoverLogs(catalogue, groups)) this.options.sequencer.remove(group)
       const damages = new Map(opened.map(log => [log.group, log.damage]))
       await this.#local.open(new Set([...checkpointer.positions().keys(), ...groups]), damages)

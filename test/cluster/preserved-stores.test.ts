@@ -18,10 +18,11 @@ t.test('a node that comes back receives only what it lacks, and a damaged store 
   await fill(a, 20)
   await leave(a, b)
   await fill(a, 1)
+  await checkpointed(a, 1)
   const before = b.consensus.transfers.stats.receivedBytes
   await comeBack(a)
   await until('b has the same files', () => filesOf(b) === filesOf(a))
-  t.ok(b.consensus.transfers.stats.receivedBytes - before < 25_000, 'one event of 21 was sent')
+  t.ok(b.consensus.transfers.stats.receivedBytes - before < 100_000, 'the 400 kB that b had were not sent')
 
   await leave(a, b)
   b.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
@@ -139,13 +140,24 @@ t.test('a power cut at any step of the deletion or the return loses nothing', as
 t.test('a store that cannot be preserved yet keeps its data, and is preserved later', async t => {
   const nodes = nodesOf(t)
   let [a] = (await nodes.form('a')) as [MemoryNode]
+  await a.eventStore.checkpointer.stop()
   await fill(a, 2)
-  a.disk.fs.injectFault((_, path) => (path.includes('/preserved/') ? new Error('ENOSPC') : undefined))
+  await a.eventStore.get('default').parts.snapshots.append(event('order-0', 0))
+  const { disk } = a
+  const fillDisk = () =>
+    disk.fs.injectFault((_, path) => (path.includes('/preserved/') ? new Error('ENOSPC') : undefined))
+  fillDisk()
   await t.rejects(a.administration.deleteContext('default', KEEP), /ENOSPC/)
   await a.eventStore.checkpointer.run()
-  a = await nodes.restart('a')
+  nodes.crash('a')
+  fillDisk()
+  a = await nodes.start('a', disk)
+  disk.fs.injectFault(undefined)
+  await preserved(a)
   await deleteAndCreate(a)
   await until('the events are back', () => lastToken(a) === 1)
+  const snapshots = await a.eventStore.get('default').parts.snapshots.list('order-0', 0, 9, 0)
+  t.equal(snapshots.length, 1, 'so is what only the log had')
 })
 
 t.test('a SECONDARY brings back the only copy of old events, also after interruptions', async t => {

@@ -7,6 +7,7 @@ import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
 import { Manual } from '../../support/manual.js'
 import { shippedServer } from '../../support/shipped-server.js'
+import { eventually } from '../retention/tiered-nodes.js'
 
 const NODES = ['node-1', 'node-2', 'node-3']
 const FIRST = '00000000000000000000.events'
@@ -102,18 +103,6 @@ t.test('a node and a context come back with the commands of the manual, while a 
     t.match(await atTerminal(`${command} --yes`, ''), /There is no context orders/)
   })
 })
-
-/** Repeats a call that may meet an election. */
-async function eventually<T>(call: () => Promise<T>): Promise<T> {
-  const results: T[] = []
-  await until(`${call} succeeds`, () =>
-    call().then(
-      result => results.push(result) > 0,
-      () => false
-    )
-  )
-  return results[0]!
-}
 
 /** Runs a command in a pseudo-terminal, and answers its question. Resolves with what the terminal shows. */
 async function atTerminal(command: string, answer: string): Promise<string> {

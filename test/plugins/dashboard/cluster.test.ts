@@ -1,6 +1,6 @@
 import t from 'tap'
 import { Tab, withBrowser } from '../../support/browser.js'
-import { ClusterProcesses } from '../../support/cluster-processes.js'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 
 t.test('an operator forms, changes and watches a cluster of three nodes', withBrowser(), async t => {
@@ -81,7 +81,11 @@ t.test('an operator forms, changes and watches a cluster of three nodes', withBr
   )
 
   await t.test('the overview has the age of the last backup of each node', async () => {
-    await cluster.run('node-2', 'backup', 'create', 'first')
+    const backUp = () => cluster.run('node-2', 'backup', 'create', 'first')
+    await until(
+      'node-2 has carried out the deletion, and makes a backup',
+      async () => (await backUp()).exitCode === 0
+    )
     await tab.go('overview')
     await tab.shows(/Last backup.* None node-2 .* ago node-3/)
   })

@@ -268,7 +268,7 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
   ),
   int(
     '.backup.time-percent',
-    6,
+    4,
     'Share of the time in which a backup works while the node is busy. On an idle node it hardly pauses.',
     { min: 1, max: 100 }
   ),
