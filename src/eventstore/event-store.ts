@@ -130,16 +130,8 @@ export class EventStore {
   /** Like `deleteContext`, but all data of the context stays in its directory. After a failure nothing is lost, and it can be repeated. */
   async preserveContext(definition: ContextDefinition): Promise<void> {
     const { checkpointer, ports } = this
-    const open = this.#running(definition)
-    if (open !== undefined) {
-      this.#open.delete(definition.name)
-      open.store.closeStreams()
-      open.stop()
-      await open.transfer.close()
-    }
-    await checkpointer.freeze(definition.group)
-    ports.sequencer.halt?.(definition.group)
-    await open?.close()
+    this.#running(definition)?.store.closeStreams()
+    await this.closeContext(definition, async () => ports.sequencer.halt?.(definition.group))
     const place = this.#place(await this.#directories.of(definition.directory))
     await preserve(definition, place, { ...ports, checkpointer })
     await this.deleteContext(definition)

@@ -1,4 +1,7 @@
 import t from 'tap'
+import { Catalogue } from '../../src/cluster/catalogue/catalogue.js'
+import { StoreSurvey } from '../../src/cluster/preserved/store-survey.js'
+import { systemClock } from '../../src/kernel/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { beginApplying, isFinished } from '../eventstore/transformations/transformation-fixture.js'
 import { until } from '../support/cluster-processes.js'
@@ -197,6 +200,22 @@ t.test('a SECONDARY brings back the only copy of old events, also after interrup
   )
   await tiered.untilFiles(files)
   t.same(await eventually(() => tiered.read('b')), range(0, 35))
+})
+
+t.test('a longer log on a node that was no primary any more does not begin the context', async t => {
+  const lengths: Record<string, number> = { primary: 5, backup: 5, superseded: 9 }
+  const names = Object.keys(lengths)
+  const preserved = [{ name: 'orders', contextId: 1, dcb: false, primaries: ['primary'] }]
+  const catalogue = new Catalogue({ nodes: names.map(name => ({ name })), preserved })
+  const survey = new StoreSurvey({
+    node: 'primary',
+    catalogue: () => catalogue,
+    connected: () => names.slice(1),
+    clock: systemClock,
+    ask: async (node, { contextId }) =>
+      contextId === 1 ? { store: { contextId, dcb: false, logEnd: { term: 1, index: lengths[node]! } } } : {}
+  })
+  t.same((await survey.fieldsFor('orders', false)).firstStore?.nodes, ['backup', 'primary'])
 })
 
 /** Node a is the only voter, so that no call meets an election. */

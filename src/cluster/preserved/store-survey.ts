@@ -70,7 +70,12 @@ export class StoreSurvey {
       await new Promise<void>(resolve => clock.after(RETRY_MS, resolve))
     }
     const holders = primaries.filter(node => stores.get(node)?.contextId === contextId)
-    if (failures.size === 0 || holders.length * 2 > primaries.length) return stores
+    if (holders.length * 2 > primaries.length) {
+      // A longer log on another node was never confirmed, or was given up with a lost majority.
+      const newest = holders.map(node => stores.get(node)!).sort(newerFirst)[0]!
+      return new Map([...stores].filter(([, store]) => store && newerFirst(store, newest) === 0))
+    }
+    if (failures.size === 0) return stores
     const silent = [...failures].map(([node, reason]) => `${node} (${reason})`)
     throw new ServerError(
       'AXONIQ-2107',
