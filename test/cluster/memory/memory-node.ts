@@ -86,6 +86,7 @@ export class MemoryNode implements PeerLink {
         directory: '/events',
         suffix: '.events',
         segmentBytesMax: 64 * 1024,
+        ...(nodes.partBytes && { partBytes: nodes.partBytes }),
         tailBytesMax: 16 * 1024,
         readCacheBytesMax: 64 * 1024,
         unwrittenBytesMax: 1024 * 1024,

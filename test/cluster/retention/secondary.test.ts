@@ -2,7 +2,9 @@ import t, { type Test } from 'tap'
 import { writeSynced } from '../../../src/storage/segments/segment-stub.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
+import { connectTo } from '../../eventstore/streams/stream-fixture.js'
 import { until } from '../../support/cluster-processes.js'
+import { streamProperties } from '../../support/stream-client.js'
 import { withoutJournal } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, DELETING, eventually, range, TieredNodes } from './tiered-nodes.js'
 
@@ -127,7 +129,16 @@ t.test('a primary and a SECONDARY exchange their roles', async t => {
 
 t.test('conditions see dropped events, also on a leader that never had them', async t => {
   const tiered = await dropped(t, { b: '' }, { dcb: true })
+  await until('the tags are indexed', () => !tiered.store('a').state.parts.dcb.index.stats.isBusy)
+  const disk = tiered.nodes.crash('s')
   await tiered.restart('a')
+  const again = [{ id: 'again', name: 'Counted', tags: [] }]
+  t.equal(
+    await append(tiered.store('a'), again, { from: 0, criteria: [{ tags: ['n=3'] }] }),
+    'conflict',
+    'the tables of tags open and answer without the SECONDARY'
+  )
+  await tiered.nodes.start('s', disk)
   await tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PRIMARY' })
   await tiered.admin.removeMember(CONTEXT, 'a')
   await tiered.untilFiles({ a: '', b: '---E' })
@@ -177,4 +188,20 @@ t.test('a wiped SECONDARY reports what it lacks, and takes the files of a backup
     ])
   await tiered.untilFiles({ s: 'EEEE' })
   t.same(await eventually(() => tiered.read('a')), ALL)
+})
+
+t.test('a persistent stream gets dropped events, and begins after deleted ones', async t => {
+  const tiered = await dropped(t)
+  const store = tiered.store('a')
+  const tokensOf = async (id: string) => {
+    const client = connectTo(store, id)
+    await until('the stream has reached the head', () => client.tokens.includes(34))
+    return client.tokens
+  }
+  for (const id of ['early', 'late']) await store.parts.streams.create(id, streamProperties({ segments: 1 }))
+  t.same(await tokensOf('early'), ALL)
+  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await tiered.admin.removeMember(CONTEXT, 's')
+  await tiered.untilFiles({ a: 'E' })
+  t.same(await tokensOf('late'), range(30, 35))
 })

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { OpenStreamCall } from '../../../plugins/eventstore/streams/open-stream-call.js'
-import type { StreamOptions } from '../../../src/eventstore/index.js'
+import type { ContextStore, StreamOptions } from '../../../src/eventstore/index.js'
 import { DEFAULT_STREAM_OPTIONS } from '../../../src/eventstore/parts/streams/stream-options.js'
 import { STREAM_RULES } from '../../../src/eventstore/parts/streams/stream-state.js'
 import type { InitializationProperties } from '../../../src/wire/generated/persistent-streams.js'
@@ -70,14 +70,23 @@ export class StreamFixture {
   }
 
   async connect({ id = 's', permits = 10_000 } = {}): Promise<StreamClient & { call: Caller }> {
-    const call = new Caller('', opened => new OpenStreamCall(opened, this.member.store))
-    const client = Object.assign(new StreamClient(request => call.send(request)), { call, permits })
-    call.write = signal => {
-      client.receive(signal)
-      return call.takes
-    }
-    client.open(id)
+    const client = connectTo(this.member.store, id, permits)
     await quiet()
     return client
   }
+}
+
+export function connectTo(
+  store: ContextStore,
+  id: string,
+  permits = 10_000
+): StreamClient & { call: Caller } {
+  const call = new Caller('', opened => new OpenStreamCall(opened, store))
+  const client = Object.assign(new StreamClient(request => call.send(request)), { call, permits })
+  call.write = signal => {
+    client.receive(signal)
+    return call.takes
+  }
+  client.open(id)
+  return client
 }
