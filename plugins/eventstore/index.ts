@@ -71,7 +71,9 @@ export default definePlugin({
         messageBytesMax: messageBytesMax(settings)
       })
     )
-    services.add(GrpcService, bound => streamService(bound.get(EventStoreToken), bound.get(Clock)))
+    services.add(GrpcService, bound =>
+      streamService(bound.get(EventStoreToken), { clock: bound.get(Clock), readLimits })
+    )
     services.add(GrpcService, bound =>
       transformationService(bound.get(EventStoreToken), {
         isEnabled: settings.boolean(`${PREFIX}.event-transformation.enabled`),

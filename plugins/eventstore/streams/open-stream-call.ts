@@ -2,23 +2,29 @@ import type { Consumer, ContextStore } from '../../../src/eventstore/index.js'
 import { type Open, StreamRequest } from '../../../src/wire/generated/persistent-streams.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, ServerError } from '../../../src/wire/index.js'
+import { EventWriter } from '../event-writer.js'
+import type { ReadLimits } from '../read-limits.js'
 
 /** PersistentStreamService.OpenStream: the first request joins a stream, and the others speak about segments that the client was given. */
 export class OpenStreamCall implements StreamListener {
+  readonly #writer: EventWriter
   #joining: Promise<void> | undefined
   #consumer: Consumer | undefined
   #isOver = false
 
   constructor(
     private readonly call: StreamCall,
-    private readonly store: ContextStore
-  ) {}
+    private readonly store: ContextStore,
+    limits: ReadLimits
+  ) {
+    this.#writer = new EventWriter(call, limits.streamedEvents, () => this.#consumer?.resume())
+  }
 
   onMessage(message: Buffer): void {
     try {
       this.#handle(decodeMessage(StreamRequest, message))
     } catch (error) {
-      this.#fail(error)
+      this.#end(error)
     }
   }
 
@@ -29,10 +35,11 @@ export class OpenStreamCall implements StreamListener {
   onCancel(): void {
     this.#isOver = true
     this.#consumer?.lose()
+    this.#writer.endTurn()
   }
 
   onDrain(): void {
-    this.#consumer?.resume()
+    this.#writer.drained()
   }
 
   #handle({ request }: StreamRequest): void {
@@ -42,7 +49,7 @@ export class OpenStreamCall implements StreamListener {
         'The first request on a persistent stream must be "open", and only the first'
       )
     const consumer = this.#consumer
-    if (request?.$case === 'open') this.#joining = this.#join(request.value).catch(error => this.#fail(error))
+    if (request?.$case === 'open') this.#joining = this.#join(request.value).catch(error => this.#end(error))
     else if (request?.$case === 'requests')
       consumer?.addPermits(request.value.segment, request.value.requests)
     else if (request?.$case === 'acknowledgeProgress')
@@ -56,13 +63,15 @@ export class OpenStreamCall implements StreamListener {
     else await streams.create(streamId, initializationProperties)
     if (this.#isOver) return
     this.#consumer = streams.deliveries.join(streamId, clientId, {
-      send: signal => this.call.write(signal),
-      end: error => (error === undefined ? this.call.end() : this.call.fail(error))
+      send: signal => this.#writer.write(signal),
+      hasRoomFor: bytes => this.#writer.hasRoomFor(bytes),
+      end: error => this.#end(error)
     })
   }
 
-  #fail(error: unknown): void {
+  #end(error: unknown): void {
     this.onCancel()
-    this.call.fail(error)
+    if (error === undefined) this.call.end()
+    else this.call.fail(error)
   }
 }

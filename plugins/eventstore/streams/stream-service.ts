@@ -1,5 +1,5 @@
 import type { ContextStore, EventStore, StreamStatus as Status } from '../../../src/eventstore/index.js'
-import { type Clock, withDeadline } from '../../../src/kernel/index.js'
+import { withDeadline } from '../../../src/kernel/index.js'
 import {
   CreateResult,
   CreateStreamRequest,
@@ -17,6 +17,7 @@ import {
   unaryMethod
 } from '../../../src/wire/grpc/index.js'
 import { type Codec, decodeMessage, encodeMessage, ServerError } from '../../../src/wire/index.js'
+import type { EventServiceOptions } from '../event-service.js'
 import { OpenStreamCall } from './open-stream-call.js'
 
 type Streams = ContextStore['parts']['streams']
@@ -27,7 +28,10 @@ const CHANGING = { place: 'leader', operation: 'CHANGE_PERSISTENT_STREAM' } as c
 const WITHDRAW_MS = 2000
 
 /** io.axoniq.axonserver.grpc.streams.PersistentStreamService */
-export function streamService(eventStore: EventStore, clock: Clock): GrpcService {
+export function streamService(
+  eventStore: EventStore,
+  { clock, readLimits }: Pick<EventServiceOptions, 'clock' | 'readLimits'>
+): GrpcService {
   const streamsOf = (call: ServerCall): Streams => eventStore.get(call.context).parts.streams
   const change = <Request>(
     name: string,
@@ -47,7 +51,7 @@ export function streamService(eventStore: EventStore, clock: Clock): GrpcService
         kind: 'bidiStream',
         place: 'leader',
         isEndless: true,
-        open: call => new OpenStreamCall(call, eventStore.get(call.context))
+        open: call => new OpenStreamCall(call, eventStore.get(call.context), readLimits)
       },
       unaryMethod(`${SERVICE}/CreateStream`, (request, call) => create(streamsOf(call), request), CHANGING),
       change('UpdateStream', UpdateStreamRequest, (streams, { streamId, streamName, segments }) =>

@@ -1,9 +1,21 @@
 import assert from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
+import { streamService } from '../../../plugins/eventstore/streams/stream-service.js'
+import { encodeEntry } from '../../../src/eventstore/entry.js'
+import { RetentionEntry } from '../../../src/eventstore/parts/retention/retention-state.js'
 import { spread } from '../../../src/eventstore/parts/streams/delivery/spread.js'
+import { encodeOrdered } from '../../../src/eventstore/state/keys.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
+import {
+  CreateResult,
+  CreateStreamRequest,
+  CreateStreamResponse
+} from '../../../src/wire/generated/persistent-streams.js'
+import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { DcbPort } from '../../support/dcb-port.js'
 import { streamProperties } from '../../support/stream-client.js'
+import { event } from '../store-fixture.js'
 import { quiet, range, StreamFixture, TAIL } from './stream-fixture.js'
 
 t.test('events come within the permits, and again after the last acknowledged one', async t => {
@@ -88,6 +100,66 @@ t.test('a client that reads nothing gets one run of events, and holds up nobody'
   await quiet()
   t.equal(stalled.events.length + length, 3000)
 })
+
+t.test('the streams of a connection take turns with a large event', async t => {
+  const fixture = await StreamFixture.open()
+  const clients = []
+  for (const id of range(0, 20).map(String)) {
+    await fixture.streams.create(id, streamProperties())
+    clients.push(await fixture.connect({ id }))
+  }
+  for (const { call } of clients) call.takes = false
+  await fixture.member.store.parts.aggregates.append([event('a', 0, 0, 'x'.repeat(600_000))])
+  await quiet()
+  const served = clients.filter(({ events }) => events.length > 0)
+  t.equal(served.length, 16)
+  await fixture.streams.reset('19', TAIL)
+  await quiet()
+  t.equal(fixture.readLimits.streamedEvents.waiting, 3, 'a stream that lost its segment waits no more')
+  served[0]!.call.cancel()
+  served[1]!.call.drain()
+  await quiet()
+  t.equal(clients.flatMap(({ events }) => events).length, 18)
+})
+
+t.test('a stream goes on after the events that retention has deleted', async t => {
+  const fixture = await StreamFixture.open()
+  const { store } = fixture.member
+  await fixture.append(5)
+  await store.parts.aggregates.append([event('large', 0, 0, 'x'.repeat(store.options.segmentBytesMax))])
+  await fixture.append(3)
+  const client = await fixture.connect({ permits: 2 })
+  await store.propose(encodeEntry(store.header(RetentionEntry.deleteBefore), encodeOrdered(6)))
+  client.request(0, 10)
+  await quiet()
+  t.same(client.tokens, [0, 1, 6, 7, 8])
+})
+
+t.test(
+  'the service creates a stream once, and stores the last acknowledgements before the node stops',
+  async t => {
+    const fixture = await StreamFixture.open({}, { bufferMs: 60_000 })
+    const { eventStore, clock } = fixture.member
+    const service = streamService(eventStore, { clock, readLimits: fixture.readLimits })
+    const request = encodeMessage(CreateStreamRequest, {
+      streamId: 'new',
+      initializationProperties: streamProperties()
+    })
+    for (const result of [CreateResult.created, CreateResult.already_exists]) {
+      const [answer] = await new DcbPort(service).call('/CreateStream', request)
+      t.same(decodeMessage(CreateStreamResponse, answer!), { result })
+    }
+    await fixture.append(5)
+    const client = await fixture.connect()
+    const leaving = service.leave!(10_000)
+    await quiet()
+    client.acknowledge(0, 3)
+    client.letGo()
+    await leaving
+    service.drain!()
+    t.same([await fixture.positions(), client.call.outcome], [[3], 'AXONIQ-1400'])
+  }
+)
 
 t.test('a reset marks what was handled as replay, and late acknowledgements do not undo it', async t => {
   const fixture = await StreamFixture.open()

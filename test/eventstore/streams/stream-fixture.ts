@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
+import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { OpenStreamCall } from '../../../plugins/eventstore/streams/open-stream-call.js'
 import type { ContextStore, StreamOptions } from '../../../src/eventstore/index.js'
 import { DEFAULT_STREAM_OPTIONS } from '../../../src/eventstore/parts/streams/stream-options.js'
@@ -16,12 +17,14 @@ const AGGREGATES = 10
 export const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i)
 
 /** Disk and log are in memory, so a number of turns of the event loop finishes all work, however slow the machine is. */
-export async function quiet(turns = 30): Promise<void> {
+export async function quiet(turns = 60): Promise<void> {
   for (let turn = 0; turn < turns; turn++) await setImmediate()
 }
 
 /** A leader with a manual clock and the stream "s". */
 export class StreamFixture {
+  readonly readLimits = new ReadLimits()
+
   private constructor(readonly member: Member) {}
 
   static async open(
@@ -70,7 +73,7 @@ export class StreamFixture {
   }
 
   async connect({ id = 's', permits = 10_000 } = {}): Promise<StreamClient & { call: Caller }> {
-    const client = connectTo(this.member.store, id, permits)
+    const client = connectTo(this.member.store, id, { permits, readLimits: this.readLimits })
     await quiet()
     return client
   }
@@ -79,9 +82,9 @@ export class StreamFixture {
 export function connectTo(
   store: ContextStore,
   id: string,
-  permits = 10_000
+  { permits = 10_000, readLimits = new ReadLimits() } = {}
 ): StreamClient & { call: Caller } {
-  const call = new Caller('', opened => new OpenStreamCall(opened, store))
+  const call = new Caller('', opened => new OpenStreamCall(opened, store, readLimits))
   const client = Object.assign(new StreamClient(request => call.send(request)), { call, permits })
   call.write = signal => {
     client.receive(signal)

@@ -5,6 +5,8 @@ import type { Lease } from './lease.js'
 export interface ConsumerSink {
   /** Sends one encoded `StreamSignal`. False: events must wait for `resume`. */
   send(signal: Buffer): boolean
+  /** False: an event of this size must wait for `resume`, or for a `send` that returns true. */
+  hasRoomFor(bytes: number): boolean
   /** Ends the call with an error, or with OK when it is undefined. */
   end(error?: unknown): void
 }
@@ -75,7 +77,15 @@ export class Consumer {
   }
 
   send(signal: Buffer): void {
-    if (!this.isGone && !this.sink.send(signal)) this.isBlocked = true
+    if (this.isGone) return
+    if (!this.sink.send(signal)) this.isBlocked = true
+    else if (this.isBlocked) this.resume()
+  }
+
+  hasRoomFor(bytes: number): boolean {
+    if (!this.isGone && this.sink.hasRoomFor(bytes)) return true
+    this.isBlocked = true
+    return false
   }
 
   end(error?: unknown): void {

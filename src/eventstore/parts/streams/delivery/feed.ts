@@ -53,12 +53,7 @@ export class Feed {
     if (lease === undefined) {
       this.#isRunning = false
       this.store.options.tail.wait(this.wake)
-    } else {
-      // The events are sent after this function has returned, so the queue gets an estimate.
-      const events = Math.min(this.store.lastToken() + 1 - lease.nextToken, EVENTS_PER_ROUND)
-      this.store.options.tail.rounds.sent((BYTES_PER_ROUND * events) / EVENTS_PER_ROUND)
-      void this.#serve(lease)
-    }
+    } else void this.#serve(lease)
   }
 
   /** Mostly the last segment, so that it catches up and shares the reads of the others. Some rounds rotate, so that it does not starve them. */
@@ -78,12 +73,26 @@ export class Feed {
       const run = await this.store.read(state => this.#read(state, lease.nextToken))
       if (run.firstToken > lease.nextToken) this.#passDeleted(lease, run.firstToken)
       const hashes = run.events.length === 0 ? [] : await this.#hashes.of(run)
-      if (!this.#isStopped) this.#distribute(run, hashes)
+      await this.#inTurn(() => this.#distribute(run, hashes))
     } catch (error) {
       if (!this.#isStopped) lease.consumer.end(error)
     }
     this.#isRunning = false
     this.wake()
+  }
+
+  /** Many streams may have read the same large event. They must not all send it in one turn of the event loop. */
+  #inTurn(send: () => void): Promise<void> {
+    return new Promise((resolve, reject) =>
+      this.store.options.tail.rounds.add(() => {
+        try {
+          if (!this.#isStopped) send()
+          resolve()
+        } catch (error) {
+          reject(error)
+        }
+      })
+    )
   }
 
   #passDeleted(lease: Lease, firstToken: number): void {
@@ -112,13 +121,18 @@ export class Feed {
       return lease?.wantsEvents && lease.nextToken >= firstToken ? lease : undefined
     })
     const { counts } = this.store.parts.streams.deliveries
+    let sentBytes = 0
     const offer = (segment: number, i: number): void => {
       const lease = takers[segment]
       const token = firstToken + i
       if (lease === undefined || token < lease.nextToken) return
       const treatment = treatmentOf(earlier, token, hashes[i]!)
       if (treatment === 'skip') return
-      if (lease.permits === 0) {
+      if (
+        lease.permits === 0 ||
+        sentBytes > BYTES_PER_ROUND ||
+        !lease.consumer.hasRoomFor(events[i]!.length)
+      ) {
         lease.nextToken = token
         takers[segment] = undefined
         return
@@ -128,6 +142,7 @@ export class Feed {
         token,
         isReplay: treatment === 'replay'
       })
+      sentBytes += events[i]!.length
       counts.events++
       lease.send(signal, token)
     }
@@ -138,6 +153,7 @@ export class Feed {
     }
     for (const lease of takers)
       if (lease !== undefined) lease.nextToken = Math.max(lease.nextToken, firstToken + hashes.length)
+    this.store.options.tail.rounds.sent(sentBytes)
     this.delivery.progress.watchSkipped()
   }
 }
