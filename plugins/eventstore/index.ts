@@ -33,6 +33,8 @@ import { transformationService } from './transformations/transformation-service.
 
 const PREFIX = 'axoniq.axonserver'
 const RECEIVE_BYTES_MAX = 256 * 1024 * 1024
+/** Without this pause, a busy persistent stream would sync the journal for nearly every acknowledgement. */
+const PROGRESS_PAUSE_MS = 10
 
 /**
  * The gRPC services, health and metrics of event store and scheduler. The plugin `cluster` opens the event store, because it knows the
@@ -136,7 +138,7 @@ function streamOptionsOf(settings: Settings, services: Services): StreamOptions 
     clientsMax: settings.number('myelin.streams.clients-max'),
     closeMs: settings.number(`${PREFIX}.streams.segment-close-seconds`),
     lostClientMs: settings.number('myelin.streams.lost-client-wait'),
-    bufferMs: isBuffered ? settings.number(`${PREFIX}.streams.buffer-time-millis`) : 0,
+    bufferMs: isBuffered ? settings.number(`${PREFIX}.streams.buffer-time-millis`) : PROGRESS_PAUSE_MS,
     selector: services.all(EventSelector)[0]
   }
 }

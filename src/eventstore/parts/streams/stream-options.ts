@@ -13,7 +13,7 @@ export interface StreamOptions {
   readonly closeMs: number
   /** myelin.streams.lost-client-wait */
   readonly lostClientMs: number
-  /** axoniq.axonserver.streams.buffer-time-millis; 0 without buffer-progress. */
+  /** How long acknowledgements are collected for one log entry. */
   readonly bufferMs: number
   /** Undefined: filters and paths into payloads are refused. */
   readonly selector?: EventSelector | undefined
