@@ -1,16 +1,11 @@
-import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { missingProgram, reportChecks, run } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
-import { java21Home, javaProject } from '../support/java-project.js'
+import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { ServerProcess } from '../support/server-process.js'
 
-const home = java21Home()
-const java = home === undefined ? 'Java 21 (MYELIN_TEST_JAVA_HOME)' : join(home, 'bin', 'java')
-const options = { skip: missingProgram(java, 'mvn') ?? false, timeout: 540_000 }
-/** The programs run only for seconds, and the framework must not ask the internet for updates. */
-const JAVA_OPTIONS = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Daxoniq.update-checker.disabled=true']
+const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 540_000 }
 const NODES = ['one', 'two', 'three']
 
 t.test(
@@ -54,7 +49,7 @@ t.test('two processes enrol students while each of three nodes is killed', optio
 
 async function command(main: string, argument: string): Promise<string[]> {
   return [
-    java,
+    JAVA_21,
     ...JAVA_OPTIONS,
     '-cp',
     await javaProject('framework5'),

@@ -306,3 +306,18 @@ async function copyOf(store: MemoryKeyValueStore): Promise<MemoryKeyValueStore> 
   await batch.write({ sync: true })
   return copy
 }
+
+t.test('a lost journal does not make a converted context forget where its classic events end', async t => {
+  const options = await killed(t)
+  const node = await StoreFixture.open(options)
+  await node.eventStore.convertContext(node.store.options)
+  await node.eventStore.checkpointer.run()
+  await node.store.parts.aggregates.append([event('b', 0), event('a', 5)])
+  await appendTagged(node.store, [{ id: 'a', name: 'A', tags: ['Order=a'] }])
+  await kill(node)
+  lose(journalOf(options))
+  const again = await StoreFixture.open(options)
+  t.equal((await again.readAggregate('a')).length, 7)
+  await t.rejects(append(again, 5, 6), /expected 8/)
+  await again.eventStore.close()
+})

@@ -15,6 +15,10 @@ export class ClientProgram {
       stream.on('data', chunk => (this.#output += chunk))
   }
 
+  get output(): string {
+    return this.#output
+  }
+
   /** Waits until the program has printed `line` this many times since its start. */
   async printed(line: string, times: number, deadlineMs: number): Promise<void> {
     const endMs = performance.now() + deadlineMs

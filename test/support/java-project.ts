@@ -34,3 +34,13 @@ export function java21Home(): string | undefined {
     return Number(/JAVA_VERSION="(\d+)/.exec(readFileSync(join(home, 'release'), 'utf8'))?.[1]) >= 21
   })
 }
+
+const home = java21Home()
+/** The program `java` of that JDK, or what to say when it is missing. */
+export const JAVA_21 = home === undefined ? 'Java 21 (MYELIN_TEST_JAVA_HOME)' : join(home, 'bin', 'java')
+/** The programs run only for seconds, and the framework must not ask the internet for updates. */
+export const JAVA_OPTIONS = [
+  '-XX:TieredStopAtLevel=1',
+  '-XX:+UseSerialGC',
+  '-Daxoniq.update-checker.disabled=true'
+]

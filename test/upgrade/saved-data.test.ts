@@ -1,5 +1,7 @@
 import t from 'tap'
-import { ClusterProcesses } from '../support/cluster-processes.js'
+import { BytesClient } from '../../bench/client.js'
+import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { sourceRequest } from '../support/dcb-messages.js'
 import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
 import { checkContent } from './content.js'
@@ -25,4 +27,16 @@ t.test('data of three nodes of the last release opens unchanged, and aggregates 
   t.teardown(() => client.close())
   await t.rejects(client.append('a', 0, 1), /expected 60/)
   await client.append('a', 60, 1)
+
+  await until(
+    'the context is converted',
+    async () => (await nodes.run('node-1', 'convert-context', '-c', 'orders', '--yes')).exitCode === 0
+  )
+  const dcb = new BytesClient(nodes.server('node-3').address, 'orders')
+  t.teardown(() => dcb.close())
+  const request = sourceRequest({ from: 0, criteria: [{ tags: ['Order=a'] }] })
+  await until('its 61 events are found by tag, and the marker follows', async () => {
+    const answers = dcb.serverStream('/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore/Source', request)
+    return (await answers.toArray().catch(() => [])).length === 62
+  })
 })

@@ -7,6 +7,7 @@ import org.axonframework.axonserver.connector.AxonServerConfiguration;
 import org.axonframework.commandhandling.CommandHandler;
 import org.axonframework.commandhandling.SimpleCommandBus;
 import org.axonframework.commandhandling.gateway.CommandGateway;
+import org.axonframework.common.transaction.NoTransactionManager;
 import org.axonframework.config.AggregateConfigurer;
 import org.axonframework.config.DefaultConfigurer;
 import org.axonframework.eventsourcing.EventCountSnapshotTriggerDefinition;
@@ -46,6 +47,7 @@ public class Counter {
         CommandGateway commands = DefaultConfigurer.defaultConfiguration()
                 .registerComponent(AxonServerConfiguration.class, c -> server)
                 .configureSerializer(c -> JacksonSerializer.defaultSerializer())
+                .configureTransactionManager(c -> NoTransactionManager.instance())
                 .configureCommandBus(c -> SimpleCommandBus.builder().build())
                 .configureAggregate(AggregateConfigurer.defaultConfiguration(Counter.class)
                         .configureSnapshotTrigger(c -> new EventCountSnapshotTriggerDefinition(c.snapshotter(), 5)))

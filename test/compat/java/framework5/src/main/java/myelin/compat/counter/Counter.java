@@ -3,12 +3,15 @@ package myelin.compat.counter;
 import java.util.Scanner;
 import java.util.concurrent.TimeUnit;
 import org.axonframework.axonserver.connector.AxonServerConfiguration;
+import org.axonframework.axonserver.connector.AxonServerConnectionManager;
+import org.axonframework.axonserver.connector.event.AggregateBasedAxonServerEventStorageEngine;
 import org.axonframework.eventsourcing.annotation.EventSourcedEntity;
 import org.axonframework.eventsourcing.annotation.EventSourcingHandler;
 import org.axonframework.eventsourcing.annotation.reflection.EntityCreator;
 import org.axonframework.eventsourcing.configuration.EventSourcedEntityModule;
 import org.axonframework.eventsourcing.configuration.EventSourcingConfigurer;
 import org.axonframework.messaging.core.unitofwork.UnitOfWorkFactory;
+import org.axonframework.messaging.eventhandling.conversion.EventConverter;
 import org.axonframework.messaging.eventhandling.gateway.EventAppender;
 import org.axonframework.modelling.StateManager;
 
@@ -30,10 +33,14 @@ public class Counter {
         var server = new AxonServerConfiguration();
         server.setServers(arguments[0]);
         server.setReconnectInterval(200);
-        var application = EventSourcingConfigurer.create()
+        var configurer = EventSourcingConfigurer.create()
                 .registerEntity(EventSourcedEntityModule.autodetected(String.class, Counter.class))
-                .componentRegistry(registry -> registry.registerComponent(AxonServerConfiguration.class, c -> server))
-                .start();
+                .componentRegistry(registry -> registry.registerComponent(AxonServerConfiguration.class, c -> server));
+        if (arguments[1].equals("5-by-aggregate")) {
+            configurer.registerEventStorageEngine(c -> new AggregateBasedAxonServerEventStorageEngine(
+                    c.getComponent(AxonServerConnectionManager.class).getConnection(), c.getComponent(EventConverter.class)));
+        }
+        var application = configurer.start();
         var entities = application.getComponent(StateManager.class);
         for (var input = new Scanner(System.in); input.hasNext(); System.out.println("done")) {
             String id = input.next();

@@ -1,0 +1,156 @@
+import t, { type Test } from 'tap'
+import { BytesClient } from '../../bench/client.js'
+import { SourceEventsResponse } from '../../src/wire/generated/dcb.js'
+import { decodeMessage } from '../../src/wire/index.js'
+import { missingProgram } from '../support/client-checks.js'
+import { ClientProgram } from '../support/client-program.js'
+import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { sourceRequest } from '../support/dcb-messages.js'
+import { EventClient } from '../support/event-client.js'
+import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+
+const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 540_000 }
+const NODES = ['one', 'two', 'three']
+const SOURCE = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore/Source'
+const UPDATES_PER_STEP = process.env.CI_FULL === '1' ? 300 : 18
+const DEADLINE_MS = 150_000
+
+t.test(
+  'Axon Framework 4 and 5 change the same entities through a conversion and the death of the leader',
+  options,
+  async t => {
+    const [version4, version5] = [await javaProject('framework'), await javaProject('framework5')]
+    const nodes = new ClusterProcesses()
+    t.teardown(() => nodes.remove())
+    const properties = {
+      'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports('one')).internal}`,
+      'axoniq.axonserver.autocluster.contexts': '_admin,default'
+    }
+    await Promise.all(NODES.map(name => nodes.start(name, { properties })))
+    const leader = async () => {
+      let found: string | null | undefined
+      await until('three nodes store the context, and one leads', async () => {
+        const contexts = await nodes.contexts('one')
+        found = contexts.find(({ context }) => context === 'default')?.leader
+        return (
+          Boolean(found) && contexts.every(({ roles, changePending }) => roles.length === 3 && !changePending)
+        )
+      })
+      return found!
+    }
+    await leader()
+    const servers = NODES.map(name => nodes.server(name).address).join()
+    const old = counting(t, { name: '4', classPath: version4, servers }, ['a', 'b'])
+    await old.goesOn()
+    const client = new EventClient(nodes.server('one').address)
+    t.teardown(() => client.close())
+    await until(
+      'version 4 has made a snapshot',
+      async () => (await client.snapshots('a').catch(() => [])).length > 0
+    )
+
+    await until(
+      'the conversion is accepted',
+      async () => (await nodes.run('two', 'convert-context', '-c', 'default', '--yes')).exitCode === 0
+    )
+    const young = counting(t, { name: '5', classPath: version5, servers }, ['a', 'b', 'created-by-5'])
+    await young.goesOn()
+    old.counters.push('created-by-5')
+    await Promise.all([old.goesOn(), young.goesOn()])
+    const killed = await leader()
+    await nodes.kill(killed)
+    await Promise.all([old.goesOn(), young.goesOn()])
+    await nodes.start(killed, { properties })
+    await old.stop()
+    // This engine fails on events of version 4, because they have no revision (AxonFramework#4625).
+    const byAggregate = counting(t, { name: '5-by-aggregate', classPath: version5, servers }, [
+      'numbered-from-1'
+    ])
+    await byAggregate.goesOn()
+    young.counters.push('numbered-from-1')
+    await Promise.all([byAggregate.goesOn(), young.goesOn()])
+    await Promise.all([byAggregate.stop(), young.stop()])
+
+    for (const name of NODES) {
+      const events = await storedEvents(nodes.server(name).address)
+      for (const id of young.counters) {
+        const values = events.filter(({ counter }) => counter === id).map(({ value }) => value)
+        t.same(values, [...values.keys()], `${name}: each update of ${id} has seen all before it, once`)
+      }
+      const updates = new Set(events.map(({ update }) => update))
+      t.equal(updates.size, events.length, 'no update is stored twice')
+      t.same(
+        [...old.confirmed(), ...young.confirmed(), ...byAggregate.confirmed()].filter(
+          update => !updates.has(update)
+        ),
+        [],
+        'no confirmed update is lost'
+      )
+    }
+  }
+)
+
+/** Starts the application, and lets it update one counter after the other until it is stopped. */
+function counting(
+  t: Test,
+  { name, classPath, servers }: { name: string; classPath: string; servers: string },
+  counters: string[]
+) {
+  const program = new ClientProgram([
+    JAVA_21,
+    ...JAVA_OPTIONS,
+    '-cp',
+    classPath,
+    'myelin.compat.counter.Counter',
+    servers,
+    name
+  ])
+  const answers = (pattern: RegExp) => program.output.match(pattern) ?? []
+  const confirmed = (counter = '') => answers(new RegExp(`(?<=^confirmed )${counter}.*(?=\n)`, 'gm'))
+  let isStopped = false
+  const work = async () => {
+    for (let told = 0; !isStopped; await program.printed('done', told, DEADLINE_MS))
+      for (const counter of [...counters, ...counters])
+        program.tell(`${counter} ${counter}/${name}/${told++}`)
+  }
+  const working = work()
+  t.teardown(() => {
+    isStopped = true
+    return program.end(0)
+  })
+  return {
+    counters,
+    confirmed,
+    /** Waits until further updates of every counter are confirmed. */
+    async goesOn() {
+      const goals = counters.map(counter => confirmed(counter).length + UPDATES_PER_STEP / counters.length)
+      const isReached = () => goals.every((goal, i) => confirmed(counters[i]).length >= goal)
+      await Promise.race([working, until(`${name} goes on`, isReached, DEADLINE_MS)]).catch(
+        (error: Error) => {
+          throw new Error(`${error.message}\n${program.output.slice(-2000)}`)
+        }
+      )
+    },
+    async stop() {
+      isStopped = true
+      await working
+      t.comment(`${name}: ${confirmed().length} confirmed, ${answers(/^failed/gm).length} failed`)
+    }
+  }
+}
+
+async function storedEvents(address: string): Promise<{ counter: string; value: number; update: string }[]> {
+  const client = new BytesClient(address)
+  let messages: Buffer[] = []
+  await until(`${address} answers`, async () => {
+    messages = await client
+      .serverStream(SOURCE, sourceRequest({ from: 0, criteria: [] }))
+      .toArray()
+      .catch(() => [])
+    return messages.length > 0
+  }).finally(() => client.close())
+  return messages.flatMap(message => {
+    const { result } = decodeMessage(SourceEventsResponse, message)
+    return result?.$case === 'event' ? [JSON.parse(String(result.value.event!.payload))] : []
+  })
+}
