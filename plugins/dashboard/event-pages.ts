@@ -130,7 +130,7 @@ async function describe(
     timestampMs: event.timestamp,
     type,
     revision,
-    tags: store.isDcb ? ((await store.parts.dcb.tags.changed([token]))[0] ?? tags) : [],
+    tags: store.isDcb ? ((await store.parts.dcb.tags.changed(token)) ?? tags) : [],
     metaData: isWhole ? [...metaData()].map(([key, value]) => [key, String(value)]) : [],
     payloadBytes: data.length,
     payloadBase64: Buffer.from(data.subarray(0, isWhole ? PAYLOAD_BYTES_MAX : PREVIEW_BYTES)).toString(

@@ -46,14 +46,8 @@ async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newe
     })
     for await (const batch of batches) {
       next = batch.firstToken + batch.events.length
-      const { firstToken, events } = batch
-      if (firstToken >= store.state.parts.dcb.changes.unchangedFrom) yield batch
-      else
-        yield {
-          firstToken,
-          events,
-          tags: await store.parts.dcb.tags.changed(events.map((_, i) => firstToken + i))
-        }
+      if (batch.firstToken >= store.state.parts.dcb.changes.unchangedFrom) yield batch
+      else yield* withTags(batch, token => store.parts.dcb.tags.changed(token))
     }
     yield 'caughtUp'
   } while (next <= toToken)
@@ -76,13 +70,10 @@ async function* ofTaggedAggregate(store: ContextStore, aggregateId: string): Sou
   for (let next = 0; ; ) {
     const seenToken = store.lastToken()
     for await (const found of store.parts.aggregates.eventsWithTokens(aggregateId, next)) {
-      const changed = await store.parts.dcb.tags.changed(found.map(({ token }) => token))
-      const tags = found.map(({ stored }, i) => changed[i] ?? readEventContent(stored).tags)
-      for (const batch of batchesOf(
-        found.map(({ event }) => event),
-        0
-      ))
-        yield { ...batch, tags: tags.splice(0, batch.events.length) }
+      const events = found.map(({ event }) => event)
+      const tagsAt = async (i: number) =>
+        (await store.parts.dcb.tags.changed(found[i]!.token)) ?? readEventContent(found[i]!.stored).tags
+      yield* withTags({ firstToken: 0, events }, tagsAt)
       next = found.at(-1)!.token + 1
     }
     do yield 'caughtUp'
@@ -161,5 +152,21 @@ function* batchesOf(events: readonly Buffer[], firstToken: number): Generator<Ba
   for (let start = 0, end = 0; start < events.length; start = end) {
     for (let bytes = 0; end < events.length && bytes < BATCH.bytes; end++) bytes += events[end]!.length
     yield { firstToken: firstToken + start, events: events.slice(start, end) }
+  }
+}
+
+/** Splits the batch, because the tags of an event can be far larger than the event. */
+async function* withTags(
+  { firstToken, events }: Batch,
+  tagsOf: (token: number) => Promise<readonly string[] | undefined>
+): AsyncGenerator<Batch> {
+  for (let start = 0, end = 0; start < events.length; start = end) {
+    const tags = []
+    for (let bytes = 0; end < events.length && bytes < BATCH.bytes; end++) {
+      const own = await tagsOf(firstToken + end)
+      tags.push(own)
+      bytes += events[end]!.length + (own?.join('').length ?? 0)
+    }
+    yield { firstToken: firstToken + start, events: events.slice(start, end), tags }
   }
 }

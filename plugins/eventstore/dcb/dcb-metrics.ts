@@ -5,10 +5,11 @@ import { counter, gauge, type Measurement, type Tags } from '../../../src/kernel
 export function* dcbMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
   const { appends, reads, turns } = store.parts.dcb
   const { index, changes } = store.state.parts.dcb
-  const { conflicts, repeats } = appends
+  const { conflicts, longChecks, repeats } = appends
   const { tables, tableBytes, memoryBytes, unindexedEvents } = index.stats
   yield counter('myelin.dcb.conflicts', 'Appends whose condition was not met', conflicts.count, tags)
   yield gauge('myelin.dcb.conflict.event', 'Event that broke the last condition', conflicts.lastToken, tags)
+  yield counter('myelin.dcb.checks.long', 'Checks that took a second or more', longChecks.count, tags)
   yield counter('myelin.dcb.repeats', 'Appends repeated after a lost answer', repeats, tags)
   yield gauge('myelin.dcb.streams', 'Open streams', reads.openStreams, tags)
   yield gauge('myelin.dcb.searches.running', 'Long checks and reads that take turns', turns.running, tags)

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { schedulerService } from '../../../plugins/eventstore/scheduler-service.js'
-import { silentLogger, systemClock } from '../../../src/kernel/index.js'
+import { LongChecks } from '../../../src/eventstore/parts/dcb/long-checks.js'
+import { ManualClock, silentLogger, systemClock } from '../../../src/kernel/index.js'
 import {
   AddSnapshotRequest,
   Event,
@@ -175,4 +176,15 @@ t.test('waiting streams keep no other read waiting, and the memory of their crit
   await t.rejects(port.call('/Source', large), { code: 'AXONIQ-1900' })
   for (const stream of [...idle, ...wide]) stream.cancel()
   await eventually(() => readLimits.requests.usedBytes === 0, 'all memory is given back')
+})
+
+t.test('long checks are counted, and logged at most every ten seconds', async t => {
+  const clock = new ManualClock()
+  const lines: unknown[] = []
+  const log = { ...silentLogger, info: (fields: unknown) => void lines.push(fields) }
+  const checks = new LongChecks({ clock, log, name: 'default' })
+  for (const ms of [999, 1000, 2000, 8000])
+    await checks.watch({ from: 7, criteria: [] }, async () => clock.advance(ms))
+  t.equal(checks.count, 3)
+  t.has(lines, [{ tookMs: 1000, marker: 7 }, { tookMs: 8000 }])
 })

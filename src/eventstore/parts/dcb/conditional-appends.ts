@@ -8,6 +8,7 @@ import { matchesTerms } from './criteria.js'
 import { type Checked, DcbEntry, encodeAppendIf } from './dcb-entries.js'
 import type { Conflict, DcbState } from './dcb-state.js'
 import { findTransaction, identifierOf } from './find-transaction.js'
+import { LongChecks } from './long-checks.js'
 import { type Caller, Pace, type SearchTurns } from './pace.js'
 import { termsOf } from './terms.js'
 
@@ -21,6 +22,7 @@ const CHECK_ROUNDS_MAX = 8
  */
 export class ConditionalAppends {
   readonly conflicts: Conflicts
+  readonly longChecks: LongChecks
   /** Appends that came again, because their first answer was lost. */
   repeats = 0
 
@@ -29,6 +31,7 @@ export class ConditionalAppends {
     private readonly turns: SearchTurns
   ) {
     this.conflicts = new Conflicts(store.options)
+    this.longChecks = new LongChecks(store.options)
   }
 
   /** An empty transaction, to which the caller adds the messages of the client. */
@@ -58,7 +61,9 @@ export class ConditionalAppends {
     const isMet =
       condition === undefined ||
       this.#state.isSurelyMet(condition, since ?? { head: 0, tagChanges: now.tagChanges })
-    const checked = isMet ? now : await this.#check(condition, pace, since)
+    const checked = isMet
+      ? now
+      : await this.longChecks.watch(condition, () => this.#check(condition, pace, since))
     if ('conflict' in checked) return checked
     const entry = encodeAppendIf(
       this.store.header(DcbEntry.appendIf),

@@ -22,12 +22,10 @@ export class TagCalls {
     return visibleTags(changed ?? stored)
   }
 
-  /** The tags that these events have now, as `key=value`. Undefined for an event that still has those with which it was stored. */
-  changed(tokens: readonly number[]): Promise<(string[] | undefined)[]> {
-    return this.store.read(async ({ parts: { dcb } }) => {
-      const changed = await Promise.all(tokens.map(token => dcb.changes.current(token)))
-      return changed.map(now => now && visibleTags(now).map(readTagText))
-    })
+  /** The tags that an event has now, as `key=value`. Undefined when it still has those with which it was stored. */
+  async changed(token: number): Promise<string[] | undefined> {
+    const now = await this.store.read(state => state.parts.dcb.changes.current(token))
+    return now && visibleTags(now).map(readTagText)
   }
 
   /** AddTags: a tag that the event has is no error. */
