@@ -259,3 +259,18 @@ function interrupt(node: MemoryNode, group: number, scope: RecoveryScope): Promi
     recover(node, scope).catch(reject)
   })
 }
+
+t.test('a SECONDARY that is added again takes back the old events that it has set aside', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', s: 'SECONDARY' })
+  await tiered.fill(25)
+  await tiered.admin.updateContext('orders', DELETING)
+  await tiered.untilFiles({ a: '--E', s: 'EEE' })
+  await has(tiered.nodes.node('a'), 'orders', 24)
+  tiered.nodes.crash('b')
+  await previewOf(tiered.nodes.node('a'), ORDERS)
+  await recover(tiered.nodes.node('a'), ORDERS)
+  await tiered.untilFiles({ s: '' })
+  await tiered.admin.setMember('orders', { node: 's', role: 'SECONDARY' })
+  await tiered.untilFiles({ s: 'EEE' })
+  t.equal((await tiered.read('a')).length, 25)
+})

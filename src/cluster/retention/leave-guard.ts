@@ -12,7 +12,9 @@ interface Inquiry {
   answer?: { readonly atMs: number; readonly free: readonly number[] }
 }
 
-const VALID_MS = 1000
+const ASK_AGAIN_MS = 1000
+/** Longer than the steward of a node with very many contexts takes to look again. */
+const VALID_MS = 30_000
 
 /** Runs on the leader of a context. Keeps a member in its role for as long as it may have the last copy of old events. */
 export class LeaveGuard {
@@ -32,11 +34,12 @@ export class LeaveGuard {
     if (copy.state.parts.retention.expiredBefore === 0 && !actual.some(({ role }) => role === 'SECONDARY'))
       return []
     const { revision, answer } = this.#inquiries.get(copy.store) ?? {}
-    const isOld = answer !== undefined && this.options.clock.monotonicMs() > answer.atMs + VALID_MS
-    if (revision === copy.wanted.revision && !isOld)
-      return leaving.filter(({ id }) => !answer?.free.includes(id))
-    void this.#inquire(copy, leaving)
-    return leaving
+    const ageMs = answer === undefined ? 0 : this.options.clock.monotonicMs() - answer.atMs
+    const isOfRevision = revision === copy.wanted.revision
+    if (!isOfRevision || ageMs > ASK_AGAIN_MS) void this.#inquire(copy, leaving)
+    return isOfRevision && ageMs <= VALID_MS
+      ? leaving.filter(({ id }) => !answer?.free.includes(id))
+      : leaving
   }
 
   async #inquire(copy: LocalCopy, leaving: readonly Member[]): Promise<void> {
