@@ -1,14 +1,16 @@
 // Compares appends without a dashboard and with ten open ones. Exits with 1 if they cost more than a tenth.
 import assert from 'node:assert'
+import { setTimeout as delay } from 'node:timers/promises'
 import { ServerProcess } from '../../test/support/server-process.js'
 import { BytesClient } from '../client.js'
-import { measure, type Row, table } from '../measure.js'
+import { cpuMicros, measure, type Row, table } from '../measure.js'
 import { median } from '../raft/figures.js'
 import { Appender } from '../scenarios/append.js'
 
 const DASHBOARDS = 10
 const ROUNDS = 7
 const IN_FLIGHT = 16
+const REST_MS = 10_000
 const RATIO_MAX = 1.1
 
 const server = await ServerProcess.start()
@@ -23,6 +25,9 @@ try {
   console.log(
     `Medians: ${time.toFixed(2)} times the server time (at most ${RATIO_MAX}), ${rate.toFixed(2)} times the rate`
   )
+  console.log(
+    `At rest: ${await restingLoad(DASHBOARDS)} of a core with dashboards, ${await restingLoad(0)} without`
+  )
   process.exitCode = time <= RATIO_MAX ? 0 : 1
 } finally {
   client.close()
@@ -31,7 +36,7 @@ try {
 }
 
 /** The stream is all that an open page asks of a node. Real browsers would take its processors. */
-async function appends(dashboards: number): Promise<Row> {
+async function open(dashboards: number): Promise<AbortController> {
   const closed = new AbortController()
   for (let i = 0; i < dashboards; i++) {
     const answer = await fetch(`${server.url}/internal/dashboard/stream?details=true`, {
@@ -40,6 +45,22 @@ async function appends(dashboards: number): Promise<Row> {
     assert(answer.ok)
     answer.body!.pipeTo(new WritableStream()).catch(() => assert(closed.signal.aborted))
   }
+  return closed
+}
+
+/** Percent of one core that the node takes without appends. On a busy machine this varies far less than their rate. */
+async function restingLoad(dashboards: number): Promise<string> {
+  const closed = await open(dashboards)
+  await delay(1000)
+  const before = cpuMicros(server.pid)!
+  await delay(REST_MS)
+  const micros = cpuMicros(server.pid)! - before
+  closed.abort()
+  return `${(micros / REST_MS / 10).toFixed(1)} %`
+}
+
+async function appends(dashboards: number): Promise<Row> {
+  const closed = await open(dashboards)
   const free = Array.from({ length: IN_FLIGHT }, () => new Appender(client, 1))
   const load = { inFlight: IN_FLIGHT, seconds: 2, warmUpSeconds: 0.3, serverPid: server.pid }
   return measure('append', `${dashboards} dashboards`, load, async () => {

@@ -16,6 +16,7 @@ const DRAWN = `window.drawn = new Promise(function look(resolve) {
   requestAnimationFrame(() => document.querySelector('.topology') ? requestAnimationFrame(() => resolve(performance.now())) : look(resolve))
 })`
 
+t.setTimeout(0)
 t.test('the page of a large cluster', withBrowser(), async t => {
   shippedServer()
   const url = `${await startLarge(t)}/`
@@ -23,19 +24,20 @@ t.test('the page of a large cluster', withBrowser(), async t => {
   const { page } = tab
   const tools = await page.context().newCDPSession(page)
   await page.addInitScript(DRAWN)
+  await tools.send('Performance.enable', { timeDomain: 'threadTicks' })
+  const busyMs = async () =>
+    1000 *
+    (await tools.send('Performance.getMetrics')).metrics.find(({ name }) => name === 'TaskDuration')!.value
   const loadsMs: number[] = []
   for (let i = 0; i < LOADS; i++) {
     await tools.send('Network.clearBrowserCache')
     await page.goto(url)
     loadsMs.push(Math.round(await page.evaluate<number>('drawn')))
+    t.comment(`${(await busyMs()).toFixed(0)} ms of the main thread for the first view`)
   }
   t.ok(median(loadsMs) < FIRST_VIEW_MS_MAX, `first view: ${loadsMs.join(', ')} ms`)
   t.comment(`files: ${await tab.loadedBytes()} bytes`)
 
-  await tools.send('Performance.enable', { timeDomain: 'threadTicks' })
-  const busyMs = async () =>
-    1000 *
-    (await tools.send('Performance.getMetrics')).metrics.find(({ name }) => name === 'TaskDuration')!.value
   for (const view of ['overview', 'contexts', 'applications']) {
     await tab.go(view)
     await delay(1.5 * ROUND_MS)

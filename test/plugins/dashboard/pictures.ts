@@ -14,15 +14,19 @@ const CURVES_MS = 15_000
 const VIEWS = [
   ['contexts', 'contexts', 'Replication groups'],
   ['context', 'contexts?name=default', 'Size of one copy'],
+  ['group', 'contexts?group=billing', 'billing Replication group'],
+  ['application', 'applications?name=reporting', 'reporting-2'],
   ['applications', 'applications', 'reporting-2'],
   ['commands', 'commands', 'Ledger$Write'],
   ['queries', 'queries', 'Echo'],
+  ['processors', 'processors', 'Event processors'],
   ['events', 'events', 'ledgerId'],
   ['event', 'events?at=12', 'Metadata'],
   ['search', 'search?query=ledger-3', 'Done'],
   ['settings', 'settings', 'ROOT']
 ] as const
 
+t.setTimeout(0)
 t.test('pictures', withBrowser('java', 'mvn'), async t => {
   const classPath = await javaProject('framework')
   const cluster = new ClusterProcesses({ 'axoniq.axonserver.hostname': 'localhost' })
@@ -59,7 +63,22 @@ t.test('pictures', withBrowser('java', 'mvn'), async t => {
     await tab.go(hash)
     await take(name, text)
   }
+  await tab.go('contexts')
+  await tab.button('New context').click()
+  await take('new-context', 'one key=value')
+  await tab.button('Cancel').click()
   await tab.go('overview')
   await cluster.kill('node-3')
   await take('degraded', /Degraded: .*node-3 does not answer/)
+  await cluster.kill('node-2')
+  await take('broken', '2 of 3 nodes are down')
+  application.kill()
+  await tab.page.goto(`${first!.url}/swagger-ui.html`)
+  await take('api', '/v1/')
+  const secured = await cluster.start('secured', {
+    standalone: true,
+    properties: { 'axoniq.axonserver.accesscontrol.enabled': 'true' }
+  })
+  await tab.page.goto(secured.url)
+  await take('login', 'No user yet?')
 })
