@@ -67,6 +67,7 @@ export function nodeFigures({
       process: {
         version: info.version,
         startedAtMs: info.startedAtMs,
+        memoryBytes: process.memoryUsage.rss(),
         isAdminNode: administration.isAdminNode,
         backup: backup && {
           ageSeconds: backup.details?.ageSeconds as number | undefined,

@@ -41,6 +41,8 @@ export interface NodeState extends NodeInfo {
 export interface NodeProcess {
   readonly version: string
   readonly startedAtMs: number
+  /** Resident memory. */
+  readonly memoryBytes?: number
   readonly isAdminNode: boolean
   readonly plugins: readonly string[]
   /** Undefined: the node makes no backups. Without an age, it has none yet. */

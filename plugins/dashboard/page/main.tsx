@@ -7,6 +7,7 @@ import { Search } from './events/search.js'
 import { current, failure, follow } from './live.js'
 import { Notice } from './parts/action.js'
 import { Dialog } from './parts/dialog.js'
+import { Guarded } from './parts/guarded.js'
 import { Missing } from './parts/layout.js'
 import { Time, TimeChoice } from './parts/time.js'
 import { link, route } from './route.js'
@@ -75,7 +76,9 @@ function App() {
       )}
       <main class={isOld ? 'old' : ''} tabIndex={-1}>
         {view ? (
-          <view.View state={state} />
+          <Guarded key={view.name}>
+            <view.View state={state} />
+          </Guarded>
         ) : (
           <Missing
             what={`page ${route.value.view}`}

@@ -35,7 +35,10 @@ t.test(
       await tab.shows('All is well. 1 node, 2 contexts')
       const port = String((await cluster.ports('node-1')).internal)
       for (const name of ['node-2', 'node-3']) {
-        await cluster.run(name, 'register-node', '-h', 'localhost', '-p', port)
+        await until(`${name} has joined`, async () => {
+          const { exitCode } = await cluster.run(name, 'register-node', '-h', 'localhost', '-p', port)
+          return exitCode === 0 || (await cluster.contexts(name)).length > 0
+        })
         await cluster.settled(name)
       }
       await tab.shows(/All is well\. 3 nodes.*default (node-\d (Leader|Primary) ?){3}Up to date/)

@@ -3,6 +3,7 @@ import { Tab, withBrowser } from '../../support/browser.js'
 import { until } from '../../support/cluster-processes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { shippedServer } from '../../support/shipped-server.js'
+import { figuresOf } from './fixtures.js'
 import { first, start, startLarge } from './simulated-cluster.js'
 
 t.test('the overview', withBrowser(), async t => {
@@ -75,6 +76,16 @@ t.test('the overview', withBrowser(), async t => {
     await until('the stream has ended', () => streams() === 0, 20_000)
   })
 
+  await t.test('a view that cannot be drawn says so, and the others still work', async t => {
+    const clients = [{ context: 'default' } as never]
+    const { administration, url } = await start(t, { figures: figuresOf({ clients }) })
+    await administration.initialise(['default'])
+    await page.goto(`${url}/#applications`)
+    await tab.shows('This view cannot be shown')
+    await tab.go('overview')
+    await tab.shows('All is well')
+  })
+
   await t.test('of 50 nodes, 200 contexts and 5,000 clients, those with a finding stay visible', async t => {
     await page.goto(await startLarge(t))
     await tab.shows('200 applications with 5,000 instances')
@@ -84,5 +95,8 @@ t.test('the overview', withBrowser(), async t => {
     )
     await tab.go('applications?instances=client-499')
     await tab.shows(/Instances 11 .*client-4999/)
+    await tab.button('Sent/s').click()
+    await page.reload()
+    await tab.shows(/Errors\/s application-199 .* application-198 /)
   })
 })

@@ -2,12 +2,14 @@
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
+import { BytesClient } from '../../../bench/client.js'
 import { javaApplication } from '../../compat/support/cluster-application.js'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { ClientProgram } from '../../support/client-program.js'
 import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { javaProject } from '../../support/java-project.js'
 import { repository } from '../../support/repository.js'
+import { StreamClient, streamProperties } from '../../support/stream-client.js'
 
 /** The curves of the overview need some seconds of history. */
 const CURVES_MS = 15_000
@@ -20,6 +22,8 @@ const VIEWS = [
   ['commands', 'commands', 'Ledger$Write'],
   ['queries', 'queries', 'Echo'],
   ['processors', 'processors', 'Event processors'],
+  ['streams', 'streams', 'invoices default Running'],
+  ['stream', 'streams?name=invoices&context=default', 'Sequencing policy'],
   ['events', 'events', 'ledgerId'],
   ['event', 'events?at=12', 'Metadata'],
   ['search', 'search?query=ledger-3', 'Done'],
@@ -52,6 +56,16 @@ t.test('pictures', withBrowser('java', 'mvn'), async t => {
   const application = new ClientProgram(javaApplication(classPath, [first!.address], 'SteeredMain'))
   t.teardown(() => application.kill())
   await application.printed('ready', 1, 200_000)
+  const client = new BytesClient(first!.address)
+  const stream = StreamClient.over(client).open(
+    'invoices',
+    streamProperties({ segments: 4, streamName: 'invoices' })
+  )
+  const progress = setInterval(() => stream.acknowledgeAll(), 1000)
+  t.teardown(() => {
+    clearInterval(progress)
+    client.close()
+  })
   await tab.page.reload()
   await delay(CURVES_MS)
   await take('overview', 'All is well')
@@ -71,7 +85,7 @@ t.test('pictures', withBrowser('java', 'mvn'), async t => {
   await cluster.kill('node-3')
   await take('degraded', /Degraded: .*node-3 does not answer/)
   await cluster.kill('node-2')
-  await take('broken', '2 of 3 nodes are down')
+  await take('broken', 'billing and default: 2 of 3 nodes are down')
   application.kill()
   await tab.page.goto(`${first!.url}/swagger-ui.html`)
   await take('api', '/v1/')

@@ -43,12 +43,12 @@ export async function startLarge(t: Test): Promise<string> {
     version: '',
     tags: {}
   }))
-  const connections = clients.map(({ application, context, node }) => ({
+  const connections = clients.map(({ application, context, node }, i) => ({
     application,
     context,
     node,
     instances: 1,
-    sentPerSecond: 1,
+    sentPerSecond: i % 200,
     handledPerSecond: 1,
     errorsPerSecond: 0
   }))

@@ -102,6 +102,7 @@ function Matches({ context, query, isLive }: { context: string; query: string; i
         rows={rows}
         textOf={row => JSON.stringify(row.idValues)}
         isExcerpt
+        status={`${count(rows.length, 'row')}. ${progress}`}
         empty={phase === 'searching' ? 'Nothing yet.' : 'Nothing was found.'}
         columns={
           areEvents
@@ -109,9 +110,6 @@ function Matches({ context, query, isLive }: { context: string; query: string; i
             : columns.map(name => columnOf(name, undefined))
         }
       >
-        <span class="soft" role="status">
-          {count(rows.length, 'row')}. {progress}
-        </span>
         <button type="button" disabled={phase === 'ended'} onClick={() => setStopped(true)}>
           Stop
         </button>

@@ -12,36 +12,68 @@ export interface Column<T> {
   readonly kind?: 'figure' | 'actions' | 'code'
 }
 
+/** A column of numbers. A click on its title sorts the list by it, highest first. */
+interface FigureColumn<T> {
+  readonly title: string
+  readonly figure: (row: T) => number | undefined
+  readonly format?: (figure: number | undefined) => ComponentChildren
+}
+
 interface TableProps<T> {
-  /** Also names the filter and the page in the link. */
+  /** Also names the filter, the order and the page in the link. */
   readonly title: string
   readonly rows: readonly T[]
   /** `false` leaves a column out. */
-  readonly columns: readonly (Column<T> | false)[]
+  readonly columns: readonly (Column<T> | FigureColumn<T> | false)[]
   /** Identifies a row. The filter searches in it. */
   readonly textOf: (row: T) => string
   readonly empty?: string
   /** The rows are only a part of a list, so a filter would mislead. */
   readonly isExcerpt?: boolean
+  /** Stands beside the title, so that it moves no button when it changes. */
+  readonly status?: string
   readonly children?: ComponentChildren
 }
 
-/** A list that is first filtered and then paged. The children are its buttons. */
-export function Table<T>({ title, rows, columns, textOf, empty, isExcerpt, children }: TableProps<T>) {
+/** A list that is first filtered and sorted, and then paged. The children are its buttons. */
+export function Table<T>({
+  title,
+  rows,
+  columns,
+  textOf,
+  empty,
+  isExcerpt,
+  status,
+  children
+}: TableProps<T>) {
   const filterName = title.toLowerCase().replaceAll(' ', '-')
   const pageName = `${filterName}-page`
-  const { [filterName]: filter = '', [pageName]: wantedPage = '' } = route.value.parameters
+  const orderName = `${filterName}-by`
+  const {
+    [filterName]: filter = '',
+    [orderName]: order,
+    [pageName]: wantedPage = ''
+  } = route.value.parameters
   const found =
     filter === '' ? rows : rows.filter(row => textOf(row).toLowerCase().includes(filter.toLowerCase()))
   const pages = Math.ceil(found.length / ROWS_PER_PAGE)
   const page = Math.max(1, Math.min(pages, Number.parseInt(wantedPage, 10) || 1))
-  const shown = columns.filter(column => column !== false)
+  const shown = columns.filter(column => column !== false).map(withCell)
+  const rank = shown.find(column => column.title === order)?.figure
+  const sorted = rank ? found.toSorted((one, other) => (rank(other) ?? -1) - (rank(one) ?? -1)) : found
+  const sortBy = (title: string) =>
+    amend({ [orderName]: title === order ? undefined : title, [pageName]: undefined })
   return (
     <div class="block">
       <div class="heading">
         <h2>
           {title} {!isExcerpt && <span class="soft">{number(found.length)}</span>}
         </h2>
+        {status && (
+          <span class="soft" role="status">
+            {status}
+          </span>
+        )}
         <div class="row">
           {pages > 1 && (
             <>
@@ -77,15 +109,26 @@ export function Table<T>({ title, rows, columns, textOf, empty, isExcerpt, child
           <table>
             <thead>
               <tr>
-                {shown.map(({ title, kind }) => (
-                  <th key={title} scope="col" class={kind}>
-                    {title}
+                {shown.map(({ title, kind, figure }) => (
+                  <th
+                    key={title}
+                    scope="col"
+                    class={kind}
+                    aria-sort={title === order ? 'descending' : undefined}
+                  >
+                    {figure ? (
+                      <button type="button" title="Sort by this" onClick={() => sortBy(title)}>
+                        {title}
+                      </button>
+                    ) : (
+                      title
+                    )}
                   </th>
                 ))}
               </tr>
             </thead>
             <tbody>
-              {found.slice((page - 1) * ROWS_PER_PAGE, page * ROWS_PER_PAGE).map(row => (
+              {sorted.slice((page - 1) * ROWS_PER_PAGE, page * ROWS_PER_PAGE).map(row => (
                 <tr key={textOf(row)}>
                   {shown.map(({ title, kind, cell }) => (
                     <td key={title} class={kind} data-label={title}>
@@ -100,6 +143,12 @@ export function Table<T>({ title, rows, columns, textOf, empty, isExcerpt, child
       </Scroller>
     </div>
   )
+}
+
+function withCell<T>(column: Column<T> | FigureColumn<T>): Column<T> & Partial<FigureColumn<T>> {
+  if ('cell' in column) return column
+  const { figure, format = number } = column
+  return { ...column, kind: 'figure', cell: row => format(figure(row)) }
 }
 
 /** A sheet for content that may be wider than the window. */

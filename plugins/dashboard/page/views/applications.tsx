@@ -1,5 +1,5 @@
 import type { Client, Connection, State } from '../../state.js'
-import { MISSING, names, number, pairs } from '../format.js'
+import { MISSING, names, pairs } from '../format.js'
 import { type Application, absence, applications, sum } from '../memory.js'
 import { Action } from '../parts/action.js'
 import { Heading, Missing, SilentNodes, Status } from '../parts/layout.js'
@@ -47,7 +47,7 @@ export function ApplicationTable() {
   const total =
     (figure: (row: Connection) => number) =>
     ({ connections }: Application) =>
-      connections.length === 0 ? MISSING : number(sum(connections, figure))
+      connections.length === 0 ? undefined : sum(connections, figure)
   return (
     <Table
       title="Applications"
@@ -72,10 +72,10 @@ export function ApplicationTable() {
         },
         { title: 'Contexts', cell: ({ connections }) => names(connections.map(row => row.context)) },
         { title: 'Nodes', cell: ({ connections }) => names(connections.map(row => row.node)) },
-        { title: 'Instances', kind: 'figure', cell: total(row => row.instances) },
-        { title: 'Sent/s', kind: 'figure', cell: total(row => row.sentPerSecond) },
-        { title: 'Handled/s', kind: 'figure', cell: total(row => row.handledPerSecond) },
-        { title: 'Errors/s', kind: 'figure', cell: total(row => row.errorsPerSecond) }
+        { title: 'Instances', figure: total(row => row.instances) },
+        { title: 'Sent/s', figure: total(row => row.sentPerSecond) },
+        { title: 'Handled/s', figure: total(row => row.handledPerSecond) },
+        { title: 'Errors/s', figure: total(row => row.errorsPerSecond) }
       ]}
     />
   )

@@ -1,5 +1,5 @@
 import type { ContextState, Replicated, State } from '../../state.js'
-import { address, bytes, count, duration, MISSING, number, roleName } from '../format.js'
+import { address, bytes, count, duration, MISSING, roleName } from '../format.js'
 import { Status } from '../parts/layout.js'
 import { Table } from '../parts/table.js'
 import { link } from '../route.js'
@@ -15,12 +15,8 @@ export function ContextTable({ state }: { state: State }) {
         { title: 'Context', cell: nameOf },
         { title: 'Members', cell: row => <Members of={row} leader={row.leader} state={state} /> },
         { title: 'Slowest copy', cell: row => copyLag(row, state) },
-        {
-          title: 'Events',
-          kind: 'figure',
-          cell: ({ store }) => number(store && store.lastToken - store.firstToken + 1)
-        },
-        { title: 'Size', kind: 'figure', cell: ({ store }) => bytes(store?.bytes) },
+        { title: 'Events', figure: ({ store }) => store && store.lastToken - store.firstToken + 1 },
+        { title: 'Size', figure: ({ store }) => store?.bytes, format: bytes },
         { title: 'Slowest processor', cell: row => slowestProcessor(row, state) }
       ]}
     />

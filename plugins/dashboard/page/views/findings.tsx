@@ -16,7 +16,12 @@ interface FindingProps {
 
 /** The answer to "can my applications work?". */
 export function Headline({ state }: { state: State }) {
-  const [worst] = state.verdict.findings
+  const { findings } = state.verdict
+  // Applications work without `_admin`, so any other broken context comes before it.
+  const worst =
+    findings.find(
+      ({ severity, contexts }) => severity === 'broken' && contexts.some(name => name !== '_admin')
+    ) ?? findings[0]
   if (worst === undefined) return <>All is well.</>
   if (worst.severity === 'degraded') return <>Degraded: applications work, but the cluster needs attention.</>
   return (

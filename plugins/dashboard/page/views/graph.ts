@@ -26,6 +26,7 @@ const EDGE_KINDS = ['plain', 'leads', 'down', 'failing'] as const
 
 /** The three columns of the overview's picture: applications, nodes and contexts. */
 export function graphOf(state: State, applications: readonly Application[]) {
+  const down = new Set(state.nodes.filter(node => !node.connected).map(node => node.name))
   const columns = [
     fold(applications.map(applicationBox), 'application', '#applications'),
     fold(
@@ -34,7 +35,7 @@ export function graphOf(state: State, applications: readonly Application[]) {
       '#settings'
     ),
     fold(
-      state.contexts.map(context => contextBox(context, state)),
+      state.contexts.map(context => contextBox(context, state, down)),
       'context',
       '#contexts'
     )
@@ -58,7 +59,6 @@ export function graphOf(state: State, applications: readonly Application[]) {
       perSecond: row.sentPerSecond + row.handledPerSecond,
       kind: row.errorsPerSecond > 0 ? 'failing' : 'plain'
     })
-  const down = new Set(state.nodes.filter(node => !node.connected).map(node => node.name))
   for (const { name, roles, leader, store } of state.contexts) {
     for (const { node, role } of roles) {
       const perSecond = role === 'MESSAGING_ONLY' ? 0 : (store?.eventsPerSecond ?? 0)
@@ -103,10 +103,19 @@ function nodeBox({ name, connected }: NodeState, { contexts, verdict }: State): 
   return { name, href, note: led === 0 ? 'Connected' : `Leads ${count(led, 'context')}`, severity: 'works' }
 }
 
-function contextBox({ name, store }: ContextState, { verdict }: State): Box {
-  const severity = verdict.findings.find(({ contexts }) => contexts.includes(name))?.severity ?? 'works'
+function contextBox(
+  { name, store, roles }: ContextState,
+  { verdict }: State,
+  down: ReadonlySet<string>
+): Box {
+  // A node that breaks one context is not reported again for those that it only weakens.
+  const otherwise = roles.some(({ node, role }) => role === 'PRIMARY' && down.has(node))
+    ? 'degraded'
+    : 'works'
+  const severity = verdict.findings.find(({ contexts }) => contexts.includes(name))?.severity ?? otherwise
   const size = store === undefined ? 'No figures' : count(store.lastToken - store.firstToken + 1, 'event')
   const content = name === '_admin' ? 'Configuration' : size
-  const note = { works: content, degraded: `${content}, degraded`, broken: 'Stores nothing' }[severity]
+  const broken = name === '_admin' ? 'Takes no changes' : 'Stores nothing'
+  const note = { works: content, degraded: `${content}, degraded`, broken }[severity]
   return { name, href: link('contexts', { name }), note, severity }
 }

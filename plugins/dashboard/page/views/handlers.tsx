@@ -51,17 +51,17 @@ export function HandlerTable({
             </>
           )
         },
-        { title: 'Instances', kind: 'figure', cell: row => number(row.instances) },
-        { title: 'Per second', kind: 'figure', cell: row => number(row.perSecond) },
-        { title: 'Handled', kind: 'figure', cell: row => number(row.count) },
+        { title: 'Instances', figure: row => row.instances },
+        { title: 'Per second', figure: row => row.perSecond },
+        { title: 'Handled', figure: row => row.count },
         {
           title: 'Errors',
-          kind: 'figure',
-          cell: row => (row.errors > 0 ? <Status is="broken">{number(row.errors)}</Status> : 0)
+          figure: row => row.errors,
+          format: errors => (errors ? <Status is="broken">{number(errors)}</Status> : 0)
         },
-        { title: 'Mean', kind: 'figure', cell: row => duration(row.totalMs / row.count || undefined) },
-        { title: 'Worst p99', kind: 'figure', cell: row => duration(row.p99Ms || undefined) },
-        { title: 'Waiting', kind: 'figure', cell: row => number(row.waiting) }
+        { title: 'Mean', figure: row => row.totalMs / row.count || undefined, format: duration },
+        { title: 'Worst p99', figure: row => row.p99Ms || undefined, format: duration },
+        { title: 'Waiting', figure: row => row.waiting }
       ]}
     />
   )

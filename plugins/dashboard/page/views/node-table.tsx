@@ -1,5 +1,5 @@
 import type { NodeState, State } from '../../state.js'
-import { address, duration, MISSING, number, pairs } from '../format.js'
+import { address, bytes, duration, MISSING, pairs } from '../format.js'
 import { sum } from '../memory.js'
 import { Ask } from '../parts/dialog.js'
 import { Status } from '../parts/layout.js'
@@ -32,7 +32,13 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
           cell: ({ name }) =>
             `${contexts.filter(({ leader }) => leader === name).length} of ${contexts.length}`
         },
-        { title: 'Instances', kind: 'figure', cell: node => number(node.process && instancesOn(node.name)) },
+        { title: 'Instances', figure: node => node.process && instancesOn(node.name) },
+        { title: 'Memory', figure: node => node.process?.memoryBytes, format: bytes },
+        {
+          title: 'Up for',
+          figure: ({ process }) => process && state.nowMs - process.startedAtMs,
+          format: duration
+        },
         { title: 'For applications', cell: node => address(node.hostName, node.grpcPort) },
         { title: 'For other nodes', cell: node => address(node.internalHostName, node.grpcInternalPort) },
         { title: 'HTTP', cell: node => node.httpPort || MISSING },

@@ -38,9 +38,9 @@ export function Overview({ state }: { state: State }) {
       ))}
       <AdminNodes state={state} />
       <div class="tiles">
-        <Curve label="Events stored per second" figure="events" without={unmeasured} />
-        <Curve label="Commands and queries per second" figure="messages" without={silent} />
-        <Curve label="Errors of handlers per second" figure="errors" without={silent} />
+        <Curve label="Events stored per second" figure="events" without={briefly(unmeasured, 'context')} />
+        <Curve label="Commands and queries per second" figure="messages" without={briefly(silent, 'node')} />
+        <Curve label="Errors of handlers per second" figure="errors" without={briefly(silent, 'node')} />
       </div>
       <Topology state={state} />
       <NodeTable state={state} />
@@ -50,11 +50,15 @@ export function Overview({ state }: { state: State }) {
   )
 }
 
+function briefly(all: readonly string[], noun: string): string | undefined {
+  return all.length > 1 ? count(all.length, noun) : all[0]
+}
+
 interface CurveProps {
   readonly label: string
   readonly figure: Exclude<keyof Sample, 'atMs'>
   /** The nodes or contexts whose share is not known. */
-  readonly without: readonly string[]
+  readonly without: string | undefined
 }
 
 /** A rate, with its course while the page has been open. */
@@ -68,10 +72,10 @@ function Curve({ label, figure, without }: CurveProps) {
       sample => `${100 - (100 * (newest.atMs - sample.atMs)) / spanMs},${29 - (26 * sample[figure]) / top}`
     )
     .join(' ')
-  const isPartial = without.length > 0
+  const isPartial = without !== undefined
   return (
     <Tile
-      label={isPartial ? `${label}, without ${names(without)}` : label}
+      label={isPartial ? `${label}, without ${without}` : label}
       value={
         isPartial && newest[figure] === 0 ? MISSING : `${isPartial ? '≥ ' : ''}${number(newest[figure])}`
       }

@@ -1,5 +1,5 @@
 import type { Processor } from '../../state.js'
-import { count, duration, MISSING, names, number } from '../format.js'
+import { count, duration, MISSING, names } from '../format.js'
 import { Status } from '../parts/layout.js'
 import { Table } from '../parts/table.js'
 import { link } from '../route.js'
@@ -32,8 +32,8 @@ export function ProcessorTable({ processors }: { processors: readonly Processor[
         },
         { title: 'State', cell: processorStatus },
         { title: 'Segments', cell: row => (row.isStreaming ? <SegmentBar processor={row} /> : MISSING) },
-        { title: 'Events behind', kind: 'figure', cell: row => number(row.behindEvents) },
-        { title: 'Time behind', kind: 'figure', cell: row => duration(row.behindMs) }
+        { title: 'Events behind', figure: row => row.behindEvents },
+        { title: 'Time behind', figure: row => row.behindMs, format: duration }
       ]}
     />
   )

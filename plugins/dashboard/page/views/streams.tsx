@@ -50,7 +50,7 @@ export function Streams({ state }: { state: State }) {
           { title: 'Segment', cell: row => row.segment },
           { title: 'Client', cell: row => row.clientId || MISSING },
           { title: 'Position', kind: 'figure', cell: row => number(row.position) },
-          { title: 'Events behind', kind: 'figure', cell: row => number(row.lag) },
+          { title: 'Events behind', figure: row => row.lag },
           stream.isInError && { title: 'Error', cell: row => row.error }
         ]}
       />
@@ -74,7 +74,7 @@ function StreamTable({ streams }: { streams: readonly PersistentStream[] | undef
         { title: 'State', cell: statusOf },
         { title: 'Clients', kind: 'figure', cell: row => number(row.clients) },
         { title: 'Segments', kind: 'figure', cell: row => number(row.segmentCount) },
-        { title: 'Events behind', kind: 'figure', cell: row => number(row.lag) }
+        { title: 'Events behind', figure: row => row.lag }
       ]}
     />
   )
