@@ -7,9 +7,11 @@ import { javaApplication } from '../../compat/support/cluster-application.js'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { ClientProgram } from '../../support/client-program.js'
 import { ClusterProcesses } from '../../support/cluster-processes.js'
+import { testEvent } from '../../support/event-client.js'
 import { javaProject } from '../../support/java-project.js'
 import { repository } from '../../support/repository.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
+import { TransformationClient } from '../../support/transformation-client.js'
 
 /** The curves of the overview need some seconds of history. */
 const CURVES_MS = 15_000
@@ -77,6 +79,15 @@ t.test('pictures', withBrowser('java', 'mvn'), async t => {
     await tab.go(hash)
     await take(name, text)
   }
+  const transformations = new TransformationClient(first!.address)
+  t.teardown(() => transformations.close())
+  const id = await transformations.start('Remove the owner from ledger-0')
+  await transformations.replace(id, [{ sequence: 0, token: 0, event: testEvent('ledger-0', 0) }])
+  await transformations.apply(id, 0)
+  await tab.go('contexts?name=default')
+  await tab.shows('ledger-0 Applied')
+  await tab.page.getByLabel('Progress of transformations').scrollIntoViewIfNeeded()
+  await take('transformations', 'Old content')
   await tab.go('contexts')
   await tab.button('New context').click()
   await take('new-context', 'one key=value')
