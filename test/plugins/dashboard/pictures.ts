@@ -3,15 +3,15 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
 import { BytesClient } from '../../../bench/client.js'
+import { embeddedMessage } from '../../../src/wire/index.js'
 import { javaApplication } from '../../compat/support/cluster-application.js'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { ClientProgram } from '../../support/client-program.js'
 import { ClusterProcesses } from '../../support/cluster-processes.js'
-import { testEvent } from '../../support/event-client.js'
 import { javaProject } from '../../support/java-project.js'
 import { repository } from '../../support/repository.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
-import { TransformationClient } from '../../support/transformation-client.js'
+import { type Replacement, TransformationClient } from '../../support/transformation-client.js'
 
 /** The curves of the overview need some seconds of history. */
 const CURVES_MS = 15_000
@@ -82,7 +82,11 @@ t.test('pictures', withBrowser('java', 'mvn'), async t => {
   const transformations = new TransformationClient(first!.address)
   t.teardown(() => transformations.close())
   const id = await transformations.start('Remove the owner from ledger-0')
-  await transformations.replace(id, [{ sequence: 0, token: 0, event: testEvent('ledger-0', 0) }])
+  const unchanged: Replacement[] = []
+  await transformations.read(1, (message, token) =>
+    unchanged.push({ sequence: token, token, event: embeddedMessage(message, 2)! })
+  )
+  await transformations.replace(id, unchanged)
   await transformations.apply(id, 0)
   await tab.go('contexts?name=default')
   await tab.shows('ledger-0 Applied')
