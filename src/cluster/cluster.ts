@@ -287,7 +287,6 @@ export class Cluster {
     }
     const { catalogue, standing, damage } = this.admin
     if (!isSurvivor) link.belongTo(catalogue.cluster ?? oldName)
-    await this.#fence.open()
     this.#moves.open()
     this.#own.check()
     if (link.problem !== undefined && catalogue.nodes.length > 1)
@@ -301,7 +300,13 @@ export class Cluster {
       if (damage === undefined && !this.#local.isBehind)
         for (const group of leftoverLogs(catalogue, groups)) this.options.sequencer.remove(group)
       const damages = new Map(opened.map(log => [log.group, log.damage]))
-      await this.#local.open(new Set([...checkpointer.positions().keys(), ...groups]), damages)
+      const asking = this.#fence.open()
+      const mayOpen = asking.then(
+        () => true,
+        () => false
+      )
+      await this.#local.open(new Set([...checkpointer.positions().keys(), ...groups]), damages, mayOpen)
+      await asking
     }
     this.#knowNodes()
     this.#serve()

@@ -65,6 +65,21 @@ t.test('two old copies that return together never run, and keep their event file
   t.same(nodes.fatals, [])
 })
 
+t.test('an old node that was unregistered meanwhile keeps its event files too', async t => {
+  const { nodes, a } = await shop(t)
+  const [disk] = ['b', 'c'].map(name => nodes.crash(name))
+  for (const context of ['orders', 'stock']) await previewOf(a, { context })
+  await recover(a, { replicationGroup: 'shop' })
+  await a.administration.removeNode('b')
+  await nodes.settled()
+  const b = await nodes.start('b', disk)
+  await until('b has left', () => b.cluster.admin.standing?.kind === 'left')
+  t.match(b.disk.fs.paths.filter(path => path.endsWith('.events')).sort(), [
+    /orders\.superseded-/,
+    /stock\.superseded-/
+  ])
+})
+
 t.test('a backup that has more is named, and continues a whole replication group', async t => {
   const { nodes, a } = await shop(t, ['PASSIVE_BACKUP', 'PASSIVE_BACKUP', 'PRIMARY'])
   const scope = { replicationGroup: 'shop' }

@@ -82,7 +82,7 @@ export class Manual {
 }
 
 /** The texts of the sections of docs/operations.md, by their headings. */
-export function manualSections(): Map<string, string> {
+function manualSections(): Map<string, string> {
   const sections = readFileSync(join(repository, 'docs', 'operations.md'), 'utf8').split(/^## /m)
   return new Map(sections.map(text => [text.slice(0, text.indexOf('\n')), text]))
 }

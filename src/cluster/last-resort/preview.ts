@@ -52,7 +52,7 @@ export function warningsOf({ contexts, working, copies, others }: Comparison): s
     ...about(
       namesOf(copies.filter(copy => copy.hasDroppedEvents)),
       names =>
-        `The OLD events of ${names} are on a SECONDARY, and will be unreadable until you copy its files here. Better let the SECONDARY continue.`
+        `The OLD events of ${names} are on a SECONDARY, and will be unreadable until it is a member again, with its files. Better let the SECONDARY continue.`
     ),
     ...about(working, names => `Not lost, and given up on all other nodes too: ${names}.`),
     ...about(

@@ -71,9 +71,15 @@ export class LocalContexts {
   }
 
   /** At the start: opens all contexts that are on disk, also those that this node is to give up. Then creates the missing ones. */
-  async open(known: ReadonlySet<number>, damages: ReadonlyMap<number, string | undefined>): Promise<void> {
-    // In turn, because the leader of _admin may send changes meanwhile.
-    await this.#inTurn(() => this.#open(known, damages))
+  async open(
+    known: ReadonlySet<number>,
+    damages: ReadonlyMap<number, string | undefined>,
+    mayOpen = Promise.resolve(true)
+  ): Promise<void> {
+    // In turn, also the wait for `mayOpen`, because the leader of _admin may send changes meanwhile.
+    await this.#inTurn(async () => {
+      if (await mayOpen) await this.#open(known, damages)
+    })
     // A failure is tried again later, and must not stop the start.
     await this.follow().catch(() => {})
   }

@@ -21,8 +21,11 @@ t.test('the commands of the manual form, grow and shrink a cluster', async t => 
   )
   // These can be repeated, if an election gets in their way.
   for (let i = 0; i < 4; i++) await manual.runNext({ eventually: true })
-  await nodes.run('node-1', 'register-context', '-c', 'orders', '-n', 'node-1')
-  await nodes.run('node-4', 'register-node', '--no-contexts', ...first.split(' '))
+  await until('there are a context and a node for it', async () => {
+    await nodes.run('node-1', 'register-context', '-c', 'orders', '-n', 'node-1')
+    const { exitCode } = await nodes.run('node-4', 'register-node', '--no-contexts', ...first.split(' '))
+    return exitCode === 0 && (await nodes.contexts('node-1')).length === 3
+  })
   const roles = async () =>
     (await nodes.contexts('node-1'))
       .at(-1)!
