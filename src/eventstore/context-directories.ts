@@ -24,11 +24,21 @@ export class ContextDirectories {
   constructor(private readonly options: ContextDirectoriesOptions) {}
 
   async of(name: string): Promise<string> {
+    return (await this.inspect(name)).directory
+  }
+
+  /** `hasOtherFiles`: the directory holds more than segments. Most do not, which saves a start the search for each kind of leftover. */
+  async inspect(name: string): Promise<{ readonly directory: string; readonly hasOtherFiles: boolean }> {
     const { fs, directory } = this.options
     const own = join(directory, name)
     const other = join(directory, `context.${name}`)
-    if (await fs.exists(other)) return other
-    return (await this.#isFree(own)) ? own : other
+    const found = (path: string, names: readonly string[]) => ({
+      directory: path,
+      hasOtherFiles: !names.every(file => this.#isSegment(file))
+    })
+    if (await fs.exists(other)) return found(other, await fs.list(other))
+    const names = await fs.list(own)
+    return (await this.#isFree(own, names)) ? found(own, names) : found(other, [])
   }
 
   /** The existing directories of all contexts that have had this name, the newest first. */
@@ -63,9 +73,8 @@ export class ContextDirectories {
   }
 
   /** A directory with events counts as free: older versions put contexts into directories that the server also used for other things. */
-  async #isFree(place: string): Promise<boolean> {
+  async #isFree(place: string, names: readonly string[]): Promise<boolean> {
     const { fs } = this.options
-    const names = await fs.list(place)
     if (
       names.some(name => this.#isSegment(name) || isIncoming(name) || name === PRESERVED || name === RETURNED)
     )

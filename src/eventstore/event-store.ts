@@ -301,7 +301,7 @@ export class EventStore {
   async #openContext(definition: ContextDefinition, ports = this.ports): Promise<RunningContext> {
     const options = {
       definition,
-      directory: await this.#directories.of(definition.directory),
+      ...(await this.#directories.inspect(definition.directory)),
       store: this.options,
       ports,
       cache: this.cache,
@@ -319,7 +319,7 @@ export class EventStore {
         this.#refuse(definition, words)
       }
     }
-    await this.preserved.restoreLog(options.directory, definition)
+    if (options.hasOtherFiles) await this.preserved.restoreLog(options.directory, definition)
     return RunningContext.open(options, this.checkpointer.newest(definition.group))
   }
 

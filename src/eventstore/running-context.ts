@@ -1,11 +1,5 @@
 import type { CommittedEntry, GroupPosition, StateMachine } from '../consensus/index.js'
-import {
-  parseSegmentFileName,
-  type ReadCache,
-  type ReadDropped,
-  StorageDamagedError,
-  StorageFullError
-} from '../storage/index.js'
+import { type ReadCache, type ReadDropped, StorageDamagedError, StorageFullError } from '../storage/index.js'
 import type { Checkpointer, GroupCheckpoint } from './checkpoint/checkpointer.js'
 import { ContextParticipant } from './checkpoint/context-participant.js'
 import { type ContextCheckpoint, ContextState } from './context-state.js'
@@ -26,6 +20,8 @@ export interface RunningContextOptions extends Pick<MemberServices, 'isCopying' 
   readonly definition: ContextDefinition
   /** Directory of its event files. */
   readonly directory: string
+  /** The directory holds more than segments. */
+  readonly hasOtherFiles: boolean
   readonly store: EventStoreOptions
   readonly ports: EventStorePorts
   readonly cache: ReadCache
@@ -71,13 +67,9 @@ export class RunningContext implements StateMachine {
     options: RunningContextOptions,
     restored: GroupCheckpoint | undefined
   ): Promise<RunningContext> {
-    const { definition, directory, store, ports, cache, checkpointer } = options
+    const { definition, directory, hasOtherFiles, store, ports, cache, checkpointer } = options
     const place = { fs: ports.fs, directory, suffix: store.suffix }
     const received = restored?.payload as ContextCheckpoint | undefined
-    // One listing saves most contexts the search for each kind of leftover.
-    const hasOtherFiles = (await ports.fs.list(directory)).some(
-      name => parseSegmentFileName(name, store.suffix) === undefined
-    )
     if (received?.installed !== undefined) await finishInstall(place, received)
     else if (hasOtherFiles) await removeIncoming(place)
     const { otherDirectories, takeOverUnknown = false } = store

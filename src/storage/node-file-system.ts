@@ -1,4 +1,4 @@
-import { fdatasyncSync, readSync, writevSync } from 'node:fs'
+import { fdatasyncSync, fstatSync, readSync, writevSync } from 'node:fs'
 import {
   access,
   type FileHandle,
@@ -122,8 +122,9 @@ class NodeFile implements OpenFile {
     private readonly handle: FileHandle
   ) {}
 
-  async size(): Promise<number> {
-    return (await inWords(this.path, 'read', () => this.handle.stat())).size
+  /** The kernel knows the size of an open file, and a trip through the thread pool would cost far more than the question. */
+  size(): Promise<number> {
+    return inWords(this.path, 'read', async () => fstatSync(this.handle.fd).size)
   }
 
   async read(target: Buffer, position: number): Promise<number> {
