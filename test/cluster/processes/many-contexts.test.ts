@@ -1,4 +1,5 @@
 import t from 'tap'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { ContextHistories } from './context-histories.js'
 import { ManyContexts, NEWCOMER, NODES } from './many-contexts.js'
 
@@ -20,14 +21,14 @@ t.test(`${CONTEXTS} contexts lose nothing through kills, a rolling restart and a
     await nodes.kill(node)
     await cluster.ledWithout(node)
     await clients.appendToAll(NODES.find(other => other !== node)!)
-    await nodes.start(node)
+    await nodes.start(node, { startDeadlineMs: cluster.deadlineMs })
     await clients.readAll(node)
     t.pass(`all contexts store events while ${node} is killed, and it catches up`)
   }
 
   for (const node of NODES) {
     await nodes.server(node).stop('SIGTERM', cluster.deadlineMs)
-    await nodes.start(node)
+    await nodes.start(node, { startDeadlineMs: cluster.deadlineMs })
     await cluster.ready(node)
     t.pass(`${node} is restarted`)
   }
@@ -39,4 +40,17 @@ t.test(`${CONTEXTS} contexts lose nothing through kills, a rolling restart and a
     events >= 2 * NODES.length * CONTEXTS,
     `four nodes have the same ${events} events, which explain all answers`
   )
+})
+
+t.test('a node warns when its limit of open files is low for its contexts', async t => {
+  const nodes = new ClusterProcesses()
+  t.teardown(() => nodes.remove())
+  const server = await nodes.start('node-1', {
+    prefix: ['sh', '-c', 'ulimit -n 256 && exec "$@"', 'sh'],
+    properties: {
+      'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports('node-1')).internal}`,
+      'axoniq.axonserver.autocluster.contexts': Array.from({ length: 65 }, (_, i) => `tenant-${i}`).join()
+    }
+  })
+  await t.resolves(server.waitFor(/may run out of open files.*contexts=65 openFilesMax=256/, 60_000))
 })
