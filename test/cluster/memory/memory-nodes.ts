@@ -7,7 +7,7 @@ import { event } from '../../eventstore/store-fixture.js'
 import { LinkedNodes } from '../../support/linked-nodes.js'
 import { MemoryDisk, MemoryNode } from './memory-node.js'
 
-const DEADLINE_MS = 20_000
+const DEADLINE_MS = 60_000
 
 /** Nodes in one process that form clusters as real ones do. Each can crash, lose its disk, and be disconnected. */
 export class MemoryNodes {

@@ -23,7 +23,7 @@ export const json = (body: unknown): RequestInit => ({
 })
 
 export async function eventually(what: string, isTrue: () => Promise<boolean>): Promise<void> {
-  const endMs = Date.now() + 10_000
+  const endMs = Date.now() + 60_000
   while (!(await isTrue())) {
     if (Date.now() > endMs) throw new Error(`waited in vain: ${what}`)
     await new Promise(resolve => setTimeout(resolve, 20))

@@ -53,7 +53,9 @@ public final class Enrolments {
                 .componentRegistry(registry -> registry.registerComponent(AxonServerConfiguration.class, c -> server)
                         .registerComponent(ManagedChannelCustomizer.class, c -> channel -> channel.intercept(streams)))
                 .messaging(messaging -> messaging.eventProcessing(processing -> processing.pooledStreaming(
-                        pooled -> pooled.defaultProcessor("projection", handlers -> handlers.autodetected(c -> this)))))
+                        // With several segments, version 5.0.0 seems to skip events after a broken stream ("Projections" in docs/dcb.md).
+                        pooled -> pooled.defaults(processor -> processor.initialSegmentCount(1))
+                                .defaultProcessor("projection", handlers -> handlers.autodetected(c -> this)))))
                 .start();
         for (int i = 0; i < 3; i++) {
             threads.submit(() -> enrol(application.getComponent(CommandGateway.class)));
