@@ -1,6 +1,7 @@
+import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { embeddedMessage, withEmbeddedMessage, wrapMessage } from '../src/wire/index.js'
+import { Worker } from 'node:worker_threads'
 import { ServerProcess } from '../test/support/server-process.js'
 import { TransformationClient } from '../test/support/transformation-client.js'
 import { BytesClient } from './client.js'
@@ -22,13 +23,13 @@ const client = new BytesClient(server.address)
 const transformations = new TransformationClient(server.address)
 try {
   await fill([client], Number(values.events))
-  const everyTenth: Buffer[] = []
-  await transformations.read(Number(values.events), (message, token) => {
-    if (token % 10 === 0) everyTenth.push(Buffer.from(embeddedMessage(message, 2)!))
-  })
+  const workerData = { address: server.address, events: Number(values.events) }
+  const sender = new Worker(new URL('./transformation-sender.js', import.meta.url), { workerData })
+  await once(sender, 'message')
   await appendsDuring('warming up', () => delay(QUIET_MS))
   const rounds: Awaited<ReturnType<typeof compare>>[] = []
-  for (let round = 1; round <= Number(values.rounds); round++) rounds.push(await compare(round, everyTenth))
+  for (let round = 1; round <= Number(values.rounds); round++) rounds.push(await compare(round, sender))
+  await sender.terminate()
   for (const phase of ['collecting', 'applying'] as const) {
     const ratio = median(rounds.map(round => round[phase]))
     console.log(
@@ -46,19 +47,16 @@ try {
   server.remove()
 }
 
-async function compare(round: number, events: readonly Buffer[]) {
-  const payload = wrapMessage(3, Buffer.alloc(100 + round))
-  const replacements = events.map((event, sequence) => ({
-    sequence,
-    token: sequence * 10,
-    event: withEmbeddedMessage(event, 6, payload)
-  }))
+async function compare(round: number, sender: Worker) {
   const id = await transformations.start(`round ${round}`)
   const quiet = await appendsDuring('quiet', () => delay(QUIET_MS))
-  const collecting = await appendsDuring('collecting', () => transformations.replace(id, replacements))
+  const collecting = await appendsDuring('collecting', () => {
+    sender.postMessage(id)
+    return once(sender, 'message')
+  })
   const applying = await appendsDuring('applying', async () => {
     server.output = ''
-    await transformations.apply(id, events.length - 1)
+    await transformations.apply(id, (await transformations.newest())!.sequence)
     await server.waitFor(/APPLIED/, 600_000)
     await transformations.call('Compact')
     await server.waitFor(/compacted/, 600_000)

@@ -4,7 +4,7 @@ import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js
 import { encodeMessage } from '../../../src/wire/index.js'
 
 /** With so much waiting, flow control holds the client back. */
-const WAITING_MAX = 256
+const WAITING_MAX = 32
 const WAITING_BYTES_MAX = 1024 * 1024
 
 interface ChangeStreamOptions {

@@ -54,7 +54,11 @@ t.test('erasing the data of a person', { timeout: 300_000 }, async t => {
   for (const place of [/\.journal/, /\/state\//]) t.match(filesWith(server.directory, SECRET).join(), place)
   await client.call('Compact')
   await server.waitFor(/no longer hold the old content/, 60_000)
-  t.same(filesWith(server.directory, SECRET), [], 'journal and state store have lost it too')
+  // RocksDB deletes the files that it has compacted in a thread of its own.
+  await until(
+    'journal and state store have lost it too',
+    () => filesWith(server.directory, SECRET).length === 0
+  )
   t.match(await client.newest(), {
     version: 2,
     sequence: 1,

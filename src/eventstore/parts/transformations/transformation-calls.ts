@@ -19,7 +19,7 @@ export interface ChangeRequest {
 
 const DESCRIPTION_CHARACTERS_MAX = 2000
 /** An entry takes no further change beyond these, so that appends behind it hardly wait. */
-const ENTRY_CHANGES_MAX = 64
+const ENTRY_CHANGES_MAX = 16
 const ENTRY_BYTES_MAX = 256 * 1024
 /** Most compactions take less, and the protocol does not tell a client when one has ended. */
 const COMPACTION_WAIT_MS = 5000

@@ -1,0 +1,64 @@
+import t from 'tap'
+import { transformationService } from '../../../plugins/eventstore/transformations/transformation-service.js'
+import { TransformRequest, TransformRequestAck } from '../../../src/wire/generated/event.js'
+import type { StreamMethod } from '../../../src/wire/grpc/index.js'
+import { decodeMessage, encodeMessage, OPERATIONS } from '../../../src/wire/index.js'
+import { GroupHistory } from '../../eventstore/transfer-fixture.js'
+import { disk } from '../../eventstore/transfer-pair.js'
+import { fill, openMember, soon } from '../../eventstore/transformations/transformation-fixture.js'
+import { Caller } from '../../peers/caller.js'
+
+async function serve() {
+  const { store, eventStore } = await openMember(disk(new GroupHistory()))
+  await fill(store, 1)
+  const service = transformationService(eventStore, { isEnabled: true, messageBytesMax: 1000 })
+  const { path, open } = service.methods.find(({ kind }) => kind === 'bidiStream') as StreamMethod
+  const caller = new Caller(path, open)
+  const transformationId = { id: await store.parts.transformations.start('') }
+  const request = { $case: 'deleteEvent', value: { token: 0 } } as const
+  return {
+    service,
+    caller,
+    send: (sequence: number) =>
+      caller.send(encodeMessage(TransformRequest, { transformationId, sequence, request })),
+    acknowledged: () => caller.messages.map(message => decodeMessage(TransformRequestAck, message).sequence)
+  }
+}
+
+t.test('a client that takes no acknowledgements is held back, and gets all of them later', async t => {
+  const { caller, send, acknowledged } = await serve()
+  caller.takes = false
+  let sent = 0
+  for (let turn = 0; turn < 200; turn++) {
+    if (!caller.isPaused) send(sent++)
+    await new Promise(setImmediate)
+  }
+  t.ok(sent < 100, `${sent} requests were taken`)
+  caller.halfClose()
+  caller.drain()
+  await soon(() => caller.isOver)
+  t.same([caller.outcome, acknowledged()], ['OK', [...Array(sent).keys()]])
+})
+
+t.test('the requests before a refused one are stored, and none after it', async t => {
+  const { caller, send, acknowledged } = await serve()
+  for (const sequence of [0, 1, 2, 4, 3]) send(sequence)
+  await soon(() => caller.isOver)
+  t.same(acknowledged(), [0, 1, 2])
+  t.match(caller.error, { message: /Go on with sequence 3/ })
+})
+
+t.test('a stream that a client leaves open does not delay a stop', async t => {
+  const { service, caller } = await serve()
+  service.drain!()
+  t.match(caller.error, { message: /This node is stopping/ })
+})
+
+t.test('applying and compacting need the stronger role', async t => {
+  const { methods } = (await serve()).service
+  const guarded = methods.filter(({ operation }) => OPERATIONS[operation!].join() === 'TRANSFORM_ADMIN')
+  t.same(
+    guarded.map(({ path }) => path.split('/')[2]),
+    ['ApplyTransformation', 'Compact']
+  )
+})
