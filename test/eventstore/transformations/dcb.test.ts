@@ -63,16 +63,20 @@ t.test('in a DCB context, transformed events are found by their tags and their n
   await t.rejects(collect(second.store, new Map([[COUNT, undefined]])), /appended with tags/)
 })
 
-t.test('an append whose check has not seen a transformed event is a conflict on every member', async t => {
-  const { store, sequencer } = await openMember(dcbDisk())
-  const propose = sequencer.propose.bind(sequencer)
-  sequencer.propose = async (group, entry) => {
-    sequencer.propose = propose
-    await store.parts.aggregates.append([event('a', 0)])
-    await transform(store, new Map([[0, undefined]]))
-    return propose(group, entry)
+t.test(
+  'an append whose check has not seen a transformed event is refused by the log, and checked again',
+  async t => {
+    const { store, sequencer } = await openMember(dcbDisk())
+    const propose = sequencer.propose.bind(sequencer)
+    sequencer.propose = async (group, entry) => {
+      sequencer.propose = propose
+      await store.parts.aggregates.append([event('a', 0)])
+      await transform(store, new Map([[0, undefined]]))
+      const outcome = await propose(group, entry)
+      t.same(outcome, { conflict: 0, isUnchecked: true })
+      return outcome
+    }
+    const unless = { from: 0, criteria: [{ tags: [], names: ['Happened'] }] }
+    t.equal(await append(store, [{ id: 'late', name: 'Late', tags: [] }], unless), 1)
   }
-  const unless = { from: 0, criteria: [{ tags: [], names: ['Happened'] }] }
-  t.equal(await append(store, [{ id: 'late', name: 'Late', tags: [] }], unless), 'conflict')
-  t.equal(await append(store, [{ id: 'again', name: 'Late', tags: [] }], unless), 1)
-})
+)

@@ -53,6 +53,17 @@ export class ConditionalAppends {
 
   /** Stores events in their stored form, unless the condition is broken. With `since`, the caller has checked it so far. */
   async append(
+    request: Pick<AppendRequest, 'condition' | 'events'>,
+    pace: Pace,
+    since?: Checked
+  ): Promise<AppendResult | Conflict> {
+    for (let round = 1; ; round++) {
+      const outcome = await this.#checkAndPropose(request, pace, since)
+      if (!('isUnchecked' in outcome) || round === CHECK_ROUNDS_MAX) return outcome
+    }
+  }
+
+  async #checkAndPropose(
     { condition, events }: Pick<AppendRequest, 'condition' | 'events'>,
     pace: Pace,
     since?: Checked

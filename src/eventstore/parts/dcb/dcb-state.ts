@@ -17,6 +17,8 @@ import { type Searched, TagSearch } from './tag-search.js'
 /** The answer to an append whose condition is not met: the token of an event that breaks it. */
 export interface Conflict {
   readonly conflict: number
+  /** The event was not compared: it came after the leader's check, and has been transformed or has expired since. */
+  readonly isUnchecked?: true
 }
 
 /** Decides conditional appends, and changes tags. The verdict depends on events and tags alone, never on the state of the index. */
@@ -27,7 +29,7 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
   /** Conditions of the entries that this node is proposing, so that `prepare` need not read them again. */
   readonly proposed = new Map<Buffer, Selection>()
   /** What `prepare` has found for the next entry. Nothing changes between the two calls. */
-  #prepared: { readonly conflict?: number | undefined; readonly tags?: EventTags | undefined } | undefined
+  #prepared: { readonly refusal?: Conflict; readonly tags?: EventTags | undefined } | undefined
   readonly #life = { cancelled: false }
 
   constructor(
@@ -97,10 +99,9 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
 
   apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
     assert(this.#prepared !== undefined, 'prepared before apply')
-    const { conflict, tags } = this.#prepared
+    const { refusal, tags } = this.#prepared
     this.#prepared = undefined
-    if (kind === DcbEntry.appendIf)
-      return conflict === undefined ? this.#append(entry, storedAtMs) : { conflict }
+    if (kind === DcbEntry.appendIf) return refusal ?? this.#append(entry, storedAtMs)
     const change = decodeTagChange(entry.data)
     const before = tags ?? decodeEventTags(change.original)
     return kind === DcbEntry.addTags ? this.changes.add(change, before) : this.changes.remove(change, before)
@@ -130,9 +131,10 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
     const isUnchanged = checked.head === this.segments.nextToken && checked.tagChanges === this.changes.count
     const condition =
       bytes === undefined || isUnchanged ? undefined : (this.proposed.get(entry) ?? readSelection(bytes))
-    // Members may see different names of an event that is being transformed, so they must not judge by it.
-    if (condition !== undefined && Math.max(condition.from, checked.head) < this.transformedBefore) {
-      this.#prepared = { conflict: this.transformedBefore - 1 }
+    // Members may see different names of an event that is being transformed, and may be unable to read one that has expired.
+    const comparableFrom = Math.max(this.transformedBefore, this.context.parts.retention.expiredBefore)
+    if (condition !== undefined && Math.max(condition.from, checked.head) < comparableFrom) {
+      this.#prepared = { refusal: { conflict: comparableFrom - 1, isUnchecked: true } }
       return undefined
     }
     if (condition === undefined || this.isSurelyMet(condition, checked)) {
@@ -140,7 +142,7 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
       return undefined
     }
     return this.findConflict(condition, checked, new Pace(this.#life)).then(conflict => {
-      this.#prepared = { conflict }
+      this.#prepared = conflict === undefined ? {} : { refusal: { conflict } }
     })
   }
 
