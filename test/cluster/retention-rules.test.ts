@@ -39,6 +39,7 @@ t.test('a member is needed until others have its old events', async t => {
     revision: 5,
     firstToken: 0,
     expiredBefore: 30,
+    transformations: 0,
     ranges: [[from, 35]],
     ...more
   })
@@ -49,6 +50,7 @@ t.test('a member is needed until others have its old events', async t => {
     ['another SECONDARY has all', 'SECONDARY', [has(1, 30), has(3, 0)], false],
     ['it does not know of the change', 'SECONDARY', [has(1, 30), has(3, 0, { revision: 4 })], true],
     ['it is behind', 'SECONDARY', [has(1, 30), has(3, 0, { expiredBefore: 0, ranges: [[0, 20]] })], true],
+    ['it has missed a transformation', 'SECONDARY', [has(1, 30, { transformations: 1 }), has(3, 0)], true],
     ['only a member that leaves has all', 'SECONDARY', [has(8, 0)], true],
     ['it has lost the same events', 'SECONDARY', [has(1, 30), has(9, 30)], false],
     ['the events are deleted', 'SECONDARY', [has(1, 30, { firstToken: 30 })], false],

@@ -88,7 +88,10 @@ export class LocalCopy {
       ranges.at(-1)![1] = Math.min(summary.nextToken, nextToken)
     }
     const { revision } = this.wanted
-    return { member: this.membership.self, revision, firstToken: segments.firstToken, expiredBefore, ranges }
+    const { newest, version } = parts.transformations.saved
+    const transformations = newest?.state === 'APPLYING' ? newest.version : version
+    const { firstToken } = segments
+    return { member: this.membership.self, revision, firstToken, expiredBefore, transformations, ranges }
   }
 }
 

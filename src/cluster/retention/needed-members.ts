@@ -12,6 +12,8 @@ export interface Holding {
   readonly firstToken: number
   /** No member has dropped an event from this token on. */
   readonly expiredBefore: number
+  /** How many transformations the member knows as applied or being applied. It has their changes, in its files or its keys. */
+  readonly transformations: number
   readonly ranges: readonly TokenRange[]
 }
 
@@ -37,6 +39,8 @@ export function leavers(actual: readonly Member[], wanted: readonly Member[]): M
 export function isNeeded(leaver: Member, { wanted, revision, holdings }: CopyFacts): boolean {
   const from = Math.max(...holdings.map(({ firstToken }) => firstToken))
   const to = Math.max(...holdings.map(({ expiredBefore }) => expiredBefore))
+  // A member that has missed a transformation may need the rewritten files of the leaver.
+  const transformations = Math.max(...holdings.map(holding => holding.transformations))
   const staying = (role: string) =>
     holdings.filter(({ member }) => wanted.some(other => other.id === member && other.role === role))
   const own = holdings.find(({ member }) => member === leaver.id)
@@ -46,7 +50,9 @@ export function isNeeded(leaver: Member, { wanted, revision, holdings }: CopyFac
   if (primaries.some(primary => primary.revision !== revision)) return true
   const isSafe = ([start, end]: TokenRange) => {
     const has = (holding: Holding) =>
-      holding.revision === revision && holding.ranges.some(range => range[0] <= start && end <= range[1])
+      holding.revision === revision &&
+      holding.transformations === transformations &&
+      holding.ranges.some(range => range[0] <= start && end <= range[1])
     return start >= end || staying('SECONDARY').some(has) || (primaries.length > 0 && primaries.every(has))
   }
   const ranges: readonly TokenRange[] = own?.ranges ?? [[from, to]]

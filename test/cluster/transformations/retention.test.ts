@@ -29,6 +29,7 @@ async function compact(tiered: TieredNodes, names: readonly string[]): Promise<v
     await until(
       `${name} has compacted`,
       () =>
+        tiered.has(name) &&
         tiered.store(name).state.parts.transformations.oldContent === 'erased' &&
         tiered.store(name).state.parts.transformations.erased > 0
     )
