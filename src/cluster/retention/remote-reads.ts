@@ -44,7 +44,7 @@ export class RemoteReads {
 
   async #readPiece(
     { name, group }: ContextName,
-    { summary, target, position, signal }: DroppedRead
+    { summary, target, position, firstCopy, signal }: DroppedRead
   ): Promise<void> {
     const {
       clock,
@@ -55,7 +55,9 @@ export class RemoteReads {
     const untilMs = clock.monotonicMs() + secondaryTimeoutMs
     const reasons = new Map<string, string>()
     do {
-      for (const node of this.#candidates(group)) {
+      const nodes = this.#candidates(group)
+      for (const i of nodes.keys()) {
+        const node = nodes[(firstCopy + i) % nodes.length]!
         try {
           if (!connected().includes(node)) throw new Error('it is not connected')
           const bytes = await this.#slots.run(() => this.calls.read(node, call))

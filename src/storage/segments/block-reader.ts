@@ -121,7 +121,9 @@ export class BlockReader {
     signal.throwIfAborted()
     if (this.readDropped === undefined)
       throw damaged({ path: segment.path, position }, 'retention has dropped its events')
-    await this.readDropped({ summary: summaryOf(segment)!, target, position, signal })
+    const firstCopy = segment.nextCopy
+    await this.readDropped({ summary: summaryOf(segment)!, target, position, firstCopy, signal })
+    segment.lastCopy = firstCopy
     return target.length
   }
 }

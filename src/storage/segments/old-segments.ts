@@ -57,12 +57,14 @@ export class OldSegments {
 
   /**
    * The end of the first segments that were all full at this instant (milliseconds since the epoch, by the clocks of the leaders). A segment
-   * became full when the next one got its first record. Dropped segments count as old.
+   * became full when the next one got its first record. A stub has no time, and may have been dropped under a shorter retention
+   * time. So it counts as old only if a later file is.
    */
   async endOfFullAt(instantMs: number): Promise<number> {
     let end = 0
     for (const segment of this.list.all.slice(1)) {
-      if (!segment.isDropped && (segment.begunAtMs ?? (await this.#readBegunAtMs(segment))) > instantMs) break
+      if (segment.isDropped) continue
+      if ((segment.begunAtMs ?? (await this.#readBegunAtMs(segment))) > instantMs) break
       end = segment.firstToken
     }
     return end
@@ -124,7 +126,10 @@ export class OldSegments {
   fetch(summary: SegmentSummary): Promise<void> {
     return this.#change(async replacement => {
       await writeSynced(this.options.fs, replacement, this.pieces(summary))
-      await this.#replaceStub(summary, replacement)
+      await this.#replaceStub(summary, replacement).catch((error: unknown) => {
+        this.#find(summary)?.avoidDamagedCopy(error)
+        throw error
+      })
     })
   }
 

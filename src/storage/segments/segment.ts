@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import type { FileSystem, OpenFile } from '../file-system.js'
+import { StorageDamagedError } from '../log-storage.js'
 import { BLOCK_ENTRY_BYTES, BlockIndex } from './block-index.js'
 import { ChecksumChain } from './checksum-chain.js'
 import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES } from './record-header.js'
@@ -7,6 +8,8 @@ import { PART_BYTES, type SegmentPart } from './segment-part.js'
 import type { TransactionRecord } from './types.js'
 
 const NAME_DIGITS = 20
+/** So many reads of a dropped segment are repeated after damage. Later ones fail, but still pass the turn to the next member. */
+const DAMAGE_RETRIES_MAX = 16
 /** A stub or a fetched segment has this name until it is complete. */
 export const REPLACEMENT_FILE = 'segment.replacement'
 
@@ -22,6 +25,10 @@ export class Segment {
   sealed = false
   /** The file is a stub, and the bytes are read from another node. */
   isDropped = false
+  /** `DroppedRead.firstCopy` of the next read, and of the one that was answered last. */
+  nextCopy = 0
+  lastCopy = 0
+  #damagedReads = 0
   /** When its first record was stored; undefined until somebody has asked. */
   begunAtMs: number | undefined
   /** Above 0 when the file was rewritten, and has a table of shifts. */
@@ -92,10 +99,17 @@ export class Segment {
     this.fileLength = this.dataLength + footerBytes
   }
 
-  /** For a read that has failed: resolves when it can begin again with a newer version, and throws its error if there is none. */
+  /** For a read that has failed: resolves when it can begin again with a newer version or another copy, or throws its error. */
   async awaitReplacement(error: unknown): Promise<void> {
-    if (this.replacement === undefined) throw error
+    if (this.replacement === undefined && !this.avoidDamagedCopy(error)) throw error
     await this.replacement
+  }
+
+  /** If a member has given damaged bytes, the next one is asked first from now on. True: the read is worth repeating at once. */
+  avoidDamagedCopy(error: unknown): boolean {
+    if (!this.isDropped || !(error instanceof StorageDamagedError)) return false
+    this.nextCopy = this.lastCopy + 1
+    return ++this.#damagedReads <= DAMAGE_RETRIES_MAX
   }
 
   #endPart(): void {

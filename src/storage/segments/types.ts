@@ -74,6 +74,8 @@ export interface DroppedRead {
   readonly summary: SegmentSummary
   readonly position: number
   readonly target: Buffer
+  /** Which of the other members is asked first, counted in a circle. Rises when one has given damaged bytes. */
+  readonly firstCopy: number
   /** Aborted when the segments are closed, or a newer version replaces this one. */
   readonly signal: Pick<AbortSignal, 'throwIfAborted'>
 }

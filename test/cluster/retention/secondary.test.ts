@@ -62,6 +62,38 @@ t.test('a segment stays while the copy of any SECONDARY is damaged', async t => 
   )
 })
 
+t.test('what is damaged on one SECONDARY is read and fetched from the other', async t => {
+  const tiered = await dropped(t, { t: 'SECONDARY' })
+  tiered.nodes.node('s').disk.fs.flipBit('/events/orders/00000000000000000000.events', 30_000, 1)
+  tiered.nodes.node('t').disk.fs.flipBit('/events/orders/00000000000000000010.events', 30_000, 1)
+  t.same(await tiered.read('a'), ALL)
+  await tiered.restart('a')
+  await eventually(() => tiered.admin.setMember(CONTEXT, { node: 's', role: 'PASSIVE_BACKUP' }))
+  await tiered.admin.setMember(CONTEXT, { node: 't', role: 'PASSIVE_BACKUP' })
+  await tiered.untilFiles({ a: 'EEEE' })
+})
+
+t.test('the log compares no condition with events that have expired during its check', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' }, { dcb: true })
+  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+  const store = tiered.store('a')
+  const propose = store.propose.bind(store)
+  store.propose = async entry => {
+    store.propose = propose
+    await tiered.fill(15)
+    await tiered.untilFiles({ a: '-E' })
+    const outcome = await propose(entry)
+    t.same(outcome, { conflict: 9, isUnchecked: true })
+    return outcome
+  }
+  const unless = { from: 0, criteria: [{ tags: ['n=99'] }] }
+  t.equal(
+    await append(store, [{ id: 'late', name: 'Late', tags: [] }], unless),
+    15,
+    'the leader checks again'
+  )
+})
+
 t.test('a dead last SECONDARY is removed only after it has returned its events', async t => {
   const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
   const disk = tiered.nodes.crash('s')

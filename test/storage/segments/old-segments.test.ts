@@ -54,6 +54,12 @@ t.test('a segment is old from the moment when the next one began', async t => {
     [await old.endOfFullAt(0), await old.endOfFullAt(storedAtMs - 1), await old.endOfFullAt(storedAtMs)],
     [0, 2, 4]
   )
+  for (const summary of old.storedBefore(4)) await old.drop(summary, () => true)
+  t.same(
+    [await old.endOfFullAt(0), await old.endOfFullAt(storedAtMs)],
+    [0, 4],
+    'a longer retention time also protects segments that are dropped already'
+  )
 })
 
 t.test(
