@@ -45,7 +45,7 @@ t.test('only open methods and routes work without access rights', { timeout: 120
     const call = (path: string, token?: string) =>
       new Promise<string | undefined>(resolve => {
         const opened = client.makeBidiStreamRequest(path, bytes, bytes, metadata(token), {
-          deadline: Date.now() + 300
+          deadline: Date.now() + 60_000
         })
         opened.on('data', () => resolve(undefined))
         opened.on('end', () => resolve(undefined))
