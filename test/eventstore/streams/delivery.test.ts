@@ -14,7 +14,7 @@ import {
 } from '../../../src/wire/generated/persistent-streams.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { DcbPort } from '../../support/dcb-port.js'
-import { streamProperties } from '../../support/stream-client.js'
+import { streamProperties, WORK_DONE } from '../../support/stream-client.js'
 import { event } from '../store-fixture.js'
 import { quiet, range, StreamFixture, TAIL } from './stream-fixture.js'
 
@@ -185,6 +185,22 @@ t.test('a reset marks what was handled as replay, and late acknowledgements do n
   client.acknowledge(0, 3)
   await fixture.pass(1000)
   t.same(await fixture.positions(), [3], 'a client that never lets go makes progress too')
+})
+
+t.test('a handler that outlasts two resets does not undo the second', async t => {
+  const fixture = await StreamFixture.open()
+  await fixture.append(6)
+  const client = await fixture.connect()
+  await fixture.streams.reset('s', TAIL)
+  await fixture.pass(10_000)
+  await fixture.streams.reset('s', TAIL)
+  await quiet()
+  client.acknowledge(0, WORK_DONE)
+  await quiet()
+  client.acknowledge(0, 4)
+  client.acknowledge(0, WORK_DONE)
+  await fixture.pass(1000)
+  t.same([client.events.length, await fixture.positions()], [18, [-1]])
 })
 
 t.test('a stream begins at, and is reset to, head, tail, a token or a time', async t => {

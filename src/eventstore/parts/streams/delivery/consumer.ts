@@ -47,8 +47,9 @@ export class Consumer {
   acknowledge(segment: number, position: number): void {
     const lease = this.#leaseOf(segment)
     if (position === PENDING_WORK_DONE) {
-      this.#endDoubt(segment)
-      if (lease?.closing !== undefined) this.delivery.release(lease)
+      // The client says this once for each lease. So it cannot end both a closing lease and the doubt about an earlier one.
+      if (lease?.closing === undefined) this.#endDoubt(segment)
+      else this.delivery.release(lease)
     } else if (lease !== undefined && position <= lease.sentToken && !this.#holdBack(lease, position))
       this.#accept(lease, position)
   }
