@@ -18,6 +18,7 @@ import {
 } from '../../../src/wire/grpc/index.js'
 import { type Codec, decodeMessage, encodeMessage, ServerError } from '../../../src/wire/index.js'
 import type { EventServiceOptions } from '../event-service.js'
+import { OpenSegments } from './open-segments.js'
 import { OpenStreamCall } from './open-stream-call.js'
 
 type Streams = ContextStore['parts']['streams']
@@ -51,6 +52,7 @@ export function streamService(
         kind: 'bidiStream',
         place: 'leader',
         isEndless: true,
+        finalAnswers: () => new OpenSegments(),
         open: call => new OpenStreamCall(call, eventStore.get(call.context), readLimits)
       },
       unaryMethod(`${SERVICE}/CreateStream`, (request, call) => create(streamsOf(call), request), CHANGING),

@@ -1,16 +1,18 @@
-import type { StreamCall } from '../../wire/grpc/index.js'
+import type { FinalAnswers, StreamCall } from '../../wire/grpc/index.js'
 import { CallView } from './call-view.js'
 
-/** Runs `onEnded` when the service ends or fails the stream. */
+/** Runs `onEnded` when the service ends or fails the stream, and sends the final answers before a failure. */
 export class EndingStream extends CallView<StreamCall> implements StreamCall {
   constructor(
     call: StreamCall,
-    private readonly onEnded: () => void
+    private readonly onEnded: () => void,
+    private readonly finalAnswers?: FinalAnswers
   ) {
     super(call)
   }
 
   write(message: Buffer): boolean {
+    this.finalAnswers?.note(message)
     return this.call.write(message)
   }
 
@@ -21,6 +23,7 @@ export class EndingStream extends CallView<StreamCall> implements StreamCall {
 
   fail(error: unknown): void {
     this.onEnded()
+    for (const answer of this.finalAnswers?.due() ?? []) this.write(answer)
     this.call.fail(error)
   }
 

@@ -143,12 +143,13 @@ class RoutedStream implements StreamListener {
   #watched(node: string): StreamCall {
     const { watch, piped, places } = this.#forwarding
     const { place } = this.#search
+    const watched = new EndingStream(this.call, () => stop(), this.method.finalAnswers?.())
     const end = () => {
       if (this.#isOver) return
       this.#isOver = true
       if (this.method.isEndless) {
         this.onCancel()
-        this.call.fail(streamMoved(this.call.context))
+        watched.fail(streamMoved(this.call.context))
       } else this.#guarded(() => this.#target?.onHalfClose())
     }
     const isHere = node === places.node
@@ -160,6 +161,6 @@ class RoutedStream implements StreamListener {
       leave?.()
     }
     this.#stopWatching = stop
-    return new EndingStream(this.call, stop)
+    return watched
   }
 }

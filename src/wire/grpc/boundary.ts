@@ -89,7 +89,16 @@ export interface StreamMethod extends MethodBase {
   repeatable?(call: ServerCall): Repeatable
   /** For streams of answers that never end by themselves. They fail when another node should serve them, so that clients open them again. */
   readonly isEndless?: boolean
+  /** For endless streams. Asked once for each call, by the node of the client. */
+  finalAnswers?(): FinalAnswers
   open(call: StreamCall): StreamListener
+}
+
+/** What a client must be told before its stream fails, also when the node that has served it is gone. */
+export interface FinalAnswers {
+  /** Sees each answer that the client gets. */
+  note(answer: Buffer): void
+  due(): Buffer[]
 }
 
 /** How to repeat a call that may have been executed. Its service must make sure that it has its effect only once. */

@@ -1,5 +1,6 @@
 export {
   type CallMetadata,
+  type FinalAnswers,
   type GrpcMethod,
   GrpcService,
   type Repeatable,

@@ -2,8 +2,10 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { status as GrpcStatus } from '@grpc/grpc-js'
 import t from 'tap'
+import { BytesClient } from '../../../bench/client.js'
 import { ClusterProcesses, hasPrimaries, runMyelin, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { StreamClient, streamProperties } from '../../support/stream-client.js'
 
 const PREFIX = 'axoniq.axonserver.accesscontrol'
 const INTERNAL = 'the-common-token-of-all-nodes'
@@ -28,7 +30,7 @@ async function securedCluster(nodes: ClusterProcesses) {
   ])
 }
 
-t.test('a cluster with access control serves only what roles allow', { timeout: 180_000 }, async t => {
+t.test('a cluster with access control serves only what roles allow', { timeout: 300_000 }, async t => {
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
   await securedCluster(nodes)
@@ -107,5 +109,56 @@ t.test('a cluster with access control serves only what roles allow', { timeout: 
         if (found.length > 0) t.fail(`${entry.parentPath}/${entry.name} has a secret`)
       }
     }
+  })
+
+  await t.test('persistent streams obey roles, and close their segments when the leader is lost', async t => {
+    const token = 'the-token-of-the-projection'
+    const { address, url } = nodes.server('node-3')
+    const client = new BytesClient(address, 'orders', { token })
+    t.teardown(() => client.close())
+    const grant = (roles: string) =>
+      until(`the projection gets ${roles}`, async () => {
+        const { exitCode } = await run(
+          'node-1',
+          'register-application',
+          '-a',
+          'mail',
+          '-T',
+          token,
+          '-r',
+          roles
+        )
+        return exitCode === 0
+      })
+    const answers = (method: string, path: string, status: number) =>
+      until(`${method} ${path} is answered with ${status}`, async () => {
+        const headers = { 'AxonIQ-Access-Token': token }
+        return (await fetch(`${url}/v1/persistent-streams${path}`, { method, headers })).status === status
+      })
+    const open = () => StreamClient.over(client).open('mail', streamProperties({ segments: 2 }))
+    let stream = open()
+    const reads = (what: string, isReached: () => boolean) =>
+      until(what, () => {
+        if (isReached()) return true
+        if (stream.outcome !== undefined) stream = open()
+        return false
+      })
+    const getsEvents = () =>
+      reads('the events arrive', () => stream.outcome === undefined && stream.events.length >= 3)
+
+    await grant('READ_EVENTS@orders,CONTEXT_ADMIN@bills')
+    await getsEvents()
+    await answers('GET', '?context=orders', 200)
+    await answers('DELETE', '/mail?context=orders', 403)
+    await grant('CONTEXT_ADMIN@orders')
+    await reads('the stream is refused', () => /mail may not do LIST_EVENTS/.test(stream.outcome ?? ''))
+    await answers('POST', '/mail/reset?to=tail&context=orders', 200)
+
+    await grant('USE_CONTEXT@orders')
+    await getsEvents()
+    await Promise.all([nodes.kill('node-1'), nodes.kill('node-2')])
+    await until('the call fails', () => stream.outcome !== undefined)
+    t.not(stream.outcome, 'OK')
+    await until('its segments are closed', () => stream.segments.size === 0)
   })
 })
