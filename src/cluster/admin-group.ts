@@ -49,8 +49,8 @@ export interface AdminGroupOptions {
   readonly vocabulary: Vocabulary
   /** Carries a change out on this node. If this node has proposed the change, the proposer waits for the end. */
   readonly changed: (changes: ContextChanges) => Promise<void>
-  /** This node could not carry out a removal yet. */
-  readonly isBehind: () => boolean
+  /** Contexts whose removal this node could not carry out yet. */
+  readonly pendingRemovals: () => readonly ContextRecord[]
 }
 
 const START: GroupPosition = { index: 0, term: 0 }
@@ -279,7 +279,8 @@ export class AdminGroup {
   }
 
   #withRemoved({ removed: _, ...payload }: Payload): Payload {
-    const { removed } = contextsBetween(this.#catalogue.contexts, new Catalogue(payload).contexts)
+    const here = [...this.options.pendingRemovals(), ...this.#catalogue.contexts]
+    const { removed } = contextsBetween(here, new Catalogue(payload).contexts)
     return removed.length === 0 ? payload : { ...payload, removed }
   }
 
@@ -309,7 +310,8 @@ export class AdminGroup {
   #cut(): CheckpointCut | undefined {
     const position = this.options.sequencer.applied(ADMIN_GROUP)
     const isSame = position.index <= this.#checkpointedIndex
-    if (!this.#isRunning || isSame || this.#unfinished > 0 || this.options.isBehind()) return undefined
+    if (!this.#isRunning || isSame || this.#unfinished > 0 || this.options.pendingRemovals().length > 0)
+      return undefined
     return {
       position,
       payload: { ...this.#catalogue.snapshot(), ...(this.#standing && { here: this.#standing }) },

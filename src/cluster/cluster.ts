@@ -16,6 +16,7 @@ import { ownCopies } from './last-resort/copies.js'
 import { Fence } from './last-resort/fence.js'
 import { LastResort } from './last-resort/last-resort.js'
 import { continueAlone, foundLogs, nameAnew, type SurvivorOrder } from './last-resort/survivor.js'
+import { findDisposals } from './local/disposals.js'
 import { startFirstElection } from './local/first-election.js'
 import { KeptCopies } from './local/kept-copies.js'
 import { leftoverLogs } from './local/leftover-logs.js'
@@ -82,7 +83,7 @@ export class Cluster {
       log,
       vocabulary: options.vocabulary ?? VOCABULARY,
       changed: changes => this.#changed(changes),
-      isBehind: () => this.#local.isBehind
+      pendingRemovals: () => this.#local.pendingRemovals
     })
     const stores = new StoreAnswers({
       eventStore,
@@ -97,6 +98,7 @@ export class Cluster {
       ask: (other, call) => (other === node ? stores.store(call) : this.#calls.store(other, call))
     })
     this.#returning = new ReturningStores({
+      hasPeers: () => catalogue().nodes.length > 1,
       eventStore,
       clock,
       log,
@@ -460,7 +462,7 @@ export class Cluster {
     } else if (hasLeader && !isJoining) this.#own.update()
   }
 
-  /** This node was removed from the cluster. Deletes its contexts; it can join again when an operator registers it. */
+  /** This node was removed from the cluster. Gives up its contexts; it can join again when an operator registers it. */
   async #leave(): Promise<void> {
     if (this.#isLeaving) return
     this.#isLeaving = true
@@ -470,8 +472,13 @@ export class Cluster {
       'this node was removed from its cluster: it has no contexts any more. Register it again to use it (myelin register-node)'
     )
     try {
-      const { contexts } = this.admin.catalogue
-      await this.admin.leave(() => this.#local.remove(contexts))
+      const { catalogue, ownId } = this.admin
+      const { contexts, nodes } = catalogue
+      const member = ownId ?? nodes.find(({ name }) => name === this.places.node)?.member
+      await this.admin.leave(async () => {
+        const leaver = { member, copies: this.#local.copiesOf(contexts) }
+        await this.#local.remove(contexts, await findDisposals(leaver, catalogue, this.#calls))
+      })
       this.#fence.forget()
       this.#knowNodes()
       this.#serve()

@@ -191,9 +191,10 @@ export class EventStore {
     await open?.close()
   }
 
-  /** Moves the event files of a closed context to `<its directory>.<label>`, where `deleteContext` leaves them. Returns that path. */
+  /** Moves the event files of a closed context to `<its directory>.<label>`, where `deleteContext` leaves them. Returns where they are. */
   async setAside(definition: ContextDefinition, label: string): Promise<string> {
     const directory = await this.#directories.of(definition.directory)
+    if (await this.preserved.staysAfterRemoval(directory, definition)) return directory
     const aside = `${directory}.${label}`
     if (!(await this.#directories.holdsEvents(aside))) await this.#writeOutLog(definition)
     await this.#directories.moveEvents(directory, aside)

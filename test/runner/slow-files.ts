@@ -13,6 +13,7 @@ export const SLOW_FILES = [
   'test/cluster/processes/',
   'test/cluster/retention/',
   'test/cluster/secured/',
+  'test/cluster/stale-configuration.test.ts',
   'test/cluster/torment.test.ts',
   'test/cluster/transformations/',
   'test/compat/',

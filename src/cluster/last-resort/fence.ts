@@ -4,7 +4,8 @@ import type { Catalogue } from '../catalogue/catalogue.js'
 import type { ContextRecord, Continuation, NodeRecord } from '../catalogue/records.js'
 import { isSuperseded } from '../catalogue/recovery-changes.js'
 import type { ClusterOptions } from '../cluster-options.js'
-import type { ClusterCalls, FateAnswer } from '../nodes/node-protocol.js'
+import { disposalsOf } from '../local/disposals.js'
+import type { ClusterCalls, FateAnswer, FateCall } from '../nodes/node-protocol.js'
 
 export interface FenceOptions extends Pick<ClusterOptions, 'eventStore' | 'marks' | 'end' | 'log'> {
   readonly admin: AdminGroup
@@ -91,11 +92,12 @@ export class Fence {
   }
 }
 
-/** What this node knows of recoveries in the cluster of the asking node. */
-export function fateOf(cluster: string, catalogue: Catalogue): FateAnswer {
+/** What this node knows of recoveries in the cluster of the asking node, and of its removal. */
+export function fateOf({ cluster, leaver }: FateCall, catalogue: Catalogue): FateAnswer {
   if (cluster !== catalogue.cluster)
     return { survivor: catalogue.recoveries.find(({ lostCluster }) => lostCluster === cluster)?.node }
   return {
+    disposals: leaver && disposalsOf(leaver, catalogue),
     continued: catalogue.contexts.flatMap(({ group, continued }) =>
       continued ? [[group, continued] as const] : []
     )

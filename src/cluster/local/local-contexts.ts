@@ -5,6 +5,7 @@ import type { Catalogue } from '../catalogue/catalogue.js'
 import { type ContextRecord, FOUNDER, storesEvents } from '../catalogue/records.js'
 import { isSuperseded } from '../catalogue/recovery-changes.js'
 import { firstMembership } from '../membership.js'
+import type { Disposal, Disposals, Leaver } from '../nodes/node-protocol.js'
 import type { ReturningStores } from '../preserved/returning-stores.js'
 import type { KeptCopies } from './kept-copies.js'
 
@@ -54,7 +55,7 @@ const RETRY_CHANGE_MS = 5000
 export class LocalContexts {
   readonly #homes = new Map<number, Home>()
   /** Removed by committed changes, and not removed on this node yet. */
-  readonly #removed = new Set<ContextRecord>()
+  readonly #removed = new Map<ContextRecord, Disposal | undefined>()
   #retry: Timer | undefined
   /** Changes are carried out one after the other. */
   #turns: Promise<unknown> = Promise.resolve()
@@ -89,6 +90,20 @@ export class LocalContexts {
     return this.#removed.size > 0
   }
 
+  get pendingRemovals(): readonly ContextRecord[] {
+    return [...this.#removed.keys()]
+  }
+
+  /** Those of these contexts that are open here, or have a checkpoint. */
+  copiesOf(records: readonly ContextRecord[]): Leaver['copies'] {
+    const { checkpointer } = this.options.eventStore
+    return records
+      .filter(
+        ({ contextId, group }) => this.#homes.has(contextId) || checkpointer.newest(group) !== undefined
+      )
+      .map(record => ({ contextId: record.contextId, id: this.#idOnDisk(record) }))
+  }
+
   /** The start is over, and all committed removals are carried out. */
   get isUpToDate(): boolean {
     return this.#isOpen && !this.isBehind
@@ -106,8 +121,8 @@ export class LocalContexts {
   }
 
   /** Removes contexts that committed changes have removed, also if a crash has left only a part of them. */
-  remove(records: readonly ContextRecord[]): Promise<void> {
-    for (const record of records) this.#removed.add(record)
+  remove(records: readonly ContextRecord[], disposals: Disposals = {}): Promise<void> {
+    for (const record of records) this.#removed.set(record, disposals[record.contextId])
     return this.#inTurn(() => this.#removeAll())
   }
 
@@ -128,9 +143,9 @@ export class LocalContexts {
   /** A failure does not stop the other removals: each context has to be closed before a new one gets its name. */
   async #removeAll(): Promise<void> {
     const failures: unknown[] = []
-    for (const record of this.#removed) {
+    for (const [record, disposal] of this.#removed) {
       try {
-        await this.#delete(record)
+        await this.#delete(record, disposal)
         this.#removed.delete(record)
         this.options.log.info({ context: record.name }, 'context removed')
       } catch (error) {
@@ -173,6 +188,8 @@ export class LocalContexts {
       if (record.continued !== undefined) await this.#followSurvivor(record, wanted)
       if (this.options.isFenced(record, wanted?.id)) continue
       const home = this.#homes.get(record.contextId)
+      // After a crash, the configuration may lack the change that added this member, until the leader confirms it again.
+      if (home?.id !== undefined && !catalogue.hasGivenId(home.id)) continue
       if (home !== undefined && !isStill(home, wanted)) {
         if (
           wanted !== undefined &&
@@ -267,14 +284,15 @@ export class LocalContexts {
     })
   }
 
-  async #delete(record: ContextRecord): Promise<void> {
+  async #delete(record: ContextRecord, disposal?: Disposal): Promise<void> {
     const { eventStore } = this.options
     const isFenced =
       this.#homes.has(record.contextId) && this.options.isFenced(record, this.#idOnDisk(record))
-    if (isFenced) await this.#setAside(record)
-    // The home stays until the store is preserved, so that a failure is tried again.
-    const isKept = !isFenced && this.#keepsStore(record)
+    const isKept = !isFenced && (disposal === 'preserve' || this.#keepsStore(record))
+    // The home stays until the files are safe, so that a failure is tried again.
     if (isKept) await eventStore.preserveContext(record)
+    else if (isFenced) await this.#setAside(record, 'another node has continued this context alone')
+    else if (disposal === 'setAside') await this.#setAside(record, 'this node was removed from its cluster')
     this.#homes.delete(record.contextId)
     if (!isKept) await eventStore.deleteContext(record)
   }
@@ -286,13 +304,13 @@ export class LocalContexts {
     return catalogue.isPreserved(record.contextId) || preserving.some(id => id === ownId())
   }
 
-  async #setAside(record: ContextRecord): Promise<void> {
+  async #setAside(record: ContextRecord, cause: string): Promise<void> {
     const label = `superseded-${this.#idOnDisk(record)}`
     await this.#close(record)
     const directory = await this.options.eventStore.setAside(record, label)
     this.options.log.warn(
       { context: record.name, directory },
-      'another node has continued this context alone. The event files of this node are set aside, because they may have events that it lacks'
+      `${cause}. The event files of this node are set aside, because they may have events that the others lack`
     )
   }
 

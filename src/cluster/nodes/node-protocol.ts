@@ -61,12 +61,26 @@ export interface StandingCall {
 /** Asks whether this cluster, or some of its contexts, have continued with a single node. */
 export interface FateCall {
   readonly cluster: string
+  readonly leaver?: Leaver
 }
+
+/** A node that `_admin` has removed, and the member ids of the copies that it still has. */
+export interface Leaver {
+  /** Its id in `_admin`. Undefined: it has applied its own removal. */
+  readonly member: number | undefined
+  readonly copies: readonly { readonly contextId: number; readonly id: number }[]
+}
+
+export type Disposal = 'delete' | 'preserve' | 'setAside'
+/** By context id. */
+export type Disposals = Readonly<Record<number, Disposal>>
 
 export interface FateAnswer {
   /** The node that has continued the whole cluster, under a new name. */
   readonly survivor?: string | undefined
   readonly continued?: readonly (readonly [group: number, Continuation])[]
+  /** For the `leaver`, if this node knows of its removal. */
+  readonly disposals?: Disposals | undefined
 }
 
 export interface TransferCall {

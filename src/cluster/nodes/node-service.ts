@@ -59,7 +59,7 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
           (group === ADMIN_GROUP && admin.catalogue.hasRemoved(node, member)),
         hasConfiguration: admin.catalogue.nodes.length > 0
       })),
-      jsonMethod(ClusterMethod.fate, async ({ cluster }: FateCall) => fateOf(cluster, admin.catalogue)),
+      jsonMethod(ClusterMethod.fate, async (call: FateCall) => fateOf(call, admin.catalogue)),
       jsonMethod(ClusterMethod.copies, async () => options.copies()),
       jsonMethod(ClusterMethod.transferLeadership, async ({ group, to }: TransferCall) => ({
         leader: await consensus.transferLeadership(group, to)

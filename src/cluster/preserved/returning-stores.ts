@@ -10,6 +10,7 @@ import type { ClusterCalls, HeldStore } from '../nodes/node-protocol.js'
 export interface ReturningStoresOptions {
   readonly eventStore: EventStore
   readonly calls: Pick<ClusterCalls, 'history'>
+  readonly hasPeers: () => boolean
   readonly leaderOf: (group: number) => string | undefined
   /** Lets `isReady` be asked again for the contexts that are missing. */
   readonly follow: () => void
@@ -51,10 +52,15 @@ export class ReturningStores {
 
   /** True: the context must be created now. It has no preserved store here, or that has just been put in place. */
   async isReady(record: ContextRecord, member: Member): Promise<boolean> {
-    const { preserved } = this.options.eventStore
+    const { preserved, checkpointer } = this.options.eventStore
     const { name, group, firstStore } = record
+    // The store was taken up before a crash, and the start did not know the context yet.
+    if (checkpointer.newest(group) !== undefined) {
+      this.#checks.delete(group)
+      return true
+    }
     const isFounder = firstMembership(record, member)?.members.length !== 0
-    if (isFounder && firstStore === undefined) return true
+    if (isFounder && firstStore === undefined) return !(await this.#isRemovedAlready(record))
     const directory =
       (await preserved.inPlace(record)) ?? (await preserved.find(name, firstStore === FROM_BACKUP))
     if (directory !== undefined || isFounder) {
@@ -70,6 +76,15 @@ export class ReturningStores {
 
   stop(): void {
     this.#timer.cancel()
+  }
+
+  /** After a crash, the configuration may lack the removal that preserved this very context, until the leader confirms it again. */
+  async #isRemovedAlready(record: ContextRecord): Promise<boolean> {
+    const { eventStore, hasPeers } = this.options
+    const directory = hasPeers() ? await eventStore.preserved.inPlace(record) : undefined
+    if (directory === undefined) return false
+    const manifest = await eventStore.preserved.manifest(directory).catch(() => undefined)
+    return manifest?.contextId === record.contextId
   }
 
   #checkOf(group: number, directory: string | undefined, isFirst: boolean): Check {

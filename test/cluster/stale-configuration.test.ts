@@ -1,0 +1,131 @@
+import t, { type Test } from 'tap'
+import { ADMIN_GROUP } from '../../src/cluster/catalogue/names.js'
+import { until } from '../support/cluster-processes.js'
+import type { MemoryDisk, MemoryNode } from './memory/memory-node.js'
+import { checkpointed, join, type MemoryNodes, nodesOf } from './memory/memory-nodes.js'
+import { eventually } from './retention/tiered-nodes.js'
+
+const KEEP = { preserveEventStore: true }
+const MANIFEST = '/events/orders/preserved/manifest'
+
+// The cases spend their time waiting for timers.
+t.jobs = 4
+
+t.test('a new member keeps its copy if a crash has made it forget that it was added', async t => {
+  const { nodes, a, b } = await ordersOnB(t)
+  const token = await nodes.append()
+  await b.eventStore.checkpointer.stop()
+  // A further entry of _admin would store the commit index.
+  a.cluster.stop()
+  await a.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
+  await until('b has an empty copy', () => b.eventStore.has('default'))
+  const { catalogue } = a.cluster.admin
+  const record = catalogue.find('default')!
+  const member = catalogue.membersOf(record).at(-1)!
+  await a.consensus.proposeMembership(record.group, [{ kind: 'add', member }])
+  await until('b has the event', () => b.eventStore.knownHead('default') > token)
+  t.ok((await restartCutOff(nodes)).eventStore.has('default'))
+})
+
+t.test('a preserved store survives crashes right after its deletion and its return', async t => {
+  const { nodes, a, b } = await ordersOnB(t, { isWritten: false })
+  await a.administration.deleteContext('orders', KEEP)
+  await until('b has removed orders', () => b.cluster.admin.catalogue.find('orders') === undefined)
+  await b.cluster.admin.carriedOut()
+  const second = await restartCutOff(nodes)
+  t.notOk(second.eventStore.has('orders'), 'the context is not founded again on its preserved files')
+  t.ok(await b.disk.fs.exists(MANIFEST))
+
+  await second.eventStore.checkpointer.stop()
+  second.cluster.changes.send = async () => {}
+  await eventually(() => createOrders(a))
+  await until('the event is back', () => second.eventStore.knownHead('orders') > 0)
+  const third = await restartCutOff(nodes)
+  await until('the event is back again', () => third.eventStore.knownHead('orders') > 0)
+})
+
+t.test('the old disk of a node that was started empty by mistake keeps the only copy', async t => {
+  const { nodes, a } = await ordersOnB(t)
+  const disk = nodes.crash('b')
+  await join(await nodes.start('b'), a, [])
+  const { catalogue } = a.cluster.admin
+  await until(
+    '_admin has replaced b',
+    () => catalogue.admin.settled >= catalogue.groupOf(catalogue.admin).revision
+  )
+  nodes.crash('b')
+  await startAndLeave(nodes, disk)
+  t.match(eventFiles(disk), [/orders\.superseded-/])
+})
+
+for (const preserveEventStore of [true, false])
+  t.test(
+    `a node that missed a deletion and its own removal obeys preserve=${preserveEventStore}`,
+    async t => {
+      const { nodes, a } = await ordersOnB(t)
+      const disk = nodes.crash('b')
+      await a.administration.deleteContext('orders', { preserveEventStore })
+      await a.administration.removeNode('b')
+      await nodes.settled()
+      await startAndLeave(nodes, disk)
+      t.equal(eventFiles(disk).length, preserveEventStore ? 1 : 0)
+      t.equal(await disk.fs.exists(MANIFEST), preserveEventStore)
+    }
+  )
+
+t.test('a store that could not be preserved is not forgotten with a transfer of _admin', async t => {
+  const { nodes, a, b } = await ordersOnB(t)
+  const { fs } = b.disk
+  fs.injectFault((_, path) => (path.includes('/preserved/') ? new Error('ENOSPC') : undefined))
+  await a.administration.deleteContext('orders', KEEP)
+  await until('b knows of the deletion', () => b.cluster.admin.catalogue.find('orders') === undefined)
+  nodes.network.filter = () => false
+  await a.administration.updateContext('default', { owner: 'me' })
+  const index = a.cluster.admin.appliedIndex
+  await until('a has dropped its log', async () => {
+    await a.eventStore.checkpointer.releaseLog()
+    return a.journal.firstIndex(ADMIN_GROUP) > index
+  })
+  nodes.network.filter = () => true
+  await until('b has the state of a', () => b.cluster.admin.appliedIndex >= index)
+  await nodes.restart('b')
+  await until('b has preserved its store', () => fs.exists(MANIFEST))
+  t.same(nodes.fatals, [])
+})
+
+/** Only a votes in `_admin`, and only b has `orders`, with one event. Unless `isWritten`, no checkpoint contains it. */
+async function ordersOnB(t: Test, { isWritten = true } = {}) {
+  const nodes = nodesOf(t)
+  const [a] = (await nodes.form('a')) as [MemoryNode]
+  const b = await nodes.start('b')
+  await join(b, a, [])
+  await until('both know how to preserve', () => [a, b].every(node => node.cluster.admin.rules > 1))
+  await createOrders(a)
+  await nodes.settled()
+  await checkpointed(b, ADMIN_GROUP)
+  if (!isWritten) await b.eventStore.checkpointer.stop()
+  await nodes.append('orders')
+  if (isWritten) await checkpointed(b, ...b.consensus.groups())
+  return { nodes, a, b }
+}
+
+function createOrders(a: MemoryNode): Promise<void> {
+  return a.administration.createContext({ context: 'orders', roles: [{ node: 'b', role: 'PRIMARY' }] })
+}
+
+/** A commit index alone is not stored. So b starts without the last change that it had applied, and hears of it only afterwards. */
+async function restartCutOff(nodes: MemoryNodes): Promise<MemoryNode> {
+  nodes.network.filter = () => false
+  const b = await nodes.restart('b')
+  nodes.network.filter = () => true
+  return b
+}
+
+async function startAndLeave(nodes: MemoryNodes, disk: MemoryDisk): Promise<void> {
+  const { cluster } = await nodes.start('b', disk)
+  await until('b has left', () => cluster.admin.standing?.kind === 'left')
+}
+
+function eventFiles({ fs }: MemoryDisk): string[] {
+  return fs.paths.filter(path => path.endsWith('.events'))
+}
