@@ -1,12 +1,13 @@
 import t from 'tap'
 import { decodeTransferHeader } from '../../src/consensus/transfer/index.js'
 import { type Logger, silentLogger } from '../../src/kernel/index.js'
+import { event } from '../eventstore/store-fixture.js'
 import { Gate } from './memory/gate.js'
 import { checkpointed, join, nodesOf, until } from './memory/memory-nodes.js'
 
 const ATTEMPTS = 3
 
-t.test('while a node fetches a large context, other contexts wait without filling the log', async t => {
+t.test('while a node fetches a large context, other large ones wait without filling the log', async t => {
   const warnings: string[] = []
   const warn = (fields: object | string, text?: string) => {
     const { group, reason } = fields as { group?: number; reason?: string }
@@ -17,7 +18,11 @@ t.test('while a node fetches a large context, other contexts wait without fillin
   const [a] = await nodes.form('a')
   await a!.administration.createContext({ context: 'orders' })
   await nodes.settled()
-  for (const context of ['default', 'orders']) await nodes.append(context)
+  for (const context of ['default', 'orders']) {
+    await nodes.append(context)
+    const { aggregates } = a!.eventStore.get(context).parts
+    for (let i = 0; i < 10; i++) await aggregates.append([event('large', i, 1000, 'x'.repeat(500_000))])
+  }
   const groups = a!.cluster.admin.catalogue.contexts.map(({ group }) => group)
   await checkpointed(a!, ...groups)
 
@@ -29,20 +34,24 @@ t.test('while a node fetches a large context, other contexts wait without fillin
   receiver.streamOpened = (from, header, stream) => {
     const { group } = decodeTransferHeader(header)!
     if (groups.includes(group)) offered.push(group)
-    const isLarge = group === offered[0]
+    let isAnswered = false
     streamOpened(from, header, {
-      write: piece => stream.write(piece),
+      write: piece => {
+        isAnswered = true
+        return stream.write(piece)
+      },
       end: () => stream.end(),
       abort: error => stream.abort(error),
       async *[Symbol.asyncIterator]() {
-        if (isLarge) await gate.opened
-        yield* stream
+        for await (const piece of stream) {
+          if (isAnswered && groups.includes(group)) await gate.opened
+          yield piece
+        }
       }
     })
   }
   await join(b, a!)
-  const waiting = () => offered.filter(group => group !== offered[0])
-  await until('the other context was offered again and again', () => waiting().length >= ATTEMPTS)
+  await until('the other context was offered again and again', () => offered.length > ATTEMPTS)
   gate.open()
   await nodes.settled()
   t.not(warnings.length, 0)
