@@ -6,6 +6,7 @@ import { decodeMessage } from '../../src/wire/index.js'
 import { source } from '../eventstore/dcb/dcb-fixture.js'
 import { appendRequest, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
 import { DcbPort, dcbServiceOf } from '../support/dcb-port.js'
+import { becomes } from '../support/repeated.js'
 import { join, nodesOf, until } from './memory/memory-nodes.js'
 
 const ALL = { from: 0, criteria: [] }
@@ -64,7 +65,7 @@ for (const [when, isConditional] of [
       await t.rejects(port.call('/Append', appendRequest([{ id: 'mine', name: 'A', tags: [] }])), {
         code: 'AXONIQ-10003'
       })
-    t.same(await source(follower.eventStore.get('default'), ALL), ['mine'])
+    await becomes('the event is there once', () => source(follower.eventStore.get('default'), ALL), ['mine'])
   })
 }
 

@@ -170,6 +170,7 @@ t.test('/v1/search sends columns, rows and its end, or an error', async t => {
   const earlier = await send(`${b.url}/v1/search?query=limit(0)&liveupdates=true&clientToken=page`, USER)
   await search('limit(0)', '&clientToken=page')
   t.notMatch(await earlier.text(), /error/, 'the next search of a page ends the one before')
+  await allEnded()
 })
 
 t.test('rows wait for permits, and live searches go on until their callers leave', async t => {

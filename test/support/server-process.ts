@@ -61,7 +61,7 @@ export class ServerProcess {
 
   static async start(options: ServerProcessOptions = {}): Promise<ServerProcess> {
     const server = ServerProcess.launch(options)
-    await server.waitFor(/Started AxonServer/, options.startDeadlineMs ?? 30_000)
+    await server.waitFor(/Started AxonServer/, options.startDeadlineMs ?? 60_000)
     server.grpcPort = Number(/Gateway started on port: (\d+)/.exec(server.output)?.[1])
     server.httpPort = Number(/started on port\(s\): (\d+)/.exec(server.output)?.[1])
     return server

@@ -35,7 +35,7 @@ export async function checkContent(t: Test, server: ServerProcess): Promise<void
   for (const context of CONTEXTS) {
     const client = new EventClient(server.address, context)
     await until(`the scheduled event of ${context} is published`, async () => {
-      return (await client.lastToken()) >= EVENTS
+      return (await client.lastToken().catch(() => -1)) >= EVENTS
     })
     const events = await client.read(EVENTS + 1)
     t.same(

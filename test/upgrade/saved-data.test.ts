@@ -3,6 +3,7 @@ import { BytesClient } from '../../bench/client.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { sourceRequest } from '../support/dcb-messages.js'
 import { EventClient } from '../support/event-client.js'
+import { appendOnce, becomes } from '../support/repeated.js'
 import { ServerProcess } from '../support/server-process.js'
 import { checkContent } from './content.js'
 import { formed, NODES, savedAddress, unpack } from './last-release.js'
@@ -25,8 +26,8 @@ t.test('data of three nodes of the last release opens unchanged, and aggregates 
 
   const client = new EventClient(nodes.server('node-2').address, 'orders')
   t.teardown(() => client.close())
-  await t.rejects(client.append('a', 0, 1), /expected 60/)
-  await client.append('a', 60, 1)
+  await becomes('a used number is refused', () => client.append('a', 0, 1).catch(String), /expected 60/)
+  await appendOnce(client, 'a', 60, 1)
 
   await until(
     'the context is converted',

@@ -69,7 +69,7 @@ t.test('a node and a context come back with the commands of the manual, while a 
   await moreEvents()
   await manual.runNext()
   await until('the running nodes have preserved their stores', () => ['node-1', 'node-3'].every(isPreserved))
-  await manual.runNext()
+  await manual.runNext({ eventually: true })
   await nodes.start('node-2', { properties })
   await nodes.settled('node-1')
   await moreEvents()

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { appendOnce, becomes } from '../../support/repeated.js'
 
 /** Follows the manual of Axon Server sentence by sentence. Assertions quote the manual. */
 t.test('forming, listing and losing nodes work as the manual says', { timeout: 300_000 }, async t => {
@@ -38,24 +39,26 @@ t.test('forming, listing and losing nodes work as the manual says', { timeout: 3
   await nodes.settled(first)
   const members = names.map(node => ({ node, role: 'PRIMARY' }))
   for (const name of names) {
-    const contexts = await nodes.contexts(name)
-    t.same(
-      contexts.map(({ context, roles }) => [context, roles]),
+    await becomes(
+      '"when you register a node in the cluster it will be added to all contexts by default"',
+      async () => (await nodes.contexts(name)).map(({ context, roles }) => [context, roles]),
       [
         ['_admin', members],
         ['default', members]
-      ],
-      '"when you register a node in the cluster it will be added to all contexts by default"'
+      ]
     )
   }
-  const { output } = await nodes.run('node-3', 'cluster')
-  t.equal(output.match(/^node-\d .*\*$/gm)?.length, 4, 'the list shows four nodes, all connected')
+  await becomes(
+    'the list shows four nodes, all connected',
+    async () => (await nodes.run('node-3', 'cluster')).output.match(/^node-\d .*\*$/gm)?.length,
+    4
+  )
 
   await nodes.run(first, 'register-context', '-c', 'orders', '-n', 'node-1,node-2,node-3')
   await nodes.settled(first)
-  t.equal((await nodes.contexts('node-4')).length, 3)
+  await until('node-4 lists the context', async () => (await nodes.contexts('node-4')).length === 3)
   t.equal((await nodes.run('node-2', 'delete-context', '-c', 'orders')).exitCode, 0)
-  t.equal((await nodes.contexts(first)).length, 2)
+  await until('the context is gone', async () => (await nodes.contexts(first)).length === 2)
 
   await Promise.all([nodes.kill('node-3'), nodes.kill('node-4')])
   const survivor = new EventClient(nodes.server('node-2').address)
@@ -69,7 +72,7 @@ t.test('forming, listing and losing nodes work as the manual says', { timeout: 3
   )
   await nodes.start('node-4')
   await nodes.settled('node-2')
-  await survivor.append('a', 3, 1)
+  await appendOnce(survivor, 'a', 3, 1)
   const events = await new EventClient(nodes.server('node-4').address).read(4)
   t.same(
     events.map(({ sequence }) => sequence),

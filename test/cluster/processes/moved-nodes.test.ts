@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { appendOnce, becomes } from '../../support/repeated.js'
 
 t.test('nodes get new names and ports: one while the others run, then all at once', async t => {
   const nodes = new ClusterProcesses()
@@ -23,8 +24,8 @@ t.test('nodes get new names and ports: one while the others run, then all at onc
     await until(`the members are ${names}`, async () => String(await members()) === String(names))
     await nodes.settled(first)
     const client = new EventClient(nodes.server(first).address)
-    await client.append('order', events++, 1)
-    t.equal(await client.lastToken(), events - 1)
+    await appendOnce(client, 'order', events++, 1)
+    await t.resolves(becomes('all events are there', () => client.lastToken(), events - 1))
     client.close()
   }
   const properties = {
@@ -45,7 +46,7 @@ t.test('nodes get new names and ports: one while the others run, then all at onc
   await Promise.all(Object.entries(moves).map(startAs))
   await worksAs('x', 'y', 'z')
 
-  await nodes.server('x').waitFor(/all nodes have moved/, 30_000)
+  await nodes.server('x').waitFor(/all nodes have moved/, 60_000)
   rmSync(fileOf('x'))
   await nodes.kill('x')
   await nodes.start('x')

@@ -76,8 +76,14 @@ t.test('an operator forms a cluster of three nodes by command, and can follow it
     const found = await Promise.all(nodes.map(node => health(node, 'raft')))
     return found.every(({ details }) => (details as Record<string, string>)['orders.leader'] === 'node-3')
   })
-  t.match(await health(third, 'raft'), { details: { 'orders.follower.node-1.status': /./ } })
-  t.match(await call(`${first.url}/actuator/health/readiness`), { status: 200 })
+  await eventually(
+    'the leader names its follower',
+    async () => 'orders.follower.node-1.status' in (await health(third, 'raft')).details
+  )
+  await eventually(
+    'node-1 is ready',
+    async () => (await call(`${first.url}/actuator/health/readiness`)).status === 200
+  )
 
   await third.stop('SIGKILL')
   await eventually('the other nodes report node-3 as disconnected', async () => {

@@ -6,6 +6,7 @@ import { TestAuthority } from '../../support/certificates.js'
 import { run } from '../../support/client-checks.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { appendOnce, becomes } from '../../support/repeated.js'
 import { shippedServer } from '../../support/shipped-server.js'
 
 t.test('an operator sees and steers the clients of all nodes from a shell', { timeout: 400_000 }, async t => {
@@ -21,7 +22,13 @@ t.test('an operator sees and steers the clients of all nodes from a shell', { ti
       env: { MYELIN_SERVER: a.url },
       deadlineMs: 60_000
     })
-  t.match(await myelin('status'), { code: 2, output: /^CRITICAL - a has no contexts/ })
+  const shows = (line: string, codeAndOutput: RegExp) =>
+    becomes(
+      `myelin ${line} shows ${codeAndOutput}`,
+      () => myelin(line).then(({ code, output }) => `${code} ${output}`),
+      codeAndOutput
+    )
+  await shows('status', /^2 CRITICAL - a has no contexts/)
   await call(`${a.url}/v1/context/init`, 'POST')
   await cluster.run(
     'b',
@@ -34,7 +41,7 @@ t.test('an operator sees and steers the clients of all nodes from a shell', { ti
     'default'
   )
   await cluster.settled('b')
-  t.match(await myelin('status'), { code: 0, output: /^OK - / })
+  await shows('status', /^0 OK - /)
 
   const told: string[] = []
   for (const [server, clientId, segments] of [
@@ -62,15 +69,19 @@ t.test('an operator sees and steers the clients of all nodes from a shell', { ti
   }
   const events = new EventClient(b.address)
   t.teardown(() => events.close())
-  await events.append('order', 0, 20, 10)
+  await appendOnce(events, 'order', 0, 20)
   await until('both clients have reported', async () =>
     /idle.*busy/.test((await call(`${a.url}/v1/processors`)).text)
   )
   for (const { url } of [a, b])
-    t.match((await call(`${url}/v1/public/status`)).body, { eventRate: { count: 20 } })
-  t.match((await myelin('clients')).output, /web\/shop +busy +default +b\nweb\/shop +idle +default +a\n/)
-  t.match((await myelin('processors')).output, /\np +default +web\/shop +running +2 +12\n/)
-  t.match((await myelin('processors segments p')).output, /\np +default +1 +1\/2 +busy +7 +12 +running\n/)
+    await becomes(
+      'the events are counted',
+      async () => JSON.parse((await call(`${url}/v1/public/status`)).text).eventRate.count,
+      20
+    )
+  await shows('clients', /web\/shop +busy +default +b\nweb\/shop +idle +default +a\n/)
+  await shows('processors', /\np +default +web\/shop +running +2 +12\n/)
+  await shows('processors segments p', /\np +default +1 +1\/2 +busy +7 +12 +running\n/)
   t.match(await myelin('processors pause p -o json'), { code: 0, output: '"success":true' })
   t.match(await myelin('processors move p --segment 1 --to idle'), { code: 0, output: /moved/ })
   t.same(told.splice(0).sort(), [
@@ -114,7 +125,7 @@ t.test('an operator sees and steers the clients of all nodes from a shell', { ti
   await until('the verdict changes', async () =>
     /broken/.test((await call(`${a.url}/v1/public/verdict`)).text)
   )
-  t.match(await myelin('status'), { code: 2, output: /^CRITICAL - .*default.*\n.*since/ })
+  await shows('status', /^2 CRITICAL - .*default.*\n.*since/)
 })
 
 t.test(

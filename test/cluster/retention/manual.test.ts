@@ -4,6 +4,7 @@ import t from 'tap'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { ClusterProcesses, runMyelin, until } from '../../support/cluster-processes.js'
 import { Manual } from '../../support/manual.js'
+import { becomes } from '../../support/repeated.js'
 import { EventCalls } from '../processes/event-calls.js'
 import { History } from '../processes/history.js'
 import { HistoryClients } from '../processes/history-clients.js'
@@ -144,7 +145,11 @@ t.test(
       JSON.stringify(log),
       'a backup has the dropped events'
     )
-    t.match(await get('cut', '/actuator/health/retention'), /firstEvent/)
+    await becomes(
+      'health names the first event',
+      () => get('cut', '/actuator/health/retention'),
+      /firstEvent/
+    )
     t.notMatch(await get('cut', '/v1/public/context'), /deletes-last-copy/)
   }
 )

@@ -1,10 +1,11 @@
-import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { readFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import { status as GrpcStatus } from '@grpc/grpc-js'
 import t from 'tap'
 import { BytesClient } from '../../../bench/client.js'
 import { ClusterProcesses, hasPrimaries, runMyelin, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { filesWith } from '../../support/files-with.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
 
 const PREFIX = 'axoniq.axonserver.accesscontrol'
@@ -102,12 +103,12 @@ t.test('a cluster with access control serves only what roles allow', { timeout: 
     for (const name of names) {
       const { output, directory } = nodes.server(name)
       for (const secret of secrets) t.notOk(output.includes(secret), `log of ${name}`)
-      for (const entry of readdirSync(directory, { withFileTypes: true, recursive: true })) {
-        if (!entry.isFile() || entry.name === '.token') continue
-        const content = readFileSync(join(entry.parentPath, entry.name))
-        const found = secrets.filter(secret => content.includes(secret))
-        if (found.length > 0) t.fail(`${entry.parentPath}/${entry.name} has a secret`)
-      }
+      const files = secrets.flatMap(secret => filesWith(directory, secret))
+      t.same(
+        files.filter(path => basename(path) !== '.token'),
+        [],
+        `files of ${name}`
+      )
     }
   })
 

@@ -7,6 +7,7 @@ import { event } from '../../eventstore/store-fixture.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { filesWith } from '../../support/files-with.js'
+import { becomes } from '../../support/repeated.js'
 import { TransformationClient } from '../../support/transformation-client.js'
 import { autocluster, formed, NODES } from '../../upgrade/last-release.js'
 
@@ -130,7 +131,8 @@ t.test(
           await (await fetch(`${url}/actuator/prometheus`)).text()
         )
       )
-      t.same(filesWith(directory, SECRET), [], `no file of ${name} holds an old payload`)
+      // RocksDB deletes the files that it has compacted in a thread of its own.
+      await becomes(`no file of ${name} holds an old payload`, () => filesWith(directory, SECRET), [])
     }
   }
 )

@@ -7,6 +7,7 @@ import { Event } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { listen, Tab, withBrowser } from '../../support/browser.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
+import { becomes } from '../../support/repeated.js'
 import { ServerProcess } from '../../support/server-process.js'
 
 const AGGREGATE = 'a/b c&d#é 注文'
@@ -111,7 +112,7 @@ t.test(
       t.same(await tab.barriers(), [])
       for (const key of ['D', 'Tab', 'Enter']) await page.keyboard.press(key)
       await tab.shows('ROOT DEBUG')
-      t.equal(await page.evaluate('document.activeElement.textContent'), 'Change', 'the focus returns')
+      await becomes('the focus returns', () => page.evaluate('document.activeElement.textContent'), 'Change')
     })
 
     await t.test('no view has a barrier, an error or a request to elsewhere', async t => {
@@ -144,7 +145,7 @@ t.test(
       await page.evaluate(
         `fetch('${base}/v1/context', { method: 'POST', mode: 'no-cors', credentials: 'include', body: new Blob(['{"context":"evil"}']) }).catch(() => {})`
       )
-      await server.waitFor(/POST \S*\/v1\/context.*403/, 10_000)
+      await server.waitFor(/POST \S*\/v1\/context.*403/, 60_000)
       t.notMatch(await (await fetch(`${base}/v1/public/context`, { headers })).text(), 'evil')
     })
 

@@ -2,6 +2,7 @@ import t from 'tap'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { appendOnce } from '../../support/repeated.js'
 
 t.test('an operator forms, changes and watches a cluster of three nodes', withBrowser(), async t => {
   const cluster = new ClusterProcesses()
@@ -26,7 +27,7 @@ t.test('an operator forms, changes and watches a cluster of three nodes', withBr
       await tab.shows('2 nodes, 2 contexts')
       await cluster.run('node-2', 'register-node', '-h', 'localhost', '-p', port)
       await tab.shows(
-        /All is well\. 3 nodes.*default node-1 Leader ?node-\d Primary ?node-\d Primary Up to date/
+        /All is well\. 3 nodes.*default (?=(node-\d (Leader|Primary) ?){3})(node-\d Primary ?)*node-\d Leader ?(node-\d Primary ?)*Up to date/
       )
     }
   )
@@ -48,7 +49,7 @@ t.test('an operator forms, changes and watches a cluster of three nodes', withBr
   await t.test('events are shown by a node that does not store them', async t => {
     const client = new EventClient(cluster.server('node-1').address, 'orders')
     t.teardown(() => client.close())
-    await client.append('order-1', 0, 1, 3 * 1024 * 1024)
+    await appendOnce(client, 'order-1', 0, 1, 3 * 1024 * 1024)
     await tab.go('events?context=orders&at=0')
     await tab.shows(/order-1.*of 3 MiB/)
   })

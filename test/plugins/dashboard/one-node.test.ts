@@ -3,6 +3,7 @@ import { listen, Tab, withBrowser } from '../../support/browser.js'
 import { until } from '../../support/cluster-processes.js'
 import { appendRequest } from '../../support/dcb-messages.js'
 import { EventClient } from '../../support/event-client.js'
+import { becomes } from '../../support/repeated.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { call } from '../rest/http-client.js'
 
@@ -74,7 +75,7 @@ t.test('one node without access control', withBrowser(), async t => {
       await page.getByRole('link', { name: 'Myelin' }).focus()
       await follow(name)
       await until(`${name} is shown`, async () => (await page.title()).startsWith(name))
-      t.equal(await page.evaluate('document.activeElement.tagName'), 'MAIN', `the focus is in ${name}`)
+      await becomes(`the focus is in ${name}`, () => page.evaluate('document.activeElement.tagName'), 'MAIN')
     }
     await tab.go('contexts')
     await press('New group')

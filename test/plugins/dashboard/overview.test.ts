@@ -60,7 +60,7 @@ t.test('the overview', withBrowser(), async t => {
     for (const { name } of administration.groups()) administration.disturb(name, { leader: null })
     await page.goto(url)
     await tab.shows('Nothing can be stored in a, b, c, d, e and 2 more, since')
-    t.match(tab.errors.join(), '429')
+    await until('the stream is refused', () => tab.errors.join().includes('429'))
   })
 
   await t.test('markup in a name is shown as text, and a hidden tab has no stream', async t => {
@@ -71,9 +71,9 @@ t.test('the overview', withBrowser(), async t => {
     await page.goto(url)
     await tab.shows(evil)
     t.equal(await page.locator('main img').count(), 0)
-    t.equal(streams(), 1)
+    await until('the page has one stream', () => streams() === 1)
     await tab.setHidden(true)
-    await until('the stream has ended', () => streams() === 0, 20_000)
+    await until('the stream has ended', () => streams() === 0)
   })
 
   await t.test('a view that cannot be drawn says so, and the others still work', async t => {
