@@ -88,8 +88,10 @@ async function list(backups: ScriptBackups, query: URLSearchParams, names: ListP
   const after = Number(query.get(names.after) || -1)
   const { folder, saved } = await backups.context(query.get(names.context) || 'default')
   const { segments = [], keys = [] } = saved ?? {}
-  // The active segment has grown since the script saw it, so it is always listed.
-  const newer = segments.filter(file => file.summary.segment > after || file === segments.at(-1))
+  // The active segment and those that a transformation has rewritten may differ from the script's copy, so they are always listed.
+  const newer = segments.filter(
+    file => file.summary.segment > after || (file.summary.version ?? 0) > 0 || file === segments.at(-1)
+  )
   return {
     lastClosedSegment: type === 'EVENT' ? (segments.at(-2)?.summary.segment ?? -1) : -1,
     filenames: (type === 'EVENT' ? newer : keys).map(({ path }) => join(folder, path))
@@ -117,7 +119,7 @@ function describeList(names: ListParameters, answers: RouteDescription['answers'
       {
         name: names.after,
         in: 'query',
-        description: 'Leaves out full segments up to this one.',
+        description: 'Leaves out full segments up to this one, unless a transformation has rewritten them.',
         schema: { type: 'integer', default: -1 }
       }
     ],
