@@ -80,3 +80,28 @@ t.test(
     t.equal(await append(store, [{ id: 'late', name: 'Late', tags: [] }], unless), 1)
   }
 )
+
+t.test(
+  'a transformed event that gains a tag after the check of an append counts with its new name',
+  async t => {
+    const { store, sequencer } = await openMember(dcbDisk())
+    await store.parts.aggregates.append([event('a', 0)])
+    await store.parts.dcb.tags.add(tagsRequest(0, ['early=1']))
+    await transform(store, new Map([[0, undefined]]))
+    const propose = sequencer.propose.bind(sequencer)
+    const appendUnless = (name: string) => {
+      const tags = [`late=${name}`]
+      sequencer.propose = async (group, entry) => {
+        sequencer.propose = propose
+        await store.parts.dcb.tags.add(tagsRequest(0, tags))
+        return propose(group, entry)
+      }
+      return append(store, [{ id: name, name: 'Late', tags: [] }], {
+        from: 0,
+        criteria: [{ tags, names: [name] }]
+      })
+    }
+    t.equal(await appendUnless('empty'), 'conflict')
+    t.equal(await appendUnless('Happened'), 1)
+  }
+)

@@ -5,7 +5,7 @@ import { scanFrames } from '../../append/transaction-scan.js'
 import type { AppendResult, ContextCheckpoint, ContextState } from '../../context-state.js'
 import type { EntryHeader } from '../../entry.js'
 import type { PartState } from '../part.js'
-import { matches, readSelection, type Selection } from './criteria.js'
+import { type Criteria, matches, readSelection, type Selection } from './criteria.js'
 import { type Checked, DcbEntry, decodeAppendIf, decodeTagChange, eventsOfAppendIf } from './dcb-entries.js'
 import { decodeEventTags, type EventTags } from './event-tags.js'
 import { IndexVersions } from './index/index-versions.js'
@@ -17,7 +17,7 @@ import { type Searched, TagSearch } from './tag-search.js'
 /** The answer to an append whose condition is not met: the token of an event that breaks it. */
 export interface Conflict {
   readonly conflict: number
-  /** The event was not compared: it came after the leader's check, and has been transformed or has expired since. */
+  /** The event was not compared: it came or got other tags after the leader's check, and may have been transformed or has expired. */
   readonly isUnchecked?: true
 }
 
@@ -77,8 +77,7 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
         const token = await this.changes.tokenOf(change)
         const now =
           token >= Math.max(from, this.segments.firstToken) ? await this.changes.current(token) : undefined
-        if (now !== undefined && matches(criteria, term => term === now.name || now.tags.has(term)))
-          return token
+        if (now !== undefined && this.#mayMatch(criteria, token, now)) return token
         if (pace.spend(Cost.key)) await pace.pause()
       }
     } finally {
@@ -126,6 +125,13 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
     return this.indexes.close()
   }
 
+  /** The name that is kept with changed tags may be from before a transformation. Then the tags alone decide, and the leader checks again. */
+  #mayMatch(criteria: Criteria, token: number, event: EventTags): boolean {
+    return token < this.transformedBefore
+      ? criteria.some(({ tags }) => tags.length > 0 && tags.every(tag => event.tags.has(tag)))
+      : matches(criteria, term => term === event.name || event.tags.has(term))
+  }
+
   #prepareAppend(entry: Buffer): Promise<void> | undefined {
     const { checked, condition: bytes } = decodeAppendIf(entry)
     const isUnchanged = checked.head === this.segments.nextToken && checked.tagChanges === this.changes.count
@@ -142,7 +148,10 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
       return undefined
     }
     return this.findConflict(condition, checked, new Pace(this.#life)).then(conflict => {
-      this.#prepared = conflict === undefined ? {} : { refusal: { conflict } }
+      if (conflict === undefined) this.#prepared = {}
+      else if (conflict < this.transformedBefore)
+        this.#prepared = { refusal: { conflict, isUnchecked: true } }
+      else this.#prepared = { refusal: { conflict } }
     })
   }
 
