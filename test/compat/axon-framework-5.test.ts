@@ -18,7 +18,7 @@ t.test(
     })
     t.teardown(() => server.remove())
     t.teardown(() => server.stop())
-    reportChecks(t, await run(await command('Suites', `${server.grpcPort}`), { deadlineMs: 240_000 }), 54)
+    reportChecks(t, await run(await command('Suites', `${server.grpcPort}`), { deadlineMs: 240_000 }), 55)
     const application = await enrolling(t, [server.address])
     await application.tell('enrol')
     await application.check()

@@ -37,6 +37,20 @@ class SnapshotChecks {
     }
 
     @Test
+    void ofManyPruningAddsAtOnceTheHighestIsLeft() throws Exception {
+        var request = AddSnapshotRequest.newBuilder().setKey(key).setPrune(true).setSnapshot(add(true, 0));
+        List<CompletableFuture<?>> adds = new ArrayList<>();
+        for (long sequence = 1; sequence <= 500; sequence++) {
+            adds.add(STORE.addSnapshot(request.setSequence(sequence).build()));
+        }
+        adds.forEach(CompletableFuture::join);
+        assertEquals(500, last().join().getSequence());
+        // Concurrent calls have no order, so a lower one may have come last.
+        add(true, 500);
+        assertEquals(List.of(500L), list(0, Long.MAX_VALUE));
+    }
+
+    @Test
     void deletingExcludesItsBoundAndFreesTheSequences() throws Exception {
         add(false, 50, 100, 150, 200);
         STORE.deleteSnapshots(DeleteSnapshotsRequest.newBuilder().setKey(key).setToSequence(200).build()).join();

@@ -1,0 +1,73 @@
+import t from 'tap'
+import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
+import { event } from '../../eventstore/store-fixture.js'
+import { connectTo } from '../../eventstore/streams/stream-fixture.js'
+import {
+  beginApplying,
+  filesWithSecret,
+  isFinished,
+  SECRET
+} from '../../eventstore/transformations/transformation-fixture.js'
+import { until } from '../../support/cluster-processes.js'
+import { streamProperties } from '../../support/stream-client.js'
+import { CONTEXT, eventually, TieredNodes } from '../retention/tiered-nodes.js'
+
+// The cases spend their time waiting for timers. There is only one primary at a time, so no call meets an election.
+t.jobs = 2
+
+const BLANKED = { from: 0, criteria: [{ tags: ['Order=jane'], names: ['empty'] }] }
+
+for (const [state, blocked] of [
+  ['APPLYING', ['a', 'b']],
+  ['APPLIED', ['a']]
+] as const) {
+  t.test(
+    `a survivor with old files finishes a transformation that is ${state}, and keeps tags and streams`,
+    async t => {
+      const tiered = await TieredNodes.form(t, { a: 'PASSIVE_BACKUP', b: 'PRIMARY' }, { dcb: true })
+      const { nodes } = tiered
+      const diskOf = (name: string) => nodes.node(name).disk.fs
+      const transformationsOf = (name: string) =>
+        tiered.has(name) ? tiered.store(name).state.parts.transformations : undefined
+      await nodes.settled()
+      await nodes.append(CONTEXT)
+      const lost = tiered.store('b')
+      await lost.parts.aggregates.append([event('jane', 0, 1000, SECRET)])
+      const token = lost.lastToken()
+      await lost.parts.streams.create('s', streamProperties({ segments: 1 }))
+      for (const name of blocked)
+        diskOf(name).injectFault((operation, path) =>
+          operation === 'open' && path.endsWith('rewritten.unfinished') ? new Error('not now') : undefined
+        )
+      await beginApplying(lost, new Map([[token, undefined]]))
+      await until(`a knows that it is ${state}`, () => transformationsOf('a')?.saved.newest?.state === state)
+      diskOf('b').injectFault(undefined)
+      const disk = nodes.crash('b')
+
+      const { lastResort } = nodes.node('a').cluster
+      const scope = { context: CONTEXT }
+      await lastResort.recover({ ...(await eventually(() => lastResort.preview(scope))), ...scope, by: 'me' })
+      await nodes.append(CONTEXT)
+      diskOf('a').injectFault(undefined)
+      const store = tiered.store('a')
+      await until('a has rewritten its file', () => isFinished(store))
+      t.same(await source(store, BLANKED), ['jane/0'])
+      t.equal(await append(store, [{ id: 'no', name: 'No', tags: [] }], BLANKED), 'conflict')
+      const client = connectTo(store, 's')
+      await until('the stream delivers', () => client.tokens.includes(token))
+
+      await store.parts.transformations.compact()
+      await nodes.start('b', disk)
+      await eventually(() => tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PASSIVE_BACKUP' }))
+      for (const name of ['a', 'b']) {
+        await until(`${name} has compacted`, () => transformationsOf(name)?.erased === 1)
+        t.same(
+          filesWithSecret(diskOf(name)).filter(path => !path.includes('.superseded-')),
+          [],
+          name
+        )
+      }
+      t.same(nodes.fatals, [])
+    }
+  )
+}
