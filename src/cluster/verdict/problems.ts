@@ -30,6 +30,11 @@ export function problemsOf({ node, notJoined, nodes, contexts }: ClusterFacts): 
   ]
 }
 
+export function hasLostMajority(facts: ContextFacts): boolean {
+  const kind = stoppageOf(facts)?.kind
+  return kind === 'noMajority' || kind === 'copiesLost'
+}
+
 function problemsIn(facts: ContextFacts): Problem[] {
   const { context, members, primaries } = facts
   const stoppage = stoppageOf(facts)

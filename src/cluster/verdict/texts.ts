@@ -2,6 +2,7 @@ import { formatAddress } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../catalogue/names.js'
 import type { ClusterFacts } from './facts.js'
 import { listed } from './listed.js'
+import { hasLostMajority } from './problems.js'
 import type { Finding } from './verdict.js'
 
 const LOST_NODES = 'see "When nodes are lost" in docs/operations.md'
@@ -80,7 +81,9 @@ function lostCopies({ contexts, nodes }: Subject, facts: ClusterFacts) {
 
 /** The command for a majority that is lost for good, addressed to a node that still has a copy. It must end the remedy. */
 function lastResort(contexts: readonly string[], facts: ClusterFacts): string {
-  const name = contexts.includes(ADMIN_CONTEXT) ? ADMIN_CONTEXT : contexts[0]
+  // A single context can be continued only while `_admin` has its majority.
+  const isAdminLost = facts.contexts.some(one => one.context === ADMIN_CONTEXT && hasLostMajority(one))
+  const name = isAdminLost ? ADMIN_CONTEXT : contexts[0]
   const members = facts.contexts.find(({ context }) => context === name)?.members ?? []
   const holder = members.find(({ role, state }) => role !== 'MESSAGING_ONLY' && state === 'works')
   const node = facts.nodes.find(other => other.name === holder?.node)

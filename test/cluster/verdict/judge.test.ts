@@ -88,6 +88,14 @@ t.test('with a lost majority it names the nodes that can bring it back', async t
   t.match(second, { kind: 'nodeEmpty', nodes: ['c'], remedy: /^When a majority answers again, let it join/ })
 })
 
+t.test('it offers to continue a single context only while _admin has its majority', async t => {
+  const lost = context('x', null, p('a'), p('b', 'silent'))
+  const remedy = (admin: ContextFacts) =>
+    verdict(admin, lost).findings.find(({ contexts }) => contexts.includes('x'))?.remedy
+  t.match(remedy(context('_admin', 'a', p('a'))), /continue-alone -c x -S/)
+  t.match(remedy(context('_admin', null, p('a'), p('b', 'silent'), p('c', 'silent'))), /continue-alone -S/)
+})
+
 t.test('nodes that have no copy cannot bring a majority back, also if all are connected', async t => {
   const two = { ...context('x', null, p('a'), p('b', 'empty'), p('c', 'incomplete')), primaries: 2 }
   t.match(verdict(two).findings[0], {
