@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import semver from 'semver'
 import { SavedCluster } from '../../src/cluster/index.js'
@@ -24,6 +24,10 @@ export interface OpenedBackup {
 
 /** Reads the manifest. Throws if this version can use nothing in the folder. */
 export async function openBackup(folder: string): Promise<OpenedBackup> {
+  if (!(await disk.exists(folder)))
+    throw new Error(
+      `There is no folder ${resolve(folder)} on this machine. Give the whole path, as myelin backup create has printed it`
+    )
   if (await disk.exists(join(folder, INCOMPLETE_FILE)))
     throw new Error(
       `The backup in ${folder} is not complete. Repeat myelin backup create to continue it, or use another one`

@@ -1,4 +1,10 @@
-import { type Administration, type CreateContext, unreadProperties } from '../../src/cluster/index.js'
+import {
+  type Administration,
+  type CreateContext,
+  DELETES_LAST_COPY,
+  RETENTION_TIME,
+  unreadProperties
+} from '../../src/cluster/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import {
   type GivenRoles,
@@ -104,7 +110,7 @@ function unread(properties: Readonly<Record<string, string>> = {}): string {
   const keys = unreadProperties(properties)
   return keys.length === 0
     ? ''
-    : `. These properties are kept, but nothing reads them yet: ${keys.join(', ')}`
+    : `. These properties are kept, but nothing reads them yet: ${keys.join(', ')}. Only ${RETENTION_TIME} and ${DELETES_LAST_COPY} have an effect`
 }
 
 interface CreateBody {

@@ -43,7 +43,7 @@ export function actuatorRoutes(options: ActuatorOptions): Routes {
   const endpoints = allEndpoints(options).filter(({ name }) => options.exposes(name))
   return app => {
     for (const { routes } of endpoints) routes(app)
-    // With an empty base path there is no list of links, because `/` is the overview page.
+    // With an empty base path there is no list of links, because `/` is the dashboard.
     if (options.basePath === '') return
     app.get(options.basePath, needs('OPEN', ACTUATOR.links), async (request, reply) => {
       const base = `${request.protocol}://${request.host}${request.url.split('?')[0]}`

@@ -170,6 +170,6 @@ export const NODE = group('Node', {
   },
   root: {
     summary: 'See that the server runs',
-    answers: { 200: text('Browsers get the overview page instead.', 'Myelin is running.') }
+    answers: { 200: text('Browsers get the dashboard instead.', 'Myelin is running.') }
   }
 })

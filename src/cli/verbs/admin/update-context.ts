@@ -5,7 +5,7 @@ export const updateContext: AdminCommand = {
   group: 'Context',
   summary: 'change properties of a context',
   description:
-    'Properties that are not given stay as they are. This version keeps the properties of a context, and nothing reads them yet.',
+    'Properties that are not given stay as they are. Only event.retention-time and event.retention-deletes-last-copy have an effect: see "Retention" in docs/operations.md.',
   options: [
     { flags: '-c, --context <name>', description: 'its name', isRequired: true },
     { flags: '-prop, --property <key=value...>', description: 'the properties to set', isRequired: true }

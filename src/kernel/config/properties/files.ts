@@ -6,7 +6,7 @@ export const LOCATION_PROPERTIES = group('File locations', 'axoniq.axonserver', 
     accepted: 'Snapshots are kept in the state store below axoniq.axonserver.controldb-path.'
   }),
   path('.event.storages.<name>', null, 'Further directories for events, by name.', {
-    accepted: 'Events have one storage tier.'
+    accepted: 'A node keeps its events in one place. For old events on a cheaper disk, add a SECONDARY node.'
   }),
   path('.snapshot.storages.<name>', null, 'Further directories for snapshots, by name.', {
     accepted: 'Snapshots have one storage tier.'
