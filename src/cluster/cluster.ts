@@ -142,6 +142,7 @@ export class Cluster {
       rulesMax: this.admin.rulesMax,
       waitsFor: group => this.#steward.waitsFor(group),
       followers: status => this.replicas.followers(status),
+      withDropped: () => this.retention.withDropped(),
       held: () => this.#returning.held,
       isFull: () => eventStore.writesRefused !== undefined,
       connected: () => this.connected(),

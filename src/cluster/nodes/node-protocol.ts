@@ -136,6 +136,8 @@ export interface GroupReport {
   readonly role?: GroupRole | undefined
   /** The copy of this node does not follow the leader, for example because its disk is full. */
   readonly isStuck?: true | undefined
+  /** This node reads some old events from other members. */
+  readonly hasDropped?: true
   /** What a change of the members waits for. */
   readonly waitsFor?: string | undefined
   /** Primaries among the members that are in force. */

@@ -17,6 +17,8 @@ export interface NodeReportsOptions {
   readonly followers: (status: GroupStatus) => readonly FollowerStatus[]
   /** This node stores nothing more, because its disk is full or nearly full. */
   readonly isFull: () => boolean
+  /** The groups of which this node has dropped old events. */
+  readonly withDropped: () => ReadonlySet<number>
   readonly held: () => readonly HeldStore[]
   readonly connected: () => readonly string[]
   readonly send: (node: string, report: NodeReport) => Promise<ReportAnswer>
@@ -199,7 +201,11 @@ export class NodeReports {
   }
 
   #own(): GroupReport[] {
-    return this.options.consensus.groups().map(group => reportOf(group, this.options))
+    const withDropped = this.options.withDropped()
+    return this.options.consensus.groups().map(group => {
+      const report = reportOf(group, this.options)
+      return withDropped.has(group) ? { ...report, hasDropped: true } : report
+    })
   }
 
   async #send(node: string, report: NodeReport): Promise<void> {

@@ -81,6 +81,12 @@ export class Retention {
     })
   }
 
+  /** The groups of which this node has dropped old events. */
+  withDropped(): Set<number> {
+    const copies = this.#copies().filter(({ state }) => state.segments.old.hasDropped)
+    return new Set(copies.map(({ record }) => record.group))
+  }
+
   #missingSecondaries({ secondaries, wantedRole }: LocalCopy): string | undefined {
     if (wantedRole !== 'PRIMARY' || secondaries.length === 0) return undefined
     if (secondaries.some(({ node }) => this.options.connected().includes(node))) return undefined

@@ -24,6 +24,8 @@ export interface ContextFacts {
   readonly primaries: number
   /** Active backups that have to confirm every append. */
   readonly backupsNeeded: number
+  /** Every copy that answers lacks events that retention has dropped. */
+  readonly lacksOldEvents?: boolean
   /** The wanted members, and those that are still to leave. */
   readonly members: readonly MemberFacts[]
 }

@@ -53,6 +53,7 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
     leader,
     primaries: known?.primaries || wanted.filter(({ role }) => role === 'PRIMARY').length,
     backupsNeeded: leading?.backupsNeeded ?? 0,
+    lacksOldEvents: leading?.hasDropped === true && !hasWholeCopy(record.group, knowledge),
     members: [...wanted, ...leavers].map(member => ({
       node: member.node,
       role: member.role,
@@ -60,6 +61,16 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
       state: stateOf(member, record, leading, knowledge)
     }))
   }
+}
+
+/** Members that are to leave count too. A node that has not reported yet is taken to have everything. */
+function hasWholeCopy(group: number, { connected, groupsOf, reports }: Knowledge): boolean {
+  return [...connected].some(node => {
+    const groups = groupsOf(node)
+    if (groups === undefined) return !reports.isEmpty(node)
+    const copy = groups.get(group)
+    return copy?.role !== undefined && !copy.hasDropped
+  })
 }
 
 /** `leading`: the report of the leader, which knows best who answers it. */

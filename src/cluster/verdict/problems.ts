@@ -26,8 +26,17 @@ export function problemsOf({ node, notJoined, nodes, contexts }: ClusterFacts): 
   const missing = nodes.filter(({ connected }) => !connected)
   return [
     ...missing.map(({ name, isEmpty }) => degraded(isEmpty ? 'nodeEmpty' : 'nodeSilent', name)),
-    ...contexts.flatMap(problemsIn)
+    ...contexts.flatMap(problemsIn),
+    ...contexts.flatMap(missingOldEvents)
   ]
+}
+
+/** While a SECONDARY is only away, the finding about that node says what to do. */
+function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextFacts): Problem[] {
+  const isAway = members.some(({ role, state }) => role === 'SECONDARY' && state === 'silent')
+  return lacksOldEvents && leader !== null && !isAway
+    ? [{ ...degraded('oldEventsMissing', leader), context }]
+    : []
 }
 
 export function hasLostMajority(facts: ContextFacts): boolean {

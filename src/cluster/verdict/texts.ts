@@ -129,6 +129,14 @@ function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, fact
       : riskText(atRisk)
   const place = `of ${listed(contexts)} on ${node}`
   switch (kind) {
+    case 'oldEventsMissing':
+      return {
+        title: `No node that answers has all old events of ${listed(contexts)}`,
+        meaning:
+          'Retention has dropped them there. Events can be stored, but reads of old aggregates and replays may fail',
+        remedy:
+          'Bring back a node that has them, or their files from a backup: see "Retention" in docs/operations.md'
+      }
     case 'nodeEmpty':
       return {
         title: `${node} runs without its data, and is in no cluster`,

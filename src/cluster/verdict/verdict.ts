@@ -26,6 +26,8 @@ export type FindingKind =
   | 'copyIncomplete'
   /** The preserved event store of the node is being checked, or was refused. */
   | 'storeHeld'
+  /** Every copy that answers lacks events that retention has dropped. */
+  | 'oldEventsMissing'
 
 /** Something that operators should know, with its texts. */
 export interface Finding {

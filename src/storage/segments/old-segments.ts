@@ -33,6 +33,10 @@ export class OldSegments {
       .map(segment => summaryOf(segment)!)
   }
 
+  get hasDropped(): boolean {
+    return this.list.all.some(({ isDropped, nextToken }) => isDropped && nextToken > this.list.firstToken)
+  }
+
   /** The full segments that end at or before the token, and whose files are here. */
   storedBefore(token: number): SegmentSummary[] {
     return this.list.all

@@ -214,11 +214,18 @@ t.test('a wiped SECONDARY reports what it lacks, and takes the files of a backup
   await tiered.restart('a')
   await tiered.joinEmpty('s')
   await tiered.untilProblem('s', /has dropped the events.*no other member/)
+  const isMissed = () =>
+    tiered.nodes
+      .node('a')
+      .administration.verdict()
+      .findings.some(({ kind }) => kind === 'oldEventsMissing')
+  await until('the verdict says that old events are missing', isMissed)
   for (const path of backup.paths.filter(path => path.endsWith('.events')))
     await writeSynced(tiered.nodes.node('s').disk.fs, path.replace('orders/', 'orders/restored/'), [
       backup.contentOf(path)
     ])
   await tiered.untilFiles({ s: 'EEEE' })
+  await until('the finding is gone', () => !isMissed())
   t.same(await eventually(() => tiered.read('a')), ALL)
 })
 
