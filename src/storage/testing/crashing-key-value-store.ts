@@ -10,6 +10,23 @@ export class CrashingKeyValueStore implements KeyValueStore {
   #current = new MemoryKeyValueStore()
   #history: Change[][] = []
   #synced = 0
+  #crashes = 0
+
+  /** The store for one run of a simulated process. Its timers may outlive the next crash, but what they write then is lost. */
+  attach(): KeyValueStore {
+    const crashes = this.#crashes
+    return {
+      info: this.info,
+      open: () => this.open(),
+      close: () => this.close(),
+      get: key => this.get(key),
+      getMany: keys => this.getMany(keys),
+      iterate: range => this.iterate(range),
+      approximateSize: range => this.approximateSize(range),
+      compact: () => this.compact(),
+      batch: () => this.batch(() => crashes === this.#crashes)
+    }
+  }
 
   async open(): Promise<void> {
     this.#current = new MemoryKeyValueStore()
@@ -23,6 +40,7 @@ export class CrashingKeyValueStore implements KeyValueStore {
 
   /** Batches are lost from the end only; call `open` afterwards. */
   crash(random: SeededRandom): void {
+    this.#crashes++
     const survivors = this.#synced + random.below(this.#history.length - this.#synced + 1)
     this.#history = this.#history.slice(0, survivors)
     this.#synced = survivors
@@ -36,7 +54,7 @@ export class CrashingKeyValueStore implements KeyValueStore {
     return this.#current.getMany(keys)
   }
 
-  batch(): KeyValueBatch {
+  batch(isAlive = () => true): KeyValueBatch {
     const changes: Change[] = []
     return {
       put: (key, value) => void changes.push([Buffer.from(key), Buffer.from(value)]),
@@ -45,6 +63,7 @@ export class CrashingKeyValueStore implements KeyValueStore {
         return changes.length
       },
       write: async ({ sync }) => {
+        if (!isAlive()) return
         await write(this.#current, changes)
         this.#history.push(changes)
         if (sync) this.#synced = this.#history.length

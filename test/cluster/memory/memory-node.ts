@@ -101,7 +101,7 @@ export class MemoryNode implements PeerLink {
       },
       {
         fs,
-        store: disk.store,
+        store: disk.store.attach(),
         sequencer: this.consensus,
         clock,
         log,
