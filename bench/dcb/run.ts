@@ -58,7 +58,7 @@ async function size(small: TaggedClient): Promise<void> {
 
 /** No event has both halves, so each long check walks through all events. */
 async function checks(small: TaggedClient): Promise<void> {
-  const load = { inFlight: 1, seconds: 1, warmUpSeconds: 0.1, serverPid: undefined }
+  const load = { inFlight: 1, seconds: 2, warmUpSeconds: 0.1, serverPid: undefined }
   const p99Micros = async (longChecks: number) => {
     let isWalking = true
     const walks = Array.from({ length: longChecks }, async () => {

@@ -28,7 +28,7 @@ export const dcbPart: Part<DcbState, DcbCalls, SavedTagChanges | undefined> = {
     return state
   },
   serve(store) {
-    const turns = new SearchTurns()
+    const turns = new SearchTurns(store)
     return {
       appends: new ConditionalAppends(store, turns),
       reads: new DcbReads(store, turns),

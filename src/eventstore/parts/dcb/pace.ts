@@ -1,4 +1,5 @@
 import { ServerError } from '../../../wire/index.js'
+import { type AppendedTo, GivingWay } from '../../append/giving-way.js'
 
 /** What steps of a search cost, in units of about 50 ns. Work is counted and not timed, so that simulations repeat exactly. */
 export const Cost = { posting: 2, term: 4, event: 30, block: 100, key: 200 } as const
@@ -63,13 +64,20 @@ export class Pace {
   }
 }
 
-/** Lets the long searches of a context take turns: together they get one slice in each turn of the event loop. */
+/** Lets the long searches of a context take turns: together they get at most one slice in each turn of the event loop. */
 export class SearchTurns {
   running = 0
   slices = 0
   /** Each waiting search belongs to an open call, so the number of calls bounds this queue. */
   readonly #entering: (() => void)[] = []
   readonly #paused: (() => void)[] = []
+  readonly #way: GivingWay
+  /** Since when the search that was resumed last is running. */
+  #resumedMs: number | undefined
+
+  constructor(private readonly context: AppendedTo) {
+    this.#way = new GivingWay(context)
+  }
 
   get waiting(): number {
     return this.#entering.length
@@ -81,17 +89,31 @@ export class SearchTurns {
   }
 
   leave(): void {
+    this.#endSlice()
     const next = this.#entering.shift()
     if (next === undefined) this.running--
     else next()
   }
 
   next(): Promise<void> {
+    this.#endSlice()
     if (this.#paused.length === 0) setImmediate(() => this.#resumeOne())
     return new Promise(resolve => this.#paused.push(resolve))
   }
 
+  #endSlice(): void {
+    if (this.#resumedMs !== undefined) this.#way.workedSince(this.#resumedMs)
+    this.#resumedMs = undefined
+  }
+
   #resumeOne(): void {
+    const { clock } = this.context.options
+    const pauseMs = this.#way.takePauseMs()
+    if (pauseMs > 0) {
+      clock.after(pauseMs, () => this.#resumeOne())
+      return
+    }
+    this.#resumedMs = clock.monotonicMs()
     this.slices++
     this.#paused.shift()!()
     if (this.#paused.length > 0) setImmediate(() => this.#resumeOne())

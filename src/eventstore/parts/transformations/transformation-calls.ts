@@ -1,3 +1,4 @@
+import { GivingWay } from '../../append/giving-way.js'
 import type { ContextState } from '../../context-state.js'
 import type { ContextStore } from '../../context-store.js'
 import { requireRules } from '../../require-rules.js'
@@ -27,7 +28,11 @@ const LOOK_AGAIN_MS = 20
 
 /** The operations of the service EventTransformationService. All but `list` need the leader. A refused one changes nothing. */
 export class TransformationCalls {
-  constructor(private readonly store: ContextStore) {}
+  readonly #way: GivingWay
+
+  constructor(private readonly store: ContextStore) {
+    this.#way = new GivingWay(store)
+  }
 
   /** All transformations of the context, the newest first. */
   async list(): Promise<Transformation[]> {
@@ -54,6 +59,10 @@ export class TransformationCalls {
   async change(requests: readonly ChangeRequest[]): Promise<number> {
     const { id, sequence } = requests[0]!
     const expected = { id, lastSequence: sequence - 1 }
+    const { clock } = this.store.options
+    const pauseMs = this.#way.takePauseMs()
+    if (pauseMs > 0) await new Promise<void>(resolve => clock.after(pauseMs, resolve))
+    const beganMs = clock.monotonicMs()
     await this.store.caughtUp()
     throwIfRefused(refuseUnexpected(this.#state.saved.newest, expected))
     const changes = await this.store.read(state => checkFirst(state, requests.slice(0, ENTRY_CHANGES_MAX)))
@@ -64,6 +73,7 @@ export class TransformationCalls {
       { kind: 'change', ...expected, tokens, extent },
       changes.map(({ event }) => event)
     )
+    this.#way.workedSince(beganMs)
     return changes.length
   }
 

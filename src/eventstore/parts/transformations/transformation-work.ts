@@ -83,7 +83,7 @@ export class TransformationWork {
     const { state, waits } = this.#place
     await this.#checkpoint()
     for (let { from, to } = transformation.extent; from < to; ) {
-      waits.throwIfStopped()
+      await waits.giveWay()
       const { changes, next } = await state.stored.changes(transformation, from, to)
       await state.stored.deleteChanges(transformation, changes)
       from = next

@@ -1,3 +1,4 @@
+import { GivingWay } from '../../append/giving-way.js'
 import type { ContextStore } from '../../context-store.js'
 
 const LOOK_AGAIN_MS = 500
@@ -9,8 +10,12 @@ export class Waits {
   obstacle: string | undefined
   #isStopped = false
   #interrupt: (() => void) | undefined
+  readonly #way: GivingWay
+  #stepBeganMs: number | undefined
 
-  constructor(private readonly store: ContextStore) {}
+  constructor(private readonly store: ContextStore) {
+    this.#way = new GivingWay(store)
+  }
 
   get isStopped(): boolean {
     return this.#isStopped || this.store.streamsEnded.aborted
@@ -23,6 +28,15 @@ export class Waits {
 
   throwIfStopped(): void {
     if (this.isStopped) throw new Error(`context ${this.store.name} is being closed`)
+  }
+
+  /** Between two steps of a long task. */
+  async giveWay(): Promise<void> {
+    if (this.#stepBeganMs !== undefined) this.#way.workedSince(this.#stepBeganMs)
+    const pauseMs = this.#way.takePauseMs()
+    if (pauseMs > 0) await this.#sleep(pauseMs)
+    this.#stepBeganMs = this.store.options.clock.monotonicMs()
+    this.throwIfStopped()
   }
 
   /** Repeats `attempt` until it gives true. `reason` says why it would not. */

@@ -1,0 +1,22 @@
+import t from 'tap'
+import { GivingWay } from '../../src/eventstore/append/giving-way.js'
+import { ManualClock } from '../../src/kernel/index.js'
+
+t.test('long work pauses only while events are appended, and never for long', async t => {
+  const clock = new ManualClock()
+  let lastToken = 5
+  const way = new GivingWay({ options: { clock }, lastToken: () => lastToken })
+  const pauseMsAfter = (workMs: number, appended: number) => {
+    const beganMs = clock.monotonicMs()
+    clock.advance(workMs)
+    lastToken += appended
+    way.workedSince(beganMs)
+    return way.takePauseMs()
+  }
+  t.equal(pauseMsAfter(2, 0), 0)
+  t.equal(pauseMsAfter(2, 1), 8)
+  t.equal(pauseMsAfter(0.125, 0), 0, 'short steps are collected')
+  t.equal(pauseMsAfter(0.125, 0), 1)
+  t.equal(pauseMsAfter(5000, 1), 20)
+  t.equal(pauseMsAfter(200, 0), 0, 'the appends have ended')
+})
