@@ -54,6 +54,11 @@ async function size(small: TaggedClient): Promise<void> {
   const sources = [() => large.sourceCourse(), () => small.sourceCourse()]
   await inTurn('source 20 events, large to small', sources)
   await inTurn('the same as the client sees it', sources, 1, wallMicros)
+  const before = diskBytes('read')
+  for (let i = 0; i < 1000; i++) await large.sourceCourse()
+  console.log(
+    `read from disk for each source in the large context: ${Math.round((diskBytes('read') - before) / 1000)} bytes`
+  )
 }
 
 /** No event has both halves, so each long check walks through all events. */
@@ -89,11 +94,9 @@ async function names(small: TaggedClient): Promise<void> {
 async function bytes(): Promise<void> {
   const events = 5 * STRETCH
   const bytesEach = async (write: () => Promise<unknown>) => {
-    const written = () =>
-      Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${server.pid}/io`, 'utf8'))![1])
-    const before = written()
+    const before = diskBytes('write')
     await write()
-    return Math.round((written() - before) / events)
+    return Math.round((diskBytes('write') - before) / events)
   }
   const tagged = await bytesEach(() => filled('bytes', events))
   const classic = await bytesEach(() => fillClassic(clients[0]!, events))
@@ -143,4 +146,8 @@ function inTurn(
   const load = { count: inFlight === 1 ? 600 : 3000, inFlight }
   const sides = operations.map(operation => () => microsEach(readMicros, operation, load))
   return compare(`${name}, ${inFlight} in flight`, sides, rounds)
+}
+
+function diskBytes(kind: 'read' | 'write'): number {
+  return Number(readFileSync(`/proc/${server.pid}/io`, 'utf8').match(`\n${kind}_bytes: (\\d+)`)![1])
 }
