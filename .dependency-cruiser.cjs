@@ -10,6 +10,17 @@ const mayNot = (from, to, comment) => ({
 })
 const upper = ['cluster', 'cli', 'access']
 const middle = ['eventstore', 'messaging', 'consensus']
+// The folders of src/cluster, lowest first. The files beside them assemble these, and are above all of them.
+const clusterLayers = [
+  'metadata',
+  'rpc',
+  'routing',
+  'replicas',
+  'tiering',
+  'membership',
+  'recovery',
+  'health'
+]
 module.exports = {
   forbidden: [
     {
@@ -79,6 +90,13 @@ module.exports = {
       from: { path: '^src/consensus/driver/' },
       to: { circular: true }
     },
+    ...clusterLayers.map((layer, i) => ({
+      name: `cluster-${layer}-imports-only-lower-layers`,
+      comment: 'the folders of the cluster have no cycles, even through types',
+      severity: 'error',
+      from: { path: `^src/cluster/${layer}/` },
+      to: { path: '^src/cluster/', pathNot: `^src/cluster/(${clusterLayers.slice(0, i + 1).join('|')})/` }
+    })),
     {
       name: 'libraries-at-the-edge',
       severity: 'error',

@@ -9,7 +9,7 @@ export function clusterHealth(administration: Administration, wait: Readonly<Clu
       const notJoined = wait.reason ?? (administration.isInitialised ? undefined : wait.unusedTemplate)
       if (notJoined !== undefined) return { status: 'WARN', details: { notJoined } }
       const others = administration.nodes().filter(({ name }) => name !== administration.node)
-      const { severity, findings } = administration.verdict()
+      const { severity, findings } = administration.health()
       const details: Record<string, unknown> = {}
       if (administration.cluster !== undefined) details.name = administration.cluster
       for (const { name, connected } of others)

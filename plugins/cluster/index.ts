@@ -9,7 +9,7 @@ import {
   ClusterAdministration,
   ClusterWait,
   clientNodes,
-  Marks,
+  Markers,
   RecoveryFile
 } from '../../src/cluster/index.js'
 import { ConsensusToken } from '../../src/consensus/index.js'
@@ -37,6 +37,7 @@ import { contextAdminService } from './context-admin-service.js'
 import { warnOfEvenPrimaries } from './even-primaries.js'
 import { startFormation } from './formation.js'
 import { groupAdminService } from './group-admin-service.js'
+import { HealthLog } from './health-log.js'
 import { licenseService } from './license-service.js'
 import { nodeDescription } from './node-description.js'
 import { warnOfOpenFiles } from './open-files.js'
@@ -44,7 +45,6 @@ import { raftHealth } from './raft-health.js'
 import { raftRoutes } from './raft-routes.js'
 import { recoveryRoutes } from './recovery-routes.js'
 import { retentionHealth, retentionMetrics } from './retention-status.js'
-import { VerdictLog } from './verdict-log.js'
 
 const PREFIX = 'axoniq.axonserver'
 const ClusterToken = token<Cluster>('cluster/Cluster@1')
@@ -84,8 +84,8 @@ export default definePlugin({
         })
     )
     services.bind(AccessAdministration, bound => new ClusterAccess(bound.get(ClusterToken), new Passwords()))
-    services.bind(ContextGate, bound => bound.get(ClusterToken).places)
-    services.bind(ContextPlaces, bound => bound.get(ClusterToken).places)
+    services.bind(ContextGate, bound => bound.get(ClusterToken).router)
+    services.bind(ContextPlaces, bound => bound.get(ClusterToken).router)
     services.add(NodeService, bound => bound.get(ClusterToken).service)
     services.add(NodeService, bound => bound.get(ClusterToken).retention)
     services.add(HealthCheck, bound => retentionHealth(bound.get(ClusterToken)))
@@ -94,7 +94,7 @@ export default definePlugin({
     services.add(GrpcService, bound => contextAdminService(bound.get(Administration)))
     services.add(GrpcService, bound => groupAdminService(bound.get(Administration)))
     services.add(HttpRoutes, bound => raftRoutes(bound.get(Administration)))
-    services.add(HttpRoutes, bound => recoveryRoutes(bound.get(ClusterToken).lastResort))
+    services.add(HttpRoutes, bound => recoveryRoutes(bound.get(ClusterToken).quorumRecovery))
     services.add(HealthCheck, bound => raftHealth(bound.get(Administration)))
     services.bind(ClusterWait, () => ({}))
     services.add(HealthCheck, bound => clusterHealth(bound.get(Administration), bound.get(ClusterWait)))
@@ -105,7 +105,7 @@ export default definePlugin({
     await cluster.open()
     warnOfEvenPrimaries(services.get(Administration), log)
     warnOfOpenFiles(services.get(Administration), () => services.get(EventStoreToken).stores().length, log)
-    const verdictLog = new VerdictLog(services.get(Administration), services.get(Clock), log)
+    const healthLog = new HealthLog(services.get(Administration), services.get(Clock), log)
     services.get(MessagingToken).follow(clientNodes(cluster, nodeDescription(services, settings)))
     services
       .get(MessagingToken)
@@ -118,13 +118,13 @@ export default definePlugin({
       clock: services.get(Clock),
       link: services.get(PeerLink),
       own: nodeDescription(services, settings)(),
-      hasLeft: cluster.admin.standing?.kind === 'left',
+      hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: services.get(ClusterWait)
     })
-    return verdictLog
+    return healthLog
   },
-  stop: async ({ services }, verdictLog) => {
-    verdictLog.stop()
+  stop: async ({ services }, healthLog) => {
+    healthLog.stop()
     services.get(ClusterToken).stop()
     await services.get(EventStoreToken).close()
   }
@@ -152,7 +152,7 @@ function makeCluster(services: Services, settings: Settings): Cluster {
       settings.boolean(`${PREFIX}.standalone`) ||
       settings.boolean(`${PREFIX}.standalone-dcb`),
     recoveryFile: readRecoveryFile(settings),
-    marks: new Marks(services.get(FileSystem), settings.string(`${PREFIX}.controldb-path`)!),
+    markers: new Markers(services.get(FileSystem), settings.string(`${PREFIX}.controldb-path`)!),
     end: (reason, error) => services.get(Fatal).end(reason, error),
     continueAlone: settings.string('myelin.cluster.continue-alone') || undefined,
     backupsTakeMessages: !settings.boolean(`${PREFIX}.force-connection-to-primary-or-messaging-node`)

@@ -22,7 +22,7 @@ export function raftHealth(administration: Administration): HealthCheck {
         }
       }
       const isDown = contexts.length > 0 && contexts.every(({ leader }) => leader === null)
-      const isWell = administration.verdict().findings.every(finding => finding.contexts.length === 0)
+      const isWell = administration.health().findings.every(finding => finding.contexts.length === 0)
       return { status: isDown ? 'DOWN' : isWell ? 'UP' : 'WARN', details }
     }
   }

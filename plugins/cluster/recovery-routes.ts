@@ -1,4 +1,4 @@
-import type { LastResort } from '../../src/cluster/index.js'
+import type { QuorumRecovery } from '../../src/cluster/index.js'
 import type { HttpRoutes } from '../../src/wire/index.js'
 
 const TEXT = { type: 'string' }
@@ -16,7 +16,7 @@ const REFUSALS = ['AXONIQ-1302', 'AXONIQ-2108', 'AXONIQ-2311'] as const
 const ROUTE = { path: '/v1/recoveries', operation: 'REMOVE_NODE_FROM_CLUSTER' } as const
 
 /** The routes of `myelin continue-alone` and `myelin recoveries`. */
-export function recoveryRoutes(lastResort: LastResort): HttpRoutes {
+export function recoveryRoutes(quorumRecovery: QuorumRecovery): HttpRoutes {
   return {
     routes: [
       {
@@ -57,7 +57,7 @@ export function recoveryRoutes(lastResort: LastResort): HttpRoutes {
           errors: REFUSALS
         },
         handle: async ({ query }) => ({
-          json: await lastResort.preview({
+          json: await quorumRecovery.preview({
             context: query.get('context') ?? undefined,
             replicationGroup: query.get('replicationGroup') ?? undefined
           })
@@ -87,7 +87,7 @@ export function recoveryRoutes(lastResort: LastResort): HttpRoutes {
           const { node, cluster, context, replicationGroup } = json() as Record<string, string | null>
           const scope = { context: context ?? undefined, replicationGroup: replicationGroup ?? undefined }
           const by = `${rights.identity.name} at ${from}`
-          return { json: await lastResort.recover({ ...scope, node: node!, cluster: cluster!, by }) }
+          return { json: await quorumRecovery.recover({ ...scope, node: node!, cluster: cluster!, by }) }
         }
       },
       {
@@ -121,7 +121,7 @@ export function recoveryRoutes(lastResort: LastResort): HttpRoutes {
             }
           }
         },
-        handle: () => ({ json: lastResort.records })
+        handle: () => ({ json: quorumRecovery.records })
       }
     ]
   }

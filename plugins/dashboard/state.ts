@@ -1,7 +1,8 @@
 // What the server sends to the page. A figure that is not known is undefined, never 0.
 // Both sides compile this file, so it imports only types, from files that need nothing of Node.
-import type { NodeInfo } from '../../src/cluster/node-info.js'
-import type { Finding, Severity, Verdict } from '../../src/cluster/verdict/verdict.js'
+
+import type { Finding, HealthReport, Severity } from '../../src/cluster/health/report.js'
+import type { NodeInfo } from '../../src/cluster/metadata/node-info.js'
 import type { ProcessorWarning } from '../../src/messaging/processor/processor-warning.js'
 
 export type { Finding, ProcessorWarning, Severity }
@@ -17,7 +18,7 @@ export interface State {
   /** Undefined: access control is off. */
   readonly user: string | undefined
   readonly mayAdminister: boolean
-  readonly verdict: Verdict
+  readonly verdict: HealthReport
   readonly nodes: readonly NodeState[]
   readonly contexts: readonly ContextState[]
   readonly groups: readonly Group[]

@@ -50,7 +50,7 @@ export function userState(
     notJoined: wait?.reason,
     user: rights === ALL_RIGHTS ? undefined : rights.identity.name,
     mayAdminister: rights.may(ADMIN_CONTEXT, 'CREATE_CONTEXT'),
-    verdict: administration.verdict(context => rights.sees(context)),
+    verdict: administration.health(context => rights.sees(context)),
     nodes: administration
       .nodes()
       .map(node => ({ ...node, process: figures.byNode.get(node.name)?.process }))

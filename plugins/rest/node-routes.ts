@@ -51,7 +51,7 @@ export function nodeRoutes(options: NodeRoutesOptions): Routes {
     })
 
     app.get('/v1/public/verdict', needs('AUTHENTICATED', CLUSTER.verdict), async request =>
-      administration.verdict(visible(request))
+      administration.health(visible(request))
     )
 
     app.get('/v1/public/version', needs('AUTHENTICATED', NODE.version), async () => ({

@@ -19,7 +19,7 @@ export class ClusterAccess implements AccessAdministration {
   ) {}
 
   get state(): AccessState {
-    return this.cluster.admin.catalogue.access
+    return this.cluster.admin.metadata.access
   }
 
   async saveApplication({ token, ...application }: SaveApplication): Promise<string> {

@@ -1,12 +1,9 @@
 import { token } from '../kernel/index.js'
-import type { PeerAddress } from '../peers/index.js'
-import type { NodeInfo } from './node-info.js'
-import type { Verdict } from './verdict/verdict.js'
-
-export interface NodeAndRole {
-  readonly node: string
-  readonly role: string
-}
+import type { ReplicaStatus } from './health/replication-monitor.js'
+import type { HealthReport } from './health/report.js'
+import type { JoinRequest } from './membership/joiner.js'
+import type { NodeInfo } from './metadata/node-info.js'
+import type { NodeAndRole } from './metadata/records.js'
 
 /** Roles of a node in a replication group. */
 export const NODE_ROLES = [
@@ -45,32 +42,6 @@ export interface ContextDescription extends PendingChange {
   readonly roles: readonly NodeAndRole[]
 }
 
-/** The log of a context on this node. */
-export interface ReplicaStatus {
-  readonly context: string
-  /** leader, follower, candidate or preCandidate; fatal: the group has stopped on this node; removed: this node has left the group. */
-  readonly state: string
-  readonly term: number
-  /** Index of the last committed entry, and of the last one that is applied here. */
-  readonly committed: number
-  readonly applied: number
-  /** Why the group has stopped on this node. */
-  readonly failure: string | undefined
-  /** The other members, where this node leads; empty elsewhere. */
-  readonly followers: readonly FollowerStatus[]
-}
-
-/** How far a member is behind the leader. If the member was behind before this node started, bytes and time are lower bounds. */
-export interface FollowerStatus {
-  readonly node: string
-  readonly role: string
-  /** The member has answered the leader recently. */
-  readonly isAnswering: boolean
-  readonly behindEntries: number
-  readonly behindBytes: number
-  readonly behindMs: number
-}
-
 export interface CreateContext {
   readonly context: string
   /** The group of the context, which is created with `roles` if it does not exist. Absent: a group with the name of the context. */
@@ -84,13 +55,6 @@ export interface CreateContext {
 export interface Removal {
   /** The nodes keep their files, and take them up again if the context or the node comes back. */
   readonly preserveEventStore: boolean
-}
-
-export interface JoinRequest {
-  /** Address of a node that is in the cluster. */
-  readonly first: PeerAddress
-  /** `all` includes `_admin`. With an empty list, the node joins the cluster and no context. */
-  readonly contexts: 'all' | readonly string[]
 }
 
 /**
@@ -141,7 +105,7 @@ export interface Administration {
   /** Every context that has a log on this node. */
   replicas(): readonly ReplicaStatus[]
   /** Whether all is well. `isVisible`: the contexts that it may name; all unless given. */
-  verdict(isVisible?: (context: string) => boolean): Verdict
+  health(isVisible?: (context: string) => boolean): HealthReport
   /** Called after the lists may have changed, but not for a new leader of a context. */
   onChange(listener: () => void): void
 

@@ -5,23 +5,22 @@ import type {
   ContextDescription,
   CreateContext,
   GroupInfo,
-  JoinRequest,
-  NodeAndRole,
   PendingChange,
-  Removal,
-  ReplicaStatus
+  Removal
 } from './administration.js'
-import type { CatalogueChange, ClusterTemplate } from './catalogue/change.js'
-import { ADMIN_CONTEXT, checkName } from './catalogue/names.js'
-import type { ContextRecord, GroupRecord, NodeDescription } from './catalogue/records.js'
 import type { Cluster } from './cluster.js'
-import { checkProperties } from './context-properties.js'
-import type { ClusterWait } from './joining/cluster-wait.js'
-import type { NodeInfo } from './node-info.js'
-import type { ClusterFacts } from './verdict/facts.js'
-import { Judge } from './verdict/judge.js'
-import { observe } from './verdict/observe.js'
-import type { Verdict } from './verdict/verdict.js'
+import { HealthEvaluator } from './health/evaluator.js'
+import type { ClusterFacts } from './health/facts.js'
+import { observe } from './health/observe.js'
+import type { ReplicaStatus } from './health/replication-monitor.js'
+import type { HealthReport } from './health/report.js'
+import type { ClusterWait } from './membership/cluster-wait.js'
+import type { JoinRequest } from './membership/joiner.js'
+import type { ClusterTemplate, MetadataChange } from './metadata/change.js'
+import { checkProperties } from './metadata/context-properties.js'
+import { ADMIN_CONTEXT, checkName } from './metadata/names.js'
+import type { NodeInfo } from './metadata/node-info.js'
+import type { ContextRecord, GroupRecord, NodeAndRole, NodeDescription } from './metadata/records.js'
 
 export interface ClusterAdministrationOptions {
   readonly cluster: Cluster
@@ -35,32 +34,32 @@ export interface ClusterAdministrationOptions {
 export class ClusterAdministration implements Administration {
   /** Runs one `initialise` or `join` at a time. Otherwise commands, `standalone` and `autocluster` could begin two clusters. */
   #initialising: Promise<unknown> = Promise.resolve()
-  readonly #judge = new Judge()
+  readonly #health = new HealthEvaluator()
 
   constructor(private readonly options: ClusterAdministrationOptions) {}
 
   get node(): string {
-    return this.options.cluster.places.node
+    return this.options.cluster.router.node
   }
 
   get cluster(): string | undefined {
-    const { catalogue, standing } = this.options.cluster.admin
-    return catalogue.cluster ?? standing?.cluster
+    const { metadata, membershipState } = this.options.cluster.admin
+    return metadata.cluster ?? membershipState?.cluster
   }
 
   get isInitialised(): boolean {
-    const { catalogue, standing } = this.options.cluster.admin
-    return catalogue.initialised || standing?.kind === 'joining'
+    const { metadata, membershipState } = this.options.cluster.admin
+    return metadata.initialised || membershipState?.kind === 'joining'
   }
 
   get isAdminNode(): boolean {
-    const { catalogue } = this.options.cluster.admin
-    if (!catalogue.initialised) return false
-    return catalogue.nodes.length === 0 || this.#isMember(catalogue.admin)
+    const { metadata } = this.options.cluster.admin
+    if (!metadata.initialised) return false
+    return metadata.nodes.length === 0 || this.#isMember(metadata.admin)
   }
 
   get isRejoining(): boolean {
-    return this.options.cluster.rejoining.isUnderWay
+    return this.options.cluster.rejoiner.isUnderWay
   }
 
   initialise(contexts: readonly string[], dcbContexts: readonly string[] = []): Promise<void> {
@@ -97,7 +96,7 @@ export class ClusterAdministration implements Administration {
   }
 
   join(request: JoinRequest): Promise<void> {
-    return this.#oneAtATime(() => this.options.cluster.newcomer.join(request))
+    return this.#oneAtATime(() => this.options.cluster.joiner.join(request))
   }
 
   removeNode(name: string): Promise<void> {
@@ -160,7 +159,7 @@ export class ClusterAdministration implements Administration {
 
   nodes(): NodeInfo[] {
     const { cluster, describe } = this.options
-    const { nodes } = cluster.admin.catalogue
+    const { nodes } = cluster.admin.metadata
     if (nodes.length === 0) return [infoOf(describe(), true)]
     const connected = new Set([cluster.record?.name, ...cluster.connected()])
     return nodes
@@ -169,12 +168,12 @@ export class ClusterAdministration implements Administration {
   }
 
   groups(): GroupInfo[] {
-    const { catalogue } = this.options.cluster.admin
-    if (!catalogue.initialised) return []
-    const byGroup = new Map(catalogue.groups.map(({ name }) => [name, [] as ContextRecord[]]))
-    for (const context of [catalogue.admin, ...catalogue.contexts])
+    const { metadata } = this.options.cluster.admin
+    if (!metadata.initialised) return []
+    const byGroup = new Map(metadata.groups.map(({ name }) => [name, [] as ContextRecord[]]))
+    for (const context of [metadata.admin, ...metadata.contexts])
       byGroup.get(context.replicationGroup)?.push(context)
-    return catalogue.groups.map(group => {
+    return metadata.groups.map(group => {
       const contexts = byGroup.get(group.name)!
       const leading = contexts.find(({ name }) => name === group.name) ?? contexts[0]
       return {
@@ -189,9 +188,9 @@ export class ClusterAdministration implements Administration {
 
   /** A node outside `_admin` lists only the contexts of which it is a member. */
   contexts(): ContextDescription[] {
-    const { catalogue } = this.options.cluster.admin
+    const { metadata } = this.options.cluster.admin
     return this.#shownContexts().map(context => {
-      const group = catalogue.groupOf(context)
+      const group = metadata.groupOf(context)
       return {
         context: context.name,
         replicationGroup: context.replicationGroup,
@@ -208,8 +207,8 @@ export class ClusterAdministration implements Administration {
     return this.options.cluster.replicas.list()
   }
 
-  verdict(isVisible?: (context: string) => boolean): Verdict {
-    return this.#judge.judge(this.#facts(), this.#now(), isVisible)
+  health(isVisible?: (context: string) => boolean): HealthReport {
+    return this.#health.evaluate(this.#facts(), this.#now(), isVisible)
   }
 
   onChange(listener: () => void): void {
@@ -217,10 +216,10 @@ export class ClusterAdministration implements Administration {
   }
 
   async transferLeadership(context: string, node?: string): Promise<string> {
-    const { catalogue } = this.options.cluster.admin
-    const record = context === ADMIN_CONTEXT ? catalogue.admin : catalogue.find(context)
+    const { metadata } = this.options.cluster.admin
+    const record = context === ADMIN_CONTEXT ? metadata.admin : metadata.find(context)
     if (record === undefined) throw new ServerError('AXONIQ-1302', `There is no context ${context}`)
-    if (node !== undefined && !catalogue.groupOf(record).members.some(member => member.node === node)) {
+    if (node !== undefined && !metadata.groupOf(record).members.some(member => member.node === node)) {
       throw new ServerError('AXONIQ-2307', `${node} is no member of context ${context}`)
     }
     return this.options.cluster.transferLeadership(record, node)
@@ -230,26 +229,26 @@ export class ClusterAdministration implements Administration {
     const { cluster, wait } = this.options
     return observe({
       node: cluster.record?.name ?? this.node,
-      notJoined: wait?.reason ?? cluster.rejoining.reason,
+      notJoined: wait?.reason ?? cluster.rejoiner.reason,
       nodes: this.nodes(),
       contexts: this.#shownContexts(),
-      catalogue: cluster.admin.catalogue,
+      metadata: cluster.admin.metadata,
       reports: cluster.reports,
       membersOf: group => cluster.membersOf(group)
     })
   }
 
   #shownContexts(): ContextRecord[] {
-    const { catalogue } = this.options.cluster.admin
-    if (!catalogue.initialised) return []
-    const all = [catalogue.admin, ...catalogue.contexts]
+    const { metadata } = this.options.cluster.admin
+    if (!metadata.initialised) return []
+    const all = [metadata.admin, ...metadata.contexts]
     return this.isAdminNode ? all : all.filter(context => this.#isMember(context))
   }
 
   /** Makes a change for an operator. Only nodes of `_admin` take it, so that access to other nodes is not enough to change anything. */
-  async #ask(change: CatalogueChange): Promise<void> {
+  async #ask(change: MetadataChange): Promise<void> {
     this.#requireAdminNode()
-    // Not a rule of the catalogue, because its log may have any values from earlier versions.
+    // Not a rule of the metadata, because its log may have any values from earlier versions.
     if ('metaData' in change) checkProperties(change.metaData)
     await this.#change(change)
   }
@@ -264,15 +263,15 @@ export class ClusterAdministration implements Administration {
   }
 
   #notHere(): ServerError {
-    const { catalogue } = this.options.cluster.admin
-    const admins = catalogue.groupOf(catalogue.admin).members.map(({ node }) => node)
+    const { metadata } = this.options.cluster.admin
+    const admins = metadata.groupOf(metadata.admin).members.map(({ node }) => node)
     return new ServerError(
       'AXONIQ-1100',
       `${this.node} is no node of ${ADMIN_CONTEXT}, which takes all changes of the configuration. Ask ${admins.join(' or ') || 'another node'}`
     )
   }
 
-  #change(change: CatalogueChange): Promise<void> {
+  #change(change: MetadataChange): Promise<void> {
     return this.options.cluster.changes.send(change)
   }
 
@@ -294,9 +293,9 @@ export class ClusterAdministration implements Administration {
   }
 
   #isMember(context: ContextRecord): boolean {
-    const { catalogue } = this.options.cluster.admin
+    const { metadata } = this.options.cluster.admin
     const name = this.options.cluster.record?.name
-    return catalogue.groupOf(context).members.some(({ node }) => node === name)
+    return metadata.groupOf(context).members.some(({ node }) => node === name)
   }
 
   #pending({ revision, changedAtMs }: GroupRecord, contexts: readonly ContextRecord[]): PendingChange {

@@ -2,11 +2,11 @@ import type { Consensus } from '../consensus/index.js'
 import type { EventStore, Sequencer } from '../eventstore/index.js'
 import type { Clock, Logger } from '../kernel/index.js'
 import type { NodeCalls, PeerLink } from '../peers/index.js'
-import type { NodeDescription } from './catalogue/records.js'
-import type { Vocabulary } from './catalogue/vocabulary.js'
-import type { Marks } from './last-resort/marks.js'
-import type { RecoveryFile } from './moving/recovery-file.js'
-import type { RetentionOptions } from './retention/retention-options.js'
+import type { RecoveryFile } from './membership/recovery-file.js'
+import type { NodeDescription } from './metadata/records.js'
+import type { ChangeSchema } from './metadata/schema.js'
+import type { Markers } from './recovery/markers.js'
+import type { RetentionOptions } from './tiering/retention-options.js'
 
 export interface ClusterOptions extends Pick<RetentionOptions, 'retentionMs' | 'secondaryTimeoutMs'> {
   /** Describes this node as it was started. Ports that the system chooses are known only after the start. */
@@ -37,7 +37,7 @@ export interface ClusterOptions extends Pick<RetentionOptions, 'retentionMs' | '
   readonly clock: Clock
   readonly log: Logger
   /** The changes of the configuration that this node knows; absent: those of this version. */
-  readonly vocabulary?: Vocabulary | undefined
+  readonly schema?: ChangeSchema | undefined
   /** Gives a new cluster its name. */
   readonly randomId: () => string
   /** Rejects where the name of the host cannot be resolved. */
@@ -48,7 +48,7 @@ export interface ClusterOptions extends Pick<RetentionOptions, 'retentionMs' | '
   /** The properties let this node begin or join a cluster without a command. */
   readonly formsByItself?: boolean
   readonly recoveryFile?: RecoveryFile | undefined
-  readonly marks: Marks
+  readonly markers: Markers
   /** Ends the process. */
   readonly end: (reason: string, error: unknown) => void
   /** Name of a cluster whose majority is lost for good, and which this node is to continue alone. */

@@ -2,63 +2,63 @@ import type { GroupPosition, Member, OpenedGroup } from '../consensus/index.js'
 import type { Timer } from '../kernel/index.js'
 import type { NodeService, PeerAddress } from '../peers/index.js'
 import { ServerError } from '../wire/index.js'
-import { AdminChanges } from './admin-changes.js'
-import { AdminGroup, type ContextChanges } from './admin-group.js'
-import { ADMIN_GROUP } from './catalogue/names.js'
-import type { ContextRecord, NodeRecord } from './catalogue/records.js'
-import { VOCABULARY } from './catalogue/vocabulary.js'
 import type { ClusterOptions } from './cluster-options.js'
-import { Newcomer } from './joining/newcomer.js'
-import { Rejoining } from './joining/rejoining.js'
-import { clusterAt, ownIdAt } from './last-checkpoint.js'
-import { continueCopy } from './last-resort/continue-copy.js'
-import { ownCopies } from './last-resort/copies.js'
-import { Fence } from './last-resort/fence.js'
-import { LastResort } from './last-resort/last-resort.js'
-import { continueAlone, foundLogs, nameAnew, type SurvivorOrder } from './last-resort/survivor.js'
-import { findDisposals } from './local/disposals.js'
-import { startFirstElection } from './local/first-election.js'
-import { KeptCopies } from './local/kept-copies.js'
-import { leftoverLogs } from './local/leftover-logs.js'
-import { LocalContexts } from './local/local-contexts.js'
-import { Moves } from './moving/moves.js'
-import { handOver } from './nodes/hand-over.js'
-import { ClusterCalls } from './nodes/node-protocol.js'
-import { NodeReports } from './nodes/node-reports.js'
-import { clusterService } from './nodes/node-service.js'
-import { Removals } from './nodes/removals.js'
-import { OwnRecord } from './own-record.js'
-import { Places } from './places.js'
-import { ReturningStores } from './preserved/returning-stores.js'
-import { StoreAnswers } from './preserved/store-answers.js'
-import { StoreSurvey } from './preserved/store-survey.js'
-import { Replicas } from './replicas/replicas.js'
-import { Retention } from './retention/retention.js'
-import { Steward } from './steward/steward.js'
+import { ReplicationMonitor } from './health/replication-monitor.js'
+import { Joiner } from './membership/joiner.js'
+import { OwnRecord } from './membership/own-record.js'
+import { MembershipReconciler } from './membership/reconciler.js'
+import { Rejoiner } from './membership/rejoiner.js'
+import { Relocation } from './membership/relocation.js'
+import { clusterAt, ownIdAt } from './metadata/admin-checkpoint.js'
+import { AdminGroup, type ContextChanges } from './metadata/admin-group.js'
+import { ADMIN_GROUP } from './metadata/names.js'
+import type { ContextRecord, NodeRecord } from './metadata/records.js'
+import { CHANGE_SCHEMA } from './metadata/schema.js'
+import { clusterService } from './peer-service.js'
+import { continueReplica } from './recovery/continue-replica.js'
+import { Fence } from './recovery/fence.js'
+import { QuorumRecovery } from './recovery/quorum-recovery.js'
+import { localReplicaSummaries } from './recovery/replica-summaries.js'
+import { continueAlone, foundLogs, renameCluster, type SurvivorOrder } from './recovery/survivor.js'
+import { findDisposals } from './replicas/disposals.js'
+import { startFirstElection } from './replicas/first-election.js'
+import { leftoverLogs } from './replicas/leftover-logs.js'
+import { LocalReplicas } from './replicas/local-replicas.js'
+import { OrphanedReplicas } from './replicas/orphaned-replicas.js'
+import { ReturningStores } from './replicas/preserved/returning-stores.js'
+import { StoreAnswers } from './replicas/preserved/store-answers.js'
+import { StoreSurvey } from './replicas/preserved/store-survey.js'
+import { Removals } from './replicas/removals.js'
+import { ContextRouter } from './routing/context-router.js'
+import { transferLeadership } from './routing/leadership-transfer.js'
+import { MetadataWriter } from './routing/metadata-writer.js'
+import { NodeReports } from './routing/node-reports.js'
+import { ClusterCalls } from './rpc/protocol.js'
+import { Retention } from './tiering/retention.js'
 
 const WATCH_MS = 1000
 
 /** This node's part in a cluster of one or more nodes: the configuration, the contexts on this node, and the calls to other nodes. */
 export class Cluster {
   readonly admin: AdminGroup
-  readonly changes: AdminChanges
-  readonly places: Places
+  readonly changes: MetadataWriter
+  readonly router: ContextRouter
   readonly reports: NodeReports
-  readonly replicas: Replicas
+  readonly replicas: ReplicationMonitor
   readonly retention: Retention
-  readonly newcomer: Newcomer
-  readonly rejoining: Rejoining
-  readonly lastResort: LastResort
+  readonly joiner: Joiner
+  readonly rejoiner: Rejoiner
+  readonly quorumRecovery: QuorumRecovery
   readonly service: NodeService
   readonly survey: StoreSurvey
   readonly #returning: ReturningStores
   readonly #calls: ClusterCalls
   readonly #removals: Removals
   readonly #fence: Fence
-  readonly #moves: Moves
+  readonly #relocation: Relocation
   readonly #own: OwnRecord
-  readonly #local: LocalContexts
-  readonly #steward: Steward
+  readonly #local: LocalReplicas
+  readonly #reconciler: MembershipReconciler
   readonly #watch: Timer
   readonly #listeners = new Set<() => void>()
   /** Contexts whose clients may connect to this node. */
@@ -71,8 +71,8 @@ export class Cluster {
   constructor(private readonly options: ClusterOptions) {
     const { eventStore, sequencer, consensus, link, clock, log, waitForLeaderMs } = options
     const node = options.describe().name
-    const catalogue = () => this.admin.catalogue
-    // Without its journal, this node must not act as the member that the catalogue still names.
+    const metadata = () => this.admin.metadata
+    // Without its journal, this node must not act as the member that the metadata still names.
     const ownName = () => (this.admin.isJournalLost ? undefined : this.record?.name)
     const isConnected = (other: string) => this.connected().includes(other)
     this.#calls = new ClusterCalls(options.calls)
@@ -81,24 +81,24 @@ export class Cluster {
       eventStore,
       sequencer,
       log,
-      vocabulary: options.vocabulary ?? VOCABULARY,
+      schema: options.schema ?? CHANGE_SCHEMA,
       changed: changes => this.#changed(changes),
       pendingRemovals: () => this.#local.pendingRemovals
     })
     const stores = new StoreAnswers({
       eventStore,
       sequencer,
-      hasPreserved: id => catalogue().isPreserved(id) && this.#local.isUpToDate
+      hasPreserved: id => metadata().isPreserved(id) && this.#local.isUpToDate
     })
     this.survey = new StoreSurvey({
       node,
-      catalogue,
+      metadata,
       clock,
       connected: () => this.connected(),
       ask: (other, call) => (other === node ? stores.store(call) : this.#calls.store(other, call))
     })
     this.#returning = new ReturningStores({
-      hasPeers: () => catalogue().nodes.length > 1,
+      hasPeers: () => metadata().nodes.length > 1,
       eventStore,
       clock,
       log,
@@ -106,23 +106,23 @@ export class Cluster {
       leaderOf: group => this.reports.leaderOf(group),
       follow: () => void this.#local.follow().catch(() => {})
     })
-    const kept = new KeptCopies({ ...options, admin: this.admin })
+    const orphans = new OrphanedReplicas({ ...options, admin: this.admin })
     this.#fence = new Fence({
       ...options,
       admin: this.admin,
       calls: this.#calls,
       connected: () => this.connected()
     })
-    this.#local = new LocalContexts({
+    this.#local = new LocalReplicas({
       returning: this.#returning,
-      catalogue,
+      metadata,
       ownName,
       eventStore,
       clock,
       log,
-      kept,
+      orphans,
       isFenced: (record, id) => this.#fence.excludes(record, id),
-      continueCopy: (record, wanted) => continueCopy(record, wanted, { ...options, kept }),
+      continueReplica: (record, wanted) => continueReplica(record, wanted, { ...options, orphans }),
       stopGroup: group => consensus.stop(group),
       created: (record, member) =>
         startFirstElection(record, member, {
@@ -139,8 +139,8 @@ export class Cluster {
       node,
       consensus,
       clock,
-      rulesMax: this.admin.rulesMax,
-      waitsFor: group => this.#steward.waitsFor(group),
+      rulesMax: this.admin.featureVersionMax,
+      waitsFor: group => this.#reconciler.waitsFor(group),
       followers: status => this.replicas.followers(status),
       withDropped: () => this.retention.withDropped(),
       held: () => this.#returning.held,
@@ -148,8 +148,13 @@ export class Cluster {
       connected: () => this.connected(),
       send: (other, report) => this.#calls.report(other, report)
     })
-    this.replicas = new Replicas({ catalogue, adminDamage: () => this.admin.damage, consensus, clock })
-    this.changes = new AdminChanges({
+    this.replicas = new ReplicationMonitor({
+      metadata,
+      adminDamage: () => this.admin.damage,
+      consensus,
+      clock
+    })
+    this.changes = new MetadataWriter({
       node,
       admin: this.admin,
       reports: this.reports,
@@ -158,7 +163,7 @@ export class Cluster {
       clock,
       waitForLeaderMs
     })
-    this.#moves = new Moves({
+    this.#relocation = new Relocation({
       ...options,
       admin: this.admin,
       changes: this.changes,
@@ -170,20 +175,20 @@ export class Cluster {
       ...options,
       admin: this.admin,
       changes: this.changes,
-      isMoving: () => this.#moves.isMoving
+      isMoving: () => this.#relocation.isMoving
     })
-    this.retention = new Retention({ ...options, catalogue, connected: () => this.connected() })
-    this.#steward = new Steward({
+    this.retention = new Retention({ ...options, metadata, connected: () => this.connected() })
+    this.#reconciler = new MembershipReconciler({
       needed: (context, actual) => this.retention.guard.needed(context, actual),
-      catalogue,
+      metadata,
       consensus,
       clock,
       log,
       report: revisions => this.changes.send({ kind: 'settled', revisions })
     })
-    this.places = new Places({
+    this.router = new ContextRouter({
       node,
-      catalogue,
+      metadata,
       ownName,
       consensus,
       local: this.#local,
@@ -191,7 +196,7 @@ export class Cluster {
       isConnected,
       backupsTakeMessages: options.backupsTakeMessages
     })
-    this.newcomer = new Newcomer({
+    this.joiner = new Joiner({
       ...options,
       admin: this.admin,
       calls: this.#calls,
@@ -199,15 +204,15 @@ export class Cluster {
       admitted: (cluster, nodes) => this.#know(cluster, new Map(Object.entries(nodes)))
     })
     const { admin, changes, reports } = this
-    this.rejoining = new Rejoining({
+    this.rejoiner = new Rejoiner({
       ...options,
       admin,
       calls: this.#calls,
       connected: () => this.connected(),
       leave: () => this.#leave()
     })
-    const copies = () => ownCopies(catalogue().contexts, { ...options, kept })
-    this.lastResort = new LastResort({
+    const copies = () => localReplicaSummaries(metadata().contexts, { ...options, orphans })
+    this.quorumRecovery = new QuorumRecovery({
       ...options,
       node,
       admin,
@@ -230,30 +235,30 @@ export class Cluster {
       log
     })
     link.onConnection(({ node: other, isConnected }) => {
-      if (isConnected) this.reports.tell()
+      if (isConnected) this.reports.notify()
       else this.reports.lost(other)
-      this.#tell()
+      this.#notify()
     })
     consensus.subscribe({
       removed: group => void (group === ADMIN_GROUP ? this.#leave() : this.#local.follow().catch(() => {})),
       // Listeners look at all contexts, so they must not be called for the election of each one.
       leaderChanged: group => {
-        if (group === ADMIN_GROUP) this.#tell()
+        if (group === ADMIN_GROUP) this.#notify()
       }
     })
-    this.#watch = clock.every(WATCH_MS, () => this.#look())
+    this.#watch = clock.every(WATCH_MS, () => this.#poll())
   }
 
-  /** The record of this node in the catalogue. */
+  /** The record of this node in the metadata. */
   get record(): NodeRecord | undefined {
     return this.#own.current
   }
 
   /** Brings the node back to where it stopped: configuration first, then every context that it has. */
   async open(): Promise<void> {
-    const { eventStore, marks, continueAlone: named } = this.options
+    const { eventStore, markers, continueAlone: named } = this.options
     const cluster = clusterAt((await eventStore.open()).get(ADMIN_GROUP))
-    const isInterrupted = cluster !== undefined && (await marks.has('continuing', cluster))
+    const isInterrupted = cluster !== undefined && (await markers.has('continuing', cluster))
     const by = isInterrupted ? 'a command that was interrupted' : 'myelin.cluster.continue-alone'
     await this.#openGroups(await eventStore.openLog(), isInterrupted ? cluster : named, {
       by,
@@ -267,10 +272,10 @@ export class Cluster {
     lost: string | undefined,
     order: SurvivorOrder
   ): Promise<void> {
-    const { eventStore, consensus, link, marks, log } = this.options
+    const { eventStore, consensus, link, markers, log } = this.options
     const logs = new Map(opened.map(log => [log.group, log]))
     const groups = [...logs.keys()]
-    const { node } = this.places
+    const { node } = this.router
     const { checkpointer } = eventStore
     const isSurvivor =
       lost !== undefined && (await continueAlone(lost, { node, groups, checkpointer, consensus, log }))
@@ -284,24 +289,24 @@ export class Cluster {
     const removed = await this.admin.open(checkpoint, logs.get(ADMIN_GROUP), isLost)
     if (isSurvivor) {
       // Before the contexts open, which may take minutes: a change or a crash until then would connect this node to the old cluster again.
-      await nameAnew(this.admin, { cluster: newName, node, checkpointer, order }, log)
+      await renameCluster(this.admin, { cluster: newName, node, checkpointer, order }, log)
       await checkpointer.run()
-      if (clusterAt(checkpointer.newest(ADMIN_GROUP)) !== lost) await marks.remove('continuing', lost)
+      if (clusterAt(checkpointer.newest(ADMIN_GROUP)) !== lost) await markers.remove('continuing', lost)
     }
-    const { catalogue, standing, damage } = this.admin
-    if (!isSurvivor) link.belongTo(catalogue.cluster ?? oldName)
-    this.#moves.open()
+    const { metadata, membershipState, damage } = this.admin
+    if (!isSurvivor) link.belongTo(metadata.cluster ?? oldName)
+    this.#relocation.open()
     this.#own.check()
-    if (link.problem !== undefined && catalogue.nodes.length > 1)
+    if (link.problem !== undefined && metadata.nodes.length > 1)
       throw new ServerError('AXONIQ-1500', link.problem)
-    if (standing?.kind === 'leaving') {
+    if (membershipState?.kind === 'leaving') {
       await this.#leave()
       await this.#local.open(new Set(), new Map())
     } else {
       await this.#local.remove(removed).catch(() => {})
       // A store that could not be preserved yet still needs its log.
       if (damage === undefined && !this.#local.isBehind)
-        for (const group of leftoverLogs(catalogue, groups)) this.options.sequencer.remove(group)
+        for (const group of leftoverLogs(metadata, groups)) this.options.sequencer.remove(group)
       const damages = new Map(opened.map(log => [log.group, log.damage]))
       const asking = this.#fence.open()
       const mayOpen = asking.then(
@@ -314,12 +319,12 @@ export class Cluster {
     this.#knowNodes()
     this.#serve()
     this.#own.update()
-    if (catalogue.cluster !== undefined)
+    if (metadata.cluster !== undefined)
       log.info(
-        { cluster: this.admin.catalogue.cluster, nodes: catalogue.nodes.length },
+        { cluster: this.admin.metadata.cluster, nodes: metadata.nodes.length },
         'this node belongs to a cluster'
       )
-    if (this.admin.isJournalLost) this.rejoining.start(position!)
+    if (this.admin.isJournalLost) this.rejoiner.start(position!)
     checkpointer.startTimer()
   }
 
@@ -338,10 +343,10 @@ export class Cluster {
 
   /** Hands the leadership of a context over, wherever it is led. Resolves with the name of the new leader's node. */
   transferLeadership(record: ContextRecord, to?: string): Promise<string> {
-    const { reports, places } = this
-    return handOver(record, to, {
+    const { reports, router } = this
+    return transferLeadership(record, to, {
       ...this.options,
-      node: places.node,
+      node: router.node,
       reports,
       calls: this.#calls,
       connected: () => this.connected()
@@ -355,9 +360,9 @@ export class Cluster {
   /** Stops all timers. The event store stays open, and the plugin closes it. */
   stop(): void {
     this.#isStopped = true
-    this.rejoining.stop()
+    this.rejoiner.stop()
     this.#watch.cancel()
-    this.#steward.stop()
+    this.#reconciler.stop()
     this.retention.stop()
     this.#local.stop()
     this.#returning.stop()
@@ -365,11 +370,11 @@ export class Cluster {
     this.replicas.stop()
   }
 
-  /** Closes all groups, and opens them as a start with `myelin.cluster.continue-alone` does. After a crash, the mark leads there too. */
+  /** Closes all groups, and opens them as a start with `myelin.cluster.continue-alone` does. After a crash, the marker leads there too. */
   async #reopenAlone(order: SurvivorOrder): Promise<void> {
-    const { eventStore, consensus, marks, randomId, end } = this.options
+    const { eventStore, consensus, markers, randomId, end } = this.options
     const { checkpointer } = eventStore
-    const lost = this.admin.catalogue.cluster!
+    const lost = this.admin.metadata.cluster!
     await checkpointer.reach(ADMIN_GROUP, this.admin.appliedIndex)
     if ((checkpointer.newest(ADMIN_GROUP)?.position.index ?? 0) < this.admin.appliedIndex)
       throw new ServerError(
@@ -377,18 +382,18 @@ export class Cluster {
         'Nothing was changed, because this node cannot store its state now: see its log'
       )
     try {
-      await marks.set('continuing', lost)
+      await markers.set('continuing', lost)
       this.#abandoned = lost
       this.#know(randomId(), new Map())
       this.#fence.forget()
-      this.rejoining.stop()
-      const logs = foundLogs(this.admin.catalogue, this.options)
+      this.rejoiner.stop()
+      const logs = foundLogs(this.admin.metadata, this.options)
       await checkpointer.stop()
       await this.#local.close()
       await consensus.stop(ADMIN_GROUP)
       this.admin.closed()
       await this.#openGroups(logs, lost, order)
-      this.#tell()
+      this.#notify()
     } catch (error) {
       end('this node could not finish to continue alone. Its next start goes on with that', error)
       throw error
@@ -403,27 +408,27 @@ export class Cluster {
       await this.#local.remove(removed)
       await this.#local.follow()
     } finally {
-      this.reports.tell()
-      this.#tell()
+      this.reports.notify()
+      this.#notify()
     }
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of this.#listeners) listener()
   }
 
   #knowNodes(): void {
-    this.options.consensus.locateMembers(this.#moves.nodesOfMembers())
-    const { catalogue, standing } = this.admin
-    if (standing?.kind === 'joining') {
-      this.#know(standing.cluster, new Map(Object.entries(standing.nodes)))
+    this.options.consensus.locateMembers(this.#relocation.nodesOfMembers())
+    const { metadata, membershipState } = this.admin
+    if (membershipState?.kind === 'joining') {
+      this.#know(membershipState.cluster, new Map(Object.entries(membershipState.nodes)))
       return
     }
-    const others = catalogue.nodes
-      .filter(({ member, name }) => member !== this.admin.ownId && name !== this.places.node)
-      .map(node => this.#moves.placeOf(node))
+    const others = metadata.nodes
+      .filter(({ member, name }) => member !== this.admin.ownId && name !== this.router.node)
+      .map(node => this.#relocation.addressOf(node))
     this.#know(
-      catalogue.cluster,
+      metadata.cluster,
       new Map(others.map(node => [node.name, { host: node.internalHost, port: node.internalPort }]))
     )
   }
@@ -436,27 +441,27 @@ export class Cluster {
 
   /** Disconnects the clients of contexts that this node does not serve any more, so that they connect to other nodes. */
   #serve(): void {
-    const { catalogue } = this.admin
-    const isAlone = catalogue.nodes.length === 0
-    const now = catalogue.contexts.filter(context => isAlone || this.places.takesMessages(context))
+    const { metadata } = this.admin
+    const isAlone = metadata.nodes.length === 0
+    const now = metadata.contexts.filter(context => isAlone || this.router.takesMessages(context))
     const names = new Set(now.map(({ name }) => name))
     for (const name of this.#served) {
-      if (!names.has(name)) this.options.messaging.closeContext(name, catalogue.find(name) !== undefined)
+      if (!names.has(name)) this.options.messaging.closeContext(name, metadata.find(name) !== undefined)
     }
     this.#served = names
   }
 
-  #look(): void {
-    this.#moves.look()
-    this.#fence.look()
+  #poll(): void {
+    this.#relocation.poll()
+    this.#fence.poll()
     // The removal of its old id does not mean that this node was removed.
     if (this.admin.isJournalLost) return
-    const { catalogue, ownId, standing } = this.admin
-    const isJoining = standing?.kind === 'joining'
-    if (this.#isLeaving || ownId === undefined || (standing !== undefined && !isJoining)) return
+    const { metadata, ownId, membershipState } = this.admin
+    const isJoining = membershipState?.kind === 'joining'
+    if (this.#isLeaving || ownId === undefined || (membershipState !== undefined && !isJoining)) return
     const hasLeader = this.options.consensus.status(ADMIN_GROUP)?.leader !== undefined
     // A member that was removed while it was disconnected, or before it had its copy of the configuration, is not told, so it has to ask.
-    if (!hasLeader && (isJoining || catalogue.nodes.length > 1)) {
+    if (!hasLeader && (isJoining || metadata.nodes.length > 1)) {
       void this.#removals.has(ADMIN_GROUP, ownId, this.connected()).then(isGone => {
         if (isGone) void this.#leave()
       })
@@ -469,21 +474,21 @@ export class Cluster {
     this.#isLeaving = true
     const { log } = this.options
     log.warn(
-      { name: this.places.node },
+      { name: this.router.node },
       'this node was removed from its cluster: it has no contexts any more. Register it again to use it (myelin register-node)'
     )
     try {
-      const { catalogue, ownId } = this.admin
-      const { contexts, nodes } = catalogue
-      const member = ownId ?? nodes.find(({ name }) => name === this.places.node)?.member
+      const { metadata, ownId } = this.admin
+      const { contexts, nodes } = metadata
+      const member = ownId ?? nodes.find(({ name }) => name === this.router.node)?.member
       await this.admin.leave(async () => {
         const leaver = { member, copies: this.#local.copiesOf(contexts) }
-        await this.#local.remove(contexts, await findDisposals(leaver, catalogue, this.#calls))
+        await this.#local.remove(contexts, await findDisposals(leaver, metadata, this.#calls))
       })
       this.#fence.forget()
       this.#knowNodes()
       this.#serve()
-      this.#tell()
+      this.#notify()
     } catch (error) {
       log.error(
         { error },

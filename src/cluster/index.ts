@@ -3,32 +3,30 @@ export {
   Administration,
   type ContextDescription,
   type CreateContext,
-  type FollowerStatus,
   type GroupInfo,
-  type JoinRequest,
   NODE_ROLES,
-  type NodeAndRole,
   type PendingChange,
-  type Removal,
-  type ReplicaStatus
+  type Removal
 } from './administration.js'
 export { balancingPlan } from './balancing-plan.js'
-export { ADMIN_CONTEXT, ADMIN_GROUP, checkName } from './catalogue/names.js'
-export type { NodeDescription, Recovery } from './catalogue/records.js'
 export { clientNodes } from './client-nodes.js'
 export { Cluster } from './cluster.js'
 export { ClusterAdministration } from './cluster-administration.js'
-export { DELETES_LAST_COPY, RETENTION_TIME, unreadProperties } from './context-properties.js'
-export { autocluster } from './joining/autocluster.js'
-export { ClusterWait } from './joining/cluster-wait.js'
-export type { Copy } from './last-resort/copies.js'
-export type { LastResort } from './last-resort/last-resort.js'
-export { Marks } from './last-resort/marks.js'
-export type { RecoveryPreview } from './last-resort/preview.js'
-export { RecoveryFile } from './moving/recovery-file.js'
-export type { NodeInfo } from './node-info.js'
-export { LATE_MS } from './nodes/node-reports.js'
-export { refoundedPosition, SavedCluster } from './saved-cluster.js'
-export { repeatSurvey } from './survey.js'
-export { type ReadTemplate, readTemplate } from './template/read-template.js'
-export type { Finding, Verdict } from './verdict/verdict.js'
+export type { FollowerStatus, ReplicaStatus } from './health/replication-monitor.js'
+export type { Finding, HealthReport } from './health/report.js'
+export { autocluster } from './membership/autocluster.js'
+export { ClusterWait } from './membership/cluster-wait.js'
+export type { JoinRequest } from './membership/joiner.js'
+export { RecoveryFile } from './membership/recovery-file.js'
+export { DELETES_LAST_COPY, RETENTION_TIME, unreadProperties } from './metadata/context-properties.js'
+export { ADMIN_CONTEXT, ADMIN_GROUP, checkName } from './metadata/names.js'
+export type { NodeInfo } from './metadata/node-info.js'
+export { pollContexts } from './metadata/poll-contexts.js'
+export type { NodeAndRole, NodeDescription, Recovery } from './metadata/records.js'
+export { refoundedPosition, SavedCluster } from './metadata/saved-cluster.js'
+export { type ReadTemplate, readTemplate } from './metadata/template/read-template.js'
+export { Markers } from './recovery/markers.js'
+export type { RecoveryPreview } from './recovery/preview.js'
+export type { QuorumRecovery } from './recovery/quorum-recovery.js'
+export { LATE_MS } from './routing/node-reports.js'
+export type { ReplicaSummary } from './rpc/protocol.js'

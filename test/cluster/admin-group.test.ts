@@ -1,6 +1,6 @@
 import t from 'tap'
-import { AdminGroup } from '../../src/cluster/admin-group.js'
-import { VOCABULARY } from '../../src/cluster/catalogue/vocabulary.js'
+import { AdminGroup } from '../../src/cluster/metadata/admin-group.js'
+import { CHANGE_SCHEMA } from '../../src/cluster/metadata/schema.js'
 import type { GroupPosition } from '../../src/consensus/index.js'
 import type { CheckpointParticipant } from '../../src/eventstore/checkpoint/checkpointer.js'
 import type { EventStore, GroupCheckpoint, Sequencer } from '../../src/eventstore/index.js'
@@ -31,7 +31,7 @@ t.test('a checkpoint that is written before the configuration arrives records th
     sequencer: sequencer as unknown as Sequencer,
     log: silentLogger,
     changed: async () => {},
-    vocabulary: VOCABULARY,
+    schema: CHANGE_SCHEMA,
     pendingRemovals: () => []
   }
   const admin = new AdminGroup(options)
@@ -43,5 +43,5 @@ t.test('a checkpoint that is written before the configuration arrives records th
   const again = new AdminGroup(options)
   await again.open({ position, payload }, undefined)
   t.same(removed, [], 'the group is not removed: the node would return under the same id with an empty log')
-  t.match(again.standing, { kind: 'joining', member: 7 })
+  t.match(again.membershipState, { kind: 'joining', member: 7 })
 })

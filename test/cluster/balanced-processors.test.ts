@@ -1,6 +1,6 @@
 import t from 'tap'
-import { balanceProcessor, createContext } from '../../src/cluster/catalogue/context-changes.js'
-import { EMPTY_STATE } from '../../src/cluster/catalogue/records.js'
+import { balanceProcessor, createContext } from '../../src/cluster/metadata/context-changes.js'
+import { EMPTY_STATE } from '../../src/cluster/metadata/records.js'
 
 t.test('a context keeps its newest thousand balanced processors', async t => {
   let state = createContext(

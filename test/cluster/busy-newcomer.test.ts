@@ -23,7 +23,7 @@ t.test('while a node fetches a large context, other large ones wait without fill
     const { aggregates } = a!.eventStore.get(context).parts
     for (let i = 0; i < 10; i++) await aggregates.append([event('large', i, 1000, 'x'.repeat(500_000))])
   }
-  const groups = a!.cluster.admin.catalogue.contexts.map(({ group }) => group)
+  const groups = a!.cluster.admin.metadata.contexts.map(({ group }) => group)
   await checkpointed(a!, ...groups)
 
   const b = await nodes.start('b')

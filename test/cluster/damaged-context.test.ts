@@ -11,7 +11,7 @@ t.test('a node refuses a damaged context, keeps its log, and still carries out l
   await nodes.settled()
   const token = await nodes.append('orders')
   await until('b has the event', () => b!.eventStore.get('orders').lastToken() === token)
-  const { group } = a!.cluster.admin.catalogue.find('orders')!
+  const { group } = a!.cluster.admin.metadata.find('orders')!
   await checkpointed(b!, group)
   const lastIndex = b!.journal.lastIndex(group)
   const disk = nodes.crash('b')
@@ -34,7 +34,7 @@ t.test('a node that has lost the events of a context does not elect a node that 
   const ofC = nodes.crash('c')
   const second = await nodes.append('orders')
   await until('b has the second event', () => b!.eventStore.get('orders').lastToken() === second)
-  const { group } = a!.cluster.admin.catalogue.find('orders')!
+  const { group } = a!.cluster.admin.metadata.find('orders')!
   await checkpointed(b!, group)
   const [ofA, ofB] = ['a', 'b'].map(name => nodes.crash(name))
   for (const path of ofB!.fs.paths.filter(path => path.startsWith('/events/orders/')))

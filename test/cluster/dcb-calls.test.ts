@@ -25,11 +25,11 @@ async function cluster(t: Test) {
   for (const node of all.slice(1)) await join(node, all[0]!)
   await nodes.settled()
   for (const { name, eventStore, cluster } of all)
-    nodes.links.methodsOf(name).serve(dcbServiceOf(eventStore).methods, cluster.places)
-  const leader = nodes.node(all[0]!.cluster.places.nodeFor('default', 'leader')!)
+    nodes.links.methodsOf(name).serve(dcbServiceOf(eventStore).methods, cluster.router)
+  const leader = nodes.node(all[0]!.cluster.router.nodeFor('default', 'leader')!)
   const follower = all.find(node => node !== leader)!
   const forwarding = new Forwarding({
-    places: follower.cluster.places,
+    places: follower.cluster.router,
     calls: nodes.links.callsOf(follower.name),
     clock: systemClock,
     waitForLeaderMs: 20_000
@@ -89,7 +89,7 @@ t.test('a follower gives the same answers as the leader, also when its own copy 
 
 t.test('no DCB context is created while a node runs a version without them', async t => {
   const nodes = nodesOf(t)
-  nodes.vocabularies.set('a', 1)
+  nodes.schemas.set('a', 1)
   const [, b] = await nodes.form('a', 'b')
   await t.rejects(
     b!.administration.createContext({ context: 'courses', dcbContext: true }),

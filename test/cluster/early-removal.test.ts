@@ -14,9 +14,9 @@ for (const restarts of [false, true])
       const first = b.cluster.admin.ownId
       if (restarts) nodes.crash('b')
       await a!.administration.removeNode('b')
-      await until('a has forgotten b', () => a!.cluster.admin.catalogue.nodes.length === 1)
+      await until('a has forgotten b', () => a!.cluster.admin.metadata.nodes.length === 1)
       if (restarts) b = await nodes.start('b', b.disk)
-      t.equal(b.cluster.admin.standing?.kind, 'joining', 'nobody has told it')
+      t.equal(b.cluster.admin.membershipState?.kind, 'joining', 'nobody has told it')
 
       await join(b, a!)
       nodes.network.filter = filter

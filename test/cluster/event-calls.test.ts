@@ -27,7 +27,7 @@ class EventPort {
     private readonly node: MemoryNode,
     nodes: MemoryNodes
   ) {
-    const { places } = node.cluster
+    const { router: places } = node.cluster
     const service = eventService(node.eventStore, {
       readLimits: new ReadLimits(),
       clock: systemClock,
@@ -166,7 +166,7 @@ t.test('clients of a node whose disk is full read from an up-to-date copy on ano
   await until('all events are streamed', () => again.messages.length === 4)
 
   full.disk.fs.spaceBytes = Number.MAX_SAFE_INTEGER
-  const { places } = full.cluster
+  const { router: places } = full.cluster
   await until('it serves its own copy again', () => places.nodeFor('default', 'store') === full.name)
   t.equal(await port.aggregate('x'), 4)
   t.equal(again.outcome, undefined, 'a stream from another node is not moved back')
@@ -179,7 +179,7 @@ t.test('a node whose replication group has stopped forwards reads and streams to
   const all = await nodes.form('a', 'b', 'c', 'd')
   await all[0]!.administration.setMember('default', { node: 'd', role: 'MESSAGING_ONLY' })
   await nodes.settled()
-  const { group } = all[0]!.cluster.admin.catalogue.find('default')!
+  const { group } = all[0]!.cluster.admin.metadata.find('default')!
   const stopped = all.find(({ consensus }) => consensus.status(group)?.role === 'follower')!
   const ports = new Map(all.map(node => [node, new EventPort(node, nodes)]))
   const port = ports.get(stopped)!

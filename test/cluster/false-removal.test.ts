@@ -1,8 +1,8 @@
 import t from 'tap'
-import { ADMIN_GROUP } from '../../src/cluster/catalogue/names.js'
-import { FOUNDER } from '../../src/cluster/catalogue/records.js'
-import { ClusterCalls } from '../../src/cluster/nodes/node-protocol.js'
-import { Removals } from '../../src/cluster/nodes/removals.js'
+import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
+import { FOUNDER } from '../../src/cluster/metadata/records.js'
+import { Removals } from '../../src/cluster/replicas/removals.js'
+import { ClusterCalls } from '../../src/cluster/rpc/protocol.js'
 import { nodesOf } from './memory/memory-nodes.js'
 
 t.test('a node without the configuration does not tell the founder that it was removed', async t => {

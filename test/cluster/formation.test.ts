@@ -72,7 +72,7 @@ t.test('a node joins the contexts that it names, or none, and can be added to ot
 t.test('an invalid join is refused before anything changes', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a')
-  const before = a!.cluster.admin.catalogue.snapshot()
+  const before = a!.cluster.admin.metadata.snapshot()
   const alone = await nodes.start('alone')
   await alone.administration.initialise(['default'])
   const fresh = await nodes.start('fresh')
@@ -84,7 +84,7 @@ t.test('an invalid join is refused before anything changes', async t => {
   const host = 'no-such-host'
   const request = { first: { host, port: 8224 }, contexts: 'all' } as const
   await t.rejects(fresh.administration.join(request), { code: 'AXONIQ-2501', message: /no-such-host/ })
-  t.equal(a!.cluster.admin.catalogue.snapshot(), before)
+  t.equal(a!.cluster.admin.metadata.snapshot(), before)
   t.equal(fresh.administration.isInitialised, false)
 })
 
@@ -163,7 +163,7 @@ t.test('a node that left one cluster and began another keeps the new one after a
   const nodes = nodesOf(t)
   const [a, b] = await nodes.form('a', 'b')
   await a!.administration.removeNode('b')
-  await until('b has left', () => b!.cluster.admin.standing?.kind === 'left')
+  await until('b has left', () => b!.cluster.admin.membershipState?.kind === 'left')
   // It crashes before the next checkpoint, which is seconds away on a real node.
   await b!.eventStore.checkpointer.stop()
   await b!.administration.initialise(['default'])
@@ -195,7 +195,7 @@ t.test('a node that lost its disk joins again in its old roles, with new ids', a
   const leader = await leaderOf(all)
   await leader.eventStore.get('default').parts.aggregates.append([event('x', 0)])
   const lost = all.find(node => node !== leader)!
-  const before = leader.cluster.admin.catalogue.nodes.find(({ name }) => name === lost.name)!.member
+  const before = leader.cluster.admin.metadata.nodes.find(({ name }) => name === lost.name)!.member
   nodes.crash(lost.name)
   const fresh = await nodes.start(lost.name)
   await join(fresh, leader, [])
@@ -205,7 +205,7 @@ t.test('a node that lost its disk joins again in its old roles, with new ids', a
     () => fresh.eventStore.has('default') && fresh.eventStore.get('default').lastToken() === 0
   )
   t.equal(rolesOf(leader.administration, 'default')[lost.name], 'PRIMARY')
-  t.not(leader.cluster.admin.catalogue.nodes.find(({ name }) => name === lost.name)!.member, before)
+  t.not(leader.cluster.admin.metadata.nodes.find(({ name }) => name === lost.name)!.member, before)
 })
 
 t.test('after each role change, exactly the members whose role stores events have them', async t => {
@@ -235,10 +235,10 @@ t.test('a messages-only node forgets the leader of a deleted context', async t =
     { node: 'b', role: 'MESSAGING_ONLY' }
   ]
   await a!.administration.createContext({ context: 'orders', roles })
-  const { group } = a!.cluster.admin.catalogue.find('orders')!
+  const { group } = a!.cluster.admin.metadata.find('orders')!
   await until('b knows the leader', () => b!.consensus.leaderOf(group) === 'a')
   await a!.administration.deleteContext('orders')
-  await until('b knows of the deletion', () => b!.cluster.admin.catalogue.find('orders') === undefined)
+  await until('b knows of the deletion', () => b!.cluster.admin.metadata.find('orders') === undefined)
   await b!.cluster.admin.carriedOut()
   t.equal(
     b!.consensus.leaderOf(group),
@@ -279,7 +279,7 @@ t.test('the last node can continue alone when the majority is lost for good', as
   const leader = await leaderOf(all)
   for (let i = 0; i < 10; i++) await leader.eventStore.get('default').parts.aggregates.append([event('x', i)])
   for (const node of all) await node.eventStore.checkpointer.run()
-  const { cluster } = all[0]!.cluster.admin.catalogue
+  const { cluster } = all[0]!.cluster.admin.metadata
   const disks = new Map(['a', 'b', 'c'].map(name => [name, nodes.crash(name)]))
   const survivor = await nodes.start('c', disks.get('c'), cluster)
   const store = () => survivor.eventStore.get('default')

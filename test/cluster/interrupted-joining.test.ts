@@ -4,7 +4,7 @@ import type { MemoryNode } from './memory/memory-node.js'
 import { join, nodesOf, until } from './memory/memory-nodes.js'
 
 const statusOf = ({ cluster, consensus }: MemoryNode) =>
-  consensus.status(cluster.admin.catalogue.find('default')!.group)
+  consensus.status(cluster.admin.metadata.find('default')!.group)
 
 t.test('a new member that is killed before its first snapshot arrives waits for it again', async t => {
   const nodes = nodesOf(t)
@@ -16,7 +16,7 @@ t.test('a new member that is killed before its first snapshot arrives waits for 
 
   nodes.network.streamFilter = () => false
   await a!.administration.setMember('default', { node: 'b', role: 'PRIMARY' })
-  const group = a!.cluster.admin.catalogue.find('default')!.group
+  const group = a!.cluster.admin.metadata.find('default')!.group
   await until('the log of b knows the term', () => (b.journal.hardState(group)?.term ?? 0) > 0)
   const { self } = statusOf(b)!
   const { index } = b.consensus.applied(0)

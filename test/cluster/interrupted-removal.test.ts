@@ -9,7 +9,7 @@ for (const source of ['the log', 'the state'])
     await nodes.settled()
     const token = await nodes.append('orders')
     await until('c has the event', () => c!.eventStore.get('orders').lastToken() === token)
-    const { group } = a!.cluster.admin.catalogue.find('orders')!
+    const { group } = a!.cluster.admin.metadata.find('orders')!
     await checkpointed(c!, 0, group)
     const known = c!.consensus.applied(0).index
     const disk = nodes.crash('c')
@@ -26,7 +26,7 @@ for (const source of ['the log', 'the state'])
       operation === 'remove' && files().includes(path) ? new Error('EBUSY: a backup reads it') : undefined
     )
     const { cluster, eventStore } = await nodes.start('c', disk)
-    await until('c knows of the deletion', () => cluster.admin.catalogue.find('orders') === undefined)
+    await until('c knows of the deletion', () => cluster.admin.metadata.find('orders') === undefined)
     await cluster.admin.carriedOut()
     // Two runs, because a checkpoint that is already being written may lack the deletion.
     for (let i = 0; i < 2; i++) await eventStore.checkpointer.run()

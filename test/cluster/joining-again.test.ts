@@ -9,14 +9,14 @@ for (const reason of ['lost its disk', 'was removed'])
     await join(b, a!, [])
     await nodes.settled()
     await a!.administration.transferLeadership('_admin', 'a')
-    const memberOf = () => a!.cluster.admin.catalogue.nodes.find(({ name }) => name === 'c')?.member
+    const memberOf = () => a!.cluster.admin.metadata.nodes.find(({ name }) => name === 'c')?.member
     const before = memberOf()
     const { filter } = nodes.network
     nodes.network.filter = (from, to, message) =>
       filter(from, to, message) && !(to === 'b' && message.group === 0)
     if (reason === 'was removed') {
       await a!.administration.removeNode('c')
-      await until('c has left', () => old!.cluster.admin.standing?.kind === 'left')
+      await until('c has left', () => old!.cluster.admin.membershipState?.kind === 'left')
     } else {
       nodes.crash('c')
       await nodes.start('c')

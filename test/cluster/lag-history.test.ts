@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { LagHistory } from '../../src/cluster/replicas/lag-history.js'
+import { LagHistory } from '../../src/cluster/health/lag-history.js'
 
 /** A log that grows by ten entries and 1000 bytes a second. */
 const at = (second: number) => ({ atMs: second * 1000, last: second * 10, bytes: second * 1000 })

@@ -8,15 +8,15 @@ t.test('a leader that cannot leave its group yet takes events until it has left'
   const disk = nodes.crash('b')
   await a!.administration.removeNode('c')
   await until('c knows that it is to leave', () => c!.cluster.record?.leaving !== undefined)
-  const refused = () => c!.cluster.places.refusal('default', 'events')
-  t.equal(c!.cluster.reports.leaderOf(c!.cluster.admin.catalogue.find('default')!.group), 'c')
+  const refused = () => c!.cluster.router.refusal('default', 'events')
+  t.equal(c!.cluster.reports.leaderOf(c!.cluster.admin.metadata.find('default')!.group), 'c')
   t.equal(refused(), undefined)
-  t.match(c!.cluster.places.refusal('default', 'messages'), { code: 'AXONIQ-1400' }, 'clients go elsewhere')
+  t.match(c!.cluster.router.refusal('default', 'messages'), { code: 'AXONIQ-1400' }, 'clients go elsewhere')
   const token = await nodes.append()
 
   await nodes.start('b', disk)
   await nodes.settled()
-  await until('c has left', () => c!.cluster.admin.standing?.kind === 'left')
+  await until('c has left', () => c!.cluster.admin.membershipState?.kind === 'left')
   t.equal(await nodes.append(), token + 1)
   t.same(nodes.fatals, [])
 })
@@ -32,7 +32,7 @@ for (const place of ['group', 'cluster']) {
       : a!.administration.removeNode('c'))
     await until(
       'c knows that it is to leave',
-      () => c!.cluster.places.refusal('default', 'messages') !== undefined
+      () => c!.cluster.router.refusal('default', 'messages') !== undefined
     )
     const token = await nodes.append()
     await checkpointed(c!, ...c!.consensus.groups())

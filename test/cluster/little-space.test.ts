@@ -4,7 +4,7 @@ import { nodesOf, until } from './memory/memory-nodes.js'
 t.test('a leader below the minimum of free space hands over, and appends go on', async t => {
   const nodes = nodesOf(t)
   const members = await nodes.form('a', 'b', 'c')
-  const { group } = members[0]!.cluster.admin.catalogue.find('default')!
+  const { group } = members[0]!.cluster.admin.metadata.find('default')!
   const leader = () => members.find(({ consensus }) => consensus.status(group)?.role === 'leader')
   await until('default has a leader', () => leader() !== undefined)
   const first = leader()!

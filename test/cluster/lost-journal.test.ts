@@ -9,7 +9,7 @@ function hasEvent({ name, eventStore }: MemoryNode, token: number, context = 'de
 }
 
 function finds({ name, administration }: MemoryNode, text: RegExp): Promise<void> {
-  return until(`${name} finds ${text}`, () => text.test(JSON.stringify(administration.verdict())))
+  return until(`${name} finds ${text}`, () => text.test(JSON.stringify(administration.health())))
 }
 
 t.test('members that lose their journals in turn come back, and never use their old ids', async t => {
@@ -88,9 +88,9 @@ t.test('a node that was removed does not come back by losing its journal', async
   const [a, b] = await nodes.form('a', 'b', 'c')
   const disk = await withoutJournal(nodes, 'c')
   await a!.administration.removeNode('c')
-  await until('c is forgotten', () => [a!, b!].every(node => node.cluster.admin.catalogue.nodes.length === 2))
+  await until('c is forgotten', () => [a!, b!].every(node => node.cluster.admin.metadata.nodes.length === 2))
   const c = await nodes.start('c', disk)
-  await until('c has left', () => c.cluster.admin.standing?.kind === 'left')
+  await until('c has left', () => c.cluster.admin.membershipState?.kind === 'left')
   await join(c, a!)
   await hasEvent(c, await nodes.append())
   t.same(nodes.fatals, [])

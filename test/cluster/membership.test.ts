@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { ContextRecord } from '../../src/cluster/catalogue/records.js'
-import { firstMembership } from '../../src/cluster/membership.js'
+import { firstMembership } from '../../src/cluster/metadata/positions.js'
+import type { ContextRecord } from '../../src/cluster/metadata/records.js'
 import type { Member } from '../../src/consensus/index.js'
 
 const member = (id: number): Member => ({ id, node: `node-${id}`, role: 'PRIMARY', priority: 0 })

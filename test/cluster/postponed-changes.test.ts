@@ -16,7 +16,7 @@ t.test('a node whose disk is full keeps running, and creates a new context when 
     }
   })
   await a!.administration.createContext({ context: 'orders' })
-  await until('b knows of orders', () => b!.cluster.admin.catalogue.find('orders') !== undefined)
+  await until('b knows of orders', () => b!.cluster.admin.metadata.find('orders') !== undefined)
   await b!.cluster.admin.carriedOut()
   t.equal(b!.eventStore.has('orders'), false)
   store.batch = batch
@@ -36,7 +36,7 @@ t.test('a node that can not remove a file keeps running, and removes it with the
     operation === 'remove' && files().includes(path) ? new Error('EBUSY: a backup reads the file') : undefined
   )
   await a!.administration.deleteContext('default')
-  await until('b knows of the deletion', () => b!.cluster.admin.catalogue.find('default') === undefined)
+  await until('b knows of the deletion', () => b!.cluster.admin.metadata.find('default') === undefined)
   await b!.cluster.admin.carriedOut()
   t.not(files().length, 0)
   fs.injectFault(undefined)

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { Catalogue } from '../../src/cluster/catalogue/catalogue.js'
-import { StoreSurvey } from '../../src/cluster/preserved/store-survey.js'
+import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
+import { StoreSurvey } from '../../src/cluster/replicas/preserved/store-survey.js'
 import { systemClock } from '../../src/kernel/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { beginApplying, isFinished } from '../eventstore/transformations/transformation-fixture.js'
@@ -87,7 +87,7 @@ t.test('a context comes back with all confirmed events, without the node that co
       dcbContext
     })
   await create(names)
-  await until('all nodes know how to preserve', () => a.cluster.admin.rules > 1)
+  await until('all nodes know how to preserve', () => a.cluster.admin.featureVersion > 1)
   await nodes.append()
   await until('all have the first event', () => names.every(name => lastToken(nodes.node(name)) >= 0))
   nodes.crash('d')
@@ -115,7 +115,7 @@ t.test('a power cut at any step of the deletion or the return loses nothing', as
   for (let step = 1, isCut = true; isCut; step += stride) {
     const nodes = nodesOf(t)
     let [a] = (await nodes.form('a')) as [MemoryNode]
-    await until('the node knows how to preserve', () => a.cluster.admin.rules > 1)
+    await until('the node knows how to preserve', () => a.cluster.admin.featureVersion > 1)
     await fill(a, 4)
     const { snapshots } = a.eventStore.get('default').parts
     await snapshots.append(event('order-0', 0))
@@ -206,10 +206,10 @@ t.test('a longer log on a node that was no primary any more does not begin the c
   const lengths: Record<string, number> = { primary: 5, backup: 5, superseded: 9 }
   const names = Object.keys(lengths)
   const preserved = [{ name: 'orders', contextId: 1, dcb: false, primaries: ['primary'] }]
-  const catalogue = new Catalogue({ nodes: names.map(name => ({ name })), preserved })
+  const metadata = new ClusterMetadata({ nodes: names.map(name => ({ name })), preserved })
   const survey = new StoreSurvey({
     node: 'primary',
-    catalogue: () => catalogue,
+    metadata: () => metadata,
     connected: () => names.slice(1),
     clock: systemClock,
     ask: async (node, { contextId }) =>
@@ -247,7 +247,7 @@ function preserved({ name, disk }: MemoryNode): Promise<void> {
 
 /** Takes the steps that are still missing. */
 async function deleteAndCreate({ administration, cluster }: MemoryNode): Promise<void> {
-  const id = () => cluster.admin.catalogue.find('default')?.contextId
+  const id = () => cluster.admin.metadata.find('default')?.contextId
   if (id() === 1) await administration.deleteContext('default', KEEP)
   if (id() === undefined) await administration.createContext({ context: 'default' })
 }
@@ -275,7 +275,7 @@ function filesOf({ disk: { fs } }: MemoryNode): string {
 }
 
 async function refusal({ administration }: MemoryNode) {
-  const find = () => administration.verdict().findings.find(({ title }) => title.includes('refuses'))
+  const find = () => administration.health().findings.find(({ title }) => title.includes('refuses'))
   await until('the verdict has the refusal', () => find() !== undefined)
   return find()
 }

@@ -26,7 +26,7 @@ t.test('each mistake in recovery.json is named', async t => {
     ['[{"name":"x","oldName":"a"},{"name":"x","oldName":"b"}]', /would be named x/],
     ['[{"name":"a","internalHostName":"B"}]', /would be at B:8224/]
   ] as const)
-    t.throws(() => new RecoveryFile('recovery.json', text).placesOf(NODES), words)
+    t.throws(() => new RecoveryFile('recovery.json', text).addressesOf(NODES), words)
   t.throws(
     () => new RecoveryFile('', '[{"name":"a","grpcPort":1}]').checkClientAddress(NODES[0]!),
     /is 1, but its properties say 8124/
@@ -34,6 +34,6 @@ t.test('each mistake in recovery.json is named', async t => {
 })
 
 t.test('a file that was carried out still fits', async t => {
-  const places = new RecoveryFile('', '[{"name":"a","oldName":"former"}]').placesOf(NODES)
+  const places = new RecoveryFile('', '[{"name":"a","oldName":"former"}]').addressesOf(NODES)
   t.same([...places], [[1, { name: 'a', internalHost: 'a', internalPort: 8224 }]])
 })

@@ -5,8 +5,8 @@ import {
   RETENTION_TIME,
   retentionPolicy,
   unreadProperties
-} from '../../src/cluster/context-properties.js'
-import { type Holding, isNeeded } from '../../src/cluster/retention/needed-members.js'
+} from '../../src/cluster/metadata/context-properties.js'
+import { type Holding, isNeeded } from '../../src/cluster/tiering/needed-members.js'
 import type { GroupRole } from '../../src/consensus/index.js'
 
 const EVER = Number.POSITIVE_INFINITY

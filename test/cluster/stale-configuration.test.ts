@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { ADMIN_GROUP } from '../../src/cluster/catalogue/names.js'
+import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
 import { until } from '../support/cluster-processes.js'
 import type { MemoryDisk, MemoryNode } from './memory/memory-node.js'
 import { checkpointed, join, type MemoryNodes, nodesOf } from './memory/memory-nodes.js'
@@ -19,9 +19,9 @@ t.test('a new member keeps its copy if a crash has made it forget that it was ad
   a.cluster.stop()
   await a.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
   await until('b has an empty copy', () => b.eventStore.has('default'))
-  const { catalogue } = a.cluster.admin
-  const record = catalogue.find('default')!
-  const member = catalogue.membersOf(record).at(-1)!
+  const { metadata } = a.cluster.admin
+  const record = metadata.find('default')!
+  const member = metadata.membersOf(record).at(-1)!
   await a.consensus.proposeMembership(record.group, [{ kind: 'add', member }])
   await until('b has the event', () => b.eventStore.knownHead('default') > token)
   t.ok((await restartCutOff(nodes)).eventStore.has('default'))
@@ -30,7 +30,7 @@ t.test('a new member keeps its copy if a crash has made it forget that it was ad
 t.test('a preserved store survives crashes right after its deletion and its return', async t => {
   const { nodes, a, b } = await ordersOnB(t, { isWritten: false })
   await a.administration.deleteContext('orders', KEEP)
-  await until('b has removed orders', () => b.cluster.admin.catalogue.find('orders') === undefined)
+  await until('b has removed orders', () => b.cluster.admin.metadata.find('orders') === undefined)
   await b.cluster.admin.carriedOut()
   const second = await restartCutOff(nodes)
   t.notOk(second.eventStore.has('orders'), 'the context is not founded again on its preserved files')
@@ -48,10 +48,10 @@ t.test('the old disk of a node that was started empty by mistake keeps the only 
   const { nodes, a } = await ordersOnB(t)
   const disk = nodes.crash('b')
   await join(await nodes.start('b'), a, [])
-  const { catalogue } = a.cluster.admin
+  const { metadata } = a.cluster.admin
   await until(
     '_admin has replaced b',
-    () => catalogue.admin.settled >= catalogue.groupOf(catalogue.admin).revision
+    () => metadata.admin.settled >= metadata.groupOf(metadata.admin).revision
   )
   nodes.crash('b')
   await startAndLeave(nodes, disk)
@@ -78,7 +78,7 @@ t.test('a store that could not be preserved is not forgotten with a transfer of 
   const { fs } = b.disk
   fs.injectFault((_, path) => (path.includes('/preserved/') ? new Error('ENOSPC') : undefined))
   await a.administration.deleteContext('orders', KEEP)
-  await until('b knows of the deletion', () => b.cluster.admin.catalogue.find('orders') === undefined)
+  await until('b knows of the deletion', () => b.cluster.admin.metadata.find('orders') === undefined)
   nodes.network.filter = () => false
   await a.administration.updateContext('default', { owner: 'me' })
   const index = a.cluster.admin.appliedIndex
@@ -99,7 +99,7 @@ async function ordersOnB(t: Test, { isWritten = true } = {}) {
   const [a] = (await nodes.form('a')) as [MemoryNode]
   const b = await nodes.start('b')
   await join(b, a, [])
-  await until('both know how to preserve', () => [a, b].every(node => node.cluster.admin.rules > 1))
+  await until('both know how to preserve', () => [a, b].every(node => node.cluster.admin.featureVersion > 1))
   await createOrders(a)
   await nodes.settled()
   await checkpointed(b, ADMIN_GROUP)
@@ -123,7 +123,7 @@ async function restartCutOff(nodes: MemoryNodes): Promise<MemoryNode> {
 
 async function startAndLeave(nodes: MemoryNodes, disk: MemoryDisk): Promise<void> {
   const { cluster } = await nodes.start('b', disk)
-  await until('b has left', () => cluster.admin.standing?.kind === 'left')
+  await until('b has left', () => cluster.admin.membershipState?.kind === 'left')
 }
 
 function eventFiles({ fs }: MemoryDisk): string[] {

@@ -12,7 +12,7 @@ t.test('a survivor continues although it has no events of one of its contexts ye
   await nodes.settled()
   nodes.network.streamFilter = () => false
   await a!.administration.setMember('orders', { node: 'b', role: 'PRIMARY' })
-  const { group } = a!.cluster.admin.catalogue.find('orders')!
+  const { group } = a!.cluster.admin.metadata.find('orders')!
   await until('b waits for orders', () => b!.consensus.status(group) !== undefined)
   await checkpointed(b!, 0)
   const lost = b!.administration.cluster!
@@ -90,7 +90,7 @@ t.test('a survivor that starts slowly never connects to its former cluster', asy
   }
   const { admin } = survivor.cluster
   await until('it has recorded its new description', () =>
-    admin.catalogue.nodes.some(({ tags }) => tags.zone !== undefined)
+    admin.metadata.nodes.some(({ tags }) => tags.zone !== undefined)
   )
   t.notOk(clusters.includes(lost), 'the other nodes would learn that they are removed, and delete their data')
   gate.open()

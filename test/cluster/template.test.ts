@@ -36,7 +36,7 @@ t.test('a template forms its cluster in any order of joining, and its export for
     await nodes.settled()
     await until('the founder has handed the context over', () => !a.eventStore.has('orders'))
     await t.rejects(clusterTemplate(nodes.node('c').administration), /c is no node of _admin/)
-    const { access } = a.cluster.admin.catalogue
+    const { access } = a.cluster.admin.metadata
     const result = {
       access,
       roles: rolesOf(a.administration, 'orders'),

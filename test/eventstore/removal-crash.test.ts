@@ -14,7 +14,7 @@ t.test('a removal that was interrupted by a power cut is finished at the next st
     for (let i = 0; i < EVENTS; i++) await node.store.parts.aggregates.append([event('a', i)])
     await node.eventStore.checkpointer.run()
     await node.store.parts.aggregates.append([event('a', EVENTS)])
-    const [record] = node.cluster.admin.catalogue.contexts
+    const [record] = node.cluster.admin.metadata.contexts
     fs.stopAfter(operations)
     await node.eventStore.deleteContext(record!).catch(() => {})
     fs.crash()
@@ -39,7 +39,7 @@ t.test('a power cut does not bring back the files of a context that was removed'
       fs: fs.attach()
     })
     for (let i = 0; i < EVENTS; i++) await node.store.parts.aggregates.append([event('a', i)])
-    const [record] = node.cluster.admin.catalogue.contexts
+    const [record] = node.cluster.admin.metadata.contexts
     await node.eventStore.deleteContext(record!)
     fs.crash()
     t.same(await fs.attach().list('/data/events/default'), [], `seed ${seed}`)

@@ -9,7 +9,7 @@ export const SLOW_FILES = [
   'test/cli/start-scripts.test.ts',
   'test/cluster/deployments/',
   'test/cluster/preserved-stores.test.ts',
-  'test/cluster/last-resort.test.ts',
+  'test/cluster/quorum-recovery.test.ts',
   'test/cluster/processes/',
   'test/cluster/retention/',
   'test/cluster/secured/',

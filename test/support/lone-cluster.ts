@@ -1,4 +1,4 @@
-import { Cluster, ClusterAdministration, Marks, type NodeDescription } from '../../src/cluster/index.js'
+import { Cluster, ClusterAdministration, Markers, type NodeDescription } from '../../src/cluster/index.js'
 import type { Consensus } from '../../src/consensus/index.js'
 import type { EventStore } from '../../src/eventstore/index.js'
 import { type Clock, silentLogger } from '../../src/kernel/index.js'
@@ -63,7 +63,7 @@ export function loneCluster({
     randomId,
     resolve: async () => {},
     waitForLeaderMs: 1000,
-    marks: new Marks(new FaultyFileSystem({ seed: 1 }), '/'),
+    markers: new Markers(new FaultyFileSystem({ seed: 1 }), '/'),
     end: (_reason, error) => {
       throw error
     },

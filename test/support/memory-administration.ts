@@ -1,19 +1,19 @@
+import { HealthEvaluator } from '../../src/cluster/health/evaluator.js'
+import type { ClusterFacts, MemberState } from '../../src/cluster/health/facts.js'
 import type {
   Administration,
   ContextDescription,
   CreateContext,
   FollowerStatus,
   GroupInfo,
+  HealthReport,
   JoinRequest,
   NodeAndRole,
   NodeInfo,
   PendingChange,
   Removal,
-  ReplicaStatus,
-  Verdict
+  ReplicaStatus
 } from '../../src/cluster/index.js'
-import type { ClusterFacts, MemberState } from '../../src/cluster/verdict/facts.js'
-import { Judge } from '../../src/cluster/verdict/judge.js'
 import type { Clock } from '../../src/kernel/index.js'
 import { type ErrorCode, ServerError } from '../../src/wire/index.js'
 
@@ -51,7 +51,7 @@ export class MemoryAdministration implements Administration {
   #cluster: Cluster | undefined
   readonly #listeners = new Set<() => void>()
   readonly #lags = new Map<string, Partial<FollowerStatus>>()
-  readonly #judge = new Judge()
+  readonly #judge = new HealthEvaluator()
   /** Why this node, which is to enter a cluster by itself, is in none yet. */
   notJoined: string | undefined
   /** For each removal, whether it was to keep the event store. */
@@ -244,8 +244,8 @@ export class MemoryAdministration implements Administration {
     this.#lags.set(node, status)
   }
 
-  verdict(isVisible?: (context: string) => boolean): Verdict {
-    return this.#judge.judge(this.#facts(), this.clock.now(), isVisible)
+  health(isVisible?: (context: string) => boolean): HealthReport {
+    return this.#judge.evaluate(this.#facts(), this.clock.now(), isVisible)
   }
 
   #facts(): ClusterFacts {

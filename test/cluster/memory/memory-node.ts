@@ -3,7 +3,7 @@ import {
   type Administration,
   Cluster,
   ClusterAdministration,
-  Marks,
+  Markers,
   type NodeDescription
 } from '../../../src/cluster/index.js'
 import { Consensus } from '../../../src/consensus/index.js'
@@ -110,7 +110,7 @@ export class MemoryNode implements PeerLink {
       }
     )
     this.cluster = new Cluster({
-      vocabulary: nodes.vocabularies.get(name),
+      schema: nodes.schemas.get(name),
       describe: () => this.describe(),
       eventStore: this.eventStore,
       sequencer: this.consensus,
@@ -129,7 +129,7 @@ export class MemoryNode implements PeerLink {
       waitForLeaderMs: TIMING.waitForLeaderMs,
       secondaryTimeoutMs: nodes.secondaryTimeoutMs,
       backupsTakeMessages: false,
-      marks: new Marks(fs, '/events'),
+      markers: new Markers(fs, '/events'),
       end: (_reason, error) => onFatal(error),
       continueAlone
     })

@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
-import type { Vocabulary } from '../../../src/cluster/catalogue/vocabulary.js'
 import type { Administration } from '../../../src/cluster/index.js'
+import type { ChangeSchema } from '../../../src/cluster/metadata/schema.js'
 import type { Logger } from '../../../src/kernel/index.js'
 import { MemoryNetwork } from '../../consensus/driver/memory-network.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -15,7 +15,7 @@ export class MemoryNodes {
   readonly links = new LinkedNodes([])
   readonly fatals: string[] = []
   /** Nodes that play another version of the server from their next start on. */
-  readonly vocabularies = new Map<string, Vocabulary>()
+  readonly schemas = new Map<string, ChangeSchema>()
   readonly #nodes = new Map<string, MemoryNode>()
   readonly #hosts = new Set<string>()
   readonly #down = new Set<string>()
@@ -205,7 +205,7 @@ export function rolesOf(administration: Administration, context: string): Record
 }
 
 function isLeading({ cluster, consensus, eventStore }: MemoryNode, context: string): boolean {
-  const group = cluster.admin.catalogue.find(context)?.group
+  const group = cluster.admin.metadata.find(context)?.group
   return group !== undefined && eventStore.has(context) && consensus.status(group)?.role === 'leader'
 }
 

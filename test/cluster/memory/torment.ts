@@ -1,4 +1,4 @@
-import { ADMIN_GROUP } from '../../../src/cluster/catalogue/names.js'
+import { ADMIN_GROUP } from '../../../src/cluster/metadata/names.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { ServerError, scanEvent } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -183,7 +183,7 @@ export class ClusterTorment {
       const id = `e-${this.#appends++}`
       const leader = NAMES.map(name => this.nodes.node(name)).find(node => {
         if (node === undefined || !this.#isUp(node.name)) return false
-        return node.cluster.places.nodeFor(CONTEXT, 'leader') === node.name && node.eventStore.has(CONTEXT)
+        return node.cluster.router.nodeFor(CONTEXT, 'leader') === node.name && node.eventStore.has(CONTEXT)
       })
       if (leader !== undefined) {
         const store = leader.eventStore
@@ -220,7 +220,7 @@ export class ClusterTorment {
     )
     for (const { name, eventStore } of storing)
       await until(`${name} has opened the context`, () => eventStore.has(CONTEXT))
-    const { group } = storing[0]!.cluster.admin.catalogue.find(CONTEXT)!
+    const { group } = storing[0]!.cluster.admin.metadata.find(CONTEXT)!
     await until('all have applied their logs', () => storing.every(node => hasApplied(node, group)))
     const lastToken = Math.max(...storing.map(node => node.eventStore.get(CONTEXT).lastToken()))
     for (const node of storing) {

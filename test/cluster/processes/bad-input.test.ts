@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
 import { PeerNetwork } from '../../../plugins/peers/peer-network.js'
-import { newestRules, VOCABULARY } from '../../../src/cluster/catalogue/vocabulary.js'
-import { CLUSTER_PROTOCOL, ClusterCalls, type JoinCall } from '../../../src/cluster/nodes/node-protocol.js'
+import { CHANGE_SCHEMA, newestFeatureVersion } from '../../../src/cluster/metadata/schema.js'
+import { CLUSTER_PROTOCOL, ClusterCalls, type JoinCall } from '../../../src/cluster/rpc/protocol.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { call, json } from '../../plugins/rest/http-client.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
@@ -68,7 +68,7 @@ async function strangerOf(t: Test, name: string) {
   }
   const call = {
     protocol: CLUSTER_PROTOCOL,
-    rulesMax: newestRules(VOCABULARY),
+    rulesMax: newestFeatureVersion(CHANGE_SCHEMA),
     contexts: [],
     cluster: undefined
   }

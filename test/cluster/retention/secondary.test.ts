@@ -29,7 +29,7 @@ t.test('old events are read from the SECONDARY, and a read waits while it restar
   await tiered.restart('a')
   await tiered.untilProblem('a', /No SECONDARY is connected.*start s/)
   await until('the verdict names it', () =>
-    tiered.admin.verdict().findings.some(({ meaning }) => /s is a SECONDARY of orders/.test(meaning))
+    tiered.admin.health().findings.some(({ meaning }) => /s is a SECONDARY of orders/.test(meaning))
   )
   const waiting = range(0, 40).map(() => tiered.read('a'))
   await until(
@@ -217,7 +217,7 @@ t.test('a wiped SECONDARY reports what it lacks, and takes the files of a backup
   const isMissed = () =>
     tiered.nodes
       .node('a')
-      .administration.verdict()
+      .administration.health()
       .findings.some(({ kind }) => kind === 'oldEventsMissing')
   await until('the verdict says that old events are missing', isMissed)
   for (const path of backup.paths.filter(path => path.endsWith('.events')))

@@ -47,7 +47,7 @@ export class TieredNodes {
   }
 
   get group(): number {
-    return this.nodes.node('a').cluster.admin.catalogue.find(CONTEXT)!.group
+    return this.nodes.node('a').cluster.admin.metadata.find(CONTEXT)!.group
   }
 
   get waitsFor(): string {
@@ -70,7 +70,7 @@ export class TieredNodes {
   /** Appends until the context has so many events: of the aggregate `long`, or with the identifier `<token>` and the tag `n=<token>`. */
   async fill(count: number): Promise<void> {
     await eventually(async () => {
-      const store = this.store(this.nodes.node('a').cluster.places.nodeFor(CONTEXT, 'leader')!)
+      const store = this.store(this.nodes.node('a').cluster.router.nodeFor(CONTEXT, 'leader')!)
       for (let n = store.lastToken() + 1; n < count; n++) {
         const tags = [`n=${n}`]
         const tagged = { id: String(n), name: 'Counted', tags, payloadBytes: PAYLOAD_BYTES }

@@ -44,9 +44,13 @@ for (const [state, blocked] of [
       diskOf('b').injectFault(undefined)
       const disk = nodes.crash('b')
 
-      const { lastResort } = nodes.node('a').cluster
+      const { quorumRecovery } = nodes.node('a').cluster
       const scope = { context: CONTEXT }
-      await lastResort.recover({ ...(await eventually(() => lastResort.preview(scope))), ...scope, by: 'me' })
+      await quorumRecovery.recover({
+        ...(await eventually(() => quorumRecovery.preview(scope))),
+        ...scope,
+        by: 'me'
+      })
       await nodes.append(CONTEXT)
       diskOf('a').injectFault(undefined)
       const store = tiered.store('a')

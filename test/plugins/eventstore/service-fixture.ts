@@ -62,7 +62,7 @@ export async function serveEvents(t: Test, options: ServiceOptions = {}): Promis
     }),
     schedulerService(node.eventStore, { messageBytesMax: MESSAGE_BYTES_MAX })
   ]
-  const server = new GrpcServer({ ...defaults, services, gate: node.cluster.places })
+  const server = new GrpcServer({ ...defaults, services, gate: node.cluster.router })
   await server.start()
   const client = new TestClient(server.port)
   t.teardown(async () => {

@@ -1,4 +1,4 @@
-import type { Verdict } from '../../../cluster/index.js'
+import type { HealthReport } from '../../../cluster/index.js'
 import { type AdminCall, AnswerError } from './admin-call.js'
 import type { AdminCommand } from './admin-command.js'
 import { byName, table } from './table.js'
@@ -36,13 +36,13 @@ export const cluster: AdminCommand = {
   }
 }
 
-export function findingLine({ title, meaning, remedy, since }: Verdict['findings'][number]): string {
+export function findingLine({ title, meaning, remedy, since }: HealthReport['findings'][number]): string {
   return `${title} (since ${new Date(since).toISOString()}). ${meaning}. ${remedy}.`
 }
 
-async function findings(call: AdminCall): Promise<Verdict['findings']> {
+async function findings(call: AdminCall): Promise<HealthReport['findings']> {
   try {
-    return (await call.get<Partial<Verdict>>('/v1/public/verdict')).findings ?? []
+    return (await call.get<Partial<HealthReport>>('/v1/public/verdict')).findings ?? []
   } catch (error) {
     // Other servers that speak the protocol have no verdict.
     if (error instanceof AnswerError && error.status === 404) return []

@@ -1,4 +1,4 @@
-import type { Copy, RecoveryPreview } from '../../../cluster/index.js'
+import type { RecoveryPreview, ReplicaSummary } from '../../../cluster/index.js'
 import type { AdminCall } from './admin-call.js'
 import type { AdminCommand, GivenOptions } from './admin-command.js'
 import { askForName } from './confirm-name.js'
@@ -39,10 +39,12 @@ async function* steps(given: GivenOptions, call: AdminCall): AsyncGenerator<stri
   if (!given.has('yes'))
     await askForName(node, `This cannot be undone. Type ${node} to go on, or give --yes: `)
   const answer = await call.change('POST', '/v1/recoveries', { ...scope, node, cluster })
-  yield call.isJson ? `${answer}\n` : outcomeOf(node, JSON.parse(answer) as Copy[], part === undefined)
+  yield call.isJson
+    ? `${answer}\n`
+    : outcomeOf(node, JSON.parse(answer) as ReplicaSummary[], part === undefined)
 }
 
-function tableOf(copies: readonly Copy[]): string {
+function tableOf(copies: readonly ReplicaSummary[]): string {
   return fittedTable([
     ['Context', 'Last token', 'Newest event', 'Undecided entries'],
     ...copies.map(({ context, lastToken, newestEventMs = Number.NaN, undecidedEntries }) => [
@@ -54,7 +56,7 @@ function tableOf(copies: readonly Copy[]): string {
   ])
 }
 
-function outcomeOf(node: string, copies: readonly Copy[], isCluster: boolean): string {
+function outcomeOf(node: string, copies: readonly ReplicaSummary[], isCluster: boolean): string {
   const next = isCluster
     ? 'Start the other nodes empty, and register them'
     : 'Add members with add-node-to-context'

@@ -1,4 +1,4 @@
-import type { Verdict } from '../../../cluster/index.js'
+import type { HealthReport } from '../../../cluster/index.js'
 import type { AdminCall } from './admin-call.js'
 import type { AdminCommand } from './admin-command.js'
 import { findingLine } from './cluster.js'
@@ -7,7 +7,7 @@ import { findingLine } from './cluster.js'
 const EXIT_CODES = { OK: 0, WARNING: 1, CRITICAL: 2, UNKNOWN: 3 }
 const STATES = { works: 'OK', degraded: 'WARNING', broken: 'CRITICAL' } as const
 
-interface Status extends Partial<Verdict> {
+interface Status extends Partial<HealthReport> {
   readonly status: keyof typeof EXIT_CODES
   readonly summary: string
 }
@@ -35,7 +35,7 @@ export const status: AdminCommand = {
 
 async function ask(call: AdminCall): Promise<Status> {
   const [verdict, me] = await Promise.all([
-    call.get<Verdict>('/v1/public/verdict'),
+    call.get<HealthReport>('/v1/public/verdict'),
     call.get<{ name: string; contextNames: readonly string[] }>('/v1/public/me')
   ])
   const [first, ...others] = verdict.findings

@@ -1,0 +1,102 @@
+import {
+  type Administration,
+  type ContextDescription,
+  type Finding,
+  pollContexts
+} from '../../src/cluster/index.js'
+import type { Clock, Logger, Timer } from '../../src/kernel/index.js'
+import { shortened } from './shortened.js'
+
+const LOOK_MS = 1000
+/** Shorter problems are not logged: an election takes less than the first time, and the restart of a node less than the second. */
+const PATIENCE_MS = { broken: 3000, degraded: 10_000 }
+/** While nothing can be stored in a context, that is logged again after this time. */
+const REPEAT_MS = 60_000
+
+/** Logs what the verdict finds, every change of a leader, and when events can be stored again; always with the names of the contexts. */
+export class HealthLog {
+  /** By context that stores nothing: since when, and when that was logged last. */
+  readonly #broken = new Map<string, { readonly since: number; toldMs: number }>()
+  #degraded: ReadonlySet<string> = new Set()
+  #leaders: ReadonlyMap<string, string | null> = new Map()
+  readonly #timer: Timer
+
+  constructor(
+    private readonly administration: Pick<Administration, 'contexts' | 'health'>,
+    private readonly clock: Clock,
+    private readonly log: Logger
+  ) {
+    this.#timer = pollContexts(
+      clock,
+      LOOK_MS,
+      () => this.#leaders.size,
+      () => this.#look()
+    )
+  }
+
+  stop(): void {
+    this.#timer.cancel()
+  }
+
+  #look(): void {
+    const { findings } = this.administration.health()
+    const ripe = findings.filter(({ severity, since }) => this.clock.now() - since >= PATIENCE_MS[severity])
+    this.#tellLeaders(this.administration.contexts())
+    this.#tellEnd(new Set(findings.filter(isBroken).flatMap(({ contexts }) => contexts)))
+    for (const finding of ripe.filter(isBroken)) this.#tellBroken(finding)
+    const degraded = ripe.filter(finding => !isBroken(finding))
+    for (const finding of degraded) if (!this.#degraded.has(keyOf(finding))) this.#tell('warn', finding)
+    this.#degraded = new Set(degraded.map(keyOf))
+  }
+
+  #tellBroken(finding: Finding): void {
+    const nowMs = this.clock.now()
+    const isDue = (name: string) => nowMs - (this.#broken.get(name)?.toldMs ?? 0) >= REPEAT_MS
+    if (!finding.contexts.some(isDue)) return
+    for (const name of finding.contexts) this.#broken.set(name, { since: finding.since, toldMs: nowMs })
+    this.#tell('error', finding)
+  }
+
+  #tell(level: 'warn' | 'error', { title, meaning, remedy, since }: Finding): void {
+    this.log[level]({ since: new Date(since).toISOString() }, `${title}. ${meaning}. ${remedy}`)
+  }
+
+  #tellEnd(broken: ReadonlySet<string>): void {
+    const ended = [...this.#broken].filter(([name]) => !broken.has(name))
+    if (ended.length === 0) return
+    for (const [name] of ended) this.#broken.delete(name)
+    const sinceMs = Math.min(...ended.map(([, { since }]) => since))
+    const seconds = Math.round((this.clock.now() - sinceMs) / 1000)
+    const contexts = shortened(ended.map(([name]) => name))
+    this.log.info({ contexts, afterSeconds: seconds }, 'events can be stored again')
+  }
+
+  /** One line for all contexts with the same change: a node may lead a thousand. */
+  #tellLeaders(contexts: readonly ContextDescription[]): void {
+    const changes = new Map<string, string[]>()
+    for (const { context, leader } of contexts) {
+      const before = this.#leaders.get(context) ?? null
+      if (leader === before) continue
+      const change = JSON.stringify([before, leader])
+      const names = changes.get(change)
+      if (names === undefined) changes.set(change, [context])
+      else names.push(context)
+    }
+    this.#leaders = new Map(contexts.map(({ context, leader }) => [context, leader]))
+    for (const [change, names] of changes) {
+      const [before, leader] = JSON.parse(change) as (string | null)[]
+      const contexts = shortened(names)
+      if (leader === null)
+        this.log.warn({ contexts, before }, 'no leader: nothing can be stored until there is a new one')
+      else this.log.info({ contexts, leader, ...(before !== null && { before }) }, 'new leader')
+    }
+  }
+}
+
+function isBroken({ severity }: Finding): boolean {
+  return severity === 'broken'
+}
+
+function keyOf({ kind, nodes }: Finding): string {
+  return JSON.stringify([kind, nodes])
+}

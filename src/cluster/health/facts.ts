@@ -1,0 +1,54 @@
+import type { NodeInfo } from '../metadata/node-info.js'
+import type { HeldStore } from '../rpc/protocol.js'
+
+/** What a node knows of its cluster. The verdict depends on nothing else. */
+export interface ClusterFacts {
+  /** Name of the node that knows this. */
+  readonly node: string
+  /** Why this node, which is to enter a cluster by itself, is in none yet. */
+  readonly notJoined?: string | undefined
+  readonly nodes: readonly NodeFacts[]
+  readonly contexts: readonly ContextFacts[]
+}
+
+export interface NodeFacts extends NodeInfo {
+  /** The node runs, and is in no cluster: it has lost its data. */
+  readonly isEmpty: boolean
+}
+
+export interface ContextFacts {
+  readonly context: string
+  /** Name of the leader's node. */
+  readonly leader: string | null
+  /** Primaries among the members that are in force. */
+  readonly primaries: number
+  /** Active backups that have to confirm every append. */
+  readonly backupsNeeded: number
+  /** Every copy that answers lacks events that retention has dropped. */
+  readonly lacksOldEvents?: boolean
+  /** The wanted members, and those that are still to leave. */
+  readonly members: readonly MemberFacts[]
+}
+
+export interface MemberFacts {
+  readonly node: string
+  readonly role: string
+  readonly state: MemberState
+  readonly held?: HeldStore | undefined
+}
+
+export type MemberState =
+  /** Takes part. */
+  | 'works'
+  /** Takes part, and is far behind. */
+  | 'late'
+  /** Stores nothing more, because its disk is full. */
+  | 'full'
+  /** Its node is connected, and its copy does not follow the leader. */
+  | 'stopped'
+  /** Not in force yet: it still fetches the events. */
+  | 'incomplete'
+  /** Its node runs without its data. */
+  | 'empty'
+  /** Its node does not answer. */
+  | 'silent'

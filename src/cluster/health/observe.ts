@@ -1,0 +1,100 @@
+import type { Member } from '../../consensus/index.js'
+import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import type { NodeInfo } from '../metadata/node-info.js'
+import { type ContextRecord, storesEvents } from '../metadata/records.js'
+import type { NodeReports } from '../routing/node-reports.js'
+import type { GroupReport } from '../rpc/protocol.js'
+import type { ClusterFacts, ContextFacts, MemberState } from './facts.js'
+
+export interface Observation {
+  /** Name of this node in the metadata. */
+  readonly node: string
+  readonly notJoined: string | undefined
+  readonly nodes: readonly NodeInfo[]
+  readonly contexts: readonly ContextRecord[]
+  readonly metadata: ClusterMetadata
+  readonly reports: NodeReports
+  /** The members of a group that are in force, if this node has a copy. */
+  readonly membersOf: (group: number) => readonly Member[] | undefined
+}
+
+/** Gathers the facts for the verdict. It waits for nothing: the nodes report to each other all the time. */
+export function observe(observation: Observation): ClusterFacts {
+  const { node, notJoined, nodes, contexts, reports } = observation
+  const connected = new Set(nodes.filter(({ connected }) => connected).map(({ name }) => name))
+  const own = reports.ownReport()
+  const groupsOf = (name: string) => (name === node ? own : reports.reportOf(name))
+  const knowledge = { connected, groupsOf, ...observation }
+  return {
+    node,
+    notJoined,
+    nodes: nodes.map(info => ({ ...info, isEmpty: reports.isEmpty(info.name) })),
+    contexts: contexts.map(context => factsOf(context, knowledge))
+  }
+}
+
+interface Knowledge extends Observation {
+  readonly connected: ReadonlySet<string>
+  readonly groupsOf: (node: string) => ReadonlyMap<number, GroupReport> | undefined
+}
+
+function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
+  const { node: self, metadata, reports, membersOf, groupsOf } = knowledge
+  const wanted = metadata.groupOf(record).members
+  const leader = reports.leaderOf(record.group) ?? null
+  const leading = leader === null ? undefined : groupsOf(leader)?.get(record.group)
+  const known = leading ?? groupsOf(self)?.get(record.group)
+  // Primaries that are still to leave count for the majority until then.
+  const leavers = (membersOf(record.group) ?? []).filter(
+    ({ node, role }) => role === 'PRIMARY' && !wanted.some(member => member.node === node)
+  )
+  return {
+    context: record.name,
+    leader,
+    primaries: known?.primaries || wanted.filter(({ role }) => role === 'PRIMARY').length,
+    backupsNeeded: leading?.backupsNeeded ?? 0,
+    lacksOldEvents: leading?.hasDropped === true && !hasWholeCopy(record.group, knowledge),
+    members: [...wanted, ...leavers].map(member => ({
+      node: member.node,
+      role: member.role,
+      held: reports.heldStore(member.node, record.group),
+      state: stateOf(member, record, leading, knowledge)
+    }))
+  }
+}
+
+/** Members that are to leave count too. A node that has not reported yet is taken to have everything. */
+function hasWholeCopy(group: number, { connected, groupsOf, reports }: Knowledge): boolean {
+  return [...connected].some(node => {
+    const groups = groupsOf(node)
+    if (groups === undefined) return !reports.isEmpty(node)
+    const copy = groups.get(group)
+    return copy?.role !== undefined && !copy.hasDropped
+  })
+}
+
+/** `leading`: the report of the leader, which knows best who answers it. */
+function stateOf(
+  { node, role }: Pick<Member, 'node' | 'role'>,
+  record: ContextRecord,
+  leading: GroupReport | undefined,
+  { node: self, metadata, reports, connected, groupsOf }: Knowledge
+): MemberState {
+  const isConnected = connected.has(node)
+  if (reports.isEmpty(node)) return 'empty'
+  if (!storesEvents(role)) return isConnected ? 'works' : 'silent'
+  if (leading?.silent?.includes(node)) return isConnected ? 'stopped' : 'silent'
+  const isSettled = record.settled >= metadata.groupOf(record).revision
+  if (!isConnected) {
+    // Another node leads, and hears the member: only the connection to this node is lost.
+    const isHeard = leading !== undefined && !groupsOf(self)?.get(record.group)?.leads
+    return !isHeard ? 'silent' : isSettled ? 'works' : 'incomplete'
+  }
+  if (reports.isFull(node)) return 'full'
+  const groups = groupsOf(node)
+  const copy = groups?.get(record.group)
+  if (copy?.isStuck) return 'stopped'
+  // A node that was connected a moment ago has not reported yet.
+  if (groups !== undefined && copy?.role !== role) return isSettled ? 'stopped' : 'incomplete'
+  return leading?.late?.includes(node) ? 'late' : 'works'
+}

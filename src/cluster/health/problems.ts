@@ -1,0 +1,112 @@
+import type { ClusterFacts, ContextFacts, MemberFacts, MemberState } from './facts.js'
+import type { Finding, FindingKind } from './report.js'
+
+/** Something that is wrong in one context, or with one node. */
+export interface Problem {
+  readonly kind: FindingKind
+  readonly severity: Finding['severity']
+  readonly context?: string
+  readonly nodes: readonly string[]
+  /** The context works, and stops when one more node fails. */
+  readonly isAtRisk?: boolean
+}
+
+const KINDS: Partial<Record<MemberState, FindingKind>> = {
+  late: 'copyLate',
+  full: 'disksFull',
+  stopped: 'copyStopped',
+  incomplete: 'copyIncomplete',
+  empty: 'nodeEmpty',
+  silent: 'nodeSilent'
+}
+
+/** Everything that is wrong. A context that stores nothing has one problem: the cause. */
+export function problemsOf({ node, notJoined, nodes, contexts }: ClusterFacts): Problem[] {
+  if (notJoined !== undefined) return [{ kind: 'notJoined', severity: 'broken', nodes: [node] }]
+  const missing = nodes.filter(({ connected }) => !connected)
+  return [
+    ...missing.map(({ name, isEmpty }) => degraded(isEmpty ? 'nodeEmpty' : 'nodeSilent', name)),
+    ...contexts.flatMap(problemsIn),
+    ...contexts.flatMap(missingOldEvents)
+  ]
+}
+
+/** While a SECONDARY is only away, the finding about that node says what to do. */
+function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextFacts): Problem[] {
+  const isAway = members.some(({ role, state }) => role === 'SECONDARY' && state === 'silent')
+  return lacksOldEvents && leader !== null && !isAway
+    ? [{ ...degraded('oldEventsMissing', leader), context }]
+    : []
+}
+
+export function hasLostMajority(facts: ContextFacts): boolean {
+  const kind = stoppageOf(facts)?.kind
+  return kind === 'noMajority' || kind === 'copiesLost'
+}
+
+function problemsIn(facts: ContextFacts): Problem[] {
+  const { context, members, primaries } = facts
+  const stoppage = stoppageOf(facts)
+  if (stoppage !== undefined) return [{ severity: 'broken', context, ...stoppage }]
+  const spare = members.filter(isRunningPrimary).length - majorityOf(primaries)
+  const wanted = members.filter(isPrimary).length
+  const isShort = spare < wanted - majorityOf(wanted)
+  return members.flatMap(member => {
+    const { node, role, state } = member
+    if (member.held !== undefined) return [{ ...degraded('storeHeld', node), context }]
+    const kind = state === 'incomplete' && !(isShort && isPrimary(member)) ? undefined : KINDS[state]
+    const isAtRisk = (isPrimary(member) && spare <= 0) || role === 'ACTIVE_BACKUP'
+    return kind === undefined ? [] : [{ context, isAtRisk, ...degraded(kind, node) }]
+  })
+}
+
+/** Why nothing can be stored in the context; undefined: events can be stored. */
+function stoppageOf(facts: ContextFacts): Pick<Problem, 'kind' | 'nodes'> | undefined {
+  const { leader, members, primaries, backupsNeeded } = facts
+  const majority = majorityOf(primaries)
+  const all = members.filter(isPrimary)
+  const full = all.filter(({ state }) => state === 'full')
+  if (leader === null) {
+    const first = members.filter(({ held }) => held?.isFirst)
+    if (first.length > 0) return { kind: 'storeHeld', nodes: namesOf(first) }
+    const running = all.filter(isRunning)
+    if (running.length >= majority) return { kind: 'noLeader', nodes: namesOf(running) }
+    if (running.length + full.length >= majority) return { kind: 'disksFull', nodes: namesOf(full) }
+    const isLost = ({ state }: MemberFacts) => state === 'empty' || state === 'incomplete'
+    const lost = all.filter(isLost)
+    const others = all.filter(member => !isRunning(member) && !isLost(member))
+    return running.length + others.length >= majority
+      ? { kind: 'noMajority', nodes: namesOf(others) }
+      : { kind: 'copiesLost', nodes: namesOf(lost) }
+  }
+  // A leader has heard a majority a moment ago, so only disks and backups can prevent that events are stored.
+  if (primaries - full.length < majority) return { kind: 'disksFull', nodes: namesOf(full) }
+  const backups = members.filter(({ role }) => role === 'ACTIVE_BACKUP')
+  const missing = backups.filter(member => !isRunning(member))
+  if (missing.length === 0 || backups.length - missing.length >= backupsNeeded) return undefined
+  return { kind: 'backupMissing', nodes: namesOf(missing) }
+}
+
+function degraded(kind: FindingKind, node: string): Problem {
+  return { kind, severity: 'degraded', nodes: [node] }
+}
+
+function majorityOf(primaries: number): number {
+  return Math.floor(primaries / 2) + 1
+}
+
+function isPrimary({ role }: MemberFacts): boolean {
+  return role === 'PRIMARY'
+}
+
+function isRunning({ state }: MemberFacts): boolean {
+  return state === 'works' || state === 'late'
+}
+
+function isRunningPrimary(member: MemberFacts): boolean {
+  return isPrimary(member) && isRunning(member)
+}
+
+function namesOf(members: readonly MemberFacts[]): string[] {
+  return members.map(({ node }) => node)
+}

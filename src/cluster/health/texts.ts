@@ -1,0 +1,203 @@
+import { formatAddress, formatList } from '../../kernel/index.js'
+import { ADMIN_CONTEXT } from '../metadata/names.js'
+import type { ClusterFacts } from './facts.js'
+import { hasLostMajority } from './problems.js'
+import type { Finding } from './report.js'
+
+const LOST_NODES = 'see "When nodes are lost" in docs/operations.md'
+const LOST_MAJORITY = 'see "A majority lost for good" in docs/operations.md'
+const INTERNAL_PORT = 8224
+
+export interface Subject extends Pick<Finding, 'kind' | 'severity' | 'contexts' | 'nodes'> {
+  /** Contexts that work, and stop when one more node fails. */
+  readonly atRisk: readonly string[]
+  /** Something else is broken. */
+  readonly isWorse: boolean
+}
+
+type Texts = Pick<Finding, 'title' | 'meaning' | 'remedy'>
+
+/** The texts of a finding, for operators. */
+export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
+  if (subject.kind === 'notJoined') {
+    return {
+      title: `${facts.node} is not in its cluster yet`,
+      meaning: `It takes no clients. The reason: ${facts.notJoined}`,
+      remedy: 'Deal with the reason. The node keeps trying'
+    }
+  }
+  if (subject.kind === 'storeHeld') return heldStoreTexts(subject, facts)
+  return subject.severity === 'broken' ? brokenTexts(subject, facts) : degradedTexts(subject, facts)
+}
+
+function heldStoreTexts({ contexts, nodes, severity }: Subject, facts: ClusterFacts): Texts {
+  const stores = facts.contexts
+    .filter(({ context }) => contexts.includes(context))
+    .flatMap(({ members }) => members.find(({ node }) => node === nodes[0])?.held ?? [])
+  const { reason, remedy } = stores.find(store => store.remedy !== undefined) ?? stores[0]!
+  const effect = severity === 'broken' ? stopped(contexts) : 'the node counts for no majority there'
+  return {
+    title: `${nodes[0]} ${remedy ? 'refuses' : 'checks'} its preserved event store of ${formatList(contexts)}`,
+    meaning: `${reason}. The files are unchanged, and ${effect}`,
+    remedy: remedy ?? 'Wait: all its files are read once'
+  }
+}
+
+function brokenTexts(subject: Subject, facts: ClusterFacts): Texts {
+  const { kind, contexts } = subject
+  const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
+  const text = stopped(contexts)
+  const title = `${text[0]!.toUpperCase()}${text.slice(1)}`
+  const isAlsoAdmin = stores.length > 0 && stores.length < contexts.length
+  const also = isAlsoAdmin ? '. Nodes, contexts and users cannot be changed either' : ''
+  const { why, remedy } = kind === 'copiesLost' ? lostCopies(subject, facts) : stoppage(subject, facts)
+  return { title, meaning: `${why}${also}`, remedy }
+}
+
+function lostCopies({ contexts, nodes }: Subject, facts: ClusterFacts) {
+  const members = facts.contexts
+    .filter(({ context }) => contexts.includes(context))
+    .flatMap(({ members }) => members)
+  const copies = members.filter(
+    ({ node, role, state }) => !nodes.includes(node) && role !== 'MESSAGING_ONLY' && state !== 'empty'
+  )
+  const holders = [...new Set(copies.map(({ node }) => node))]
+  const lost = `${formatList(nodes)} ${nodes.length === 1 ? 'has' : 'have'} no complete copy`
+  if (holders.length === 0)
+    return {
+      why: `${lost}, and no other node has one`,
+      remedy: `Keep what is left on ${formatList(nodes)}, and restore the directories from a backup, or ${LOST_NODES}`
+    }
+  const isOne = holders.length === 1
+  const left = isOne
+    ? `One copy is left, on ${holders[0]}, which is`
+    : `The copies that are left, on ${formatList(holders)}, are`
+  return {
+    why: `${lost}. ${left} no majority. So there is no leader that could complete the others, and waiting does not help`,
+    remedy: `Keep all data, and let ${isOne ? holders[0] : 'the node with the most events'} continue alone ${quorumRecovery(contexts, facts)}`
+  }
+}
+
+/** The command for a majority that is lost for good, addressed to a node that still has a copy. It must end the remedy. */
+function quorumRecovery(contexts: readonly string[], facts: ClusterFacts): string {
+  // A single context can be continued only while `_admin` has its majority.
+  const isAdminLost = facts.contexts.some(one => one.context === ADMIN_CONTEXT && hasLostMajority(one))
+  const name = isAdminLost ? ADMIN_CONTEXT : contexts[0]
+  const members = facts.contexts.find(({ context }) => context === name)?.members ?? []
+  const holder = members.find(({ role, state }) => role !== 'MESSAGING_ONLY' && state === 'works')
+  const node = facts.nodes.find(other => other.name === holder?.node)
+  const server = node === undefined ? '' : ` -S http://${formatAddress(node.hostName, node.httpPort)}`
+  return `(${LOST_MAJORITY}): myelin continue-alone${name === ADMIN_CONTEXT ? '' : ` -c ${name}`}${server}`
+}
+
+function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {
+  const names = formatList(nodes)
+  const isOne = nodes.length === 1
+  const answer = isOne ? 'does not answer' : 'do not answer'
+  switch (kind) {
+    case 'noMajority':
+      return {
+        why: `${names} ${answer}, and the other primaries are no majority`,
+        remedy: `Start ${names} again${isOne ? '' : ': a majority of the primaries is enough'}. If ${isOne ? 'it is' : 'they are'} gone for good, let a surviving node continue alone ${quorumRecovery(contexts, facts)}`
+      }
+    case 'backupMissing':
+      return {
+        why: `Every event has to be confirmed by an active backup, and ${names} ${answer}. Events can still be read`,
+        remedy: `Start ${names} again, or change the role: myelin add-node-to-context -c ${contexts.find(name => name !== ADMIN_CONTEXT) ?? ADMIN_CONTEXT} -n ${nodes[0]} -r PASSIVE_BACKUP`
+      }
+    case 'disksFull':
+      return {
+        why: `The disk of ${names} is full, or nearly full. Events can still be read`,
+        remedy: `Free some space on ${names}, or enlarge the disk`
+      }
+    default:
+      return {
+        why: `${names} ${isOne ? 'is' : 'are'} choosing a leader, which takes seconds`,
+        remedy: `Wait. If this lasts for longer than a minute, the log of ${formatList(nodes, 'or')} says why`
+      }
+  }
+}
+
+function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, facts: ClusterFacts): Texts {
+  const node = nodes[0]!
+  const tiered = kind === 'copyLate' ? [] : contexts.filter(context => isSecondary(node, context, facts))
+  const risk = isWorse
+    ? `${node} takes no full part at the moment`
+    : tiered.length > 0 && atRisk.length === 0
+      ? `Events can be stored, but ${node} is a SECONDARY of ${formatList(tiered)}: old events that only it has may be unreadable, and the primaries drop no more. Keep its data`
+      : riskText(atRisk)
+  const place = `of ${formatList(contexts)} on ${node}`
+  switch (kind) {
+    case 'oldEventsMissing':
+      return {
+        title: `No node that answers has all old events of ${formatList(contexts)}`,
+        meaning:
+          'Retention has dropped them there. Events can be stored, but reads of old aggregates and replays may fail',
+        remedy:
+          'Bring back a node that has them, or their files from a backup: see "Retention" in docs/operations.md'
+      }
+    case 'nodeEmpty':
+      return {
+        title: `${node} runs without its data, and is in no cluster`,
+        meaning: risk,
+        remedy: `${isWorse ? 'When a majority answers again, let it join' : 'Let it join again'}: ${registration(node, facts)}`
+      }
+    case 'copyStopped':
+      return {
+        title: `The copy ${place} does not follow the leader`,
+        meaning: risk,
+        remedy: `The log of ${node} says why, and so does its /actuator/health`
+      }
+    case 'copyLate':
+      return {
+        title: `The copy ${place} is far behind`,
+        meaning: risk,
+        remedy: `It catches up by itself. If it does not, look for a slow disk or network on ${node}`
+      }
+    case 'copyIncomplete':
+      return {
+        title: `The copy ${place} is not complete yet`,
+        meaning: risk,
+        remedy: 'Wait: the events are being copied. "myelin contexts" shows the progress'
+      }
+    case 'disksFull':
+      return {
+        title: `The disk of ${node} is full, or nearly full`,
+        meaning: risk,
+        remedy: `Free some space on ${node}, or enlarge the disk`
+      }
+    default:
+      return {
+        title: `${node} does not answer`,
+        meaning: risk,
+        remedy: `Start ${node} again${isWorse ? '' : `. If it is gone for good, remove it: myelin unregister-node -n ${node}`}`
+      }
+  }
+}
+
+function isSecondary(node: string, context: string, facts: ClusterFacts): boolean {
+  const { members = [] } = facts.contexts.find(other => other.context === context) ?? {}
+  return members.some(member => member.node === node && member.role === 'SECONDARY')
+}
+
+function riskText(atRisk: readonly string[]): string {
+  if (atRisk.length === 0) return 'Everything works'
+  return `Everything works, but if one more node fails, ${stopped(atRisk)}`
+}
+
+/** `_admin` stores no events, so it is named only by what does not work without it. */
+function stopped(contexts: readonly string[]): string {
+  const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
+  return stores.length === 0
+    ? 'nodes, contexts and users cannot be changed'
+    : `nothing can be stored in ${formatList(stores)}`
+}
+
+/** The command that lets a node join the cluster again. */
+function registration(name: string, { node: self, nodes }: ClusterFacts): string {
+  const newcomer = nodes.find(node => node.name === name)
+  const member = nodes.find(node => node.name === self)
+  const port = member?.grpcInternalPort ?? INTERNAL_PORT
+  const host = `${member?.internalHostName ?? self}${port === INTERNAL_PORT ? '' : ` -p ${port}`}`
+  return `myelin register-node -S http://${newcomer ? formatAddress(newcomer.hostName, newcomer.httpPort) : name} -h ${host}`
+}

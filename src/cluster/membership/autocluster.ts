@@ -1,0 +1,106 @@
+import { type Clock, formatAddress, isSameHost, type Logger, reasonOf } from '../../kernel/index.js'
+import type { Greeting, PeerAddress, PeerLink } from '../../peers/index.js'
+import { ADMIN_CONTEXT } from '../metadata/names.js'
+import type { JoinRequest } from './joiner.js'
+
+export interface AutoclusterOptions {
+  /** `autocluster.first`: the node that begins the cluster. */
+  readonly first: PeerAddress
+  /** `autocluster.contexts`: the contexts that the first node creates, and the others join. */
+  readonly contexts: readonly string[]
+  /** `autocluster.dcb`: those that it creates as DCB contexts. */
+  readonly dcbContexts?: readonly string[]
+  /** Begins the cluster in another way than with `contexts`. */
+  readonly found?: () => Promise<void>
+  /** Where other nodes reach this one. */
+  readonly own: PeerAddress
+  readonly administration: {
+    readonly node: string
+    readonly isInitialised: boolean
+    initialise(contexts: readonly string[], dcbContexts?: readonly string[]): Promise<void>
+    join(request: JoinRequest): Promise<void>
+  }
+  readonly link: Pick<PeerLink, 'onGreeting'>
+  readonly clock: Clock
+  readonly log: Logger
+  /** Called with the reason why the node is not in its cluster yet, and with undefined once it is. */
+  readonly onWaiting: (reason: string | undefined) => void
+}
+
+/** How long an empty first node waits for a call. Nodes call a member that they have lost at least once a second. */
+const LISTEN_MS = 2000
+const RETRY_MS = 1000
+/** The same failure is logged again after this time. */
+const REPEAT_LOG_MS = 60_000
+
+/**
+ * Forms a cluster without commands. The nodes may start in any order. Resolves when this node is in the cluster. If the first node
+ * comes back empty, the others call it by its name, and it joins them again instead of beginning a second cluster.
+ */
+export async function autocluster(options: AutoclusterOptions): Promise<void> {
+  const { first, own, contexts, administration } = options
+  const isFirst = isSameHost(first.host, own.host) && first.port === own.port
+  let target = first
+  if (isFirst) {
+    const caller = await greetedByCluster(options)
+    if (caller === undefined) {
+      const names = contexts.filter(name => name !== ADMIN_CONTEXT)
+      // All others wait for this node, so it tries again after a failure: its disk may be full for a while.
+      return untilInside(
+        options,
+        first,
+        'warn',
+        () => options.found?.() ?? administration.initialise(names, options.dcbContexts)
+      )
+    }
+    options.log.warn(
+      { through: caller.node },
+      'this node is empty, and its cluster still lives: it joins again instead of beginning another one'
+    )
+    target = caller.address
+  }
+  // Nodes that are started together wait for each other at first, which is no reason for a warning.
+  await untilInside(options, target, 'info', () => administration.join({ first: target, contexts }))
+}
+
+/** Tries until this node is in a cluster. `firstLevel`: log level of failures in the first minute. */
+async function untilInside(
+  { administration, clock, log, onWaiting }: AutoclusterOptions,
+  first: PeerAddress,
+  firstLevel: 'info' | 'warn',
+  attempt: () => Promise<void>
+): Promise<void> {
+  const startedMs = clock.monotonicMs()
+  let told = { reason: '', atMs: Number.NEGATIVE_INFINITY }
+  while (!administration.isInitialised) {
+    try {
+      await attempt()
+    } catch (error) {
+      const reason = reasonOf(error)
+      const nowMs = clock.monotonicMs()
+      onWaiting(reason)
+      if (reason !== told.reason || nowMs - told.atMs >= REPEAT_LOG_MS) {
+        const level = nowMs - startedMs >= REPEAT_LOG_MS ? 'warn' : firstLevel
+        const place = formatAddress(first.host, first.port)
+        log[level]({ first: place, reason }, 'this node is not in the cluster yet, and tries again')
+        told = { reason, atMs: nowMs }
+      }
+      await new Promise<void>(resolve => clock.after(RETRY_MS, resolve))
+    }
+  }
+  onWaiting(undefined)
+}
+
+/** Waits for a greeting from a node of a cluster that knows this node as a member. Undefined: none came. */
+function greetedByCluster({
+  link,
+  administration,
+  clock
+}: AutoclusterOptions): Promise<Greeting | undefined> {
+  return new Promise(resolve => {
+    link.onGreeting(greeting => {
+      if (greeting.cluster !== undefined && greeting.target === administration.node) resolve(greeting)
+    })
+    clock.after(LISTEN_MS, () => resolve(undefined))
+  })
+}

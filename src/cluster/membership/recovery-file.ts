@@ -1,0 +1,106 @@
+import { bareHost, formatAddress, isSameHost, reasonOf } from '../../kernel/index.js'
+import { isSameAddress } from '../metadata/node-changes.js'
+import type { NodeAddress, NodeDescription, NodeRecord } from '../metadata/records.js'
+
+/** An entry of `recovery.json`. What it leaves out stays as it is. */
+interface Entry {
+  readonly name: string
+  readonly oldName?: string
+  readonly hostName?: string
+  readonly internalHostName?: string
+  readonly grpcInternalPort?: number
+  readonly httpPort?: number
+  readonly grpcPort?: number
+}
+
+const NAME_KEYS = ['name', 'oldName', 'hostName', 'internalHostName']
+const PORT_KEYS = ['grpcInternalPort', 'httpPort', 'grpcPort']
+const PORT_MAX = 65_535
+
+export function isSameNodeAddress(one: NodeAddress, other: NodeAddress): boolean {
+  return one.name === other.name && isSameAddress(one, other)
+}
+
+/** The new names and addresses of nodes, as an operator has written them. Errors name the file and the mistake. */
+export class RecoveryFile {
+  readonly #entries: readonly Entry[]
+
+  constructor(
+    readonly path: string,
+    text: string
+  ) {
+    let entries: unknown
+    try {
+      entries = JSON.parse(text.trim())
+    } catch (error) {
+      throw this.#mistake(`it is not JSON (${reasonOf(error)})`)
+    }
+    if (!Array.isArray(entries))
+      throw this.#mistake('it must be a list, with one entry for each node that moves')
+    for (const [i, entry] of entries.entries()) {
+      const problem = problemOf(entry)
+      if (problem !== undefined) throw this.#mistake(`entry ${i + 1} ${problem}`)
+    }
+    this.#entries = entries
+  }
+
+  /** The new places by member id, also of nodes that have moved already. Throws if the file does not fit these nodes. */
+  addressesOf(nodes: readonly NodeRecord[]): ReadonlyMap<number, NodeAddress> {
+    const places = new Map<number, NodeAddress>()
+    for (const { name, oldName = name, internalHostName, grpcInternalPort } of this.#entries) {
+      const [node, second] = nodes.filter(other => other.name === oldName || other.name === name)
+      if (node === undefined)
+        throw this.#mistake(
+          `the cluster has no node ${oldName}, only ${nodes.map(other => other.name).join(', ')}`
+        )
+      if (second !== undefined) throw this.#mistake(`${oldName} cannot get the name of the node ${name}`)
+      if (places.has(node.member)) throw this.#mistake(`${node.name} has two entries`)
+      places.set(node.member, {
+        name,
+        internalHost: bareHost(internalHostName ?? node.internalHost),
+        internalPort: grpcInternalPort ?? node.internalPort
+      })
+    }
+    const all = nodes
+      .filter(({ leaving }) => leaving === undefined)
+      .map(node => places.get(node.member) ?? node)
+    for (const place of all) {
+      const others = all.filter(other => other !== place)
+      if (others.some(({ name }) => name === place.name))
+        throw this.#mistake(`two nodes would be named ${place.name}`)
+      if (others.some(other => isSameAddress(other, place)))
+        throw this.#mistake(`two nodes would be at ${formatAddress(place.internalHost, place.internalPort)}`)
+    }
+    return places
+  }
+
+  /** Clients are told what the properties of a node say. Throws if its entry says something else. */
+  checkClientAddress(node: NodeDescription): void {
+    const entry = this.#entries.find(({ name }) => name === node.name)
+    const started = { hostName: node.host, grpcPort: node.grpcPort, httpPort: node.httpPort }
+    for (const [key, value] of Object.entries(started)) {
+      const written = entry?.[key as keyof Entry] ?? value
+      const isSame = typeof value === 'string' ? isSameHost(String(written), value) : written === value
+      if (!isSame)
+        throw this.#mistake(`${key} of ${node.name} is ${written}, but its properties say ${value}`)
+    }
+  }
+
+  #mistake(what: string): Error {
+    return new Error(`${this.path} is not applied: ${what}. Correct the file, or remove it`)
+  }
+}
+
+function problemOf(entry: unknown): string | undefined {
+  if (typeof entry !== 'object' || entry === null || !('name' in entry)) return 'has no name'
+  for (const [key, value] of Object.entries(entry)) {
+    const isName = typeof value === 'string' && value.trim() !== ''
+    const isPort = typeof value === 'number' && Number.isInteger(value) && value > 0 && value <= PORT_MAX
+    if (NAME_KEYS.includes(key)) {
+      if (!isName) return `needs a text for ${key}`
+    } else if (!PORT_KEYS.includes(key))
+      return `has the key ${key}, which is none of ${[...NAME_KEYS, ...PORT_KEYS].join(', ')}`
+    else if (!isPort) return `needs a number from 1 to ${PORT_MAX} for ${key}`
+  }
+  return undefined
+}

@@ -1,0 +1,335 @@
+import type { CommittedEntry, GroupPosition, OpenedGroup, StateMachine } from '../../consensus/index.js'
+import {
+  type CheckpointCut,
+  type EventStore,
+  type GroupCheckpoint,
+  PayloadTransfer,
+  type Sequencer
+} from '../../eventstore/index.js'
+import type { Logger } from '../../kernel/index.js'
+import type { PeerAddress } from '../../peers/index.js'
+import { ServerError } from '../../wire/index.js'
+import type { MetadataChange } from './change.js'
+import { ClusterMetadata, contextsBetween } from './cluster-metadata.js'
+import { ADMIN_GROUP } from './names.js'
+import { waitingMember } from './positions.js'
+import type { ContextRecord, MetadataState } from './records.js'
+import { type ChangeSchema, fieldsNewerThan, newestFeatureVersion } from './schema.js'
+
+/** What a node stores in place of the configuration while it joins a cluster, and after it was removed from one. */
+export type MembershipState =
+  | {
+      readonly kind: 'joining'
+      readonly cluster: string
+      /** Its id in the group of `_admin`. */
+      readonly member: number
+      readonly nodes: Readonly<Record<string, PeerAddress>>
+    }
+  /** The node was removed from the cluster, and deletes its data. */
+  | { readonly kind: 'leaving'; readonly cluster: string | undefined }
+  | { readonly kind: 'left'; readonly cluster: string | undefined }
+
+type Payload = Partial<MetadataState> & {
+  readonly here?: MembershipState
+  /** Contexts to remove since the configuration of a peer was installed. They are stored because no log entry here names them. */
+  readonly removed?: readonly ContextRecord[]
+}
+
+/** What a committed change has done to the list of contexts. */
+export interface ContextChanges {
+  readonly removed: readonly ContextRecord[]
+  readonly added: readonly ContextRecord[]
+}
+
+export interface AdminGroupOptions {
+  readonly eventStore: EventStore
+  readonly sequencer: Sequencer
+  readonly log: Logger
+  /** The changes that this node knows. */
+  readonly schema: ChangeSchema
+  /** Carries a change out on this node. If this node has proposed the change, the proposer waits for the end. */
+  readonly changed: (changes: ContextChanges) => Promise<void>
+  /** Contexts whose removal this node could not carry out yet. */
+  readonly pendingRemovals: () => readonly ContextRecord[]
+}
+
+const START: GroupPosition = { index: 0, term: 0 }
+
+/** The log of `_admin` on this node, and the configuration that results from it. Every node of a cluster follows it. */
+export class AdminGroup {
+  #metadata = new ClusterMetadata()
+  #membershipState: MembershipState | undefined
+  #damage: string | undefined
+  /** Position of the last checkpoint, if the log is damaged or lost. */
+  #damagedAt: GroupPosition | undefined
+  #isJournalLost = false
+  #checkpointedIndex = 0
+  #featureVersion = 1
+  #isRunning = false
+  /** Number of changes that are being carried out here. There is no checkpoint meanwhile, so that a restart finds them in the log. */
+  #unfinished = 0
+  #carrying: Promise<void> = Promise.resolve()
+  readonly #accessListeners: (() => void)[] = []
+  /** Removed by entries that were replayed at the start. */
+  #removedInReplay: ContextRecord[] | undefined = []
+
+  constructor(private readonly options: AdminGroupOptions) {
+    this.options.eventStore.checkpointer.add({ group: ADMIN_GROUP, cut: () => this.#cut() })
+  }
+
+  get metadata(): ClusterMetadata {
+    return this.#metadata
+  }
+
+  get membershipState(): MembershipState | undefined {
+    return this.#membershipState
+  }
+
+  /** How the log is damaged; undefined: it is not. With a damaged log, nothing can be changed, and some contexts may be missing. */
+  get damage(): string | undefined {
+    return this.#damage
+  }
+
+  /** The group does not run until `renew`, and the configuration is that of the last checkpoint. */
+  get isJournalLost(): boolean {
+    return this.#isJournalLost
+  }
+
+  /** False while the node starts, and does not know yet whether it belongs to a cluster. */
+  get isOpen(): boolean {
+    return this.#removedInReplay === undefined
+  }
+
+  /** This node's id in the group; undefined while it belongs to no cluster. */
+  get ownId(): number | undefined {
+    if (this.#membershipState?.kind === 'joining') return this.#membershipState.member
+    const position = this.#isRunning ? this.options.sequencer.applied(ADMIN_GROUP) : this.#damagedAt
+    return (position?.membership as { self: number } | undefined)?.self
+  }
+
+  /** Log index up to which the configuration is known here. */
+  get appliedIndex(): number {
+    return this.#isRunning ? this.options.sequencer.applied(ADMIN_GROUP).index : 0
+  }
+
+  /** The version of the rules that all nodes know, and have agreed on. */
+  get featureVersion(): number {
+    return this.#featureVersion
+  }
+
+  /** The newest version of the rules that this node knows. */
+  get featureVersionMax(): number {
+    return newestFeatureVersion(this.options.schema)
+  }
+
+  /** The kinds and fields of a change that some node may not know. That node would skip them, and its configuration would differ. */
+  unsupportedFieldsIn(change: MetadataChange): readonly string[] {
+    return fieldsNewerThan(this.#featureVersion, change, this.options.schema)
+  }
+
+  /** Applications or users have changed. */
+  onAccessChange(listener: () => void): void {
+    this.#accessListeners.push(listener)
+  }
+
+  /** Resolves when the changes that are applied by now are carried out on this node. */
+  carriedOut(): Promise<void> {
+    return this.#carrying
+  }
+
+  /** Applies the log entries after the last checkpoint. Resolves with the contexts whose removal has to be finished. */
+  async open(
+    restored: GroupCheckpoint | undefined,
+    opened: OpenedGroup | undefined,
+    isJournalLost = false
+  ): Promise<readonly ContextRecord[]> {
+    const { here, removed: removedBefore = [], ...state } = (restored?.payload ?? {}) as Payload
+    this.#membershipState = here
+    if (restored !== undefined) this.#metadata = new ClusterMetadata(state)
+    const position = restored?.position ?? START
+    this.#checkpointedIndex = position.index
+    if (here?.kind === 'left') this.options.sequencer.remove(ADMIN_GROUP)
+    else if (opened?.damage !== undefined) this.#refuse(opened.damage, restored)
+    else if (isJournalLost && here?.kind !== 'leaving') {
+      this.#isJournalLost = true
+      this.#damagedAt = position
+    } else if (here?.kind !== 'leaving' && (restored !== undefined || opened !== undefined))
+      await this.#start(position)
+    const removed = [...removedBefore, ...(this.#removedInReplay ?? [])]
+    this.#removedInReplay = undefined
+    if (!this.#metadata.initialised && this.#membershipState === undefined) this.#forgetEmpty()
+    return removed
+  }
+
+  /** Call this when the group has stopped, to `open` it again. */
+  closed(): void {
+    this.#isRunning = false
+    this.#isJournalLost = false
+    this.#damagedAt = undefined
+    this.#removedInReplay = []
+  }
+
+  /** Begins a cluster with this node as its only member. */
+  async found(): Promise<void> {
+    if (this.#isRunning) return
+    // Otherwise the next start would take the new log for a remainder of the cluster that this node has left.
+    if (this.#membershipState !== undefined) await this.#write(START, {})
+    await this.#start(START)
+  }
+
+  /** A node of the cluster has admitted this one. That is stored first, so that this node never takes itself for a founder. */
+  async join(membershipState: Extract<MembershipState, { kind: 'joining' }>): Promise<void> {
+    const position = { ...START, membership: waitingMember(membershipState.member) }
+    await this.#write(position, { here: membershipState })
+    await this.#start(position)
+  }
+
+  /** Goes on under a new id after the loss of the journal. The id is stored first: with a log, the next start would use the old one. */
+  async renew(position: GroupPosition, beginLog: () => Promise<void>): Promise<void> {
+    await this.#write(position, this.options.eventStore.checkpointer.newest(ADMIN_GROUP)!.payload as Payload)
+    await beginLog()
+    await this.#start(position)
+    this.#isJournalLost = false
+    this.#damagedAt = undefined
+  }
+
+  /** This node was removed from the cluster. `removeEverything` must be repeatable, because it runs again after a crash. */
+  async leave(removeEverything: () => Promise<void>): Promise<void> {
+    const { sequencer } = this.options
+    const cluster = this.#metadata.cluster ?? this.#membershipState?.cluster
+    if (this.#membershipState?.kind !== 'leaving') {
+      const here: MembershipState = { kind: 'leaving', cluster }
+      await this.#write(sequencer.applied(ADMIN_GROUP), { ...this.#metadata.snapshot(), here })
+    }
+    this.#isRunning = false
+    await removeEverything()
+    sequencer.remove(ADMIN_GROUP)
+    this.#metadata = new ClusterMetadata()
+    this.#isJournalLost = false
+    this.#damagedAt = undefined
+    await this.#write(START, { here: { kind: 'left', cluster } })
+  }
+
+  /** Resolves with the log index of the change. Rejects with the error of the change. */
+  async propose(change: MetadataChange): Promise<number> {
+    if (this.#damage !== undefined) throw new ServerError('AXONIQ-9000', this.#damage)
+    const answer = await this.options.sequencer.propose(
+      ADMIN_GROUP,
+      Buffer.from(JSON.stringify(change), 'utf8')
+    )
+    if (answer instanceof ServerError) throw answer
+    return answer as number
+  }
+
+  async #start(position: GroupPosition): Promise<void> {
+    this.#isRunning = true
+    await this.options.sequencer.start(ADMIN_GROUP, this.#machine(), position)
+  }
+
+  /** Removes the empty log of a node that was started, and never initialised. With that log it could not join a cluster. */
+  #forgetEmpty(): void {
+    if (!this.#isRunning) return
+    this.#isRunning = false
+    this.options.sequencer.remove(ADMIN_GROUP)
+  }
+
+  #refuse(damage: string, restored: GroupCheckpoint | undefined): void {
+    // Without a checkpoint the node could serve nothing, and every context would seem not to exist.
+    if (restored === undefined) throw new ServerError('AXONIQ-9000', damage)
+    this.#damage = damage
+    this.#damagedAt = restored.position
+    this.options.log.error({ reason: damage }, 'the log of _admin is damaged: contexts cannot be changed')
+  }
+
+  #machine(): StateMachine {
+    return {
+      transfer: new PayloadTransfer({
+        group: ADMIN_GROUP,
+        checkpointer: this.options.eventStore.checkpointer,
+        refuse: () => (this.#removedInReplay === undefined ? undefined : 'this node is being started'),
+        stored: payload => this.#withRemoved(payload as Payload),
+        installed: (payload, position) => this.#replace(payload as Payload, position)
+      }),
+      rulesMax: this.featureVersionMax,
+      useRules: version => {
+        this.#featureVersion = version
+      },
+      prepare: () => undefined,
+      apply: entry => this.#apply(entry),
+      endRound: () => undefined
+    }
+  }
+
+  /** The proposer gets its answer when the change is carried out on its node. All other nodes carry it out, too. */
+  #apply({ index, data }: CommittedEntry): Promise<number> | ServerError | number {
+    const { contexts: before, access } = this.#metadata
+    const refused = this.#metadata.apply(JSON.parse(data.toString('utf8')) as MetadataChange)
+    if (refused !== undefined) return refused
+    if (this.#metadata.access !== access) this.#notifyAccess()
+    if (this.#membershipState?.kind === 'joining' && this.#metadata.initialised)
+      this.#membershipState = undefined
+    const changes = contextsBetween(before, this.#metadata.contexts)
+    if (this.#removedInReplay === undefined) {
+      const done = this.#carryOut(changes).then(() => index)
+      // If another node has proposed the change, no caller here handles its errors.
+      done.catch(() => {})
+      return done
+    }
+    this.#removedInReplay.push(...changes.removed)
+    return index
+  }
+
+  #withRemoved({ removed: _, ...payload }: Payload): Payload {
+    const here = [...this.options.pendingRemovals(), ...this.#metadata.contexts]
+    const { removed } = contextsBetween(here, new ClusterMetadata(payload).contexts)
+    return removed.length === 0 ? payload : { ...payload, removed }
+  }
+
+  /** Replaces the configuration by that of a peer. */
+  #replace({ removed: _, ...payload }: Payload, { index }: GroupPosition): void {
+    const before = this.#metadata.contexts
+    this.#metadata = new ClusterMetadata(payload)
+    this.#membershipState = undefined
+    this.#checkpointedIndex = index
+    this.#notifyAccess()
+    void this.#carryOut(contextsBetween(before, this.#metadata.contexts)).catch(() => {})
+  }
+
+  #notifyAccess(): void {
+    for (const listener of this.#accessListeners) listener()
+  }
+
+  #carryOut(changes: ContextChanges): Promise<void> {
+    this.#unfinished++
+    const done = this.options.changed(changes).finally(() => {
+      this.#unfinished--
+    })
+    this.#carrying = done.catch(() => {})
+    return done
+  }
+
+  #cut(): CheckpointCut | undefined {
+    const position = this.options.sequencer.applied(ADMIN_GROUP)
+    const isSame = position.index <= this.#checkpointedIndex
+    if (!this.#isRunning || isSame || this.#unfinished > 0 || this.options.pendingRemovals().length > 0)
+      return undefined
+    return {
+      position,
+      payload: {
+        ...this.#metadata.snapshot(),
+        ...(this.#membershipState && { here: this.#membershipState })
+      },
+      sync: () => Promise.resolve(),
+      changes: () => [],
+      done: () => {
+        this.#checkpointedIndex = position.index
+      }
+    }
+  }
+
+  async #write(position: GroupPosition, payload: Payload): Promise<void> {
+    await this.options.eventStore.checkpointer.replace(ADMIN_GROUP, { position, payload })
+    this.#checkpointedIndex = position.index
+    this.#membershipState = payload.here
+  }
+}

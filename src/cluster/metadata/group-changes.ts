@@ -1,0 +1,102 @@
+import { withoutContext } from '../../access/index.js'
+import { ServerError } from '../../wire/index.js'
+import type { MetadataChange } from './change.js'
+import {
+  checkNode,
+  checkPrimaryLeft,
+  checkRole,
+  checkRoles,
+  findGroup,
+  membersOf,
+  replace,
+  withMember,
+  withoutMember
+} from './members.js'
+import { ADMIN_CONTEXT, checkName } from './names.js'
+import { withPreserved } from './preserved-contexts.js'
+import type { ContextRecord, GroupRecord, MetadataState } from './records.js'
+
+type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
+
+export function createGroup(
+  state: MetadataState,
+  { name, roles, atMs }: Omit<Change<'createGroup'>, 'kind'>,
+  isImplicit = false
+): MetadataState {
+  checkName(name)
+  if (state.groups.some(group => group.name === name))
+    throw new ServerError('AXONIQ-1305', `Replication group ${name} exists already`)
+  checkRoles(state, name, roles)
+  const { nextMember } = state
+  const members = membersOf(roles, nextMember)
+  const group: GroupRecord = { name, members, revision: 0, changedAtMs: atMs, isImplicit }
+  return withGroups({ ...state, nextMember: nextMember + roles.length }, [...state.groups, group])
+}
+
+export function deleteGroup(state: MetadataState, { name, preserve }: Change<'deleteGroup'>): MetadataState {
+  refuseInternal(name)
+  const group = findGroup(state, name)
+  const isGone = ({ replicationGroup }: ContextRecord) => replicationGroup === name
+  const { access } = state
+  const remaining =
+    access &&
+    state.contexts.filter(isGone).reduce((before, context) => withoutContext(before, context.name), access)
+  return {
+    ...(preserve ? withPreserved(state, state.contexts.filter(isGone)) : state),
+    ...(remaining && { access: remaining }),
+    contexts: state.contexts.filter(context => !isGone(context)),
+    groups: state.groups.filter(other => other !== group)
+  }
+}
+
+export function setMember(
+  state: MetadataState,
+  { group: name, node, role: wanted, atMs }: Change<'setMember'>
+): MetadataState {
+  const group = findGroup(state, name)
+  const role = checkRole(wanted)
+  checkNode(state, node)
+  if (role !== 'PRIMARY') checkPrimaryLeft(group, node)
+  if (name === ADMIN_CONTEXT && role === 'MESSAGING_ONLY')
+    throw new ServerError(
+      'AXONIQ-2311',
+      `${ADMIN_CONTEXT} has no messages: every node follows it already. Remove ${node} from it, or make it PRIMARY`
+    )
+  const id =
+    name === ADMIN_CONTEXT ? state.nodes.find(other => other.name === node)!.member : state.nextMember
+  const changed = withMember(group, { node, role, id, atMs })
+  if (changed === group) return state
+  return {
+    ...state,
+    nextMember: Math.max(state.nextMember, id + 1),
+    groups: replace(state.groups, group, changed)
+  }
+}
+
+export function removeMember(
+  state: MetadataState,
+  { group: name, node, atMs, preserve }: Change<'removeMember'>
+): MetadataState {
+  const group = findGroup(state, name)
+  checkNode(state, node)
+  const changed = withoutMember(group, node, atMs)
+  if (changed === group)
+    throw new ServerError('AXONIQ-2307', `${node} is no member of replication group ${name}`)
+  checkPrimaryLeft(group, node)
+  const { id } = group.members.find(member => member.node === node)!
+  const preserving = preserve && { preserving: [...(group.preserving ?? []), id] }
+  return { ...state, groups: replace(state.groups, group, { ...changed, ...preserving }) }
+}
+
+/** Throws AXONIQ-2304. */
+export function refuseInternal(name: string): void {
+  if (name.startsWith('_'))
+    throw new ServerError(
+      'AXONIQ-2304',
+      `${name} belongs to the server and cannot be changed or removed in this way`
+    )
+}
+
+function withGroups(state: MetadataState, groups: readonly GroupRecord[]): MetadataState {
+  return { ...state, groups: [...groups].sort((a, b) => (a.name < b.name ? -1 : 1)) }
+}

@@ -1,0 +1,96 @@
+import type { GroupRole, Member } from '../../consensus/index.js'
+import { ServerError } from '../../wire/index.js'
+import { ADMIN_CONTEXT } from './names.js'
+import type { NodeAndRole } from './records.js'
+import { type GroupRecord, type MetadataState, storesEvents } from './records.js'
+
+const ROLES: readonly string[] = ['PRIMARY', 'MESSAGING_ONLY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY']
+const PRIORITY = 0
+
+/** Throws AXONIQ-2510. */
+export function checkRole(role: string): GroupRole {
+  if (ROLES.includes(role)) return role as GroupRole
+  throw new ServerError('AXONIQ-2510', `There is no role ${role}: choose one of ${ROLES.join(', ')}`)
+}
+
+/** Throws unless these can be the first members of a group. */
+export function checkRoles(state: MetadataState, group: string, roles: readonly NodeAndRole[]): void {
+  if (roles.length === 0)
+    throw new ServerError('AXONIQ-2309', `${group} needs nodes: name at least one as PRIMARY`)
+  const seen = new Set<string>()
+  for (const { node, role } of roles) {
+    checkRole(role)
+    checkNode(state, node)
+    if (seen.has(node))
+      throw new ServerError(
+        'AXONIQ-2311',
+        `${node} is named twice for ${group}: a node has one role in a group`
+      )
+    seen.add(node)
+  }
+  if (!roles.some(({ role }) => role === 'PRIMARY'))
+    throw new ServerError('AXONIQ-2309', `${group} needs a PRIMARY: only primaries can lead and confirm`)
+}
+
+/** Throws AXONIQ-1301 unless the node is in the cluster, and not being removed. */
+export function checkNode(state: MetadataState, name: string): void {
+  const found = state.nodes.find(node => node.name === name)
+  if (found !== undefined && found.leaving === undefined) return
+  const names = state.nodes.filter(({ leaving }) => leaving === undefined).map(node => node.name)
+  throw new ServerError(
+    'AXONIQ-1301',
+    `There is no node ${name} in this cluster. Its nodes are ${names.join(', ')}`
+  )
+}
+
+export function findGroup(state: MetadataState, name: string): GroupRecord {
+  const found = state.groups.find(group => group.name === name)
+  if (found !== undefined) return found
+  throw new ServerError('AXONIQ-2108', `There is no replication group ${name}`)
+}
+
+export function membersOf(roles: readonly NodeAndRole[], firstId: number): Member[] {
+  return roles.map(({ node, role }, i) => ({
+    id: firstId + i,
+    node,
+    role: checkRole(role),
+    priority: PRIORITY
+  }))
+}
+
+/** Adds a node to a group, or changes its role. `id` is for a new member, and for one that gets its first log or gives up its log. */
+export function withMember(
+  group: GroupRecord,
+  { node, role, id, atMs }: { node: string; role: GroupRole; id: number; atMs: number }
+): GroupRecord {
+  const before = group.members.find(member => member.node === node)
+  if (before?.role === role) return group
+  const keepsId = before !== undefined && storesEvents(before.role) === storesEvents(role)
+  const member = { id: keepsId ? before.id : id, node, role, priority: before?.priority ?? PRIORITY }
+  const members = before === undefined ? [...group.members, member] : replace(group.members, before, member)
+  return revised(group, members, atMs)
+}
+
+export function withoutMember(group: GroupRecord, node: string, atMs: number): GroupRecord {
+  const members = group.members.filter(member => member.node !== node)
+  return members.length === group.members.length ? group : revised(group, members, atMs)
+}
+
+/** Throws AXONIQ-2310: a group without a primary could never confirm anything again. */
+export function checkPrimaryLeft(group: GroupRecord, without: string): void {
+  const primaries = group.members.filter(({ role }) => role === 'PRIMARY')
+  if (primaries.length !== 1 || primaries[0]!.node !== without) return
+  const what = group.name === ADMIN_CONTEXT ? group.name : `replication group ${group.name}`
+  throw new ServerError(
+    'AXONIQ-2310',
+    `${without} is the last PRIMARY of ${what}: make another node PRIMARY first. Deleting the group would delete all its events`
+  )
+}
+
+export function revised(group: GroupRecord, members: readonly Member[], atMs: number): GroupRecord {
+  return { ...group, members, revision: group.revision + 1, changedAtMs: atMs }
+}
+
+export function replace<T>(list: readonly T[], old: T, now: T): T[] {
+  return list.map(item => (item === old ? now : item))
+}

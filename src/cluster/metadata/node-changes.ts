@@ -1,0 +1,275 @@
+import { withoutContext } from '../../access/index.js'
+import { formatAddress, isSameHost } from '../../kernel/index.js'
+import { ServerError } from '../../wire/index.js'
+import type { MetadataChange } from './change.js'
+import { checkNode, checkPrimaryLeft, replace, revised, withMember, withoutMember } from './members.js'
+import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
+import {
+  type ContextRecord,
+  FOUNDER,
+  type GroupRecord,
+  type MetadataState,
+  type NodeDescription,
+  type NodeRecord,
+  storesEvents
+} from './records.js'
+import { asRescued, withRecovery } from './recovery-changes.js'
+
+const PORT_MAX = 65_535
+
+type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
+
+export function initialise(state: MetadataState, { cluster, node }: Change<'initialise'>): MetadataState {
+  const initialised = { ...state, initialised: true }
+  return cluster === undefined || node === undefined ? initialised : adopt(initialised, cluster, node)
+}
+
+export function adoptNode(state: MetadataState, { cluster, node }: Change<'adoptNode'>): MetadataState {
+  return state.nodes.length > 0 ? state : adopt(state, cluster, node)
+}
+
+/** Gives the only node a record. It stays the member `FOUNDER` of every group, and now has a name there. */
+function adopt(state: MetadataState, cluster: string, node: NodeDescription): MetadataState {
+  const members = [{ id: FOUNDER, node: node.name, role: 'PRIMARY' as const, priority: 0 }]
+  const admin: GroupRecord = { name: ADMIN_CONTEXT, members, revision: 0, changedAtMs: 0, isImplicit: true }
+  return {
+    ...state,
+    cluster,
+    nodes: [{ ...node, member: FOUNDER }],
+    groups: [admin, ...state.groups.map(group => ({ ...group, members }))]
+  }
+}
+
+/**
+ * One entry adds a node to all groups that it joins. Repeating it changes nothing. The same node with another disk gets new ids in its
+ * old roles, because it has lost the votes and entries that it confirmed under the old ids.
+ */
+export function registerNode(state: MetadataState, change: Change<'registerNode'>): MetadataState {
+  const { node, contexts, atMs } = change
+  checkDescription(node)
+  const known = state.nodes.find(({ name }) => name === node.name)
+  checkAddress(state, node)
+  if (known !== undefined && known.leaving === undefined) {
+    if (!isSameAddress(known, node)) throw nameIsTaken(known, node)
+    return known.disk === node.disk ? state : withNewDisk(state, known, node, atMs)
+  }
+  const id = state.nextMember
+  const joined = groupsOf(state, contexts)
+  const member = { node: node.name, role: 'PRIMARY' as const, id, atMs }
+  const groups = state.groups.map(group => {
+    if (joined.has(group.name)) return withMember(group, member)
+    // Every node follows the log of _admin, so its members change with every new node.
+    return group.name === ADMIN_CONTEXT ? revised(group, group.members, atMs) : group
+  })
+  const nodes = state.nodes.filter(other => other !== known)
+  return { ...state, nextMember: id + 1, groups, nodes: sorted([...nodes, { ...node, member: id }]) }
+}
+
+export function describeNode(state: MetadataState, { name, node }: Change<'describeNode'>): MetadataState {
+  checkDescription(node)
+  const known = state.nodes.find(other => other.name === name)
+  if (known === undefined) checkNode(state, name)
+  if (known === undefined || isSame(known, node)) return state
+  if ((known.name !== node.name || !isSameAddress(known, node)) && state.nodes.length > 1)
+    throw nameIsTaken(known, node)
+  const groups = state.groups.map(group => {
+    const member = group.members.find(other => other.node === name)
+    if (member === undefined || node.name === name) return group
+    return revised(group, replace(group.members, member, { ...member, node: node.name }), group.changedAtMs)
+  })
+  const { member, leaving } = known
+  const described = { ...node, member, ...(leaving && { leaving }) }
+  return { ...state, groups, nodes: sorted(replace(state.nodes, known, described)) }
+}
+
+/** The new address may still be recorded for another node, because nodes that exchange their addresses report one after the other. */
+export function moveNode(
+  state: MetadataState,
+  { member, name, internalHost, internalPort }: Change<'moveNode'>
+): MetadataState {
+  const known = state.nodes.find(node => node.member === member)
+  if (known === undefined) throw new ServerError('AXONIQ-1301', `${name} is not in this cluster any more`)
+  const moved = { ...known, name, internalHost, internalPort }
+  checkDescription(moved)
+  const namesake = state.nodes.find(node => node !== known && node.name === name)
+  if (namesake !== undefined) throw nameIsTaken(namesake, moved)
+  const groups = state.groups.map(group => {
+    const isAffected = group.name === ADMIN_CONTEXT || group.members.some(({ node }) => node === known.name)
+    if (!isAffected || name === known.name) return group
+    const members = group.members.map(other => (other.node === known.name ? { ...other, node: name } : other))
+    return revised(group, members, group.changedAtMs)
+  })
+  return { ...state, groups, nodes: sorted(replace(state.nodes, known, moved)) }
+}
+
+/** Removes a node from all groups at once. `forgetLeavers` deletes its record when that is in force. */
+export function unregisterNode(
+  state: MetadataState,
+  { name, atMs }: Change<'unregisterNode'>
+): MetadataState {
+  checkNode(state, name)
+  for (const group of state.groups) checkPrimaryLeft(group, name)
+  const known = state.nodes.find(node => node.name === name)!
+  const groups = state.groups.map(group => withoutMember(group, name, atMs))
+  const revisionOf = (groupName: string) => groups.find(group => group.name === groupName)?.revision ?? 0
+  const isLeft = (groupName: string) =>
+    state.groups.some(
+      ({ name: other, members }) => other === groupName && members.some(({ node }) => node === name)
+    )
+  const leaving = Object.fromEntries(
+    contextsOf(state)
+      .filter(([, groupName]) => isLeft(groupName))
+      .map(([contextId, groupName]) => [contextId, revisionOf(groupName)])
+  )
+  return forgetLeavers({ ...state, groups, nodes: replace(state.nodes, known, { ...known, leaving }) })
+}
+
+/** Removes all other nodes, and the contexts whose events the survivor lacks. A removed node that comes back is in another cluster. */
+export function continueAlone(
+  state: MetadataState,
+  { cluster, member, node: ownName, copies = {}, recovery }: Change<'continueAlone'>
+): MetadataState {
+  // A survivor that has just got a new id may not have the entry yet that gave it.
+  const survivor =
+    state.nodes.find(node => node.member === member) ?? state.nodes.find(node => node.name === ownName)
+  if (survivor === undefined)
+    throw new ServerError(
+      'AXONIQ-1301',
+      `The cluster has no node ${ownName}: start this node under its former name`
+    )
+  const { name } = survivor
+  const { leaving: _, ...staying } = survivor
+  const nodes = [{ ...staying, member }]
+  const nextMember = Math.max(state.nextMember, member + 1)
+  const ownIn = ({ members }: GroupRecord) =>
+    members.find(({ node, role }) => node === name && storesEvents(role))
+  const groups = state.groups.flatMap(group => {
+    const own = ownIn(group)
+    const copyIds = state.contexts
+      .filter(context => context.replicationGroup === group.name)
+      .flatMap(context => copies[context.group] ?? [])
+    if (own === undefined && copyIds.length === 0 && group.name !== ADMIN_CONTEXT) return []
+    const id = Math.max(own?.id ?? 0, member, ...copyIds)
+    const members = [{ priority: 0, node: name, ...own, id, role: 'PRIMARY' as const }]
+    return [{ ...group, members, revision: group.revision + 1 }]
+  })
+  const stays = ({ group, replicationGroup }: ContextRecord) =>
+    group in copies ||
+    state.groups.some(found => found.name === replicationGroup && ownIn(found) !== undefined)
+  const contexts = state.contexts
+    .filter(stays)
+    .map(context => ({ ...(recovery ? asRescued(context) : context), settled: 0 }))
+  const gone = state.contexts.filter(context => !stays(context))
+  const access =
+    state.access && gone.reduce((before, context) => withoutContext(before, context.name), state.access)
+  const without = state.nodes.filter(node => node !== survivor).map(node => node.name)
+  return {
+    ...(recovery
+      ? withRecovery(state, { ...recovery, node: name, without, lostCluster: state.cluster! })
+      : state),
+    ...(access && { access }),
+    cluster,
+    nextMember,
+    nodes,
+    groups,
+    contexts,
+    adminSettled: 0
+  }
+}
+
+/** Deletes the records of removed nodes that are in no group any more. */
+export function forgetLeavers(state: MetadataState): MetadataState {
+  const settled = new Map(contextsOf(state).map(([contextId, , revision]) => [contextId, revision]))
+  const isInForce = ([contextId, revision]: [string, number]) =>
+    (settled.get(Number(contextId)) ?? revision) >= revision
+  const nodes = state.nodes.filter(
+    ({ leaving }) => leaving === undefined || !Object.entries(leaving).every(isInForce)
+  )
+  if (nodes.length === state.nodes.length) return state
+  const groups = state.groups.map(group =>
+    group.name === ADMIN_CONTEXT ? revised(group, group.members, group.changedAtMs) : group
+  )
+  return { ...state, nodes, groups }
+}
+
+/** Ids, groups and settled revisions, `_admin` included. */
+function contextsOf(state: MetadataState): (readonly [contextId: number, group: string, settled: number])[] {
+  return [
+    [ADMIN_GROUP, ADMIN_CONTEXT, state.adminSettled],
+    ...state.contexts.map(
+      ({ contextId, replicationGroup, settled }) => [contextId, replicationGroup, settled] as const
+    )
+  ]
+}
+
+function withNewDisk(
+  state: MetadataState,
+  known: NodeRecord,
+  node: NodeDescription,
+  atMs: number
+): MetadataState {
+  const id = state.nextMember
+  const groups = state.groups.map(group => {
+    const member = group.members.find(other => other.node === node.name)
+    if (member !== undefined) return revised(group, replace(group.members, member, { ...member, id }), atMs)
+    return group.name === ADMIN_CONTEXT ? revised(group, group.members, atMs) : group
+  })
+  return {
+    ...state,
+    nextMember: id + 1,
+    groups,
+    nodes: replace(state.nodes, known, { ...node, member: id })
+  }
+}
+
+/** Names of the groups of these contexts. Throws AXONIQ-1302 for a context that is not there. */
+function groupsOf(state: MetadataState, contexts: 'all' | readonly string[]): ReadonlySet<string> {
+  if (contexts === 'all') return new Set(state.groups.map(({ name }) => name))
+  return new Set(
+    contexts.map(name => {
+      if (name === ADMIN_CONTEXT) return name
+      const context = state.contexts.find(other => other.name === name)
+      if (context !== undefined) return context.replicationGroup
+      throw new ServerError('AXONIQ-1302', `There is no context ${name} that the node could join`)
+    })
+  )
+}
+
+/** Checks a description that came as JSON. All nodes will connect to its address from now on, so a wrong one must not be stored. */
+function checkDescription({ name, host, internalHost, internalPort }: NodeDescription): void {
+  const areNames = [name, host, internalHost].every(text => typeof text === 'string' && text !== '')
+  if (areNames && Number.isInteger(internalPort) && internalPort >= 0 && internalPort <= PORT_MAX) return
+  throw new ServerError(
+    'AXONIQ-2502',
+    `${name} at ${internalHost}:${internalPort} is no node that others could reach: it needs names, and a port up to ${PORT_MAX}`
+  )
+}
+
+function checkAddress(state: MetadataState, node: NodeDescription): void {
+  const other = state.nodes.find(
+    known => known.name !== node.name && known.leaving === undefined && isSameAddress(known, node)
+  )
+  if (other !== undefined) throw nameIsTaken(other, node)
+}
+
+type InternalAddress = Pick<NodeDescription, 'internalHost' | 'internalPort'>
+
+export function isSameAddress(one: InternalAddress, other: InternalAddress): boolean {
+  return isSameHost(one.internalHost, other.internalHost) && one.internalPort === other.internalPort
+}
+
+function isSame(known: NodeRecord, node: NodeDescription): boolean {
+  const { member: _member, leaving: _leaving, ...described } = known
+  return JSON.stringify(described) === JSON.stringify(node)
+}
+
+function nameIsTaken(known: NodeDescription, node: NodeDescription): ServerError {
+  return new ServerError(
+    'AXONIQ-2500',
+    `${node.name} at ${formatAddress(node.internalHost, node.internalPort)} cannot be in this cluster: it has ${known.name} at ${formatAddress(known.internalHost, known.internalPort)}. Every node needs a name (axoniq.axonserver.name) and an internal address of its own`
+  )
+}
+
+function sorted(nodes: readonly NodeRecord[]): NodeRecord[] {
+  return [...nodes].sort((a, b) => (a.name < b.name ? -1 : 1))
+}

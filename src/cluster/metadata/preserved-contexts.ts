@@ -1,0 +1,58 @@
+import { ServerError } from '../../wire/index.js'
+import type { FirstStore } from './change.js'
+import { findGroup, replace, revised } from './members.js'
+import { type ContextRecord, type MetadataState, type PreservedContext, storesEvents } from './records.js'
+
+/** Notes that the nodes keep the stores of these contexts, which are about to be deleted. */
+export function withPreserved(state: MetadataState, contexts: readonly ContextRecord[]): MetadataState {
+  const added = contexts.map(
+    ({ name, contextId, replicationGroup, settled, dcb = false }): PreservedContext => {
+      const { members, revision } = findGroup(state, replicationGroup)
+      const primaries = settled < revision ? [] : members.filter(({ role }) => role === 'PRIMARY')
+      return { name, contextId, dcb, primaries: primaries.map(({ node }) => node) }
+    }
+  )
+  return {
+    ...state,
+    preserved: [...(state.preserved ?? []), ...added],
+    preservedIds: [...(state.preservedIds ?? []), ...added.map(({ contextId }) => contextId)]
+  }
+}
+
+/** The name gets a context again. `follows`: the preserved context that the sender of the change has considered. */
+export function withoutPreserved(state: MetadataState, name: string, follows?: number): MetadataState {
+  const found = state.preserved?.find(context => context.name === name)
+  if (found?.contextId !== follows)
+    throw new ServerError(
+      'AXONIQ-2107',
+      `Context ${name} was deleted a moment ago. Nothing was changed: repeat this`
+    )
+  return found ? { ...state, preserved: state.preserved!.filter(other => other !== found) } : state
+}
+
+/** Lets a new context begin on the one node that has its store. The other members are added as to any running context. */
+export function withFirstStore(
+  state: MetadataState,
+  name: string,
+  { nodes, contextId, atMs }: FirstStore & { readonly atMs: number }
+): MetadataState {
+  const record = state.contexts.find(context => context.name === name)!
+  const group = findGroup(state, record.replicationGroup)
+  const able = group.members.filter(({ node, role }) => nodes.includes(node) && storesEvents(role))
+  const founder = able.find(({ role }) => role === 'PRIMARY') ?? able[0]
+  if (founder === undefined)
+    throw new ServerError(
+      'AXONIQ-2311',
+      `The newest event store of ${name} is on ${nodes.join(', ')}. Nothing was changed: create the context with ${nodes.join(' or ')} as a PRIMARY`
+    )
+  const begun: ContextRecord = {
+    ...record,
+    founders: [{ ...founder, role: 'PRIMARY' }],
+    firstStore: contextId
+  }
+  return {
+    ...state,
+    contexts: replace(state.contexts, record, begun),
+    groups: replace(state.groups, group, revised(group, group.members, atMs))
+  }
+}

@@ -1,0 +1,51 @@
+import type { MetadataChange } from './change.js'
+import { createContext } from './context-changes.js'
+import { createGroup, removeMember, setMember } from './group-changes.js'
+import { ADMIN_CONTEXT } from './names.js'
+import { initialise } from './node-changes.js'
+import type { MetadataState, PlannedRole } from './records.js'
+
+type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
+
+/** Founds a cluster with all of a template in one entry. The founder is the PRIMARY of every group until the planned nodes join. */
+export function applyTemplate(
+  empty: MetadataState,
+  { cluster, node, template }: Change<'applyTemplate'>
+): MetadataState {
+  let state = initialise(empty, { kind: 'initialise', cluster, node })
+  const planned: PlannedRole[] = []
+  for (const { name, roles } of template.groups) {
+    if (name !== ADMIN_CONTEXT)
+      state = createGroup(state, { name, roles: [{ node: node.name, role: 'PRIMARY' }], atMs: 0 })
+    const own = roles.find(member => member.node === node.name)
+    planned.push(...roles.filter(member => member !== own).map(member => ({ ...member, group: name })))
+    if (own?.role !== 'PRIMARY') planned.push({ ...own, node: node.name, group: name, isStandIn: true })
+  }
+  for (const context of template.contexts) state = createContext(state, { kind: 'createContext', ...context })
+  return { ...state, access: template.access, planned }
+}
+
+/** Gives a node that has just joined its roles from the template, once. The first planned PRIMARY of a group relieves the founder. */
+export function takePlannedRoles(
+  joined: MetadataState,
+  { node, atMs }: Change<'registerNode'>
+): MetadataState {
+  const { planned } = joined
+  if (planned === undefined) return joined
+  const own = planned.filter(plan => plan.node === node.name && !plan.isStandIn)
+  const relieved = planned.filter(
+    plan => plan.isStandIn && own.some(({ group, role }) => group === plan.group && role === 'PRIMARY')
+  )
+  const due = [...own, ...relieved]
+  let state = joined
+  for (const { group, node, role, isStandIn } of due) {
+    // An operator may have deleted the group, or taken the founder out of it.
+    const members = state.groups.find(({ name }) => name === group)?.members
+    if (members === undefined || (isStandIn && !members.some(member => member.node === node))) continue
+    state =
+      role === undefined
+        ? removeMember(state, { kind: 'removeMember', group, node, atMs })
+        : setMember(state, { kind: 'setMember', group, node, role, atMs })
+  }
+  return { ...state, planned: planned.filter(plan => !due.includes(plan)) }
+}

@@ -1,0 +1,180 @@
+import {
+  type AccessChange,
+  type AccessState,
+  changeAccess,
+  type Grants,
+  joinGrants,
+  keptOf,
+  NOBODY,
+  newToken,
+  Passwords
+} from '../../../access/index.js'
+import { isSameHost, parseAddress } from '../../../kernel/index.js'
+import type { PeerAddress } from '../../../peers/index.js'
+import type { ClusterTemplate } from '../change.js'
+import { checkProperties } from '../context-properties.js'
+import { checkRole } from '../members.js'
+import { ADMIN_CONTEXT, checkName } from '../names.js'
+import type { NodeAddress, NodeAndRole } from '../records.js'
+import { TemplateValue } from './template-value.js'
+
+export interface ReadTemplate {
+  /** The node that begins the cluster. */
+  readonly first: PeerAddress
+  readonly template: ClusterTemplate
+}
+
+const INTERNAL_PORT = 8224
+
+/** Reads `cluster-template.yml` for the node `own`. Undefined: the text has no template. Throws at the first mistake, with line and key. */
+export async function readTemplate(
+  file: string,
+  text: string,
+  own: NodeAddress
+): Promise<ReadTemplate | undefined> {
+  const root = (await TemplateValue.parse(file, text)).find('axoniq.axonserver.cluster-template')
+  if (root === undefined) return undefined
+  // Versions of Axon Server have spelt the list of groups in three ways.
+  const {
+    first: firstValue,
+    applications,
+    users,
+    ...lists
+  } = root.fields(
+    'first',
+    'replicationGroups',
+    'replicationsGroups',
+    'replicationGroup',
+    'applications',
+    'users'
+  )
+  const first = readFirst(firstValue, own)
+  const { groups, contexts } = readGroups(Object.values(lists).flatMap(list => list.items()))
+  const admins = groups.find(({ name }) => name === ADMIN_CONTEXT)?.roles
+  const isFirst = isSameHost(first.host, own.internalHost) && first.port === own.internalPort
+  if (isFirst && admins?.every(({ node, role }) => node !== own.name || role !== 'PRIMARY'))
+    throw firstValue.mistake(`this is the node ${own.name}, which must be a PRIMARY of ${ADMIN_CONTEXT}`)
+  const access = await readAccess(applications, users, [ADMIN_CONTEXT, ...contexts.map(({ name }) => name)])
+  return { first, template: { groups, contexts, access } }
+}
+
+function readFirst(value: TemplateValue, own: NodeAddress): PeerAddress {
+  const address = parseAddress(value.text())
+  if (address === undefined) throw value.mistake('it must be host or host:port')
+  const first = { port: INTERNAL_PORT, ...address }
+  const isOwnName = first.host === own.name && (address.port ?? own.internalPort) === own.internalPort
+  return isOwnName ? { host: own.internalHost, port: own.internalPort } : first
+}
+
+function readGroups(items: readonly TemplateValue[]): Omit<ClusterTemplate, 'access'> {
+  const groups: ClusterTemplate['groups'][number][] = []
+  const contexts: ClusterTemplate['contexts'][number][] = []
+  for (const item of items) {
+    const group = item.fields('name', 'roles', 'contexts')
+    const replicationGroup = newName(group.name, groups)
+    const isAdmin = replicationGroup === ADMIN_CONTEXT
+    if (!isAdmin) group.name.check(() => checkName(replicationGroup))
+    groups.push({ name: replicationGroup, roles: readRoles(group.roles, isAdmin) })
+    for (const value of group.contexts.items()) {
+      const context = value.fields('name', 'metaData', 'dcbContext')
+      const name = newName(context.name, contexts)
+      if (isAdmin && name === ADMIN_CONTEXT) continue
+      if (isAdmin) throw context.name.mistake(`${ADMIN_CONTEXT} cannot have other contexts`)
+      context.name.check(() => checkName(name))
+      const metaData = readMap(context.metaData)
+      context.metaData.check(() => checkProperties(metaData))
+      const dcb = context.dcbContext.text('false')
+      if (dcb !== 'true' && dcb !== 'false') throw context.dcbContext.mistake('it must be true or false')
+      contexts.push({
+        name,
+        replicationGroup,
+        metaData,
+        ...(dcb === 'true' && { dcb: true })
+      })
+    }
+  }
+  return { groups, contexts }
+}
+
+function readRoles(list: TemplateValue, isAdmin: boolean): NodeAndRole[] {
+  const roles: NodeAndRole[] = []
+  for (const item of list.items()) {
+    const { node, role } = item.fields('node', 'role')
+    if (roles.some(other => other.node === node.text())) throw node.mistake(`${node.text()} is named twice`)
+    if (isAdmin && role.text() === 'MESSAGING_ONLY') throw role.mistake(`${ADMIN_CONTEXT} has no messages`)
+    roles.push({ node: node.text(), role: role.check(() => checkRole(role.text())) })
+  }
+  if (!roles.some(({ role }) => role === 'PRIMARY')) throw list.mistake('a replication group needs a PRIMARY')
+  return roles
+}
+
+/** An application without a token gets one that nobody knows, until it is renewed. */
+async function readAccess(
+  applications: TemplateValue,
+  users: TemplateValue,
+  contexts: readonly string[]
+): Promise<AccessState> {
+  let access = NOBODY
+  const change = (item: TemplateValue, saving: AccessChange) => {
+    access = item.check(() => changeAccess(access, saving, name => contexts.includes(name)))
+  }
+  for (const item of applications.items()) {
+    const { name, description, token, roles, metaData } = item.fields(
+      'name',
+      'description',
+      'token',
+      'roles',
+      'metaData'
+    )
+    const application = {
+      name: newName(name, access.applications),
+      description: description.text(''),
+      grants: readGrants(roles),
+      metaData: readMap(metaData),
+      ...token.check(() => keptOf(readSecret(token) || newToken()))
+    }
+    change(item, { kind: 'saveApplication', application })
+  }
+  for (const item of users.items()) {
+    const { userName, password, roles } = item.fields('userName', 'password', 'roles')
+    const hash =
+      readSecret(password) &&
+      (await new Passwords()
+        .hash(password.text())
+        .catch((error: Error) => Promise.reject(password.mistake(error.message))))
+    const user = {
+      name: newName(userName, access.users),
+      grants: readGrants(roles),
+      ...(hash !== '' && { password: hash })
+    }
+    change(item, { kind: 'saveUser', user })
+  }
+  return access
+}
+
+/** Empty if absent. A placeholder, as properties may have it, would become a secret that anybody can guess. */
+function readSecret(value: TemplateValue): string {
+  const secret = value.text('')
+  if (/^\$\{.+\}$/.test(secret)) throw value.mistake('placeholders are not replaced in a template')
+  return secret
+}
+
+function readGrants(list: TemplateValue): Grants {
+  return joinGrants(
+    list.items().flatMap(item => {
+      const { context, roles } = item.fields('context', 'roles')
+      return roles
+        .items()
+        .flatMap(role => role.check(() => joinGrants([{ context: context.text(), roles: [role.text()] }])))
+    })
+  )
+}
+
+function readMap(map: TemplateValue): Record<string, string> {
+  return Object.fromEntries(map.entries().map(([key, value]) => [key, value.text('')]))
+}
+
+function newName(value: TemplateValue, earlier: readonly { readonly name: string }[]): string {
+  if (earlier.some(({ name }) => name === value.text())) throw value.mistake(`${value.text()} is named twice`)
+  return value.text()
+}

@@ -1,0 +1,32 @@
+import { join } from 'node:path'
+import type { FileSystem } from '../../storage/index.js'
+
+/** `continuing`: this node has begun to continue the cluster alone. `superseded`: another node has continued it without this one. */
+type Marker = 'continuing' | 'superseded'
+
+/** Empty files that tell the next start what has happened to a cluster. They have no effect on a cluster of another name. */
+export class Markers {
+  constructor(
+    private readonly fs: FileSystem,
+    private readonly directory: string
+  ) {}
+
+  pathOf(marker: Marker, cluster: string): string {
+    return join(this.directory, `${marker}.${encodeURIComponent(cluster)}`)
+  }
+
+  has(marker: Marker, cluster: string): Promise<boolean> {
+    return this.fs.exists(this.pathOf(marker, cluster))
+  }
+
+  async set(marker: Marker, cluster: string): Promise<void> {
+    if (await this.has(marker, cluster)) return
+    const file = await this.fs.open(this.pathOf(marker, cluster), 'create')
+    await file.sync().finally(() => file.close())
+    await this.fs.syncDirectory(this.directory)
+  }
+
+  remove(marker: Marker, cluster: string): Promise<void> {
+    return this.fs.remove(this.pathOf(marker, cluster))
+  }
+}

@@ -1,0 +1,64 @@
+import { formatList } from '../../kernel/index.js'
+import type { ReplicaSummary } from '../rpc/protocol.js'
+import { isAhead } from './replica-summaries.js'
+
+/** What would happen if a node continued alone. */
+export interface RecoveryPreview {
+  readonly node: string
+  readonly cluster: string
+  /** The nodes that would be dropped. */
+  readonly without: readonly string[]
+  /** The copies that would continue. */
+  readonly copies: readonly ReplicaSummary[]
+  /** What may be missing afterwards, as sentences for operators. */
+  readonly warnings: readonly string[]
+}
+
+export interface Comparison {
+  /** Contexts that would continue, or be lost. */
+  readonly contexts: readonly string[]
+  /** Those of them that still have a majority. */
+  readonly working: readonly string[]
+  readonly copies: readonly ReplicaSummary[]
+  /** The copies of the nodes that would be dropped. Undefined: the node has not answered. */
+  readonly others: ReadonlyMap<string, readonly ReplicaSummary[] | undefined>
+}
+
+/** Compares the copies of this node with what the others have. */
+export function warningsOf({ contexts, working, copies, others }: Comparison): string[] {
+  const own = new Map(copies.map(copy => [copy.context, copy]))
+  const about = (names: readonly string[], text: (list: string) => string) =>
+    names.length === 0 ? [] : [text(formatList(names))]
+  const namesOf = (some: readonly ReplicaSummary[]) => some.map(({ context }) => context)
+  const isBetter = (copy: ReplicaSummary) =>
+    own.has(copy.context) ? isAhead(copy, own.get(copy.context)!) : contexts.includes(copy.context)
+  const silent = [...others.keys()].filter(node => others.get(node) === undefined)
+  return [
+    'Events after these tokens may have been confirmed by the other nodes. They will be missing, and their tokens are given again.',
+    ...about(
+      silent,
+      nodes =>
+        `No answer from ${nodes}. If only the network is broken, stop here: both sides would store events.`
+    ),
+    ...[...others].flatMap(([node, theirs = []]) =>
+      about(
+        namesOf(theirs.filter(isBetter)),
+        names => `${node} has more of ${names}: it may be the better survivor.`
+      )
+    ),
+    ...about(
+      contexts.filter(name => !own.has(name)),
+      names => `This node has no usable copy of ${names}: ALL these events will be missing.`
+    ),
+    ...about(
+      namesOf(copies.filter(copy => copy.hasDroppedEvents)),
+      names =>
+        `The OLD events of ${names} are on a SECONDARY, and will be unreadable until it is a member again, with its files. Better let the SECONDARY continue.`
+    ),
+    ...about(working, names => `Not lost, and given up on all other nodes too: ${names}.`),
+    ...about(
+      namesOf(copies.filter(copy => copy.isJournalLost)),
+      names => `The journal of ${names} is lost. Later events that are in the files are taken over too.`
+    )
+  ]
+}

@@ -1,0 +1,209 @@
+import type { Consensus } from '../../consensus/index.js'
+import type { EventStore } from '../../eventstore/index.js'
+import type { Clock } from '../../kernel/index.js'
+import { formatList } from '../../kernel/index.js'
+import { ServerError } from '../../wire/index.js'
+import type { AdminGroup } from '../metadata/admin-group.js'
+import { findGroup } from '../metadata/members.js'
+import { ADMIN_CONTEXT } from '../metadata/names.js'
+import type { ContextRecord, Recovery, RecoveryOrder } from '../metadata/records.js'
+import type { MetadataWriter } from '../routing/metadata-writer.js'
+import type { NodeReports } from '../routing/node-reports.js'
+import type { ClusterCalls, ReplicaSummary } from '../rpc/protocol.js'
+import { type RecoveryPreview, warningsOf } from './preview.js'
+
+export interface QuorumRecoveryOptions {
+  readonly consensus: Pick<Consensus, 'leaderOf' | 'membershipOf'>
+  readonly eventStore: EventStore
+  readonly clock: Clock
+  /** Name of this node. */
+  readonly node: string
+  readonly admin: AdminGroup
+  readonly changes: MetadataWriter
+  readonly reports: NodeReports
+  readonly calls: ClusterCalls
+  readonly copies: () => readonly ReplicaSummary[]
+  /** Makes this node a cluster of its own. */
+  readonly reopenAlone: (order: RecoveryOrder) => Promise<void>
+}
+
+/** One context, or the contexts of a replication group that have lost their majority. Neither: the whole cluster. */
+export interface RecoveryScope {
+  readonly context?: string | undefined
+  readonly replicationGroup?: string | undefined
+}
+
+export interface RecoveryRequest extends RecoveryScope, Pick<RecoveryPreview, 'node' | 'cluster'> {
+  /** Who asks, for the record. */
+  readonly by: string
+}
+
+const LEADING_MS_MAX = 60_000
+const POLL_MS = 100
+
+/** Lets an operator go on with the copies of this node when a majority is lost for good (docs/adr/0019-lost-majority.md). */
+export class QuorumRecovery {
+  #isBusy = false
+
+  constructor(private readonly options: QuorumRecoveryOptions) {}
+
+  /** The oldest first. */
+  get records(): readonly Recovery[] {
+    return this.options.admin.metadata.recoveries
+  }
+
+  /** Changes nothing. Rejects as `recover` would. */
+  async preview(scope: RecoveryScope): Promise<RecoveryPreview> {
+    const {
+      node,
+      admin: { metadata },
+      calls
+    } = this.options
+    const { records, copies } = this.#plan(scope)
+    const members = metadata.membersOf(isCluster(scope) ? metadata.admin : records[0]!)
+    const without = members
+      .map(member => member.node)
+      .filter(name => name !== node)
+      .sort()
+    const answers = await Promise.all(without.map(name => calls.copies(name).catch(() => undefined)))
+    const warnings = warningsOf({
+      contexts: records.map(({ name }) => name),
+      working: this.#working(records).map(({ name }) => name),
+      copies,
+      others: new Map(without.map((name, i) => [name, answers[i]]))
+    })
+    const group = records[0]?.replicationGroup
+    const staying = metadata.contexts.filter(
+      other => other.replicationGroup === group && !copies.some(copy => copy.context === other.name)
+    )
+    if (!isCluster(scope) && staying.length > 0)
+      warnings.push(
+        `What continues gets a new replication group. Nothing changes for ${formatList(staying.map(({ name }) => name))} in ${group}.`
+      )
+    return { node, cluster: metadata.cluster!, without, copies, warnings }
+  }
+
+  /** Resolves with the copies as they go on. `node` and `cluster` must be those of the preview, which a proxy may have sent elsewhere. */
+  async recover(request: RecoveryRequest): Promise<readonly ReplicaSummary[]> {
+    const { node, admin, changes, clock, reopenAlone } = this.options
+    const { records, copies } = this.#plan(request)
+    if (request.node !== node || request.cluster !== admin.metadata.cluster)
+      throw refusal(`this is ${node} of cluster ${admin.metadata.cluster}, and the request names another one`)
+    const contexts = copies.map(({ context: name, lastToken }) => ({ name, lastToken }))
+    const recovery = { atMs: clock.now(), by: request.by, contexts }
+    this.#isBusy = true
+    try {
+      if (isCluster(request)) await reopenAlone(recovery)
+      else {
+        const [first] = records as [ContextRecord]
+        await changes.send({
+          kind: 'continueContexts',
+          group: first.replicationGroup,
+          node,
+          member: this.#ownIdIn(first)!,
+          recovery
+        })
+        await this.#untilLeading(records)
+      }
+    } finally {
+      this.#isBusy = false
+    }
+    return this.#copiesOf(records)
+  }
+
+  async #untilLeading(records: readonly ContextRecord[]): Promise<void> {
+    const { node, consensus, eventStore, reports, clock } = this.options
+    const untilMs = clock.monotonicMs() + LEADING_MS_MAX
+    while (!records.every(({ name, group }) => consensus.leaderOf(group) === node && eventStore.has(name))) {
+      if (clock.monotonicMs() >= untilMs)
+        throw new ServerError(
+          'AXONIQ-10003',
+          `The decision is recorded, but ${node} does not lead yet. It keeps trying: see its log`
+        )
+      await reports.changed(POLL_MS)
+    }
+  }
+
+  #plan(scope: RecoveryScope) {
+    const {
+      admin: { metadata, damage, isOpen },
+      eventStore
+    } = this.options
+    if (this.#isBusy || !isOpen)
+      throw refusal('this node is starting, or continues alone already. Wait for that')
+    if (metadata.cluster === undefined)
+      throw refusal('this node is in no cluster. Ask one that still has its data')
+    const obstacle = damage ?? eventStore.writesRefused
+    if (obstacle !== undefined) throw refusal(obstacle)
+    const isAdminWorking = this.#working([metadata.admin]).length > 0
+    if (isCluster(scope) && isAdminWorking)
+      throw refusal(`${ADMIN_CONTEXT} has its majority. If a context has lost its own, name it with -c`)
+    if (!isCluster(scope) && !isAdminWorking)
+      throw refusal(
+        `${ADMIN_CONTEXT} has no majority. Start its nodes, or leave out -c and -g to continue the whole cluster`
+      )
+    const records = isCluster(scope) ? metadata.contexts : this.#lostContexts(scope)
+    return { records, copies: this.#copiesOf(records) }
+  }
+
+  #lostContexts({ context, replicationGroup }: RecoveryScope): ContextRecord[] {
+    const {
+      node,
+      admin: { metadata }
+    } = this.options
+    if (context !== undefined && replicationGroup !== undefined)
+      throw refusal('name a context or a replication group, not both')
+    if (replicationGroup !== undefined) findGroup(metadata.snapshot(), replicationGroup)
+    else if (context !== ADMIN_CONTEXT && metadata.find(context!) === undefined)
+      throw new ServerError('AXONIQ-1302', `There is no context ${context}`)
+    const named = metadata.contexts.filter(
+      other => other.name === context || other.replicationGroup === replicationGroup
+    )
+    const working = new Set(this.#working(named))
+    const lost = named.filter(record => !working.has(record))
+    if (lost.length === 0)
+      throw refusal(`${context ?? replicationGroup} has its majority. Remove lost nodes with unregister-node`)
+    const stored = new Set(this.#copiesOf(lost).map(copy => copy.context))
+    const usable = lost.filter(record => stored.has(record.name) && this.#ownIdIn(record) !== undefined)
+    if (usable.length === 0)
+      throw refusal(
+        `${node} has no usable copy of ${context ?? replicationGroup}. Ask a node that has one, with -S`
+      )
+    // A node has one id in a replication group.
+    return usable.filter(record => this.#ownIdIn(record) === this.#ownIdIn(usable[0]!))
+  }
+
+  /** The contexts that have a leader, or enough primaries that answer to elect one. */
+  #working(records: readonly ContextRecord[]): ContextRecord[] {
+    const { admin, reports } = this.options
+    const all = [reports.ownReport(), ...admin.metadata.nodes.map(({ name }) => reports.reportOf(name))]
+    return records.filter(({ group }) => {
+      const members = all.flatMap(groups => groups?.get(group) ?? [])
+      const running = members.filter(({ role, isStuck }) => role === 'PRIMARY' && !isStuck)
+      const primaries = Math.max(1, ...running.map(report => report.primaries ?? 0))
+      return running.length * 2 > primaries || members.some(({ leads }) => leads !== undefined)
+    })
+  }
+
+  #copiesOf(records: readonly ContextRecord[]): ReplicaSummary[] {
+    const names = new Set(records.map(({ name }) => name))
+    return this.options.copies().filter(({ context }) => names.has(context))
+  }
+
+  /** A copy whose journal was lost does not run, and continues under the new id of this node. */
+  #ownIdIn(record: ContextRecord): number | undefined {
+    const { node, admin, consensus } = this.options
+    return (
+      consensus.membershipOf(record.group)?.self ??
+      admin.metadata.membersOf(record).find(member => member.node === node)?.id
+    )
+  }
+}
+
+function isCluster({ context, replicationGroup }: RecoveryScope): boolean {
+  return context === undefined && replicationGroup === undefined
+}
+
+function refusal(reason: string): ServerError {
+  return new ServerError('AXONIQ-2311', `Nothing was changed: ${reason}`)
+}

@@ -1,0 +1,54 @@
+import type { Consensus } from '../../consensus/index.js'
+import type { ContextCheckpoint, EventStore } from '../../eventstore/index.js'
+import type { ContextRecord } from '../metadata/records.js'
+import type { OrphanedReplicas } from '../replicas/orphaned-replicas.js'
+import type { ReplicaSummary } from '../rpc/protocol.js'
+
+interface Sources {
+  readonly eventStore: EventStore
+  readonly consensus: Pick<Consensus, 'status'>
+  readonly orphans: OrphanedReplicas
+}
+
+/** The copies on this node that could continue alone. Damaged ones, and those that have received nothing yet, are left out. */
+export function localReplicaSummaries(records: readonly ContextRecord[], sources: Sources): ReplicaSummary[] {
+  return records.flatMap(record =>
+    sources.orphans.has(record) ? keptCopy(record, sources) : (runningCopy(record, sources) ?? [])
+  )
+}
+
+/** As in an election (Raft 5.4.1): the log with the later end has everything that is confirmed in the other one. */
+export function isAhead({ lastEntry: one }: ReplicaSummary, { lastEntry: other }: ReplicaSummary): boolean {
+  return one.term === other.term ? one.index > other.index : one.term > other.term
+}
+
+function keptCopy({ name, group }: ContextRecord, { eventStore }: Sources): ReplicaSummary {
+  const { position, payload } = eventStore.checkpointer.newest(group)!
+  return {
+    context: name,
+    lastToken: (payload as ContextCheckpoint).segments.nextToken - 1,
+    lastEntry: { index: position.index, term: position.term },
+    undecidedEntries: 0,
+    isJournalLost: true
+  }
+}
+
+function runningCopy(
+  { name, group }: ContextRecord,
+  { eventStore, consensus }: Sources
+): ReplicaSummary | undefined {
+  const status = consensus.status(group)
+  if (status === undefined || status.last === 0 || status.role === 'fatal' || status.role === 'removed')
+    return undefined
+  if (!eventStore.has(name) || eventStore.refused.has(name)) return undefined
+  const store = eventStore.get(name)
+  const newestEventMs = store.state.index.active.timestampMaxMs
+  return {
+    context: name,
+    lastToken: store.lastToken(),
+    ...(newestEventMs > 0 && { newestEventMs }),
+    ...(store.state.segments.old.dropped.length > 0 && { hasDroppedEvents: true }),
+    lastEntry: { index: status.last, term: status.lastTerm },
+    undecidedEntries: status.last - status.applied
+  }
+}

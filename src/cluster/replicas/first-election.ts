@@ -1,0 +1,37 @@
+import type { Consensus, Member } from '../../consensus/index.js'
+import type { Clock } from '../../kernel/index.js'
+import type { ContextRecord } from '../metadata/records.js'
+
+export interface FirstElectionOptions {
+  readonly consensus: Pick<Consensus, 'status' | 'campaign'>
+  readonly clock: Clock
+  readonly isConnected: (node: string) => boolean
+  readonly isStopped: () => boolean
+}
+
+/** The other founders open the context at about the same time, and drop requests for votes until then. */
+const RETRY_MS = 50
+/** Afterwards the election timeouts take over. */
+const ATTEMPTS_MAX = 20
+
+/**
+ * Lets one founder of a new context stand for election at once, instead of waiting for a leader that there never was. The founders take
+ * turns by context. A founder that comes late disturbs no leader, because an election begins with a pre-vote.
+ */
+export function startFirstElection(record: ContextRecord, self: Member, options: FirstElectionOptions): void {
+  const { group, founders = [] } = record
+  const { consensus, clock, isConnected, isStopped } = options
+  const able = founders.filter(
+    ({ id, node, role }) => role === 'PRIMARY' && (id === self.id || isConnected(node))
+  )
+  if (able[group % able.length]?.id !== self.id) return
+  const firstTerm = consensus.status(group)?.term
+  const attempt = (left: number) => {
+    const status = consensus.status(group)
+    if (isStopped() || status === undefined || status.failure !== undefined) return
+    if (status.leader !== undefined || status.term !== firstTerm) return
+    consensus.campaign(group)
+    if (left > 1) clock.after(RETRY_MS, () => attempt(left - 1))
+  }
+  attempt(ATTEMPTS_MAX)
+}

@@ -1,0 +1,71 @@
+import type { Consensus, GroupPosition, Member } from '../../consensus/index.js'
+import type { EventStore } from '../../eventstore/index.js'
+import type { Logger } from '../../kernel/index.js'
+import { isOfLostJournal } from '../metadata/admin-checkpoint.js'
+import type { AdminGroup } from '../metadata/admin-group.js'
+import { asOnlyMember, asSuccessor, isOwnMember } from '../metadata/positions.js'
+import { type ContextRecord, storesEvents } from '../metadata/records.js'
+
+export interface OrphanedReplicasOptions {
+  readonly admin: Pick<AdminGroup, 'isJournalLost' | 'ownId'>
+  readonly eventStore: EventStore
+  readonly consensus: Pick<Consensus, 'found'>
+  readonly log: Logger
+}
+
+/**
+ * The state and the events of contexts whose journal this node has lost. They contain only committed entries, so a new member can begin
+ * with them. They never run under their old member id, whose votes are forgotten.
+ */
+export class OrphanedReplicas {
+  constructor(private readonly options: OrphanedReplicasOptions) {}
+
+  has({ group }: ContextRecord): boolean {
+    const { admin, eventStore } = this.options
+    const position = this.#positionOf(group)
+    if (position === undefined || eventStore.checkpointer.isBeingRemoved(group)) return false
+    return admin.isJournalLost || isOfLostJournal(position, admin.ownId)
+  }
+
+  /** Operators compare these lines if they have to choose a node that continues alone. */
+  announce({ name, group }: ContextRecord): void {
+    this.options.log.info(
+      { context: name, lastEntry: this.#positionOf(group)?.index },
+      'the events of a context are kept until this node is a member again'
+    )
+  }
+
+  /** No other node stores the context, or is to store it. So none relies on the votes of this one, and none could admit it. */
+  isOnlyCopy({ group }: ContextRecord, wanted: readonly Member[]): boolean {
+    const position = this.#positionOf(group)!
+    const isOne = (members: readonly Member[]) =>
+      members.filter(({ role }) => storesEvents(role)).length === 1
+    return isOwnMember(position) && isOne(position.membership!.members) && isOne(wanted)
+  }
+
+  /** Opens the only copy as a single node does: with all events that are in its files. It will not listen to `dropped` members. */
+  async openAlone(record: ContextRecord, member: Member, dropped: readonly number[] = []): Promise<void> {
+    const { eventStore } = this.options
+    const { payload } = eventStore.checkpointer.newest(record.group)!
+    const before = this.#positionOf(record.group)!
+    const { members, removed = [] } = before.membership!
+    const gone = [...new Set([...removed, ...dropped, ...members.map(({ id }) => id)])]
+    const position = asOnlyMember({ ...before, membership: { ...before.membership!, removed: gone } }, member)
+    await eventStore.checkpointer.put(record.group, { position, payload }, [])
+    await eventStore.openContext(record)
+  }
+
+  /** Only after the group has removed the old member, which proves that it has all events. False: the copy is of no use. */
+  async openAsSuccessor(record: ContextRecord, { id }: Member): Promise<boolean> {
+    const { eventStore, consensus } = this.options
+    const position = this.#positionOf(record.group)!
+    if (position.index === 0) return false
+    await consensus.found.resumeAt(record.group, position)
+    await eventStore.openContext({ ...record, resumeAt: asSuccessor(position, id) })
+    return !eventStore.refused.has(record.name)
+  }
+
+  #positionOf(group: number): GroupPosition | undefined {
+    return this.options.eventStore.checkpointer.newest(group)?.position as GroupPosition | undefined
+  }
+}

@@ -1,0 +1,164 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { Member } from '../../../consensus/index.js'
+import { type EventStore, FROM_BACKUP, type StoreEnd } from '../../../eventstore/index.js'
+import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
+import { StorageDamagedError } from '../../../storage/index.js'
+import { asOnlyMember, firstMembership } from '../../metadata/positions.js'
+import type { ContextRecord } from '../../metadata/records.js'
+import type { ClusterCalls, HeldStore } from '../../rpc/protocol.js'
+
+export interface ReturningStoresOptions {
+  readonly eventStore: EventStore
+  readonly calls: Pick<ClusterCalls, 'history'>
+  readonly hasPeers: () => boolean
+  readonly leaderOf: (group: number) => string | undefined
+  /** Lets `isReady` be asked again for the contexts that are missing. */
+  readonly follow: () => void
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+interface Check {
+  readonly directory: string | undefined
+  /** Set when the files were read. */
+  verified?: StoreEnd
+  state: 'due' | 'running' | 'fits' | 'refused'
+  report: HeldStore
+}
+
+const POLL_MS = 1000
+
+/**
+ * Holds the creation of a context on this node back until its preserved store has proved that it fits. The files are read in the
+ * background, because that may take minutes. A store that does not fit is never changed.
+ */
+export class ReturningStores {
+  readonly #checks = new Map<number, Check>()
+  readonly #timer: Timer
+
+  constructor(private readonly options: ReturningStoresOptions) {
+    this.#timer = options.clock.every(POLL_MS, () => this.#checks.size > 0 && options.follow())
+  }
+
+  get held(): HeldStore[] {
+    return [...this.#checks.values()].map(({ report }) => report)
+  }
+
+  /** Forgets the checks of all other contexts. */
+  keepOnly(missing: readonly ContextRecord[]): void {
+    for (const group of this.#checks.keys())
+      if (!missing.some(record => record.group === group)) this.#checks.delete(group)
+  }
+
+  /** True: the context must be created now. It has no preserved store here, or that has just been put in place. */
+  async isReady(record: ContextRecord, member: Member): Promise<boolean> {
+    const { preserved, checkpointer } = this.options.eventStore
+    const { name, group, firstStore } = record
+    // The store was taken up before a crash, and the start did not know the context yet.
+    if (checkpointer.newest(group) !== undefined) {
+      this.#checks.delete(group)
+      return true
+    }
+    const isFounder = firstMembership(record, member)?.members.length !== 0
+    if (isFounder && firstStore === undefined) return !(await this.#isRemovedAlready(record))
+    const directory =
+      (await preserved.inPlace(record)) ?? (await preserved.find(name, firstStore === FROM_BACKUP))
+    if (directory !== undefined || isFounder) {
+      const check = this.#checkOf(group, directory, isFounder)
+      if (check.state === 'due') void this.#run(check, record)
+      if (check.state !== 'fits') return false
+      await (isFounder ? this.#beginWith(directory!, record, member) : preserved.offer(directory!, record))
+      this.options.log.info({ context: name, directory }, 'the preserved event store is taken up')
+    }
+    this.#checks.delete(group)
+    return true
+  }
+
+  stop(): void {
+    this.#timer.cancel()
+  }
+
+  /** After a crash, the configuration may lack the removal that preserved this very context, until the leader confirms it again. */
+  async #isRemovedAlready(record: ContextRecord): Promise<boolean> {
+    const { eventStore, hasPeers } = this.options
+    const directory = hasPeers() ? await eventStore.preserved.inPlace(record) : undefined
+    if (directory === undefined) return false
+    const manifest = await eventStore.preserved.manifest(directory).catch(() => undefined)
+    return manifest?.contextId === record.contextId
+  }
+
+  #checkOf(group: number, directory: string | undefined, isFirst: boolean): Check {
+    const known = this.#checks.get(group)
+    if (known !== undefined && known.directory === directory) return known
+    const check: Check = {
+      directory,
+      state: 'due',
+      report: { group, isFirst, reason: `${directory} is being verified` }
+    }
+    this.#checks.set(group, check)
+    return check
+  }
+
+  async #run(check: Check, record: ContextRecord): Promise<void> {
+    check.state = 'running'
+    try {
+      const reason = await this.#misfit(check, record)
+      if (reason !== undefined) return this.#refuse(check, record, reason)
+      check.state = 'fits'
+      this.options.follow()
+    } catch (error) {
+      if (error instanceof StorageDamagedError) return this.#refuse(check, record, error.message)
+      check.report = {
+        ...check.report,
+        reason: `${check.directory} could not be checked yet: ${reasonOf(error)}`
+      }
+      check.state = 'due'
+    }
+  }
+
+  /** Why the store cannot be taken up; undefined: it fits. */
+  async #misfit(check: Check, record: ContextRecord): Promise<string | undefined> {
+    const { eventStore, calls, leaderOf } = this.options
+    const { directory, report } = check
+    const { name, group, firstStore } = record
+    if (
+      directory === undefined ||
+      (report.isFirst && (await eventStore.preserved.manifest(directory)).contextId !== firstStore)
+    )
+      return 'The directory with which the context was created is gone'
+    check.verified ??= await eventStore.preserved.verify(directory)
+    const { token, last } = check.verified
+    if (report.isFirst) return undefined
+    const leader = leaderOf(group)
+    if (leader === undefined) throw new Error(`${name} has no leader`)
+    const { nextToken, stamp } = await calls.history(leader, { name, group, token })
+    if (token >= nextToken)
+      return `${directory} is longer than the leader's store: it has ${token + 1} events, and the leader ${nextToken}`
+    if (token >= 0 && (stamp === undefined || last === undefined))
+      return `${directory} cannot be compared, because retention has removed its last event, with token ${token}`
+    return isDeepStrictEqual(stamp, last)
+      ? undefined
+      : `${directory} differs from the leader's store, which has another event with token ${token}`
+  }
+
+  #refuse(check: Check, { name }: ContextRecord, reason: string): void {
+    const remedy = check.report.isFirst
+      ? `Delete ${name} with --preserve-event-store, move this directory out of the event storage, and create the context again: it then begins with the store of another node`
+      : `Move ${check.directory} out of the event storage, and keep it. The node then fetches all events from the leader`
+    check.state = 'refused'
+    check.report = { ...check.report, reason, remedy }
+    this.options.log.error(
+      { context: name, reason, remedy },
+      'the preserved event store is refused, and was not changed'
+    )
+  }
+
+  /** The log goes on with its index and term, because the event files contain them. Entry 1 is left out, so that new members get a state. */
+  async #beginWith(directory: string, record: ContextRecord, member: Member): Promise<void> {
+    const { preserved } = this.options.eventStore
+    const { position } = await preserved.manifest(directory)
+    const { removed: _, ...membership } = asOnlyMember(position, member).membership!
+    const { index, term, digest = 0 } = position
+    await preserved.beginWith(directory, record, { index: index || 1, term: term || 1, digest, membership })
+  }
+}

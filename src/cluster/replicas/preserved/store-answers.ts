@@ -1,0 +1,50 @@
+import { type EventStore, FROM_BACKUP, type Sequencer } from '../../../eventstore/index.js'
+import { ClosedSegments, StorageDamagedError, stampAt } from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import type { HistoryAnswer, HistoryCall, StoreAnswer, StoreCall } from '../../rpc/protocol.js'
+
+export interface StoreAnswersOptions {
+  readonly eventStore: EventStore
+  readonly sequencer: Sequencer
+  /** This node knows that the context with this id was deleted, and has carried that out. */
+  readonly hasPreserved: (contextId: number) => boolean
+}
+
+/** What this node tells about its stores when a preserved one is to be taken up. */
+export class StoreAnswers {
+  constructor(private readonly options: StoreAnswersOptions) {}
+
+  async store({ name, contextId }: StoreCall): Promise<StoreAnswer> {
+    const { eventStore, hasPreserved } = this.options
+    const isFromBackup = contextId === FROM_BACKUP
+    if (!isFromBackup && !hasPreserved(contextId))
+      throw new ServerError('AXONIQ-2107', `Context ${name} is still being deleted`)
+    const directory = await (isFromBackup
+      ? eventStore.preserved.restored(name)
+      : eventStore.preserved.find(name, false))
+    if (directory === undefined) return {}
+    try {
+      const { contextId, dcb, logEnd } = await eventStore.preserved.manifest(directory)
+      return { store: { contextId, dcb, logEnd } }
+    } catch (error) {
+      if (!(error instanceof StorageDamagedError)) throw error
+      throw new ServerError('AXONIQ-9000', `${error.message}: move ${directory} away`)
+    }
+  }
+
+  async history({ name, group, token }: HistoryCall): Promise<HistoryAnswer> {
+    const { eventStore, sequencer } = this.options
+    await sequencer.readBarrier?.(group)
+    const { segments, options } = eventStore.get(name).state
+    const { firstToken, nextToken } = segments
+    if (token < firstToken || token >= nextToken) return { nextToken }
+    const active = segments.summaries().at(-1)!
+    await segments.flush()
+    const stamp = await stampAt(token, visit =>
+      token >= active.segment
+        ? new ClosedSegments(options).scan(active, visit)
+        : segments.scan(segments.segmentOf(token).firstToken, visit)
+    )
+    return { nextToken, stamp }
+  }
+}

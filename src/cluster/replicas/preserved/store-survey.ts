@@ -1,0 +1,89 @@
+import { FROM_BACKUP } from '../../../eventstore/index.js'
+import { type Clock, reasonOf } from '../../../kernel/index.js'
+import { ServerError } from '../../../wire/index.js'
+import type { FirstStore } from '../../metadata/change.js'
+import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
+import type { PreservedContext } from '../../metadata/records.js'
+import type { StoreAnswer, StoreCall, StoreFacts } from '../../rpc/protocol.js'
+
+export interface StoreSurveyOptions {
+  /** Name of this node. */
+  readonly node: string
+  readonly metadata: () => ClusterMetadata
+  readonly ask: (node: string, call: StoreCall) => Promise<StoreAnswer>
+  readonly connected: () => readonly string[]
+  readonly clock: Clock
+}
+
+type Stores = ReadonlyMap<string, StoreFacts | undefined>
+
+/** Longest wait for nodes that still carry out the deletion. */
+const WAIT_MS_MAX = 10_000
+const RETRY_MS = 100
+
+/** Finds the store with which a new context begins: one that was restored on this node, or else the newest preserved one. */
+export class StoreSurvey {
+  constructor(private readonly options: StoreSurveyOptions) {}
+
+  /** The fields for the change `createContext`; none for an ordinary context. Throws if confirmed events might be left behind. */
+  async fieldsFor(name: string, dcb: boolean): Promise<{ follows?: number; firstStore?: FirstStore }> {
+    const { node, metadata, ask } = this.options
+    const before = metadata()
+      .snapshot()
+      .preserved?.find(context => context.name === name)
+    const { store: restored } = await ask(node, { name, contextId: FROM_BACKUP })
+    const stores = before && !restored ? await this.#askAll(before) : new Map([[node, restored]])
+    const follows = before && { follows: before.contextId }
+    const [newest] = [...stores.values()].filter(store => store !== undefined).sort(newerFirst)
+    if (newest === undefined) return { ...follows }
+    const nodes = [...stores]
+      .filter(([, store]) => store && newerFirst(store, newest) === 0)
+      .map(([one]) => one)
+      .sort()
+    const wasDcb = newest.contextId === before?.contextId ? before.dcb : newest.dcb
+    if (wasDcb !== dcb)
+      throw new ServerError(
+        'AXONIQ-2311',
+        `The event store of ${name} on ${nodes.join(', ')} is that of a ${wasDcb ? 'DCB' : 'classic'} context. Nothing was changed: create the context ${wasDcb ? 'with' : 'without'} --dcb, or under another name`
+      )
+    return { ...follows, firstStore: { nodes, contextId: newest.contextId } }
+  }
+
+  /** A majority of the former primaries is enough, because one of them has every confirmed entry (Raft 5.4.1). */
+  async #askAll({ name, contextId, primaries }: PreservedContext): Promise<Stores> {
+    const { node: self, metadata, ask, connected, clock } = this.options
+    const stores = new Map<string, StoreFacts | undefined>()
+    const failures = new Map(metadata().nodes.map(node => [node.name, 'not connected']))
+    const askOne = async (node: string) => {
+      try {
+        stores.set(node, (await ask(node, { name, contextId })).store)
+        failures.delete(node)
+      } catch (error) {
+        failures.set(node, reasonOf(error))
+      }
+    }
+    const open = () => [self, ...connected()].filter(node => failures.has(node))
+    const untilMs = clock.monotonicMs() + WAIT_MS_MAX
+    for (;;) {
+      await Promise.all(open().map(askOne))
+      if (open().length === 0 || clock.monotonicMs() >= untilMs) break
+      await new Promise<void>(resolve => clock.after(RETRY_MS, resolve))
+    }
+    const holders = primaries.filter(node => stores.get(node)?.contextId === contextId)
+    if (holders.length * 2 > primaries.length) {
+      // A longer log on another node was never confirmed, or was given up with a lost majority.
+      const newest = holders.map(node => stores.get(node)!).sort(newerFirst)[0]!
+      return new Map([...stores].filter(([, store]) => store && newerFirst(store, newest) === 0))
+    }
+    if (failures.size === 0) return stores
+    const silent = [...failures].map(([node, reason]) => `${node} (${reason})`)
+    throw new ServerError(
+      'AXONIQ-2107',
+      `The newest events of the preserved context ${name} may be on ${silent.join(', ')}. Nothing was changed: repeat this when these nodes answer, or unregister those that are gone for good`
+    )
+  }
+}
+
+function newerFirst(a: StoreFacts, b: StoreFacts): number {
+  return b.contextId - a.contextId || b.logEnd.term - a.logEnd.term || b.logEnd.index - a.logEnd.index
+}

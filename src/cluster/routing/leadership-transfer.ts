@@ -1,0 +1,53 @@
+import type { Consensus } from '../../consensus/index.js'
+import type { Clock } from '../../kernel/index.js'
+import { ServerError } from '../../wire/index.js'
+import type { ContextRecord } from '../metadata/records.js'
+import type { ClusterCalls } from '../rpc/protocol.js'
+import type { NodeReports } from './node-reports.js'
+
+export interface LeadershipTransferOptions {
+  /** Name of this node. */
+  readonly node: string
+  readonly consensus: Pick<Consensus, 'transferLeadership'>
+  readonly reports: NodeReports
+  readonly calls: ClusterCalls
+  readonly connected: () => readonly string[]
+  readonly clock: Clock
+  readonly waitForLeaderMs: number
+}
+
+const RETRY_MS = 50
+
+/**
+ * Asks the leader of a context to hand over, to the best member unless `to` names one. Scripts do this right after they have created the
+ * context, so it waits up to `waitForLeaderMs` for a leader, and for the first answer of a connected member to that leader.
+ */
+export async function transferLeadership(
+  { name, group }: ContextRecord,
+  to: string | undefined,
+  options: LeadershipTransferOptions
+): Promise<string> {
+  const { node, consensus, reports, calls, connected, clock, waitForLeaderMs } = options
+  const untilMs = clock.monotonicMs() + waitForLeaderMs
+  let hasWaited = false
+  for (;;) {
+    const leader = reports.leaderOf(group)
+    try {
+      if (leader === undefined)
+        throw new ServerError('AXONIQ-2100', `Context ${name} has no leader that could hand over`)
+      if (leader === to) return to
+      if (leader === node) return await consensus.transferLeadership(group, to)
+      return (await calls.transferLeadership(leader, { group, to })).leader
+    } catch (error) {
+      const code = error instanceof ServerError ? error.code : undefined
+      const isEarly =
+        leader === undefined ||
+        (to === undefined
+          ? hasWaited && code === 'AXONIQ-2100'
+          : code === 'AXONIQ-1500' && [node, ...connected()].includes(to))
+      if (!isEarly || clock.monotonicMs() >= untilMs) throw error
+    }
+    hasWaited = true
+    await reports.changed(RETRY_MS)
+  }
+}

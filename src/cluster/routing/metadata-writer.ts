@@ -1,0 +1,147 @@
+import type { Clock } from '../../kernel/index.js'
+import { formatList } from '../../kernel/index.js'
+import { NodeCallError } from '../../peers/index.js'
+import { ServerError } from '../../wire/index.js'
+import type { AdminGroup } from '../metadata/admin-group.js'
+import type { MetadataChange } from '../metadata/change.js'
+import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
+import type { ClusterCalls } from '../rpc/protocol.js'
+import type { NodeReports } from './node-reports.js'
+
+export interface MetadataWriterOptions {
+  /** Name of this node. */
+  readonly node: string
+  readonly admin: AdminGroup
+  readonly reports: NodeReports
+  readonly calls: ClusterCalls
+  readonly connected: () => readonly string[]
+  readonly clock: Clock
+  /** How long a change waits for a leader of `_admin`. */
+  readonly waitForLeaderMs: number
+}
+
+/** Longest wait until this node has applied a change that was accepted. */
+const APPLIED_MS_MAX = 5000
+const APPLIED_POLL_MS = 5
+const RETRY_MS = 50
+/** Longest wait until nodes that all know the newest rules have agreed on them. */
+const AGREED_MS_MAX = 10_000
+
+/** Takes a change of the configuration to the leader of `_admin`, wherever that is. */
+export class MetadataWriter {
+  constructor(private readonly options: MetadataWriterOptions) {}
+
+  /** Resolves when the change is accepted, and applied on this node unless that takes long. Rejects with a ServerError if it is refused. */
+  async send(change: MetadataChange): Promise<void> {
+    await this.sendUntilApplied(change)
+  }
+
+  /** Like `send`. False: the change is accepted, and not applied on this node yet. */
+  async sendUntilApplied(change: MetadataChange): Promise<boolean> {
+    const { clock, waitForLeaderMs, reports, node, calls } = this.options
+    // The sender checks this, because a leader of an earlier version would not notice a new field.
+    await this.#understoodByAll(change)
+    const untilMs = clock.monotonicMs() + waitForLeaderMs
+    for (;;) {
+      // A node without peers always asks itself: if it does not lead, its own error says more than "no leader".
+      const isAlone = this.options.admin.metadata.nodes.length <= 1
+      const leader = isAlone ? node : reports.leaderOf(ADMIN_GROUP)
+      try {
+        if (leader === node) return await this.#known(await this.take(change))
+        if (leader !== undefined) return await this.#known((await calls.change(leader, change)).index)
+      } catch (error) {
+        if (!(error instanceof ServerError)) throw error
+        // `registerNode` can be repeated when its outcome is unknown, because a second one changes nothing.
+        if (isUnknown(error) && change.kind !== 'registerNode') throw this.#unknown(error)
+        if (!isUnknown(error) && !isUndone(error)) throw error
+      }
+      const leftMs = untilMs - clock.monotonicMs()
+      if (leftMs <= 0) throw this.#noLeader()
+      await reports.changed(Math.min(leftMs, leader === undefined ? leftMs : RETRY_MS))
+    }
+  }
+
+  /** Runs on the leader. Resolves with the log index of the change. A change that would be refused is not written to the log. */
+  async take(change: MetadataChange): Promise<number> {
+    const refused = this.options.admin.metadata.check(change)
+    if (refused !== undefined) throw refused
+    return this.options.admin.propose(change)
+  }
+
+  /** Rejects if some node may not know a kind or field of the change. Waits if the nodes only have to agree, as in a new cluster. */
+  async #understoodByAll(change: MetadataChange): Promise<void> {
+    const { admin, clock, reports, node, connected } = this.options
+    const untilMs = clock.monotonicMs() + AGREED_MS_MAX
+    while (admin.unsupportedFieldsIn(change).length > 0) {
+      const others = admin.metadata.nodes.map(({ name }) => name).filter(name => name !== node)
+      const older = others.filter(name => reports.isOlder(name))
+      if (older.length > 0 || clock.monotonicMs() >= untilMs) {
+        const missing = others.filter(name => !connected().includes(name))
+        throw tooNew(admin.unsupportedFieldsIn(change), older, missing)
+      }
+      await reports.changed(RETRY_MS)
+    }
+  }
+
+  /** Waits until this node has applied the change, so that a list right after it shows the change. */
+  async #known(index: number): Promise<boolean> {
+    const { admin, clock } = this.options
+    const untilMs = clock.monotonicMs() + APPLIED_MS_MAX
+    while (admin.appliedIndex < index && clock.monotonicMs() < untilMs) {
+      await new Promise<void>(resolve => clock.after(APPLIED_POLL_MS, resolve))
+    }
+    await admin.carriedOut()
+    return admin.appliedIndex >= index
+  }
+
+  #noLeader(): ServerError {
+    return new ServerError(
+      'AXONIQ-2100',
+      `The configuration cannot be changed now: ${ADMIN_CONTEXT} has no leader. ${this.#whoIsMissing()}`
+    )
+  }
+
+  /** The majority was lost after the leader had taken the change. The next leader may still have it. */
+  #unknown(cause: ServerError): ServerError {
+    return new ServerError(
+      'AXONIQ-10003',
+      `It is not known whether the change will be made: too few nodes have confirmed it in time. ${this.#whoIsMissing()}. Then look at the lists before you repeat it`,
+      { cause }
+    )
+  }
+
+  /** How many nodes are needed, which are missing, and what to do. */
+  #whoIsMissing(): string {
+    const { admin, node, connected } = this.options
+    const { members } = admin.metadata.groupOf(admin.metadata.admin)
+    const primaries = members.filter(({ role }) => role === 'PRIMARY').map(member => member.node)
+    const there = new Set([node, ...connected()])
+    const missing = primaries.filter(name => !there.has(name))
+    const needed = `${Math.floor(primaries.length / 2) + 1} of its ${primaries.length} nodes are needed`
+    return missing.length === 0
+      ? `${needed}, and all are connected: try again in a moment. If this lasts, "myelin cluster" says why`
+      : `${needed}, and ${missing.join(', ')} ${missing.length === 1 ? 'is' : 'are'} not connected: start them, or repair the network between the nodes`
+  }
+}
+
+function tooNew(words: readonly string[], older: readonly string[], missing: readonly string[]): ServerError {
+  const steps = [
+    ...(older.length > 0 ? [`update ${formatList(older)}`] : []),
+    ...(missing.length > 0 ? [`start ${formatList(missing)} with this version`] : [])
+  ]
+  return new ServerError(
+    'AXONIQ-2502',
+    `Nothing was changed, because not all nodes have confirmed that they know ${formatList(words)}: ${steps.join(', ') || 'wait a moment'}, then repeat this`
+  )
+}
+
+/** The majority did not confirm in time, or the leader was lost before it answered. */
+function isUnknown(error: ServerError): boolean {
+  return error.code === 'AXONIQ-10003' || (error.code === 'AXONIQ-1500' && !isUndone(error))
+}
+
+/** The change was certainly not stored: the node does not lead any more, or the call has not reached it. */
+function isUndone(error: ServerError): boolean {
+  const isUnheard = error instanceof NodeCallError && error.isCertain && error.code === 'AXONIQ-1500'
+  return isUnheard || error.code === 'AXONIQ-1100' || error.code === 'AXONIQ-2100'
+}

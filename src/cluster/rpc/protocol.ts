@@ -1,0 +1,243 @@
+import type { GroupRole } from '../../consensus/index.js'
+import { callNode, type NodeCalls, type PeerAddress, type PeerTarget } from '../../peers/index.js'
+import type { TransactionStamp } from '../../storage/index.js'
+import type { MetadataChange } from '../metadata/change.js'
+import type { Continuation, NodeDescription } from '../metadata/records.js'
+
+/** Methods that nodes call on each other to manage the cluster. Requests and answers are JSON. */
+export const ClusterMethod = {
+  join: '/myelin.Cluster/Join',
+  rejoin: '/myelin.Cluster/Rejoin',
+  change: '/myelin.Cluster/Change',
+  standing: '/myelin.Cluster/Standing',
+  store: '/myelin.Cluster/PreservedStore',
+  history: '/myelin.Cluster/History',
+  fate: '/myelin.Cluster/Fate',
+  copies: '/myelin.Cluster/Copies',
+  report: '/myelin.Cluster/Report',
+  transferLeadership: '/myelin.Cluster/TransferLeadership'
+} as const
+
+/** Increase this when a new node of this version could not take part in a cluster of the previous version. */
+export const CLUSTER_PROTOCOL = 1
+
+export interface JoinCall {
+  readonly protocol: number
+  /** The newest rules of `_admin` that the node knows; absent: 1. */
+  readonly rulesMax?: number
+  readonly node: NodeDescription
+  readonly contexts: 'all' | readonly string[]
+  /** The cluster that the calling node belongs to already. It only asks whether it is this one. */
+  readonly cluster?: string | undefined
+}
+
+export interface JoinAnswer {
+  readonly cluster: string
+  readonly member: number
+  readonly nodes: Readonly<Record<string, PeerAddress>>
+}
+
+/** A member that has lost its journal asks for a new id. */
+export interface RejoinCall extends Pick<JoinCall, 'node' | 'rulesMax'> {
+  /** Its former id in the group of `_admin`. */
+  readonly member: number
+}
+
+export interface RejoinAnswer {
+  /** Null: the node was removed from the cluster. */
+  readonly member: number | null
+}
+
+/**
+ * Asks whether this member of the calling node was removed from the group. A node confirms it only if it has applied the removal, or
+ * the addition of a later member of the same node.
+ */
+export interface StandingCall {
+  readonly group: number
+  readonly member: number
+}
+
+/** Asks whether this cluster, or some of its contexts, have continued with a single node. */
+export interface FateCall {
+  readonly cluster: string
+  readonly leaver?: Leaver
+}
+
+/** A node that `_admin` has removed, and the member ids of the copies that it still has. */
+export interface Leaver {
+  /** Its id in `_admin`. Undefined: it has applied its own removal. */
+  readonly member: number | undefined
+  readonly copies: readonly { readonly contextId: number; readonly id: number }[]
+}
+
+export type Disposal = 'delete' | 'preserve' | 'setAside'
+/** By context id. */
+export type Disposals = Readonly<Record<number, Disposal>>
+
+export interface FateAnswer {
+  /** The node that has continued the whole cluster, under a new name. */
+  readonly survivor?: string | undefined
+  readonly continued?: readonly (readonly [group: number, Continuation])[]
+  /** For the `leaver`, if this node knows of its removal. */
+  readonly disposals?: Disposals | undefined
+}
+
+/** What a node has of a context. */
+export interface ReplicaSummary {
+  readonly context: string
+  /** −1: no events. */
+  readonly lastToken: number
+  /** The highest timestamp that an application gave to an event, in milliseconds since the epoch. */
+  readonly newestEventMs?: number
+  /** The end of its log. */
+  readonly lastEntry: { readonly index: number; readonly term: number }
+  /** Entries after `lastToken` that may or may not have been confirmed. They count as confirmed if this copy continues. */
+  readonly undecidedEntries: number
+  /** Retention has left old events to a SECONDARY. */
+  readonly hasDroppedEvents?: true
+  /** The numbers are those of the last checkpoint, and the files may have more events. */
+  readonly isJournalLost?: true
+}
+
+export interface TransferCall {
+  readonly group: number
+  /** The best member, unless given. */
+  readonly to?: string | undefined
+}
+
+/** Asks for the newest preserved store with this name. A node answers once it has carried out the deletion of the context with this id. */
+export interface StoreCall {
+  readonly name: string
+  readonly contextId: number
+}
+
+export interface StoreAnswer {
+  readonly store?: StoreFacts
+}
+
+export interface StoreFacts {
+  readonly contextId: number
+  readonly dcb: boolean
+  readonly logEnd: { readonly index: number; readonly term: number }
+}
+
+/** Asks which transaction of a running context holds the token. */
+export interface HistoryCall {
+  readonly name: string
+  readonly group: number
+  readonly token: number
+}
+
+export interface HistoryAnswer {
+  readonly nextToken: number
+  /** Absent: the node does not have that event. */
+  readonly stamp?: TransactionStamp | undefined
+}
+
+/** A node takes no part in a context, because its preserved store is being checked, or was refused. */
+export interface HeldStore {
+  readonly group: number
+  /** The context is to begin with this store. */
+  readonly isFirst: boolean
+  readonly reason: string
+  /** Set if the store was refused. */
+  readonly remedy?: string
+}
+
+export interface GroupReport {
+  readonly group: number
+  /** Term in which the node leads the group. */
+  readonly leads?: number | undefined
+  /** Current role of the node; none until it is added to the group. */
+  readonly role?: GroupRole | undefined
+  /** The copy of this node does not follow the leader, for example because its disk is full. */
+  readonly isStuck?: true | undefined
+  /** This node reads some old events from other members. */
+  readonly hasDropped?: true
+  /** What a change of the members waits for. */
+  readonly waitsFor?: string | undefined
+  /** Primaries among the members that are in force. */
+  readonly primaries?: number | undefined
+  /** Where the node leads: members that do not answer it, and members that are far behind. */
+  readonly silent?: readonly string[] | undefined
+  readonly late?: readonly string[] | undefined
+  /** Where the node leads: active backups that have to confirm every append. */
+  readonly backupsNeeded?: number | undefined
+}
+
+/** Sent to all other nodes whenever its content changes. */
+export interface NodeReport {
+  readonly groups: readonly GroupReport[]
+  /** The newest rules of `_admin` that the node knows; absent: 1. */
+  readonly rulesMax?: number
+  /** The node stores nothing more, because its disk is full or nearly full. */
+  readonly isFull?: true | undefined
+  readonly held?: readonly HeldStore[]
+}
+
+export interface ReportAnswer {
+  /** False: the node is in no cluster, so it has lost its data or its journal. Absent: it is still starting, or of an earlier version. */
+  readonly isMember?: boolean | undefined
+}
+
+const TIMEOUT_MS = 2000
+/** A change may have to wait for a leader on the other side. */
+const CHANGE_TIMEOUT_MS = 15_000
+/** The other side reads a whole segment. */
+const SCAN_TIMEOUT_MS = 60_000
+
+/** Calls these methods. Rejects with the error of the other node, or with AXONIQ-1500. */
+export class ClusterCalls {
+  constructor(private readonly calls: NodeCalls) {}
+
+  join(first: PeerTarget, call: JoinCall): Promise<JoinAnswer> {
+    return this.#ask(first, ClusterMethod.join, call, CHANGE_TIMEOUT_MS)
+  }
+
+  rejoin(node: string, call: RejoinCall): Promise<RejoinAnswer> {
+    return this.#ask(node, ClusterMethod.rejoin, call, CHANGE_TIMEOUT_MS)
+  }
+
+  /** Resolves with the index of the change in the log of `_admin`. */
+  change(leader: string, change: MetadataChange): Promise<{ readonly index: number }> {
+    return this.#ask(leader, ClusterMethod.change, change, CHANGE_TIMEOUT_MS)
+  }
+
+  standing(
+    node: string,
+    call: StandingCall
+  ): Promise<{ readonly isRemoved: boolean; readonly hasConfiguration?: boolean }> {
+    return this.#ask(node, ClusterMethod.standing, call, TIMEOUT_MS)
+  }
+
+  fate(address: PeerAddress, call: FateCall): Promise<FateAnswer> {
+    return this.#ask({ ...address, inAnyCluster: true }, ClusterMethod.fate, call, TIMEOUT_MS)
+  }
+
+  copies(node: string): Promise<readonly ReplicaSummary[]> {
+    return this.#ask(node, ClusterMethod.copies, {}, CHANGE_TIMEOUT_MS)
+  }
+
+  /** `node` must be the leader of the group. */
+  transferLeadership(node: string, call: TransferCall): Promise<{ readonly leader: string }> {
+    return this.#ask(node, ClusterMethod.transferLeadership, call, CHANGE_TIMEOUT_MS)
+  }
+
+  store(node: string, call: StoreCall): Promise<StoreAnswer> {
+    return this.#ask(node, ClusterMethod.store, call, TIMEOUT_MS)
+  }
+
+  history(node: string, call: HistoryCall): Promise<HistoryAnswer> {
+    return this.#ask(node, ClusterMethod.history, call, SCAN_TIMEOUT_MS)
+  }
+
+  report(node: string, report: NodeReport): Promise<ReportAnswer> {
+    return this.#ask(node, ClusterMethod.report, report, TIMEOUT_MS)
+  }
+
+  async #ask<T>(target: PeerTarget, path: string, message: unknown, timeoutMs: number): Promise<T> {
+    const bytes = Buffer.from(JSON.stringify(message), 'utf8')
+    const answer = await callNode(this.calls, target, { path }, bytes, { timeoutMs })
+    return JSON.parse(answer.toString('utf8')) as T
+  }
+}

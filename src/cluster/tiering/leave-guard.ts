@@ -1,0 +1,73 @@
+import type { Member } from '../../consensus/index.js'
+import { ADMIN_GROUP } from '../metadata/names.js'
+import { type ContextRecord, storesEvents } from '../metadata/records.js'
+import { LocalReplica } from './local-replica.js'
+import { isNeeded, leavers } from './needed-members.js'
+import type { ReplicaCalls } from './replica-calls.js'
+import type { RetentionOptions } from './retention-options.js'
+
+interface Inquiry {
+  readonly revision: number
+  /** Absent while the members are being asked. */
+  answer?: { readonly atMs: number; readonly free: readonly number[] }
+}
+
+const ASK_AGAIN_MS = 1000
+/** Longer than the steward of a node with very many contexts takes to look again. */
+const VALID_MS = 30_000
+
+/** Runs on the leader of a context. Keeps a member in its role for as long as it may have the last copy of old events. */
+export class LeaveGuard {
+  readonly #inquiries = new WeakMap<object, Inquiry>()
+
+  constructor(
+    private readonly options: RetentionOptions,
+    private readonly calls: ReplicaCalls
+  ) {}
+
+  /** The members that must not leave yet. Never waits: until fresh answers of the members are there, these are all that are to leave. */
+  needed(record: ContextRecord, actual: readonly Member[]): Member[] {
+    const leaving = leavers(actual, this.options.metadata().membersOf(record))
+    if (leaving.length === 0 || record.group === ADMIN_GROUP) return []
+    const copy = LocalReplica.of(this.options, record)
+    if (copy === undefined) return leaving
+    if (copy.state.parts.retention.expiredBefore === 0 && !actual.some(({ role }) => role === 'SECONDARY'))
+      return []
+    const { revision, answer } = this.#inquiries.get(copy.store) ?? {}
+    const ageMs = answer === undefined ? 0 : this.options.clock.monotonicMs() - answer.atMs
+    const isOfRevision = revision === copy.wanted.revision
+    if (!isOfRevision || ageMs > ASK_AGAIN_MS) void this.#inquire(copy, leaving)
+    return isOfRevision && ageMs <= VALID_MS
+      ? leaving.filter(({ id }) => !answer?.free.includes(id))
+      : leaving
+  }
+
+  async #inquire(copy: LocalReplica, leaving: readonly Member[]): Promise<void> {
+    const inquiry: Inquiry = { revision: copy.wanted.revision }
+    this.#inquiries.set(copy.store, inquiry)
+    // Fails when this node loses the leadership. Nobody leaves then.
+    const free = await this.#findFree(copy, leaving).catch(() => [])
+    inquiry.answer = { atMs: this.options.clock.monotonicMs(), free }
+  }
+
+  async #findFree(copy: LocalReplica, leaving: readonly Member[]): Promise<number[]> {
+    const { connected } = this.options
+    const { members, self } = copy.membership
+    // A new leader may not have applied the last entry that lets primaries drop events.
+    await copy.store.caughtUp()
+    const others = members.filter(
+      ({ id, node, role }) => id !== self && storesEvents(role) && connected().includes(node)
+    )
+    const answers = await Promise.all(
+      others.map(({ node }) => this.calls.holding(node, copy.record).catch(() => undefined))
+    )
+    const holdings = [await copy.holding(), ...answers.flatMap(answer => answer ?? [])]
+    // Such a node goes on under its new id, with all events that it still has.
+    const isReplaced = ({ id, node }: Member) =>
+      copy.hasLostLog({ id, node }) &&
+      copy.wanted.members.some(member => member.node === node && storesEvents(member.role)) &&
+      !holdings.some(({ member }) => member === id)
+    const facts = { wanted: copy.wanted.members, revision: copy.wanted.revision, holdings }
+    return leaving.filter(member => isReplaced(member) || !isNeeded(member, facts)).map(({ id }) => id)
+  }
+}

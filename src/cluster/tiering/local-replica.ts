@@ -1,0 +1,99 @@
+import type { GroupRole, Member, Membership } from '../../consensus/index.js'
+import type { ContextStore } from '../../eventstore/index.js'
+import type { SegmentSummary } from '../../storage/index.js'
+import type { ContextRecord, GroupRecord } from '../metadata/records.js'
+import type { Holding } from './needed-members.js'
+import type { RetentionOptions } from './retention-options.js'
+
+/** This node's copy of a context, with the configuration of one moment. */
+export class LocalReplica {
+  readonly wanted: GroupRecord
+  readonly state: ContextStore['state']
+
+  private constructor(
+    private readonly options: RetentionOptions,
+    readonly record: ContextRecord,
+    readonly store: ContextStore,
+    readonly membership: Membership
+  ) {
+    this.wanted = options.metadata().groupOf(record)
+    this.state = store.state
+  }
+
+  /** Undefined unless the context runs here. */
+  static of(options: RetentionOptions, { name, group }: ContextName): LocalReplica | undefined {
+    const record = options.metadata().find(name)
+    const store = options.eventStore.find({ name, group })
+    const membership = options.consensus.membershipOf(group)
+    return record?.group === group
+      ? store && membership && new LocalReplica(options, record, store, membership)
+      : undefined
+  }
+
+  /** False once the wanted members, the properties or the whole state have changed. */
+  get isCurrent(): boolean {
+    const now = LocalReplica.of(this.options, this.record)
+    return (
+      now?.state === this.state &&
+      now.wanted.revision === this.wanted.revision &&
+      now.record.metaData === this.record.metaData
+    )
+  }
+
+  /** Undefined: this member is to leave. */
+  get wantedRole(): GroupRole | undefined {
+    return this.wanted.members.find(({ id }) => id === this.membership.self)?.role
+  }
+
+  get secondaries(): Member[] {
+    return this.wanted.members.filter(({ role }) => role === 'SECONDARY')
+  }
+
+  /** True if the role is both wanted and in force. */
+  is(role: GroupRole): boolean {
+    const { members, self } = this.membership
+    return this.wantedRole === role && members.some(member => member.id === self && member.role === role)
+  }
+
+  /** True if the member's node has lost its disk or its journal, and has a newer id since. */
+  hasLostLog({ id, node }: Pick<Member, 'id' | 'node'>): boolean {
+    return this.options.metadata().nodes.some(({ name, member }) => name === node && member > id)
+  }
+
+  /** Takes a checkpoint of all that is applied. A start never cuts the segments before it. */
+  async checkpoint() {
+    const { eventStore, sequencer } = this.options
+    const { group } = this.record
+    await eventStore.checkpointer.reach(group, sequencer.applied(group).index)
+    return eventStore.durableRange(group)
+  }
+
+  /** Rejects unless a checkpoint has the whole segment, or one can be taken that has it. */
+  async makeDurable({ segment, nextToken }: SegmentSummary): Promise<void> {
+    if (this.options.eventStore.durableRange(this.record.group).fullBefore >= nextToken) return
+    if ((await this.checkpoint()).fullBefore < nextToken)
+      throw new Error(`no checkpoint has event segment ${segment} yet: see whether the disk is full`)
+  }
+
+  async holding(): Promise<Holding> {
+    const { segments, parts } = this.state
+    const { expiredBefore } = parts.retention
+    const durable = this.options.eventStore.durableRange(this.record.group)
+    const { nextToken } = durable.nextToken >= expiredBefore ? durable : await this.checkpoint()
+    const dropped = new Set(segments.old.dropped.map(({ segment }) => segment))
+    const ranges: [number, number][] = []
+    for (const summary of segments.summaries()) {
+      if (dropped.has(summary.segment) || summary.segment >= nextToken) continue
+      if (ranges.at(-1)?.[1] !== summary.segment) ranges.push([summary.segment, summary.segment])
+      ranges.at(-1)![1] = Math.min(summary.nextToken, nextToken)
+    }
+    const { revision } = this.wanted
+    const { newest, version } = parts.transformations.saved
+    const transformations = newest?.state === 'APPLYING' ? newest.version : version
+    const { firstToken } = segments
+    return { member: this.membership.self, revision, firstToken, expiredBefore, transformations, ranges }
+  }
+}
+
+/** The group tells a context from an earlier one of the same name. */
+export type ContextName = Pick<ContextRecord, 'name' | 'group'>

@@ -1,0 +1,89 @@
+import { defaultNumber, reasonOf } from '../../kernel/index.js'
+import { type DroppedRead, ReadSlots, type SegmentSummary } from '../../storage/index.js'
+import { GrpcStatus, ServerError } from '../../wire/index.js'
+import { storesEvents } from '../metadata/records.js'
+import type { ContextName } from './local-replica.js'
+import { READ_BYTES_MAX, type ReplicaCalls } from './replica-calls.js'
+import type { RetentionOptions } from './retention-options.js'
+
+const RETRY_MS = 250
+const READS_MAX = 32
+
+/** Reads dropped segments from the members that have them. A read waits for one of them, so that clients do not notice a restart. */
+export class RemoteReads {
+  readonly stats = { bytes: 0, active: 0, failures: 0 }
+  readonly #slots = new ReadSlots(READS_MAX)
+
+  constructor(
+    private readonly options: RetentionOptions,
+    private readonly calls: Pick<ReplicaCalls, 'read' | 'summary'>
+  ) {}
+
+  /** Fills the target, or rejects with AXONIQ-7000. */
+  async read(context: ContextName, read: DroppedRead): Promise<void> {
+    this.stats.active++
+    try {
+      for (let at = 0; at < read.target.length; at += READ_BYTES_MAX) {
+        const target = read.target.subarray(at, at + READ_BYTES_MAX)
+        await this.#readPiece(context, { ...read, target, position: read.position + at })
+        this.stats.bytes += target.length
+      }
+    } finally {
+      this.stats.active--
+    }
+  }
+
+  /** The files that the answering members have of a segment. They differ while a transformation rewrites it. */
+  async findCopies({ name, group }: ContextName, segment: number): Promise<SegmentSummary[]> {
+    const nodes = this.#candidates(group).filter(node => this.options.connected().includes(node))
+    const answers = await Promise.all(
+      nodes.map(node => this.calls.summary(node, { name, group, segment }).catch(() => null))
+    )
+    return answers.filter(summary => summary !== null)
+  }
+
+  async #readPiece(
+    { name, group }: ContextName,
+    { summary, target, position, firstCopy, signal }: DroppedRead
+  ): Promise<void> {
+    const {
+      clock,
+      connected,
+      secondaryTimeoutMs = defaultNumber('myelin.event.secondary-timeout')
+    } = this.options
+    const call = { name, group, summary, position, length: target.length }
+    const untilMs = clock.monotonicMs() + secondaryTimeoutMs
+    const reasons = new Map<string, string>()
+    do {
+      const nodes = this.#candidates(group)
+      for (const i of nodes.keys()) {
+        const node = nodes[(firstCopy + i) % nodes.length]!
+        try {
+          if (!connected().includes(node)) throw new Error('it is not connected')
+          const bytes = await this.#slots.run(() => this.calls.read(node, call))
+          if (bytes.copy(target) === target.length) return
+        } catch (error) {
+          reasons.set(node, `${node}: ${reasonOf(error)}`)
+        }
+      }
+      await new Promise<void>(resolve => clock.after(RETRY_MS, resolve))
+      signal.throwIfAborted()
+    } while (clock.monotonicMs() < untilMs)
+    this.stats.failures++
+    throw new ServerError(
+      'AXONIQ-7000',
+      `This node has dropped the events ${summary.segment} to ${summary.nextToken - 1} of context ${name}, and no other member gives them (${[...reasons.values()].join('; ') || 'there is none'}). Start a SECONDARY of the context, or see "Retention" in docs/operations.md`,
+      { status: GrpcStatus.UNAVAILABLE }
+    )
+  }
+
+  /** Secondaries first, then backups, which keep everything too, then primaries. */
+  #candidates(group: number): string[] {
+    const { members = [], self } = this.options.consensus.membershipOf(group) ?? {}
+    const rank = (role: string) => (role === 'SECONDARY' ? 0 : role === 'PRIMARY' ? 2 : 1)
+    return members
+      .filter(({ id, role }) => id !== self && storesEvents(role))
+      .sort((a, b) => rank(a.role) - rank(b.role))
+      .map(({ node }) => node)
+  }
+}

@@ -1,0 +1,128 @@
+import { reasonOf } from '../../kernel/index.js'
+import { callNode } from '../../peers/index.js'
+import type { SegmentSummary } from '../../storage/index.js'
+import { type GrpcMethod, unaryMethod } from '../../wire/grpc/index.js'
+import { ServerError } from '../../wire/index.js'
+import { type ContextName, LocalReplica } from './local-replica.js'
+import type { Holding } from './needed-members.js'
+import type { RetentionOptions } from './retention-options.js'
+
+interface ReadCall extends ContextName {
+  readonly summary: SegmentSummary
+  readonly position: number
+  readonly length: number
+}
+
+interface ConfirmCall extends ContextName {
+  readonly summary: SegmentSummary
+  /** Of the wanted members, as the caller knows them. */
+  readonly revision: number
+}
+
+interface SummaryCall extends ContextName {
+  readonly segment: number
+}
+
+const ReplicaMethod = {
+  summary: '/myelin.Retention/Summary',
+  read: '/myelin.Retention/Read',
+  confirm: '/myelin.Retention/Confirm',
+  holding: '/myelin.Retention/Holding'
+} as const
+
+export const READ_BYTES_MAX = 1024 * 1024
+const TIMEOUT_MS = 10_000
+/** Long enough to read a segment of 2 GiB from a slow disk. */
+const CONFIRM_TIMEOUT_MS = 10 * 60_000
+
+/** What a node asks another about its copy of a context. Requests are JSON. */
+export class ReplicaCalls {
+  constructor(private readonly options: Pick<RetentionOptions, 'calls' | 'clock'>) {}
+
+  /** Bytes of a segment file. Rejects unless the node has exactly this file. */
+  read(node: string, call: ReadCall): Promise<Buffer> {
+    return this.#call(node, ReplicaMethod.read, call)
+  }
+
+  /** Resolves if the node is a SECONDARY in the same revision, has the segment durably, and has just read it without finding damage. */
+  async confirm(node: string, call: ConfirmCall): Promise<void> {
+    await this.#call(node, ReplicaMethod.confirm, call)
+  }
+
+  /** Null: the node has no file of a full segment that begins with this token. */
+  async summary(node: string, call: SummaryCall): Promise<SegmentSummary | null> {
+    return JSON.parse(String(await this.#call(node, ReplicaMethod.summary, call))) as SegmentSummary | null
+  }
+
+  /** Null: the context does not run on the node. */
+  async holding(node: string, { name, group }: ContextName): Promise<Holding | null> {
+    return JSON.parse(
+      String(await this.#call(node, ReplicaMethod.holding, { name, group }))
+    ) as Holding | null
+  }
+
+  #call(node: string, path: string, call: ContextName): Promise<Buffer> {
+    const { calls, clock } = this.options
+    const timeoutMs = path === ReplicaMethod.confirm ? CONFIRM_TIMEOUT_MS : TIMEOUT_MS
+    return callNode(calls, node, { path, lane: 'data' }, Buffer.from(JSON.stringify(call)), {
+      clock,
+      timeoutMs
+    })
+  }
+}
+
+/** Answers `ReplicaCalls`. */
+export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
+  return [
+    method(ReplicaMethod.read, async (call: ReadCall) => {
+      const { old } = copyWith(options, call).state.segments
+      const { summary, position, length } = call
+      if (!(position >= 0 && length <= READ_BYTES_MAX && position + length <= summary.fileLength))
+        throw new Error(`${length} bytes at ${position} cannot be read at once`)
+      return old.read(summary, position, length)
+    }),
+    method(ReplicaMethod.confirm, async (call: ConfirmCall) => {
+      const copy = copyWith(options, call)
+      if (copy.wanted.revision !== call.revision || !copy.is('SECONDARY'))
+        throw new Error('its role is changing')
+      await copy.makeDurable(call.summary)
+      await copy.state.segments.old.verify(call.summary)
+      if (!copy.isCurrent) throw new Error('its role is changing')
+      return Buffer.alloc(0)
+    }),
+    method(ReplicaMethod.summary, async (call: SummaryCall) => {
+      const stored = LocalReplica.of(options, call)?.state.segments.old.storedBefore(Number.POSITIVE_INFINITY)
+      return Buffer.from(JSON.stringify(stored?.find(({ segment }) => segment === call.segment) ?? null))
+    }),
+    method(ReplicaMethod.holding, async (call: ContextName) =>
+      Buffer.from(JSON.stringify((await LocalReplica.of(options, call)?.holding()) ?? null))
+    )
+  ]
+}
+
+function copyWith(options: RetentionOptions, call: ReadCall | ConfirmCall): LocalReplica {
+  const { summary } = call
+  const copy = LocalReplica.of(options, call)
+  if (copy === undefined) throw new Error('the context does not run there')
+  const { segments } = copy.state
+  if (segments.old.has(summary)) return copy
+  const isCutElsewhere =
+    segments.nextToken > summary.nextToken &&
+    segments.segmentOf(summary.segment).nextToken !== summary.nextToken
+  throw new Error(
+    isCutElsewhere
+      ? 'its segments end at other events: give all nodes the same axoniq.axonserver.event.segment-size, then remove and add the member that differs'
+      : 'it does not have the segment'
+  )
+}
+
+function method<Call>(path: string, answer: (call: Call) => Promise<Buffer>): GrpcMethod {
+  return unaryMethod(
+    path,
+    request =>
+      answer(JSON.parse(String(request)) as Call).catch((cause: unknown) => {
+        throw new ServerError('AXONIQ-7000', reasonOf(cause), { cause })
+      }),
+    { anyContext: true }
+  )
+}

@@ -1,0 +1,147 @@
+import { reasonOf } from '../../kernel/index.js'
+import { type SegmentSummary, StorageDamagedError } from '../../storage/index.js'
+import { retentionPolicy } from '../metadata/context-properties.js'
+import { ADMIN_GROUP } from '../metadata/names.js'
+import type { LocalReplica } from './local-replica.js'
+import type { ReplicaCalls } from './replica-calls.js'
+import type { RetentionOptions } from './retention-options.js'
+import { spareFiles } from './spare-files.js'
+
+/** A round drops or fetches at most this many segments, so that other contexts get their turn. */
+const SEGMENTS_MAX = 64
+
+/** Brings the files of one context closer to what its properties and roles say. Stores no tasks, so a round may end at any point. */
+export class RetentionRound {
+  constructor(
+    private readonly options: RetentionOptions,
+    private readonly calls: ReplicaCalls,
+    private readonly copy: LocalReplica
+  ) {}
+
+  /** Rejects with what holds it up, as a text for operators. */
+  async run(): Promise<void> {
+    const { copy } = this
+    const { clock, consensus, retentionMs = Number.POSITIVE_INFINITY } = this.options
+    const { keptMs, deletes } = retentionPolicy(
+      copy.record.metaData,
+      copy.secondaries.length > 0,
+      retentionMs
+    )
+    const oldBefore = Number.isFinite(keptMs) ? await this.#old.endOfFullAt(clock.now() - keptMs) : 0
+    if (oldBefore > 0 && consensus.status(copy.record.group)?.role === 'leader')
+      await (deletes ? this.#delete(oldBefore) : this.#expire(oldBefore))
+    if (this.#old.hasDeleted && !this.#old.isHeld)
+      await this.#old.removeBefore((await copy.checkpoint()).firstToken)
+    if (copy.wantedRole === undefined) return
+    if (copy.wantedRole !== 'PRIMARY' || !this.#hasSecondary) await this.#fetch()
+    else if (copy.is('PRIMARY'))
+      await this.#drop(Math.min(oldBefore, copy.state.parts.retention.expiredBefore))
+  }
+
+  get #old() {
+    return this.copy.state.segments.old
+  }
+
+  /** A node that was removed and added again does not count: it begins empty, and only after its earlier member has left. */
+  get #hasSecondary(): boolean {
+    const { secondaries, membership } = this.copy
+    return secondaries.some(
+      ({ id, node }) =>
+        !membership.members.some(
+          other => other.node === node && other.id !== id && !this.copy.hasLostLog(other)
+        )
+    )
+  }
+
+  async #expire(token: number): Promise<void> {
+    const { state, store } = this.copy
+    if (token > state.parts.retention.expiredBefore) await store.parts.retention.expireBefore(token)
+  }
+
+  async #delete(token: number): Promise<void> {
+    const { state, store } = this.copy
+    if (token <= state.segments.firstToken || !(await this.#hasNewestConfiguration())) return
+    await store.parts.retention.deleteBefore(token)
+    this.options.log.info({ context: store.name, firstToken: token }, 'old events deleted for good')
+  }
+
+  async #drop(token: number): Promise<void> {
+    const { copy } = this
+    for (const summary of this.#old.storedBefore(token).slice(0, SEGMENTS_MAX)) {
+      if (this.#old.isHeld || !copy.isCurrent) return
+      await copy.makeDurable(summary)
+      await Promise.all(copy.secondaries.map(({ node }) => this.#confirm(node, summary)))
+      if (!(await this.#hasNewestConfiguration()) || !(await this.#old.drop(summary, () => copy.isCurrent)))
+        return
+      this.#log(summary, 'old events dropped: they are read from a SECONDARY')
+    }
+  }
+
+  async #confirm(node: string, summary: SegmentSummary): Promise<void> {
+    const { record, wanted } = this.copy
+    try {
+      if (!this.options.connected().includes(node)) throw new Error('it is not connected')
+      await this.calls.confirm(node, {
+        name: record.name,
+        group: record.group,
+        revision: wanted.revision,
+        summary
+      })
+    } catch (cause) {
+      throw new Error(
+        `Old events from ${summary.segment} on are kept until the SECONDARY ${node} confirms them: ${reasonOf(cause)}`,
+        { cause }
+      )
+    }
+  }
+
+  /** The newest come first. If the oldest are lost everywhere, the others are still saved. */
+  async #fetch(): Promise<void> {
+    const { fs, directory, freeBytesMin } = this.copy.store.options
+    await this.#takeBack()
+    for (const summary of this.#old.dropped.reverse().slice(0, SEGMENTS_MAX)) {
+      if (!this.copy.isCurrent) return
+      // Twice the minimum stays free, so that old events do not take the space that appends need.
+      if ((await fs.freeBytes(directory)) - summary.fileLength < 2 * freeBytesMin)
+        throw new Error(
+          `The disk of ${directory} has no room for the old events that this node has to fetch: free some space, or add a SECONDARY with more`
+        )
+      await this.#old.fetch(summary)
+      this.#log(summary, 'old events fetched')
+    }
+  }
+
+  async #takeBack(): Promise<void> {
+    const dropped = new Map(this.#old.dropped.map(summary => [summary.segment, summary]))
+    if (dropped.size === 0) return
+    for (const { segment, path } of await spareFiles(this.copy.store.options)) {
+      const summary = dropped.get(segment)
+      if (summary === undefined) continue
+      try {
+        await this.#old.takeBack(summary, path)
+        dropped.delete(segment)
+        this.#log(summary, 'old events taken back from a file on this node')
+      } catch (error) {
+        // It may be a stub itself, or still being copied.
+        if (!(error instanceof StorageDamagedError)) throw error
+        this.options.log.debug({ reason: error.message }, 'a file is not the dropped segment of its name')
+      }
+    }
+  }
+
+  /** A node that is behind in `_admin` may still see a SECONDARY or a property that an operator has taken back. */
+  async #hasNewestConfiguration(): Promise<boolean> {
+    await this.options.sequencer.readBarrier?.(ADMIN_GROUP)
+    return this.copy.isCurrent
+  }
+
+  #log({ segment, nextToken, fileLength }: SegmentSummary, message: string): void {
+    const fields = {
+      context: this.copy.record.name,
+      firstToken: segment,
+      lastToken: nextToken - 1,
+      bytes: fileLength
+    }
+    this.options.log.info(fields, message)
+  }
+}

@@ -1,0 +1,173 @@
+import t from 'tap'
+import { HealthEvaluator } from '../../../src/cluster/health/evaluator.js'
+import type {
+  ClusterFacts,
+  ContextFacts,
+  MemberFacts,
+  MemberState
+} from '../../../src/cluster/health/facts.js'
+
+const PORTS = { grpcPort: 8124, httpPort: 8024, grpcInternalPort: 8224 }
+const p = (node: string, state: MemberState = 'works'): MemberFacts => ({ node, role: 'PRIMARY', state })
+const backup = (node: string, state: MemberState = 'works'): MemberFacts => ({
+  node,
+  role: 'ACTIVE_BACKUP',
+  state
+})
+
+function context(name: string, leader: string | null, ...members: MemberFacts[]): ContextFacts {
+  const primaries = members.filter(({ role, state }) => role === 'PRIMARY' && state !== 'incomplete').length
+  const backupsNeeded = members.some(({ role }) => role === 'ACTIVE_BACKUP') ? 1 : 0
+  return { context: name, leader, primaries, backupsNeeded, members }
+}
+
+/** Nodes that are silent or empty in any context are so in the list of nodes, too. */
+function cluster(...contexts: ContextFacts[]): ClusterFacts {
+  const members = contexts.flatMap(({ members }) => members)
+  const nodes = [...new Set(members.map(({ node }) => node))].map(name => {
+    const is = (wanted: MemberState) => members.some(({ node, state }) => node === name && state === wanted)
+    const isEmpty = is('empty')
+    return {
+      name,
+      hostName: name,
+      internalHostName: name,
+      ...PORTS,
+      tags: {},
+      connected: !isEmpty && !is('silent'),
+      isEmpty
+    }
+  })
+  return { node: 'a', nodes, contexts }
+}
+
+const verdict = (...contexts: ContextFacts[]) => new HealthEvaluator().evaluate(cluster(...contexts), 1000)
+
+t.test('all is well only if every member has the part that it is to have', async t => {
+  const well = { severity: 'works', findings: [] }
+  t.same(verdict(), well)
+  t.same(verdict(context('x', 'a', p('a'))), well, 'a single node')
+  t.same(verdict(context('x', 'a', p('a'), p('b'), p('c'), backup('d'))), well)
+  const others: Partial<Record<MemberState, string>> = {
+    silent: 'nodeSilent',
+    empty: 'nodeEmpty',
+    stopped: 'copyStopped',
+    late: 'copyLate',
+    full: 'disksFull',
+    incomplete: 'copyIncomplete'
+  }
+  for (const [state, kind] of Object.entries(others)) {
+    const found = verdict(context('x', 'a', p('a'), p('b'), p('c', state as MemberState)))
+    t.match(found, { severity: 'degraded', findings: [{ kind, nodes: ['c'], contexts: ['x'], since: 1000 }] })
+    t.equal(found.findings.length, 1)
+  }
+})
+
+t.test('it says whether one more failure stops a context', async t => {
+  const meaning = (...members: MemberFacts[]) => verdict(context('x', 'a', ...members)).findings[0]?.meaning
+  const atRisk = 'Everything works, but if one more node fails, nothing can be stored in x'
+  t.equal(meaning(p('a'), p('b'), p('c', 'silent')), atRisk)
+  t.equal(meaning(p('a'), p('b'), p('c'), p('d'), p('e', 'silent')), 'Everything works')
+  t.equal(meaning(p('a'), backup('b'), backup('c', 'silent')), atRisk, 'one of two active backups')
+  const passive = { node: 'b', role: 'PASSIVE_BACKUP' }
+  t.equal(meaning(p('a'), { ...passive, state: 'silent' }), 'Everything works')
+  t.equal(meaning(p('a'), { ...passive, state: 'incomplete' }), undefined, 'nothing depends on the copy')
+  t.equal(meaning(p('a'), p('b', 'incomplete')), undefined, 'two primaries are no safer than one')
+})
+
+t.test('with a lost majority it names the nodes that can bring it back', async t => {
+  const found = verdict(context('x', null, p('a'), p('b', 'silent'), p('c', 'silent')))
+  t.match(found, { severity: 'broken', findings: [{ kind: 'noMajority', nodes: ['b', 'c'] }] })
+  t.equal(found.findings.length, 1, 'the same nodes are not reported twice')
+  t.match(found.findings[0], {
+    title: 'Nothing can be stored in x',
+    meaning: 'b and c do not answer, and the other primaries are no majority',
+    remedy: /^Start b and c again: a majority of the primaries is enough/
+  })
+  const [first, second] = verdict(context('x', null, p('a'), p('b', 'silent'), p('c', 'empty'))).findings
+  t.match(first, { kind: 'noMajority', nodes: ['b'], remedy: /^Start b again/ })
+  t.match(second, { kind: 'nodeEmpty', nodes: ['c'], remedy: /^When a majority answers again, let it join/ })
+})
+
+t.test('it offers to continue a single context only while _admin has its majority', async t => {
+  const lost = context('x', null, p('a'), p('b', 'silent'))
+  const remedy = (admin: ContextFacts) =>
+    verdict(admin, lost).findings.find(({ contexts }) => contexts.includes('x'))?.remedy
+  t.match(remedy(context('_admin', 'a', p('a'))), /continue-alone -c x -S/)
+  t.match(remedy(context('_admin', null, p('a'), p('b', 'silent'), p('c', 'silent'))), /continue-alone -S/)
+})
+
+t.test('nodes that have no copy cannot bring a majority back, also if all are connected', async t => {
+  const two = { ...context('x', null, p('a'), p('b', 'empty'), p('c', 'incomplete')), primaries: 2 }
+  t.match(verdict(two).findings[0], {
+    kind: 'copiesLost',
+    nodes: ['b', 'c'],
+    remedy: /continue alone/
+  })
+})
+
+t.test('without a leader, although a majority answers, an election is on', async t => {
+  t.match(verdict(context('x', null, p('a'), p('b'), p('c', 'silent'))).findings[0], {
+    severity: 'broken',
+    kind: 'noLeader',
+    nodes: ['a', 'b']
+  })
+})
+
+t.test('a missing active backup stops all appends', async t => {
+  const found = verdict(context('x', 'a', p('a'), p('b'), backup('c', 'silent'))).findings
+  t.match(found, [{ severity: 'broken', kind: 'backupMissing', nodes: ['c'], contexts: ['x'] }])
+  t.match(found[0]!.remedy, 'myelin add-node-to-context -c x -n c -r PASSIVE_BACKUP')
+})
+
+t.test('full disks stop a context as soon as the others are no majority', async t => {
+  t.match(verdict(context('x', 'a', p('a', 'full'))), {
+    severity: 'broken',
+    findings: [{ kind: 'disksFull', nodes: ['a'] }]
+  })
+  t.match(verdict(context('x', 'a', p('a'), p('b'), p('c', 'full'))), { severity: 'degraded' })
+})
+
+t.test('one cause is one finding, with all its contexts; _admin is named by what needs it', async t => {
+  const members = [p('a'), p('b', 'silent')]
+  const names = ['_admin', 'k', 'l', 'm', 'n', 'o', 'q', 'r']
+  const [finding, ...others] = verdict(...names.map(name => context(name, null, ...members))).findings
+  t.same(others, [])
+  t.same(finding?.contexts, names)
+  t.equal(finding?.title, 'Nothing can be stored in k, l, m, n, o and 2 more')
+  t.match(finding?.meaning, /Nodes, contexts and users cannot be changed either$/)
+  t.equal(
+    verdict(context('_admin', null, ...members)).findings[0]?.title,
+    'Nodes, contexts and users cannot be changed'
+  )
+})
+
+t.test('it remembers since when, also if the reason changes', async t => {
+  const judge = new HealthEvaluator()
+  const sinceAt = (nowMs: number, ...members: MemberFacts[]) =>
+    judge.evaluate(cluster(context('x', null, ...members)), nowMs).findings[0]?.since
+  t.equal(sinceAt(1000, p('a'), p('b')), 1000)
+  t.equal(sinceAt(5000, p('a'), p('b', 'silent')), 1000)
+  judge.evaluate(cluster(context('x', 'a', p('a'), p('b'))), 6000)
+  t.equal(sinceAt(7000, p('a'), p('b', 'silent')), 7000)
+})
+
+t.test('contexts that the caller may not see are not named', async t => {
+  const facts = cluster(
+    context('x', null, p('a'), p('b', 'silent')),
+    context('secret', null, p('a'), p('c', 'silent'))
+  )
+  const found = new HealthEvaluator().evaluate(facts, 1000, name => name === 'x')
+  t.notMatch(JSON.stringify(found), 'secret')
+  t.match(found, {
+    severity: 'broken',
+    findings: [{ contexts: ['x'] }, { kind: 'nodeSilent', nodes: ['c'] }]
+  })
+})
+
+t.test('a node that is to enter a cluster by itself gives the reason why it has not', async t => {
+  const facts = { ...cluster(), notJoined: 'No node answers at b:8224' }
+  t.match(new HealthEvaluator().evaluate(facts, 1000), {
+    severity: 'broken',
+    findings: [{ kind: 'notJoined', nodes: ['a'], meaning: /No node answers at b:8224/ }]
+  })
+})

@@ -1,0 +1,54 @@
+import t from 'tap'
+import { join, type MemoryNodes, nodesOf, until } from '../memory/memory-nodes.js'
+
+/** Waits until a node finds exactly these problems, each as `kind nodes contexts`. */
+async function found(nodes: MemoryNodes, by: string, ...expected: string[]): Promise<void> {
+  const { administration } = nodes.node(by)
+  let now = ''
+  await until(`${by} finds ${expected.join(' and ') || 'nothing'}`, () => {
+    const { findings } = administration.health()
+    now = findings.map(({ kind, nodes, contexts }) => `${kind} ${nodes} ${contexts}`).join(' and ')
+    return now === expected.join(' and ')
+  }).catch((error: Error) => {
+    throw new Error(`${error.message}; it finds ${now || 'nothing'}`)
+  })
+}
+
+t.test('a node that has lost its disk counts as missing on every node until it has joined again', async t => {
+  const nodes = nodesOf(t)
+  const [a] = await nodes.form('a', 'b', 'c')
+  for (const node of ['a', 'b', 'c']) await found(nodes, node)
+  nodes.crash('c')
+  for (const node of ['a', 'b']) await found(nodes, node, 'nodeSilent c _admin,default')
+  const c = await nodes.start('c')
+  for (const node of ['a', 'b']) await found(nodes, node, 'nodeEmpty c _admin,default')
+  t.match(
+    a!.administration.nodes().map(({ connected }) => connected),
+    [true, true, false]
+  )
+  await join(c, a!)
+  for (const node of ['a', 'b', 'c']) await found(nodes, node)
+})
+
+t.test('with the majority lost, the survivor names the nodes to start', async t => {
+  const nodes = nodesOf(t)
+  await nodes.form('a', 'b', 'c')
+  nodes.crash('b')
+  const disk = nodes.crash('c')
+  await found(nodes, 'a', 'noMajority b,c _admin,default')
+  await nodes.start('c', disk)
+  await found(nodes, 'a', 'nodeSilent b _admin,default')
+})
+
+t.test('every node knows that a missing active backup stops the appends', async t => {
+  const nodes = nodesOf(t)
+  const [a] = await nodes.form('a', 'b')
+  await join(await nodes.start('c'), a!, [])
+  await a!.administration.setMember('default', { node: 'c', role: 'ACTIVE_BACKUP' })
+  await nodes.settled()
+  for (const node of ['a', 'b', 'c']) await found(nodes, node)
+  nodes.crash('c')
+  for (const node of ['a', 'b']) await found(nodes, node, 'backupMissing c default')
+  await a!.administration.setMember('default', { node: 'c', role: 'PASSIVE_BACKUP' })
+  for (const node of ['a', 'b']) await found(nodes, node, 'nodeSilent c default')
+})

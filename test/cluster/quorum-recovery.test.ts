@@ -1,0 +1,293 @@
+import assert from 'node:assert/strict'
+import t, { type Test } from 'tap'
+import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
+import type { RecoveryScope } from '../../src/cluster/recovery/quorum-recovery.js'
+import { until } from '../support/cluster-processes.js'
+import type { MemoryNode } from './memory/memory-node.js'
+import { checkpointed, join, type MemoryNodes, nodesOf, rolesOf } from './memory/memory-nodes.js'
+import { DELETING, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
+
+const ORDERS = { context: 'orders' }
+
+t.test('nothing is given up while there is a majority, or on another node than was shown', async t => {
+  const { nodes, a } = await shop(t)
+  const { quorumRecovery } = a.cluster
+  await t.rejects(quorumRecovery.preview({}), /_admin has its majority/)
+  await eventually(() => assert.rejects(quorumRecovery.preview(ORDERS), /orders has its majority/))
+  await t.rejects(quorumRecovery.preview({ context: 'none' }), /no context none/)
+  for (const name of ['b', 'c']) nodes.crash(name)
+  await t.rejects(
+    quorumRecovery.recover({ ...(await previewOf(a, ORDERS)), ...ORDERS, node: 'b', by: 'me' }),
+    /names another one/
+  )
+  t.same(quorumRecovery.records, [])
+})
+
+t.test('two old copies that return together never run, and keep their event files', async t => {
+  const { nodes, a } = await shop(t)
+  const { filter } = nodes.network
+  nodes.network.filter = (from, to) => from !== 'a' && to !== 'a'
+  for (const name of ['b', 'c']) await nodes.node(name).eventStore.checkpointer.stop()
+  const { group } = a.cluster.admin.metadata.find('orders')!
+  await until('a has no leader', () => a.consensus.leaderOf(group) === undefined)
+  const missed = await nodes.append('orders')
+  for (const name of ['b', 'c']) await has(nodes.node(name), 'orders', missed)
+  const bytes = nodes.node('b').eventStore.get('orders').state.segments.checkpointPosition().length
+  const [ofB, ofC] = ['b', 'c'].map(name => nodes.crash(name))
+  t.match(
+    (await previewOf(a, ORDERS)).warnings.join(),
+    /No answer from b and c.*Nothing changes for stock in shop/
+  )
+  await recover(a, ORDERS)
+  t.same(rolesOf(a.administration, 'orders'), { a: 'PRIMARY' })
+  t.same(rolesOf(a.administration, 'stock'), { a: 'PRIMARY', b: 'PRIMARY', c: 'PRIMARY' })
+  const token = await nodes.append('orders')
+
+  nodes.network.streamFilter = () => false
+  const old = [await nodes.start('b', ofB), await nodes.start('c', ofC)]
+  for (const { eventStore } of old) t.notOk(eventStore.has('orders'), 'even before _admin has told them')
+  nodes.network.filter = filter
+  nodes.network.streamFilter = () => true
+  for (const node of old) {
+    await a.administration.setMember('orders', { node: node.name, role: 'PRIMARY' })
+    await has(node, 'orders', token)
+    const { id } = a.cluster.admin.metadata
+      .groupOf({ replicationGroup: 'shop' })
+      .members.find(member => member.node === node.name)!
+    const { fs } = node.disk
+    const file = fs.paths.find(path => path.startsWith(`/events/orders.superseded-${id}/`))!
+    t.equal(fs.contentOf(file).length, bytes, 'with the event that a lacks, and that only the journal had')
+    t.equal(await node.eventStore.digest('orders', token + 1), await a.eventStore.digest('orders', token + 1))
+  }
+  await nodes.settled()
+  await nodes.restart('a')
+  await has(nodes.node('b'), 'orders', await nodes.append('orders'))
+  t.same(nodes.fatals, [])
+})
+
+t.test('an old node that was unregistered meanwhile keeps its event files too', async t => {
+  const { nodes, a } = await shop(t)
+  const [disk] = ['b', 'c'].map(name => nodes.crash(name))
+  for (const context of ['orders', 'stock']) await previewOf(a, { context })
+  await recover(a, { replicationGroup: 'shop' })
+  await a.administration.removeNode('b')
+  await nodes.settled()
+  const b = await nodes.start('b', disk)
+  await until('b has left', () => b.cluster.admin.membershipState?.kind === 'left')
+  t.match(b.disk.fs.paths.filter(path => path.endsWith('.events')).sort(), [
+    /orders\.superseded-/,
+    /stock\.superseded-/
+  ])
+})
+
+t.test('a backup that has more is named, and continues a whole replication group', async t => {
+  const { nodes, a } = await shop(t, ['PASSIVE_BACKUP', 'PASSIVE_BACKUP', 'PRIMARY'])
+  const scope = { replicationGroup: 'shop' }
+  const b = nodes.node('b')
+  nodes.network.filter = (from, to) => from !== 'c' || to !== 'a'
+  nodes.network.streamFilter = () => false
+  const token = await nodes.append('orders')
+  await has(b, 'orders', token)
+  nodes.crash('c')
+  t.match((await previewOf(a, scope)).warnings.join(), /b has more of orders/)
+  await recover(b, scope)
+  t.equal(await nodes.append('orders'), token + 1)
+  await nodes.append('stock')
+  await until('the other backup has made way', () => !a.eventStore.has('orders'))
+  t.match(a.administration.groups().at(-1), { name: 'shop', contexts: ['orders', 'stock'] })
+
+  const { metadata } = a.cluster.admin
+  const member = metadata.find('orders')!.continued!.dropped[0]!
+  const rival = metadata.check({
+    kind: 'continueContexts',
+    group: 'shop',
+    node: 'a',
+    member,
+    recovery: metadata.recoveries[0]!
+  })
+  t.equal(rival?.code, 'AXONIQ-2107', 'a second survivor is refused')
+})
+
+for (const [what, scope] of [
+  ['context', ORDERS],
+  ['cluster', {}]
+] as const) {
+  const formed = async (t: Test) => {
+    const { nodes, a } = await shop(t)
+    if (what === 'cluster') await a.administration.setMember('_admin', { node: 'b', role: 'PRIMARY' })
+    await until('b knows its role', () => what === 'context' || nodes.node('b').administration.isAdminNode)
+    await nodes.settled()
+    const b = nodes.node('b')
+    await checkpointed(b, ...b.consensus.groups())
+    for (const name of what === 'cluster' ? ['a', 'c'] : ['c']) nodes.crash(name)
+    return { nodes, b, token: b.eventStore.get('orders').lastToken() }
+  }
+
+  t.test(`a node without its journal continues a ${what}`, async t => {
+    const { nodes, token } = await formed(t)
+    const disk = nodes.crash('b')
+    for (const name of await disk.fs.list('/log')) await disk.fs.remove(`/log/${name}`)
+    const b = await nodes.start('b', disk)
+    if (what === 'context') await until('b has a new id', () => b.cluster.record?.disk === b.journal.identity)
+    t.match((await previewOf(b, scope)).warnings.join(), /The journal of orders/)
+    await recover(b, scope)
+    t.equal(await nodes.append('orders'), token + 1)
+    await nodes.restart('b')
+    t.equal(await nodes.append('orders'), token + 2)
+  })
+
+  t.test(`a start finishes the recovery of a ${what} that a crash has interrupted`, async t => {
+    const { nodes } =
+      what === 'cluster' ? await formed(t) : await shop(t, ['MESSAGING_ONLY', 'PRIMARY', 'PRIMARY'])
+    if (what === 'context') nodes.crash('c')
+    const b = nodes.node('b')
+    const { group } = b.cluster.admin.metadata.find('orders')!
+    const token = b.eventStore.get('orders').lastToken()
+    await interrupt(b, group, scope)
+    const again = await nodes.restart('b')
+    t.equal(await nodes.append('orders'), token + 1)
+    t.match(again.cluster.quorumRecovery.records, [{ node: 'b', without: ['a', 'c'] }])
+    if (what === 'context')
+      await until('a knows the leader', () => nodes.node('a').cluster.reports.leaderOf(group) === 'b')
+  })
+}
+
+for (const survivor of ['a', 's'])
+  t.test(
+    `old events survive if ${survivor === 's' ? 'the SECONDARY' : 'a PRIMARY that has dropped them'} continues`,
+    async t => {
+      const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', s: 'SECONDARY' })
+      const { nodes } = tiered
+      await tiered.fill(25)
+      await tiered.admin.updateContext('orders', DELETING)
+      await tiered.untilFiles({ a: '--E', s: 'EEE' })
+      await has(nodes.node(survivor), 'orders', 24)
+      nodes.crash('b')
+      t.match(
+        (await previewOf(nodes.node('a'), ORDERS)).warnings.join(),
+        /OLD events of orders are on a SECONDARY/
+      )
+      await recover(nodes.node(survivor), ORDERS)
+      t.same(
+        Object.keys(tiered.admin.contexts()[1]!.metaData),
+        ['event.retention-time'],
+        'nothing will be deleted'
+      )
+      if (survivor === 'a') {
+        const { fs } = nodes.node('s').disk
+        const aside = () => fs.paths.filter(path => path.includes('.superseded-')).sort()
+        await until('s has set its files aside', () => aside().length === 3)
+        const disk = nodes.crash('a')
+        for (const path of aside().slice(0, 2)) {
+          const stub = await disk.fs.open(path.replace(/\.superseded-\d+/, ''), 'write')
+          await stub.write([fs.contentOf(path)], 0)
+          await stub.close()
+        }
+        await nodes.start('a', disk)
+      }
+      await tiered.fill(26)
+      t.same(await eventually(() => tiered.read(survivor)), range(0, 26))
+    }
+  )
+
+t.test('nodes that were only cut off end when they reach the survivor, and remember it', async t => {
+  const nodes = nodesOf(t)
+  const [a] = await nodes.form('a', 'b', 'c')
+  for (const name of ['b', 'c']) await checkpointed(nodes.node(name), 0)
+  const [ofB, ofC] = ['b', 'c'].map(name => nodes.crash(name))
+  await recover(a!, {})
+  nodes.links.reachesOtherClusters = false
+  await nodes.start('b', ofB)
+  await nodes.start('c', ofC)
+  nodes.links.reachesOtherClusters = true
+  for (const name of ['b', 'c'])
+    await until(`${name} ends`, () =>
+      nodes.fatals.some(text => text.startsWith(name) && text.includes('a has continued'))
+    )
+  nodes.crash('a')
+  await t.rejects(nodes.restart('b'), /must not work with its old state/)
+})
+
+t.test('recoveries of contexts displace each other, and never the name of a lost cluster', async t => {
+  const node = (await nodesOf(t).start('a')).describe()
+  const metadata = new ClusterMetadata()
+  const recovery = { atMs: 0, by: 'me', contexts: [{ name: 'default', lastToken: 0 }] }
+  metadata.apply({ kind: 'initialise', cluster: 'lost', node, contexts: ['default'] })
+  metadata.apply({ kind: 'continueAlone', cluster: 'new', member: 1, recovery })
+  for (let atMs = 1; atMs <= 21; atMs++)
+    metadata.apply({
+      kind: 'continueContexts',
+      group: 'default',
+      node: 'a',
+      member: 2,
+      recovery: { ...recovery, atMs }
+    })
+  t.match(metadata.recoveries, [{ lostCluster: 'lost' }, { atMs: 2 }])
+})
+
+/** Only a is in `_admin`. The nodes a, b and c have these roles for `orders` and `stock`, and all have checkpointed an event of each. */
+async function shop(
+  t: Test,
+  roles = ['PRIMARY', 'PRIMARY', 'PRIMARY']
+): Promise<{ nodes: MemoryNodes; a: MemoryNode }> {
+  const nodes = nodesOf(t)
+  const [a] = (await nodes.form('a')) as [MemoryNode]
+  for (const name of ['b', 'c']) await join(await nodes.start(name), a, [])
+  const members = ['a', 'b', 'c'].map((node, i) => ({ node, role: roles[i]! }))
+  await until('all know the newest rules', () =>
+    members.every(
+      ({ node }) => nodes.node(node).cluster.admin.featureVersion === a.cluster.admin.featureVersionMax
+    )
+  )
+  const storing = members.filter(({ role }) => role !== 'MESSAGING_ONLY').map(({ node }) => nodes.node(node))
+  for (const context of ['orders', 'stock']) {
+    await a.administration.createContext({ context, replicationGroup: 'shop', roles: members })
+    const token = await nodes.append(context)
+    for (const node of storing) await has(node, context, token)
+  }
+  for (const node of storing) await checkpointed(node, ...node.consensus.groups())
+  const { group } = a.cluster.admin.metadata.find('orders')!
+  await until('a has all reports', () =>
+    ['b', 'c'].every(name => a.cluster.reports.reportOf(name)?.get(group)?.role)
+  )
+  await nodes.settled()
+  return { nodes, a }
+}
+
+function has({ name, eventStore }: MemoryNode, context: string, token: number) {
+  return until(`${name} has token ${token} of ${context}`, () => eventStore.knownHead(context) > token)
+}
+
+/** A leader needs a moment to notice that its majority is gone. */
+async function previewOf({ cluster: { quorumRecovery } }: MemoryNode, scope: RecoveryScope) {
+  return eventually(() => quorumRecovery.preview(scope))
+}
+
+async function recover(node: MemoryNode, scope: RecoveryScope) {
+  return node.cluster.quorumRecovery.recover({ ...(await previewOf(node, scope)), ...scope, by: 'me' })
+}
+
+/** Begins a recovery, which hangs before it changes the members of this group. */
+function interrupt(node: MemoryNode, group: number, scope: RecoveryScope): Promise<void> {
+  const surviveAlone = node.consensus.surviveAlone.bind(node.consensus)
+  return new Promise((resolve, reject) => {
+    node.consensus.surviveAlone = (other, ...rest) =>
+      other === group ? new Promise(() => resolve()) : surviveAlone(other, ...rest)
+    recover(node, scope).catch(reject)
+  })
+}
+
+t.test('a SECONDARY that is added again takes back the old events that it has set aside', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', s: 'SECONDARY' })
+  await tiered.fill(25)
+  await tiered.admin.updateContext('orders', DELETING)
+  await tiered.untilFiles({ a: '--E', s: 'EEE' })
+  await has(tiered.nodes.node('a'), 'orders', 24)
+  tiered.nodes.crash('b')
+  await previewOf(tiered.nodes.node('a'), ORDERS)
+  await recover(tiered.nodes.node('a'), ORDERS)
+  await tiered.untilFiles({ s: '' })
+  await tiered.admin.setMember('orders', { node: 's', role: 'SECONDARY' })
+  await tiered.untilFiles({ s: 'EEE' })
+  t.equal((await tiered.read('a')).length, 25)
+})
