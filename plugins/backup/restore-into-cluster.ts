@@ -40,7 +40,7 @@ export async function restoreIntoCluster(
     )
   for (const { dcb, saved, place, folder } of stores) {
     const { position, checkpoint } = saved
-    await removeSegments(place)
+    await removeSegments(place, { kind: 'ordered' })
     await files.copyEvents(saved, place.directory)
     const segments = saved.segments.map(({ summary }) => summary)
     const logEnd = { index: position.index, term: position.term }

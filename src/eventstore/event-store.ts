@@ -347,7 +347,7 @@ export class EventStore {
     await new ReturnedSegments(place).remove()
     await removeIncoming(place)
     for (const part of PARTS) await part.removeFiles?.(place)
-    await removeSegments(place)
+    await removeSegments(place, { kind: 'ordered' })
   }
 
   #place(directory: string): SegmentPlace {

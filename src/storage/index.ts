@@ -1,6 +1,14 @@
 export { CacheBudget } from './cache-budget.js'
 export { CheckpointChain, type CheckpointChainOptions } from './checkpoint-chain.js'
 export { FileSystem, type OpenFile } from './file-system.js'
+export {
+  type Evidence,
+  protectEventFiles,
+  replaceEventFile,
+  STAGING_DIRECTORY,
+  truncateEventFile,
+  unlinkEventFile
+} from './gate.js'
 export { Journal, type JournalOptions } from './journal/journal.js'
 export { journalDirectory } from './journal-directory.js'
 export {
@@ -53,7 +61,7 @@ export { parseSegmentFileName, segmentFileName } from './segments/segment.js'
 export { EventDeletedError } from './segments/segment-list.js'
 export { decodePart, encodePart, PART_BYTES, type SegmentPart } from './segments/segment-part.js'
 export { removeSegments } from './segments/segment-removal.js'
-export { writeStub } from './segments/segment-stub.js'
+export { STUB_BYTES, writeStub, writeSynced } from './segments/segment-stub.js'
 export { sameSegment, verifySegment } from './segments/segment-summary.js'
 export type {
   Corrections,

@@ -70,14 +70,18 @@ export class RetentionRound {
     for (const summary of this.#old.storedBefore(token).slice(0, SEGMENTS_MAX)) {
       if (this.#old.isHeld || !copy.isCurrent) return
       await copy.makeDurable(summary)
-      await Promise.all(copy.secondaries.map(({ node }) => this.#confirm(node, summary)))
-      if (!(await this.#hasNewestConfiguration()) || !(await this.#old.drop(summary, () => copy.isCurrent)))
+      const nodes = await Promise.all(copy.secondaries.map(({ node }) => this.#confirm(node, summary)))
+      const evidence = { kind: 'attested', nodes, required: copy.secondaries.length } as const
+      if (
+        !(await this.#hasNewestConfiguration()) ||
+        !(await this.#old.drop(summary, evidence, () => copy.isCurrent))
+      )
         return
       this.#log(summary, 'old events dropped: they are read from a SECONDARY')
     }
   }
 
-  async #confirm(node: string, summary: SegmentSummary): Promise<void> {
+  async #confirm(node: string, summary: SegmentSummary): Promise<string> {
     const { record, wanted } = this.copy
     try {
       if (!this.options.connected().includes(node)) throw new Error('it is not connected')
@@ -87,6 +91,7 @@ export class RetentionRound {
         revision: wanted.revision,
         summary
       })
+      return node
     } catch (cause) {
       throw new Error(
         `Old events from ${summary.segment} on are kept until the SECONDARY ${node} confirms them: ${reasonOf(cause)}`,

@@ -4,6 +4,7 @@ import {
   parseSegmentFileName,
   removeSegments,
   type SegmentCheckpoint,
+  STAGING_DIRECTORY,
   segmentFileName
 } from '../../storage/index.js'
 
@@ -31,7 +32,6 @@ export interface InstalledSegments {
 export const RETURNED = 'returned'
 
 const INCOMING = 'incoming-'
-const INCOMING_NAME = /^incoming-\d+$/
 
 export function incomingName(number: number): string {
   return INCOMING + number
@@ -74,10 +74,11 @@ export async function finishInstall(
 /** Removes the incoming directories of finished and interrupted transfers. */
 export async function removeIncoming({ fs, directory, suffix }: SegmentPlace): Promise<void> {
   for (const name of await fs.list(directory)) {
-    if (isIncoming(name)) await removeSegments({ fs, directory: join(directory, name), suffix })
+    if (isIncoming(name))
+      await removeSegments({ fs, directory: join(directory, name), suffix }, { kind: 'staging' })
   }
 }
 
 export function isIncoming(name: string): boolean {
-  return INCOMING_NAME.test(name)
+  return STAGING_DIRECTORY.test(name)
 }

@@ -7,6 +7,8 @@ import {
   StorageDamagedError,
   sameSegment,
   segmentFileName,
+  truncateEventFile,
+  unlinkEventFile,
   verifySegment,
   writeStub
 } from '../../storage/index.js'
@@ -170,7 +172,7 @@ export class SegmentStaging {
     if (staged.length <= wanted.dataLength) return
     if (staged.length <= wanted.fileLength && wanted.fileLength > wanted.dataLength) return
     const file = await this.#fileOf(wanted.segment)
-    await file.truncate(wanted.dataLength)
+    await truncateEventFile(file, wanted.dataLength, { kind: 'staging' })
     staged.length = wanted.dataLength
   }
 
@@ -236,7 +238,7 @@ export class SegmentStaging {
   async #remove(segment: number): Promise<void> {
     await this.close()
     this.#staged.delete(segment)
-    await this.options.fs.remove(this.#path(segment))
+    await unlinkEventFile(this.options.fs, this.#path(segment), { kind: 'staging' })
   }
 
   #path(segment: number): string {

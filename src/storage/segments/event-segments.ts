@@ -16,7 +16,6 @@ import { encodeFooter } from './segment-footer.js'
 import { SegmentList } from './segment-list.js'
 import type { SegmentPart } from './segment-part.js'
 import { newSegment, SegmentRecovery } from './segment-recovery.js'
-import { removeSegments } from './segment-removal.js'
 import { scanSealed } from './segment-scan.js'
 import { segmentsDigest, summaryOf } from './segment-summary.js'
 import { SegmentVersions } from './segment-versions.js'
@@ -289,12 +288,6 @@ export class EventSegments {
     await this.#writer.idle()
     this.options.cache.tails.forget(this.#shrinkTail)
     for (const segment of this.#list.all) await this.#release(segment)
-  }
-
-  /** Closes and deletes all segments. */
-  async remove(): Promise<void> {
-    await this.close()
-    await removeSegments(this.options)
   }
 
   #countTail(lastWritten: Segment): void {

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { type Evidence, replaceEventFile, unlinkEventFile } from '../gate.js'
 import { StorageFullError } from '../log-storage.js'
 import type { BlockReader } from './block-reader.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES } from './record-header.js'
@@ -108,7 +109,7 @@ export class OldSegments {
   }
 
   /** Replaces the file by a stub, if `isStillSafe` at the last moment. A checkpoint must lie beyond the segment. False: the file stays. */
-  drop(summary: SegmentSummary, isStillSafe: () => boolean): Promise<boolean> {
+  drop(summary: SegmentSummary, evidence: Evidence, isStillSafe: () => boolean): Promise<boolean> {
     return this.#change(async replacement => {
       const { fs, cache } = this.options
       let isFull = false
@@ -121,7 +122,9 @@ export class OldSegments {
       segment.isDropped = true
       // The disk gets its space back only when the file is closed.
       await cache.files.close(segment)
-      await (isFull ? shrinkToStub(fs, segment.path, summary) : fs.rename(replacement, segment.path))
+      const { path } = segment
+      if (isFull) await shrinkToStub(fs, { path, summary }, evidence)
+      else await replaceEventFile(fs, { from: replacement, path }, evidence)
       return true
     })
   }
@@ -159,7 +162,11 @@ export class OldSegments {
         segment.closed = true
         cache.forget(segment.cacheId)
         await cache.files.close(segment)
-        await fs.remove(segment.path)
+        await unlinkEventFile(fs, segment.path, {
+          kind: 'expired',
+          nextToken: segment.nextToken,
+          deletedBefore: this.list.firstToken
+        })
       }
     })
   }
@@ -182,7 +189,7 @@ export class OldSegments {
     const { fs, directory } = this.options
     await verifySegment(fs, path, summary)
     const segment = this.#require(summary)
-    await fs.rename(path, segment.path)
+    await replaceEventFile(fs, { from: path, path: segment.path }, { kind: 'successor' })
     // Another node may give up its copy as soon as this one counts as stored.
     await fs.syncDirectory(directory)
     segment.isDropped = false

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import type { Logger } from '../../kernel/index.js'
 import type { FileSystem, OpenFile } from '../file-system.js'
+import { truncateEventFile, unlinkEventFile } from '../gate.js'
 import { BlockIndex } from './block-index.js'
 import type { ReadCache } from './read-cache.js'
 import { scanRecords } from './record-scan.js'
@@ -61,7 +62,11 @@ export class SegmentRecovery {
     try {
       await this.#removeAbove(found)
       const { fs, directory, suffix } = this.options
-      for (const token of deleted) await fs.remove(join(directory, segmentFileName(token, suffix)))
+      for (const [i, token] of deleted.entries()) {
+        const nextToken = sealed[i + 1] ?? this.#checkpoint.segment
+        const path = join(directory, segmentFileName(token, suffix))
+        await unlinkEventFile(fs, path, { kind: 'expired', nextToken, deletedBefore })
+      }
     } catch (error) {
       await active.writer?.close()
       throw error
@@ -164,7 +169,8 @@ export class SegmentRecovery {
         )
       }
       await this.#visitAll(segment, file)
-      if (size > length) await file.truncate(length)
+      if (size > length)
+        await truncateEventFile(file, length, { kind: 'journaled', checkpoint: this.#checkpoint })
     } catch (error) {
       await file.close()
       throw error
@@ -209,7 +215,7 @@ export class SegmentRecovery {
       if (token < segment || (token === segment && length > 0)) continue
       const file = join(directory, segmentFileName(token, suffix))
       log.debug({ file }, 'event segment above the checkpoint removed')
-      await fs.remove(file)
+      await unlinkEventFile(fs, file, { kind: 'journaled', checkpoint: this.#checkpoint })
     }
   }
 }

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import type { FileSystem } from '../file-system.js'
+import { type Evidence, unlinkEventFile } from '../gate.js'
 import { parseSegmentFileName, REPLACEMENT_FILE } from './segment.js'
 
 interface SegmentDirectory {
@@ -12,12 +13,15 @@ interface SegmentDirectory {
  * Deletes the segments in a directory, and the directory if it holds no other files. Durable when it resolves: if a power cut brought files
  * back, the next context in this directory would take them for its own.
  */
-export async function removeSegments({ fs, directory, suffix }: SegmentDirectory): Promise<void> {
+export async function removeSegments(
+  { fs, directory, suffix }: SegmentDirectory,
+  evidence: Evidence
+): Promise<void> {
   const names = await fs.list(directory)
   const ours = names.filter(
     name => name === REPLACEMENT_FILE || parseSegmentFileName(name, suffix) !== undefined
   )
-  for (const name of ours) await fs.remove(join(directory, name))
+  for (const name of ours) await unlinkEventFile(fs, join(directory, name), evidence)
   if (names.length > 0) await fs.syncDirectory(directory)
   if (ours.length === names.length) await fs.removeIfEmpty(directory)
 }

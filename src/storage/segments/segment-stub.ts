@@ -1,5 +1,7 @@
+import assert from 'node:assert'
 import { crc32 } from 'node:zlib'
 import type { FileSystem } from '../file-system.js'
+import { type Evidence, permits, truncateEventFile } from '../gate.js'
 import { readU64 } from './record-header.js'
 import { TRAILER_BYTES } from './segment-footer.js'
 import type { SegmentSummary } from './types.js'
@@ -8,7 +10,7 @@ import type { SegmentSummary } from './types.js'
  * A stub stands in the place of a dropped segment, under the same name: `"dropped\n", u64 firstToken, u64 nextToken, u32 bytes of records,
  * u32 bytes of the file, u32 checksum over the record headers' checksums, u32 version, u32 checksum of the stub`. No segment is this short.
  */
-const STUB_BYTES = TRAILER_BYTES
+export const STUB_BYTES = TRAILER_BYTES
 const MARK = 'dropped\n'
 const CRC_AT = 40
 
@@ -21,14 +23,19 @@ export async function writeStub(fs: FileSystem, path: string, summary: SegmentSu
  * Turns the file of a segment into its stub, on a disk without room for another file. A start looks only at the end of a file, so the stub
  * takes the place of the trailer first.
  */
-export async function shrinkToStub(fs: FileSystem, path: string, summary: SegmentSummary): Promise<void> {
+export async function shrinkToStub(
+  fs: FileSystem,
+  { path, summary }: { readonly path: string; readonly summary: SegmentSummary },
+  evidence: Evidence
+): Promise<void> {
+  assert(permits(evidence, { kind: 'truncate', path, length: STUB_BYTES }), 'checked before the first write')
   const file = await fs.open(path, 'write')
   try {
     for (const position of [summary.fileLength - STUB_BYTES, 0]) {
       await file.write([encodeStub(summary)], position)
       await file.sync()
     }
-    await file.truncate(STUB_BYTES)
+    await truncateEventFile(file, STUB_BYTES, evidence)
   } finally {
     await file.close()
   }

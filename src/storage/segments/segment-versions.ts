@@ -1,4 +1,5 @@
 import assert from 'node:assert'
+import { replaceEventFile } from '../gate.js'
 import type { EventSource } from './event-cursor.js'
 import type { Segment } from './segment.js'
 import { newSegment, type SegmentFilesOptions } from './segment-recovery.js'
@@ -60,7 +61,7 @@ export class SegmentVersions {
     old.closed = true
     try {
       await cache.files.close(old)
-      await fs.rename(path, next.path)
+      await replaceEventFile(fs, { from: path, path: next.path }, { kind: 'successor' })
     } catch (error) {
       old.closed = false
       old.replacement = undefined

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
+import { removeSegments } from '../../../src/storage/index.js'
 import { StorageFullError } from '../../../src/storage/log-storage.js'
 import { NodeFileSystem } from '../../../src/storage/node-file-system.js'
 import { EventSegments } from '../../../src/storage/segments/event-segments.js'
@@ -246,7 +247,8 @@ t.test('removing segments deletes all their files and no unrelated ones', async 
     for (let i = 0; i < 20; i++) model.append(segments, [900])
     await segments.sync(segments.checkpointPosition())
     await readFrom(segments, 0)
-    await segments.remove()
+    await segments.close()
+    await removeSegments({ fs, directory: own, suffix: '.events' }, { kind: 'ordered' })
     t.same(await readdir(foreign ? own : directory), foreign ? ['notes.txt'] : [])
     t.throws(() => model.append(segments, [1]))
   }

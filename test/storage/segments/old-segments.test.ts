@@ -19,6 +19,8 @@ async function filled(seed: number) {
   return { disk, model, at, full, copies, readDropped }
 }
 
+const ATTESTED = { kind: 'attested', nodes: ['secondary'], required: 1 } as const
+
 t.test(
   'after a power cut at any step of dropping, fetching and deleting, the events can be read',
   async t => {
@@ -28,7 +30,7 @@ t.test(
       let deletedBefore = 0
       disk.stopAfter(step)
       try {
-        for (const summary of full) await old.drop(summary, () => true)
+        for (const summary of full) await old.drop(summary, ATTESTED, () => true)
         await old.fetch(full[2]!)
         deletedBefore = 4
         old.deleteBefore(4)
@@ -54,7 +56,7 @@ t.test('a segment is old from the moment when the next one began', async t => {
     [await old.endOfFullAt(0), await old.endOfFullAt(storedAtMs - 1), await old.endOfFullAt(storedAtMs)],
     [0, 2, 4]
   )
-  for (const summary of old.storedBefore(4)) await old.drop(summary, () => true)
+  for (const summary of old.storedBefore(4)) await old.drop(summary, ATTESTED, () => true)
   t.same(
     [await old.endOfFullAt(0), await old.endOfFullAt(storedAtMs)],
     [0, 4],
@@ -69,11 +71,11 @@ t.test(
     const segments = await again(disk, at, { readDropped })
     const { old } = segments
     const release = old.hold()
-    t.equal(await old.drop(full[0]!, () => true), false)
+    t.equal(await old.drop(full[0]!, ATTESTED, () => true), false)
     release()
-    t.equal(await old.drop(full[0]!, () => false), false)
+    t.equal(await old.drop(full[0]!, ATTESTED, () => false), false)
     await old.verify(full[0]!)
-    await old.drop(full[0]!, () => true)
+    await old.drop(full[0]!, ATTESTED, () => true)
     copies.get(0)![100]! ^= 1
     await t.rejects(readFrom(segments, 0), /damaged/)
     await t.rejects(old.fetch(full[0]!), /damaged/)
@@ -85,7 +87,7 @@ t.test('a segment is dropped on a disk without a free byte', async t => {
   const { disk, model, at, full, readDropped } = await filled(1)
   const { old } = await again(disk, at, { readDropped })
   disk.spaceBytes = disk.paths.reduce((sum, path) => sum + disk.contentOf(path).length, 0)
-  await old.drop(full[0]!, () => true)
+  await old.drop(full[0]!, ATTESTED, () => true)
   t.equal(await disk.freeBytes(), full[0]!.fileLength - 44)
   disk.crash()
   t.equal(firstDifference(await readFrom(await again(disk, at, { readDropped }), 0), model.events), -1)

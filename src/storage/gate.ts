@@ -1,0 +1,135 @@
+import assert from 'node:assert'
+import { basename, dirname } from 'node:path'
+import type { FileSystem, OpenFile } from './file-system.js'
+import { parseSegmentFileName } from './segments/segment.js'
+import type { SegmentCheckpoint } from './segments/types.js'
+
+// The only module that unlinks, truncates or replaces event files. All other code of the event store works on a file system that refuses
+// to (`protectEventFiles`). Data for which there is no evidence is moved to quarantine instead (ADR 25).
+
+/** Why event data may be destroyed. */
+export type Evidence =
+  /** The file is in the staging directory of a state transfer, so it was never part of a replica. */
+  | { readonly kind: 'staging' }
+  /** The data lies beyond this checkpoint, and the journal has been checked to hold it. */
+  | { readonly kind: 'journaled'; readonly checkpoint: SegmentCheckpoint }
+  /** Verified and fsynced files on this node hold the same records, or their committed transformation. */
+  | { readonly kind: 'successor' }
+  /** These members, which have to keep the range, have just read it intact. */
+  | { readonly kind: 'attested'; readonly nodes: readonly string[]; readonly required: number }
+  /** The file ends before `nextToken`, and a committed entry has deleted all events before `deletedBefore`. */
+  | { readonly kind: 'expired'; readonly nextToken: number; readonly deletedBefore: number }
+  /** An operator has deleted the context, or purged the quarantine entry. */
+  | { readonly kind: 'ordered' }
+
+type Operation =
+  | { readonly kind: 'unlink' | 'replace'; readonly path: string }
+  | { readonly kind: 'truncate'; readonly path: string; readonly length: number }
+
+/** Name of a directory, inside that of a replica, in which a state transfer stages its files. */
+export const STAGING_DIRECTORY = /^incoming-\d+$/
+
+const unprotectedFileSystems = new WeakMap<FileSystem, FileSystem>()
+const unprotectedFiles = new WeakMap<OpenFile, OpenFile>()
+
+/** Unlinks an event file, if it exists. Throws an AssertionError, and changes nothing, unless the evidence permits it. */
+export function unlinkEventFile(fs: FileSystem, path: string, evidence: Evidence): Promise<void> {
+  check({ kind: 'unlink', path }, evidence)
+  return (unprotectedFileSystems.get(fs) ?? fs).remove(path)
+}
+
+/** Renames `from` over the event file at `path`. Throws like `unlinkEventFile`. The caller fsyncs the directory. */
+export function replaceEventFile(
+  fs: FileSystem,
+  { from, path }: { readonly from: string; readonly path: string },
+  evidence: Evidence
+): Promise<void> {
+  check({ kind: 'replace', path }, evidence)
+  return (unprotectedFileSystems.get(fs) ?? fs).rename(from, path)
+}
+
+/** Truncates an event file to `length` bytes. Throws like `unlinkEventFile`. */
+export function truncateEventFile(file: OpenFile, length: number, evidence: Evidence): Promise<void> {
+  check({ kind: 'truncate', path: file.path, length }, evidence)
+  return (unprotectedFiles.get(file) ?? file).truncate(length)
+}
+
+/** Decides whether the evidence covers the operation. */
+export function permits(evidence: Evidence, operation: Operation): boolean {
+  switch (evidence.kind) {
+    case 'staging':
+      return STAGING_DIRECTORY.test(basename(dirname(operation.path)))
+    case 'journaled': {
+      const { segment, length } = evidence.checkpoint
+      const firstToken = Number.parseInt(basename(operation.path), 10)
+      const keptBytes = operation.kind === 'truncate' ? operation.length : 0
+      return firstToken > segment || (firstToken === segment && keptBytes >= length)
+    }
+    case 'successor':
+      return operation.kind !== 'truncate'
+    case 'attested':
+      return evidence.required > 0 && new Set(evidence.nodes).size >= evidence.required
+    case 'expired':
+      return operation.kind === 'unlink' && evidence.nextToken <= evidence.deletedBefore
+    case 'ordered':
+      return operation.kind === 'unlink'
+  }
+}
+
+/**
+ * Returns a view of the file system that rejects every attempt to unlink, truncate or rename over a file whose name is that of a segment
+ * with this suffix, or to rename it to any other kind of name. Only the functions of this module get past it.
+ */
+export function protectEventFiles(fs: FileSystem, suffix: string): FileSystem {
+  const isEventFile = (path: string) => parseSegmentFileName(basename(path), suffix) !== undefined
+  const view: FileSystem = {
+    open: (path, mode) =>
+      mode !== 'read' && isEventFile(path) ? fs.open(path, mode).then(protectFile) : fs.open(path, mode),
+    exists: path => fs.exists(path),
+    isDirectory: path => fs.isDirectory(path),
+    list: directory => fs.list(directory),
+    createDirectory: path => fs.createDirectory(path),
+    rename: async (from, to) => {
+      assert(!isEventFile(from) || isEventFile(to), bypass('hide', from))
+      assert(!isEventFile(to) || !(await fs.exists(to)), bypass('replace', to))
+      await fs.rename(from, to)
+    },
+    remove: async path => {
+      assert(!isEventFile(path), bypass('unlink', path))
+      await fs.remove(path)
+    },
+    removeIfEmpty: directory => fs.removeIfEmpty(directory),
+    syncDirectory: path => fs.syncDirectory(path),
+    freeBytes: path => fs.freeBytes(path)
+  }
+  unprotectedFileSystems.set(view, unprotectedFileSystems.get(fs) ?? fs)
+  return view
+}
+
+function protectFile(file: OpenFile): OpenFile {
+  const view: OpenFile = {
+    path: file.path,
+    size: () => file.size(),
+    read: (target, position) => file.read(target, position),
+    readNow: (target, position) => file.readNow(target, position),
+    write: (buffers, position) => file.write(buffers, position),
+    writeNow: (buffers, position) => file.writeNow(buffers, position),
+    sync: () => file.sync(),
+    syncNow: () => file.syncNow(),
+    truncate: async () => assert.fail(bypass('truncate', file.path)),
+    close: () => file.close()
+  }
+  unprotectedFiles.set(view, unprotectedFiles.get(file) ?? file)
+  return view
+}
+
+function check(operation: Operation, evidence: Evidence): void {
+  assert(
+    permits(evidence, operation),
+    `Refused to ${operation.kind} ${operation.path}: the evidence ${JSON.stringify(evidence)} does not cover it. Please report this bug`
+  )
+}
+
+function bypass(action: string, path: string): string {
+  return `Refused to ${action} the event file ${path} without evidence. Please report this bug`
+}
