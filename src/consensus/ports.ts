@@ -61,6 +61,11 @@ export interface StateMachine {
   leads?(isLeader: boolean): void
   /** True while this node refuses proposals because its disk is nearly full. A member that has space should lead then. */
   readonly isShortOfSpace?: boolean
+  /**
+   * If true, the commit index is fsynced before an entry is applied, so that the next start applies it again without a leader. This costs
+   * one more fsync per batch. Otherwise a crash may take the state back to its last checkpoint until a leader is heard.
+   */
+  readonly needsDurableCommit?: boolean
   /** The newest version of the rules of apply that this build knows; absent: 1. */
   readonly rulesMax?: number
   /** From the next entry on, these rules are in force; also called at the start, before anything is applied. */

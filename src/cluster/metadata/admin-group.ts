@@ -250,6 +250,8 @@ export class AdminGroup {
         stored: payload => this.#withRemoved(payload as Payload),
         installed: (payload, position) => this.#replace(payload as Payload, position)
       }),
+      // A revoked token must stay revoked, and a deleted context deleted, also on a node that restarts without a leader.
+      needsDurableCommit: true,
       rulesMax: this.featureVersionMax,
       useRules: version => {
         this.#featureVersion = version

@@ -130,7 +130,7 @@ export class Consensus {
     // The group's log contains the kept entries now, and counts their bytes.
     this.cache.release(group)
     try {
-      await startGroup(started, this.options.log)
+      await startGroup(started, this.options.log, machine)
     } catch (error) {
       this.#groups.delete(group)
       throw error

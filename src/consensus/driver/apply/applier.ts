@@ -19,7 +19,9 @@ export interface ApplyingGroup {
 
 export interface ApplierNeeds {
   readonly state: ApplyingGroup
-  readonly machine: Pick<StateMachine, 'prepare' | 'apply' | 'endRound'>
+  readonly machine: Pick<StateMachine, 'prepare' | 'apply' | 'endRound' | 'needsDurableCommit'>
+  /** Undefined once a durable commit index covers the entry; otherwise resolves when it is worth asking again. */
+  readonly persistCommit: (index: Index) => Promise<void> | undefined
   readonly loop: Pick<Loop, 'wakeApply'>
   readonly now: () => number
 }
@@ -107,6 +109,11 @@ export class Applier implements ApplyTask {
     let result: unknown
     if (entry.kind !== EntryKind.normal) this.needs.state.configure(entry)
     else if (entry.data.length > 0) {
+      const persisting = this.needs.machine.needsDurableCommit && this.needs.persistCommit(entry.index)
+      if (persisting) {
+        this.#wait(persisting, entry, () => {})
+        return
+      }
       if (!this.#isPrepared) {
         const preparing = this.needs.machine.prepare(entry.data)
         if (preparing !== undefined) {

@@ -124,8 +124,14 @@ export function createParts(
     metrics,
     configured
   })
-  const applier = new Applier({ state, machine, loop, now })
-  const appender = new Appender(id, foundation, {
+  const applier = new Applier({
+    state,
+    machine,
+    loop,
+    now,
+    persistCommit: index => appender.persistCommit(index)
+  })
+  const appender: Appender = new Appender(id, foundation, {
     replica,
     writer,
     view,

@@ -1,5 +1,6 @@
 import type { LogStorage } from '../../../storage/index.js'
 import { Role } from '../../core/index.js'
+import type { StateMachine } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import type { Appender } from '../log/appender.js'
 import type { CommitGate } from '../members/commit-gate.js'
@@ -22,9 +23,13 @@ export interface StartingGroup {
  * Resolves when all entries of the log that are known to be committed are applied. A sole voter campaigns first: once an entry of
  * its own term is committed, all entries before it are too. If active backups guard the commits, it does not wait for that,
  * because they may need a state from this node, which it can send only after its start. In a group with other voters, a start
- * does not wait for a full disk: the others serve clients.
+ * does not wait for a full disk: the others serve clients. A state machine that must never roll back still replays its log first.
  */
-export function startGroup(group: StartingGroup, log: Pick<LogStorage, 'lastIndex'>): Promise<void> {
+export function startGroup(
+  group: StartingGroup,
+  log: Pick<LogStorage, 'lastIndex'>,
+  { needsDurableCommit }: Pick<StateMachine, 'needsDurableCommit'>
+): Promise<void> {
   const { replica, gate, appender } = group.parts
   const { raft } = replica.core
   const { committed, lastIndex } = raft.log
@@ -39,7 +44,8 @@ export function startGroup(group: StartingGroup, log: Pick<LogStorage, 'lastInde
     let hasCampaigned = false
     const check = () => {
       if (replica.failure !== undefined) return finish(() => reject(replica.failure))
-      if (!isAlone() && group.isStuck) return finish(resolve)
+      const wouldRollBack = needsDurableCommit && replica.applied.index < committed
+      if (!isAlone() && group.isStuck && !wouldRollBack) return finish(resolve)
       // The core must know it, too: it does not campaign while a committed configuration change is not applied.
       if (replica.applied.index < committed || raft.log.applied < committed) return
       if (replica.isSoleVoter && raft.role !== Role.leader && !hasCampaigned) {

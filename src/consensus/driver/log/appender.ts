@@ -1,3 +1,4 @@
+import assert from 'node:assert'
 import type { Entry, HardState, Index, Message } from '../../core/index.js'
 import type { Applier } from '../apply/applier.js'
 import type { Replica } from '../group/replica.js'
@@ -27,6 +28,9 @@ export class Appender implements WritingGroup {
   #founding: readonly Entry[]
   /** Committed entries that a follower applies once its write has ended. */
   #later: Message[] = []
+  /** The commit index that a start after a crash would find. */
+  #durableCommit: Index
+  #onWritten: (() => void) | undefined
 
   constructor(
     readonly id: number,
@@ -34,6 +38,7 @@ export class Appender implements WritingGroup {
     private readonly needs: AppenderNeeds
   ) {
     this.#hard = hardState
+    this.#durableCommit = hardState.commit
     this.#founding = founding
   }
 
@@ -80,6 +85,21 @@ export class Appender implements WritingGroup {
     this.#founding = []
   }
 
+  /**
+   * Writes the commit index, unless a durable one covers the entry at `index` already: then it returns undefined. The promise resolves
+   * after the next write of the group, or when the group stops, and the caller asks again. On a full disk, that is when there is space.
+   */
+  persistCommit(index: Index): Promise<void> | undefined {
+    if (index <= this.#durableCommit) return undefined
+    assert(index <= this.#hard.commit, 'only committed entries are applied')
+    this.writeFounding()
+    this.needs.writer.write(this, this.#hard, { entries: [], responses: [] })
+    this.needs.replica.wake()
+    return new Promise(resolve => {
+      this.#onWritten = resolve
+    })
+  }
+
   /** A follower writes before it applies: the leader waits for the write, but few callers wait for entries to be applied here. */
   applyAfterWrite(round: Message): void {
     const { replica, applier } = this.needs
@@ -87,9 +107,11 @@ export class Appender implements WritingGroup {
     else applier.add(round)
   }
 
-  stored(responses: readonly Message[]): void {
+  stored(responses: readonly Message[], { commit }: HardState): void {
     const { replica, inbox } = this.needs
     if (replica.failure !== undefined) return
+    this.#durableCommit = commit
+    this.#onWritten?.()
     inbox.deliver(responses)
     this.#writeEnded()
     replica.wake()
@@ -107,6 +129,7 @@ export class Appender implements WritingGroup {
 
   stop(): void {
     this.#later = []
+    this.#onWritten?.()
     this.needs.writer.forget(this)
   }
 

@@ -12,7 +12,7 @@ import { costOf } from './entry-tail.js'
 export interface WritingGroup {
   readonly id: number
   /** The group's write is on disk. Its responses promise this, so they may be delivered only now. */
-  stored(responses: readonly Message[]): void
+  stored(responses: readonly Message[], hardState: HardState): void
   /** The log has no space. The write is repeated later. */
   noRoom(error: Error): void
   fail(reason: string, cause: unknown): void
@@ -145,7 +145,7 @@ export class LogWriter {
     this.#writing = undefined
     this.#full = undefined
     this.batches++
-    for (const part of batch.parts.values()) part.group.stored(part.responses)
+    for (const part of batch.parts.values()) part.group.stored(part.responses, part.hardState)
     this.options.ended()
   }
 
