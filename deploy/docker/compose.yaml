@@ -14,6 +14,8 @@ x-node: &node
 x-settings: &settings
   AXONIQ_AXONSERVER_AUTOCLUSTER_FIRST: node-1
   AXONIQ_AXONSERVER_AUTOCLUSTER_CONTEXTS: _admin,default
+  # If node-1 ever starts with an empty volume, it asks these before it founds a cluster.
+  MYELIN_AUTOCLUSTER_PEERS: node-1,node-2,node-3
   # The name to which clients are sent. Remove it if the applications run in this network of containers.
   AXONIQ_AXONSERVER_HOSTNAME: localhost
 

@@ -4,12 +4,13 @@ import {
   autocluster,
   type ClusterAdministration,
   type ClusterWait,
+  type FoundingGuard,
   type NodeDescription,
   type ReadTemplate,
   readTemplate
 } from '../../src/cluster/index.js'
 import { type Clock, type Logger, parseAddress, reasonOf, type Settings } from '../../src/kernel/index.js'
-import type { PeerAddress, PeerLink } from '../../src/peers/index.js'
+import type { PeerAddress } from '../../src/peers/index.js'
 
 const PREFIX = 'axoniq.axonserver'
 const INTERNAL_PORT = 8224
@@ -17,7 +18,7 @@ const DEFAULT_CONTEXT = 'default'
 
 export interface FormationOptions {
   readonly settings: Settings
-  readonly link: PeerLink
+  readonly guard: Pick<FoundingGuard, 'findCluster' | 'founded' | 'onDiscarded'>
   readonly clock: Clock
   readonly log: Logger
   readonly own: NodeDescription
@@ -32,13 +33,17 @@ export async function startFormation(
   administration: Administration,
   formation: FormationOptions
 ): Promise<void> {
-  const { settings, link, clock, log, own, hasLeft, wait } = formation
+  const { settings, guard, clock, log, own, hasLeft, wait } = formation
   const first = settings.string(`${PREFIX}.autocluster.first`) || undefined
   const isDcb = settings.boolean(`${PREFIX}.standalone-dcb`)
   const isAlone = isDcb || settings.boolean(`${PREFIX}.standalone`)
   if (first !== undefined && isAlone)
     throw new Error(
       `${PREFIX}.standalone${isDcb ? '-dcb' : ''} and ${PREFIX}.autocluster.first are both set: one makes a cluster of this node alone, the other joins it to others. Remove one of them`
+    )
+  guard.onDiscarded = () =>
+    void startFormation(administration, formation).catch((error: unknown) =>
+      log.error({ reason: reasonOf(error) }, 'autocluster has failed: this node is in no cluster')
     )
   if (administration.isInitialised) return
   if (hasLeft) {
@@ -67,7 +72,11 @@ export async function startFormation(
     ...plan,
     own: { host: own.internalHost, port: own.internalPort },
     administration,
-    link,
+    guard,
+    rules: {
+      peers: settings.list('myelin.autocluster.peers').map(addressOf),
+      mayTakeOver: settings.boolean('myelin.event.take-over-unknown')
+    },
     clock,
     log,
     onWaiting: (reason: string | undefined) => {

@@ -41,6 +41,8 @@ import { HealthLog } from './health-log.js'
 import { licenseService } from './license-service.js'
 import { nodeDescription } from './node-description.js'
 import { warnOfOpenFiles } from './open-files.js'
+import { quarantineMetrics } from './quarantine-metrics.js'
+import { quarantineRoutes } from './quarantine-routes.js'
 import { raftHealth } from './raft-health.js'
 import { raftRoutes } from './raft-routes.js'
 import { recoveryRoutes } from './recovery-routes.js'
@@ -95,6 +97,10 @@ export default definePlugin({
     services.add(GrpcService, bound => groupAdminService(bound.get(Administration)))
     services.add(HttpRoutes, bound => raftRoutes(bound.get(Administration)))
     services.add(HttpRoutes, bound => recoveryRoutes(bound.get(ClusterToken).quorumRecovery))
+    services.add(HttpRoutes, bound => quarantineRoutes(bound.get(ClusterToken).quarantine))
+    services.add(MetricsSource, bound =>
+      quarantineMetrics(bound.get(ClusterToken).quarantine, bound.get(EventStoreToken))
+    )
     services.add(HealthCheck, bound => raftHealth(bound.get(Administration)))
     services.bind(ClusterWait, () => ({}))
     services.add(HealthCheck, bound => clusterHealth(bound.get(Administration), bound.get(ClusterWait)))
@@ -116,7 +122,7 @@ export default definePlugin({
       settings,
       log,
       clock: services.get(Clock),
-      link: services.get(PeerLink),
+      guard: cluster.founding,
       own: nodeDescription(services, settings)(),
       hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: services.get(ClusterWait)

@@ -83,6 +83,7 @@ export class PeerNetwork implements PeerLink {
   readonly #listener: PeerListener
   readonly #lanes: InboundLanes
   readonly #identity: Identity
+  #lastFromMember: Greeting | undefined
   readonly #greetingListeners: ((greeting: Greeting) => void)[] = []
   readonly #connectionListeners: ((peer: PeerInfo) => void)[] = []
   readonly #connected = new Set<string>()
@@ -166,6 +167,7 @@ export class PeerNetwork implements PeerLink {
 
   onGreeting(listener: (greeting: Greeting) => void): void {
     this.#greetingListeners.push(listener)
+    if (this.#lastFromMember !== undefined) listener(this.#lastFromMember)
   }
 
   onConnection(listener: (peer: PeerInfo) => void): void {
@@ -216,7 +218,9 @@ export class PeerNetwork implements PeerLink {
         : `Two nodes are named ${node}. Give each its own axoniq.axonserver.name.`
     const { address, cluster, target } = hello
     this.#addresses.greeted(hello.node, address)
-    for (const listener of this.#greetingListeners) listener({ node: hello.node, address, cluster, target })
+    const greeting = { node: hello.node, address, cluster, target }
+    if (cluster !== undefined && target === node) this.#lastFromMember = greeting
+    for (const listener of this.#greetingListeners) listener(greeting)
     const refusal = this.#refusalOf(hello.node, cluster)
     if (refusal !== undefined) return refusal
     this.transport.wake(hello.node)

@@ -60,7 +60,8 @@ export interface Removal {
 /**
  * How operators read and change the cluster, on any node. Every change is an entry in the log of `_admin`, and any node of `_admin`
  * takes it. It resolves when it is accepted, and rejects with a `ServerError` (docs/errors.md) when nothing has changed, or with
- * AXONIQ-10003 when that is not known. The lists never wait for other nodes.
+ * AXONIQ-10003 when that is not known. AXONIQ-7000 means that the change is committed, and this node has yet to carry it out.
+ * The lists never wait for other nodes.
  */
 export interface Administration {
   /** Name of this node. */

@@ -230,6 +230,7 @@ export class ClusterAdministration implements Administration {
     return observe({
       node: cluster.record?.name ?? this.node,
       notJoined: wait?.reason ?? cluster.rejoiner.reason,
+      split: cluster.split,
       nodes: this.nodes(),
       contexts: this.#shownContexts(),
       metadata: cluster.admin.metadata,
@@ -251,6 +252,15 @@ export class ClusterAdministration implements Administration {
     // Not a rule of the metadata, because its log may have any values from earlier versions.
     if ('metaData' in change) checkProperties(change.metaData)
     await this.#change(change)
+    const context = change.kind.endsWith('Context') && 'name' in change ? change.name : undefined
+    const failure = this.options.cluster.reports
+      .failingOn(this.node)
+      .find(failing => failing.context === context)
+    if (failure !== undefined)
+      throw new ServerError(
+        'AXONIQ-7000',
+        `The change is committed, so do not repeat it. But ${this.node} could not carry it out yet, and keeps trying: ${failure.reason}`
+      )
   }
 
   #requireAdminNode(): void {

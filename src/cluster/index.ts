@@ -16,17 +16,23 @@ export type { FollowerStatus, ReplicaStatus } from './health/replication-monitor
 export type { Finding, HealthReport } from './health/report.js'
 export { autocluster } from './membership/autocluster.js'
 export { ClusterWait } from './membership/cluster-wait.js'
+export type { FoundingGuard } from './membership/founding-guard.js'
 export type { JoinRequest } from './membership/joiner.js'
 export { RecoveryFile } from './membership/recovery-file.js'
 export { DELETES_LAST_COPY, RETENTION_TIME, unreadProperties } from './metadata/context-properties.js'
+export { Markers } from './metadata/markers.js'
 export { ADMIN_CONTEXT, ADMIN_GROUP, checkName } from './metadata/names.js'
 export type { NodeInfo } from './metadata/node-info.js'
 export { pollContexts } from './metadata/poll-contexts.js'
 export type { NodeAndRole, NodeDescription, Recovery } from './metadata/records.js'
 export { refoundedPosition, SavedCluster } from './metadata/saved-cluster.js'
 export { type ReadTemplate, readTemplate } from './metadata/template/read-template.js'
-export { Markers } from './recovery/markers.js'
 export type { RecoveryPreview } from './recovery/preview.js'
 export type { QuorumRecovery } from './recovery/quorum-recovery.js'
+export type {
+  QuarantineKeeper,
+  QuarantineStatus,
+  RestoredEntry
+} from './replicas/quarantine/quarantine-keeper.js'
 export { LATE_MS } from './routing/node-reports.js'
 export type { ReplicaSummary } from './rpc/protocol.js'

@@ -8,10 +8,12 @@ import type { MetadataChange } from './metadata/change.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import { fateOf } from './recovery/fence.js'
 import type { StoreAnswers } from './replicas/preserved/store-answers.js'
+import type { Attester } from './replicas/quarantine/attester.js'
 import type { MetadataWriter } from './routing/metadata-writer.js'
 import type { NodeReports } from './routing/node-reports.js'
 import type { ReplicaSummary } from './rpc/protocol.js'
 import {
+  type AttestCall,
   ClusterMethod,
   type FateCall,
   type HistoryCall,
@@ -25,7 +27,10 @@ import {
 } from './rpc/protocol.js'
 
 export interface ClusterServiceOptions {
+  /** Name of this node. */
+  readonly node: string
   readonly admin: AdminGroup
+  readonly attester: Attester
   readonly changes: MetadataWriter
   readonly stores: StoreAnswers
   readonly reports: NodeReports
@@ -46,6 +51,11 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
       admin.membershipState?.kind === 'joining' ||
       (options.formsByItself && admin.membershipState === undefined))
   const admission = new Admission({ isForming, admin, changes, now: () => clock.now(), refusals })
+  const self = () => {
+    const { metadata, membershipState, isOpen } = admin
+    const joining = membershipState?.kind === 'joining' ? membershipState.cluster : null
+    return isOpen ? { node: options.node, cluster: metadata.cluster ?? joining } : undefined
+  }
   return {
     methods: [
       jsonMethod(ClusterMethod.join, (call: JoinCall) => admission.admit(call)),
@@ -59,7 +69,11 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
           (group === ADMIN_GROUP && admin.metadata.hasRemoved(node, member)),
         hasConfiguration: admin.metadata.nodes.length > 0
       })),
-      jsonMethod(ClusterMethod.fate, async (call: FateCall) => fateOf(call, admin.metadata)),
+      jsonMethod(ClusterMethod.fate, async (call: FateCall) => ({
+        ...fateOf(call, admin.metadata),
+        self: self()
+      })),
+      jsonMethod(ClusterMethod.attest, (call: AttestCall) => options.attester.attest(call)),
       jsonMethod(ClusterMethod.copies, async () => options.copies()),
       jsonMethod(ClusterMethod.transferLeadership, async ({ group, to }: TransferCall) => ({
         leader: await consensus.transferLeadership(group, to)

@@ -1,6 +1,7 @@
 import { join, sep } from 'node:path'
 import { type FileSystem, parseSegmentFileName } from '../storage/index.js'
-import { PRESERVED } from './preserved/preserved-folder.js'
+import { PRESERVED, PreservedFolder } from './preserved/preserved-folder.js'
+import { LABEL_FILE, type ReplicaLabel, readLabel } from './removal/replica-label.js'
 import { isIncoming, RETURNED } from './transfer/segment-install.js'
 
 export interface ContextDirectoriesOptions {
@@ -28,13 +29,16 @@ export class ContextDirectories {
   }
 
   /** `hasOtherFiles`: the directory holds more than segments. Most do not, which saves a start the search for each kind of leftover. */
-  async inspect(name: string): Promise<{ readonly directory: string; readonly hasOtherFiles: boolean }> {
+  async inspect(
+    name: string
+  ): Promise<{ readonly directory: string; readonly isEmpty: boolean; readonly hasOtherFiles: boolean }> {
     const { fs, directory } = this.options
     const own = join(directory, name)
     const other = join(directory, `context.${name}`)
     const found = (path: string, names: readonly string[]) => ({
       directory: path,
-      hasOtherFiles: !names.every(file => this.#isSegment(file))
+      isEmpty: names.length === 0,
+      hasOtherFiles: !names.every(file => this.#isSegment(file) || file === LABEL_FILE)
     })
     if (await fs.exists(other)) return found(other, await fs.list(other))
     const names = await fs.list(own)
@@ -51,6 +55,21 @@ export class ContextDirectories {
       .map(({ name }) => join(directory, name))
   }
 
+  /** Reads the labels of all directories but those with these names. `isPreserved`: the directory holds a preserved store. */
+  async labels(except: ReadonlySet<string>): Promise<(ReplicaLabel & { readonly isPreserved: boolean })[]> {
+    const { fs } = this.options
+    const labels = []
+    for (const name of await fs.list(this.options.directory)) {
+      const directory = join(this.options.directory, name)
+      if (except.has(name) || !DIRECTORY_NAME.test(name) || !(await fs.exists(join(directory, LABEL_FILE))))
+        continue
+      const label = await readLabel({ fs, directory })
+      if (label)
+        labels.push({ ...label, isPreserved: await new PreservedFolder({ fs, directory }).isComplete() })
+    }
+    return labels
+  }
+
   /** Where a context from a backup waits until it is created. */
   restored(context: string): string {
     return join(this.options.directory, `${context}.from.backup`)
@@ -60,23 +79,13 @@ export class ContextDirectories {
     return (await this.options.fs.list(place)).some(name => this.#isSegment(name))
   }
 
-  /** Can be repeated after a crash. It replaces no file, because a start in between may have begun an empty one of the same name. */
-  async moveEvents(from: string, to: string): Promise<void> {
-    const { fs } = this.options
-    const moved = new Set(await fs.list(to))
-    const names = (await fs.list(from)).filter(name => this.#isSegment(name) && !moved.has(name))
-    if (names.length === 0) return
-    await fs.createDirectory(to)
-    for (const name of names) await fs.rename(join(from, name), join(to, name))
-    await fs.syncDirectory(to)
-    await fs.syncDirectory(from)
-  }
-
   /** A directory with events counts as free: older versions put contexts into directories that the server also used for other things. */
   async #isFree(place: string, names: readonly string[]): Promise<boolean> {
     const { fs } = this.options
     if (
-      names.some(name => this.#isSegment(name) || isIncoming(name) || name === PRESERVED || name === RETURNED)
+      names.some(
+        name => this.#isSegment(name) || isIncoming(name) || [PRESERVED, RETURNED, LABEL_FILE].includes(name)
+      )
     )
       return true
     if (names.length > 0 || this.#isUsed(place)) return false

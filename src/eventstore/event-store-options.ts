@@ -54,9 +54,11 @@ export interface EventStorePorts {
   readonly onFatal: (error: unknown) => void
 }
 
-/** A context as the catalogue defines it. `directory` is unique among all contexts that ever existed. */
+/** A context as the cluster metadata defines it. `directory` is unique among all contexts that ever existed. */
 export interface ContextDefinition {
   readonly name: string
+  /** Id of the cluster. Without it, the directory gets no label. */
+  readonly cluster?: string | undefined
   readonly contextId: number
   readonly group: number
   readonly directory: string

@@ -1,10 +1,12 @@
+import assert from 'node:assert'
 import type { OpenedGroup } from '../consensus/index.js'
 import { token } from '../kernel/index.js'
 import {
   CheckpointChain,
   type DroppedRead,
+  protectEventFiles,
+  REPLACE_ADVICE,
   ReadCache,
-  removeSegments,
   type SegmentSummary,
   StorageDamagedError
 } from '../storage/index.js'
@@ -17,18 +19,25 @@ import type { ContextStore } from './context-store.js'
 import { DiskGuard } from './disk-guard.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
 import { IndexMemory } from './index/index-memory.js'
-import { PARTS } from './parts/all-parts.js'
 import { firstTokenOf } from './parts/retention/retention-state.js'
 import { preserve } from './preserved/preserve.js'
 import { PreservedStores } from './preserved/preserved-stores.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
 import { pairWithLog } from './recovery/log-pairing.js'
 import { replayOnly } from './recovery/replay-only.js'
+import { Quarantine, type QuarantineEntry, quarantineFiles } from './removal/quarantine.js'
+import {
+  findQuarantinedEvents,
+  type QuarantinedEvents,
+  restoreQuarantined
+} from './removal/quarantined-events.js'
+import { type QuarantinedRemoval, ReplicaFiles } from './removal/replica-files.js'
+import { readLabel } from './removal/replica-label.js'
+import { ResidueEraser } from './removal/residue-eraser.js'
 import { RunningContext } from './running-context.js'
 import { firstKeySpace, KeyKind, otherKeySpace } from './state/keys.js'
-import { purgeKeySpaces } from './state/purge.js'
+import { hasKeys, purgeKeySpaces } from './state/purge.js'
 import { sharedTurn } from './state/shared-turn.js'
-import { removeIncoming, type SegmentPlace } from './transfer/segment-install.js'
 
 /** All contexts together cache as many of their newest events as so many contexts may. */
 const FULL_TAILS_MAX = 16
@@ -43,6 +52,12 @@ export class EventStore {
   readonly preserved: PreservedStores
   /** Asks other nodes which file they have of a segment. The cluster sets it too. */
   findCopies: ((context: ContextDefinition, segment: number) => Promise<SegmentSummary[]>) | undefined
+  readonly quarantine: Quarantine
+  readonly erasure: ResidueEraser
+  /** While this is set, all contexts refuse writes with it as the reason. */
+  writesSuspended: string | undefined
+  private readonly ports: EventStorePorts
+  readonly #files: ReplicaFiles
   readonly #open = new Map<string, RunningContext>()
   readonly #refused = new Map<string, { readonly group: number; readonly words: string }>()
   readonly #pinned = new Set<PinnedState>()
@@ -56,8 +71,10 @@ export class EventStore {
 
   constructor(
     private readonly options: EventStoreOptions,
-    private readonly ports: EventStorePorts
+    unprotected: EventStorePorts
   ) {
+    const ports = { ...unprotected, fs: protectEventFiles(unprotected.fs, options.suffix) }
+    this.ports = ports
     this.cache = new ReadCache({
       bytesMax: options.readCacheBytesMax,
       tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax
@@ -85,6 +102,17 @@ export class EventStore {
       checkpointer: this.checkpointer,
       suffix: options.suffix
     })
+    const { checkpointer, preserved } = this
+    this.quarantine = new Quarantine({ ...ports, directory: options.directory, suffix: options.suffix })
+    this.#files = new ReplicaFiles({
+      ...ports,
+      suffix: options.suffix,
+      directories: this.#directories,
+      quarantine: this.quarantine,
+      checkpointer,
+      preserved
+    })
+    this.erasure = new ResidueEraser({ ...ports, checkpointer, isCopying: () => this.#isCopying })
   }
 
   /** Opens the state of the last checkpoint. Returns the checkpoint of each group. */
@@ -92,6 +120,7 @@ export class EventStore {
     await this.ports.fs.createDirectory(this.options.directory)
     await this.ports.store.open()
     const restored = new Map(await this.checkpointer.restore())
+    await this.erasure.open()
     await this.#guard.start()
     return restored
   }
@@ -106,35 +135,31 @@ export class EventStore {
     return opened
   }
 
-  /**
-   * Opens a context and applies its log entries. A damaged context refuses all calls with the reason, and the others work normally. If a
-   * crash interrupted the removal of the context, the removal is finished.
-   */
+  /** Opens a context and applies its log entries. A damaged context refuses all calls with the reason, and the others work normally. */
   async openContext(definition: ContextDefinition, damage?: string): Promise<void> {
-    if (this.checkpointer.isBeingRemoved(definition.group)) return this.deleteContext(definition)
+    assert(
+      !this.checkpointer.isBeingRemoved(definition.group),
+      'an interrupted removal is finished, not undone'
+    )
+    assert(!this.#open.has(definition.name), 'an earlier context of the same name is closed first')
     if (damage !== undefined) return this.#refuse(definition, damage)
     try {
-      this.#open.set(definition.name, await this.#openContext(definition))
+      const context = await this.#openContext(definition)
+      this.#open.set(definition.name, context)
+      await this.#files.label(definition, context.state.options.directory)
     } catch (error) {
       if (!(error instanceof StorageDamagedError)) throw error
       this.#refuse(definition, error.message)
     }
   }
 
-  /** Opens a context that was just created. */
+  /** Opens a context of which this node has no state. A member that joins gets its events from the leader, and quarantines any it finds. */
   async createContext(definition: ContextDefinition): Promise<void> {
-    await new ReturnedSegments(this.#place(await this.#directories.of(definition.directory))).setAside()
+    const replica = await this.#files.locate(definition)
+    await new ReturnedSegments(replica).setAside()
+    if (definition.membership?.members.length === 0)
+      await quarantineFiles(replica, 'unclaimed', await this.quarantine.eventFiles(replica.directory))
     await this.openContext(definition)
-  }
-
-  /** Like `deleteContext`, but all data of the context stays in its directory. After a failure nothing is lost, and it can be repeated. */
-  async preserveContext(definition: ContextDefinition): Promise<void> {
-    const { checkpointer, ports } = this
-    this.#running(definition)?.store.closeStreams()
-    await this.closeContext(definition, async () => ports.sequencer.halt?.(definition.group))
-    const place = this.#place(await this.#directories.of(definition.directory))
-    await preserve(definition, place, { ...ports, checkpointer })
-    await this.deleteContext(definition)
   }
 
   /** Makes an open context a DCB context. Its index of tags is built in the background. Repeating it changes nothing. */
@@ -151,33 +176,65 @@ export class EventStore {
   }
 
   /**
-   * Ends a context's streams, and deletes its log and its data. Event files stay when it is not certain that they belong to the context:
-   * when it refuses to work, or never ran on this node. A preserved store always stays.
+   * Carries out an operator's order to delete a context: destroys its files, its quarantine entries, its log and its keys, and then erases
+   * their remains in the background. Event files stay if it is not certain that they are the context's, and a preserved store always does.
+   * Like the other removals, this can be repeated after a failure or a crash.
    */
-  async deleteContext(definition: ContextDefinition): Promise<void> {
-    const open = this.#running(definition)
-    const directory = open?.state.options.directory ?? (await this.#directories.of(definition.directory))
-    const hasRun = open !== undefined || this.#hasRun(definition)
-    if (open !== undefined) this.#open.delete(definition.name)
-    if (this.#isRefused(definition)) this.#refused.delete(definition.name)
-    open?.store.closeStreams()
-    open?.stop()
-    await open?.transfer.close()
-    const isPreserved = await this.preserved.staysAfterRemoval(directory, definition)
-    const isCertain = hasRun || isPreserved
-    // Without this mark, a start after a crash would find a state whose log is lost.
-    if (isCertain) await this.checkpointer.beginRemoval(definition.group)
-    else this.checkpointer.remove(definition.group)
-    this.ports.sequencer.remove(definition.group)
-    await open?.close()
-    if (isCertain && !isPreserved) await this.#removeFiles(directory)
-    if (!isCertain && (await this.#directories.holdsEvents(directory)))
-      this.ports.log.warn(
-        { context: definition.name, directory },
-        'the context is removed, but the event files in its directory stay, because it is not certain that they belong to it: they may be the last copy of other events, so find that out before you delete them by hand'
-      )
-    await this.#purgeKeys(definition.contextId)
-    this.checkpointer.remove(definition.group)
+  async eraseContext(definition: ContextDefinition): Promise<void> {
+    const isCertain = await this.#ownsFiles(definition)
+    await this.erasure.after(definition.contextId, definition.name, () =>
+      this.#remove(definition, () => this.#files.erase(definition, isCertain))
+    )
+  }
+
+  /** Removes a context, and leaves all its data in its directory, as a preserved store. */
+  async preserveContext(definition: ContextDefinition): Promise<void> {
+    await this.#halt(definition)
+    const { checkpointer, ports } = this
+    await preserve(definition, { ...ports, ...(await this.#files.locate(definition)), checkpointer })
+    await this.#remove(definition, () => this.#files.keepPreserved(definition))
+  }
+
+  /** Removes a context, and moves its data to quarantine. */
+  async quarantineContext(definition: ContextDefinition, removal: QuarantinedRemoval): Promise<void> {
+    const isCertain = await this.#ownsFiles(definition)
+    await this.#halt(definition)
+    await this.#writeOutLog(definition)
+    await this.#remove(definition, await this.#files.prepareQuarantine(definition, { ...removal, isCertain }))
+  }
+
+  /** Deletes the log and the keys of a context that is not open, and whose directory is not known. */
+  async discardState(contextId: number): Promise<void> {
+    await this.erasure.after(contextId, `with id ${contextId}`, () =>
+      this.#removeState({ contextId, group: contextId }, async () => {})
+    )
+  }
+
+  /** Returns a log index up to which nothing was stored in a context, as of a fresh checkpoint; undefined if something was. */
+  async unusedUpTo(definition: ContextDefinition): Promise<number | undefined> {
+    const { group, contextId } = definition
+    await this.checkpointer.reach(group, this.ports.sequencer.applied(group).index)
+    return this.checkpointer.between(async () => {
+      const isUsed =
+        this.durableRange(group).nextToken > 0 || (await hasKeys(this.ports.store, firstKeySpace(contextId)))
+      return isUsed ? undefined : this.checkpointer.newest(group)?.position.index
+    })
+  }
+
+  /** Reads the labels in the event storage, except in the directories with these names. */
+  labels(except: ReadonlySet<string> = new Set()): ReturnType<ContextDirectories['labels']> {
+    return this.#directories.labels(except)
+  }
+
+  /** Finds out which events a quarantine entry holds. */
+  quarantinedEvents(entry: QuarantineEntry): Promise<QuarantinedEvents> {
+    return findQuarantinedEvents(entry, { ...this.options, fs: this.ports.fs, quarantine: this.quarantine })
+  }
+
+  /** Makes a quarantine entry the store with which the next context of this name begins. See `restoreQuarantined`. */
+  restoreQuarantined(entry: QuarantineEntry, name: string): ReturnType<typeof restoreQuarantined> {
+    const storage = { ...this.options, fs: this.ports.fs, quarantine: this.quarantine }
+    return restoreQuarantined(entry, this.#directories.restored(name), storage)
   }
 
   /** Closes a context and keeps its data, so that it can be opened again. `stopGroup` must end the applying of entries. */
@@ -189,17 +246,6 @@ export class EventStore {
     await stopGroup()
     if (open !== undefined) this.#open.delete(definition.name)
     await open?.close()
-  }
-
-  /** Moves the event files of a closed context to `<its directory>.<label>`, where `deleteContext` leaves them. Returns where they are. */
-  async setAside(definition: ContextDefinition, label: string): Promise<string> {
-    const directory = await this.#directories.of(definition.directory)
-    if (await this.preserved.staysAfterRemoval(directory, definition)) return directory
-    const aside = `${directory}.${label}`
-    if (!(await this.#directories.holdsEvents(aside))) await this.#writeOutLog(definition)
-    await this.#directories.moveEvents(directory, aside)
-    await this.#removeFiles(directory)
-    return aside
   }
 
   /** Equal on two nodes whose event files are equal up to this token. A transaction must begin at the token, or the store end there. */
@@ -274,6 +320,7 @@ export class EventStore {
   /** Finishes running operations, writes a last checkpoint, and closes all stores. */
   async close(): Promise<void> {
     this.#guard.stop()
+    await this.erasure.stop()
     for (const context of this.#open.values()) context.stop()
     for (const { transfer } of this.#open.values()) await transfer.close()
     await this.checkpointer.stop()
@@ -282,6 +329,10 @@ export class EventStore {
     for (const context of this.#open.values()) await context.close()
     await this.#purging
     await this.ports.store.close()
+  }
+
+  get #isCopying(): boolean {
+    return this.#pinned.size > 0 || [...this.#open.values()].some(({ transfer }) => transfer.isRunning)
   }
 
   /** The newest events may be only in the log. The files of a damaged context stay as they are. */
@@ -310,9 +361,8 @@ export class EventStore {
       checkpointer: this.checkpointer,
       readDropped: this.readDropped?.bind(undefined, definition),
       findCopies: async (segment: number) => this.findCopies?.(definition, segment) ?? [],
-      isCopying: () =>
-        this.#pinned.size > 0 || [...this.#open.values()].some(({ transfer }) => transfer.isRunning),
-      refuseWrites: () => this.#guard.refusal,
+      isCopying: () => this.#isCopying,
+      refuseWrites: () => this.#guard.refusal ?? this.writesSuspended,
       purge: (keySpace: number) => this.#purge(keySpace),
       onDamaged: (words: string) => {
         this.#open.get(definition.name)?.stop()
@@ -320,6 +370,11 @@ export class EventStore {
         this.#refuse(definition, words)
       }
     }
+    const { firstToken, nextToken } = this.durableRange(definition.group)
+    if (options.isEmpty && nextToken > firstToken)
+      throw new StorageDamagedError(
+        `${options.directory} is missing or empty, but context ${definition.name} has ${nextToken - firstToken} events there. Nothing was changed. If its volume is not mounted, mount it and restart this node. If the files are lost, restore this node from a backup. ${REPLACE_ADVICE}`
+      )
     if (options.hasOtherFiles) await this.preserved.restoreLog(options.directory, definition)
     return RunningContext.open(options, this.checkpointer.newest(definition.group))
   }
@@ -334,24 +389,52 @@ export class EventStore {
     return this.#refused.get(name)?.group === group
   }
 
-  #hasRun(definition: ContextDefinition): boolean {
+  /** Whether the event files in the directory of a context are certainly its own: it has run on them, or their label says so. */
+  async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
+    if (this.#running(definition) !== undefined) return true
+    const label = await readLabel(await this.#files.locate(definition))
+    if (label?.contextId === definition.contextId && label.cluster === definition.cluster) return true
     if (this.#isRefused(definition)) return false
     const { group } = definition
     const { found } = this.ports.sequencer
-    return this.checkpointer.newest(group) !== undefined || found === undefined || found.lastIndex(group) > 0
+    const hasState = this.checkpointer.newest(group) !== undefined || (found?.lastIndex(group) ?? 1) > 0
+    return hasState && (label === undefined || label.contextId === definition.contextId)
   }
 
-  /** Removes only the files of a context. When the directory holds other files, they and the directory stay. */
-  async #removeFiles(directory: string): Promise<void> {
-    const place = this.#place(directory)
-    await new ReturnedSegments(place).remove()
-    await removeIncoming(place)
-    for (const part of PARTS) await part.removeFiles?.(place)
-    await removeSegments(place, { kind: 'ordered' })
+  /** Stops a context for good. A checkpoint comes first, so that the log holds on to no journal file if the removal fails. */
+  async #halt(definition: ContextDefinition): Promise<void> {
+    const { group } = definition
+    const { sequencer } = this.ports
+    const open = this.#running(definition)
+    open?.store.closeStreams()
+    if (open !== undefined) await this.checkpointer.reach(group, sequencer.applied(group).index)
+    await this.closeContext(definition, async () => sequencer.halt?.(group))
+    const newest = this.checkpointer.newest(group)
+    if (open !== undefined && newest !== undefined) sequencer.checkpointed(group, newest.position)
   }
 
-  #place(directory: string): SegmentPlace {
-    return { fs: this.ports.fs, directory, suffix: this.options.suffix }
+  async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
+    const open = this.#running(definition)
+    open?.store.closeStreams()
+    await this.closeContext(definition, async () => this.ports.sequencer.halt?.(definition.group))
+    await this.#files.returnUnused(definition)
+    await this.#removeState(definition, disposeOfFiles)
+    if (this.#isRefused(definition)) this.#refused.delete(definition.name)
+  }
+
+  async #removeState(
+    { group, contextId }: Pick<ContextDefinition, 'group' | 'contextId'>,
+    disposeOfFiles: () => Promise<void>
+  ): Promise<void> {
+    const { sequencer } = this.ports
+    const hasState =
+      this.checkpointer.newest(group) !== undefined || (sequencer.found?.lastIndex(group) ?? 1) > 0
+    // Without this mark, a start after a crash would find a state whose log is lost.
+    if (hasState) await this.checkpointer.beginRemoval(group)
+    sequencer.remove(group)
+    await disposeOfFiles()
+    await this.#purgeKeys(contextId)
+    this.checkpointer.remove(group)
   }
 
   #refuse(definition: ContextDefinition, words: string): void {

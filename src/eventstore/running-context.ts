@@ -68,7 +68,7 @@ export class RunningContext implements StateMachine {
     restored: GroupCheckpoint | undefined
   ): Promise<RunningContext> {
     const { definition, directory, hasOtherFiles, store, ports, cache, checkpointer } = options
-    const place = { fs: ports.fs, directory, suffix: store.suffix }
+    const place = { ...ports, directory, suffix: store.suffix }
     const received = restored?.payload as ContextCheckpoint | undefined
     if (received?.installed !== undefined) await finishInstall(place, received)
     else if (hasOtherFiles) await removeIncoming(place)
@@ -96,7 +96,7 @@ export class RunningContext implements StateMachine {
     )
     if (resumed !== undefined) await checkpointer.put(definition.group, resumed, [])
     if (hasOtherFiles) await new PreservedFolder(place).remove()
-    if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(place).remove()
+    if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(place).release()
     const context = new RunningContext(options, state, checkpoint?.position)
     context.#purge(otherKeySpace(state.keySpace))
     const position = checkpoint?.position ?? (await beginAsMember(options, state))
@@ -222,7 +222,7 @@ export class RunningContext implements StateMachine {
   async #exchange(old: ContextState, checkpoint: ContextCheckpoint): Promise<ContextState> {
     await old.close()
     await finishInstall(old.options, checkpoint)
-    await new ReturnedSegments(old.options).remove()
+    await new ReturnedSegments(old.options).release()
     return ContextState.open(old.options, checkpoint)
   }
 

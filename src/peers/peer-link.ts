@@ -27,7 +27,10 @@ export interface PeerLink {
   belongTo(cluster: string | undefined): void
   /** Every node that the cluster has named, or that this node has sent something to. */
   peers(): readonly PeerInfo[]
-  /** Called for every greeting from another node, also for one that is refused because of its cluster. */
+  /**
+   * Called for every greeting from another node, also for one that is refused because of its cluster. The port opens before most listeners
+   * exist, so a new listener is first given the latest greeting of a node that counts this one as a member of its cluster.
+   */
   onGreeting(listener: (greeting: Greeting) => void): void
   /** Called when a node is connected, or not any more. */
   onConnection(listener: (peer: PeerInfo) => void): void

@@ -19,6 +19,8 @@ export type Evidence =
   | { readonly kind: 'attested'; readonly nodes: readonly string[]; readonly required: number }
   /** The file ends before `nextToken`, and a committed entry has deleted all events before `deletedBefore`. */
   | { readonly kind: 'expired'; readonly nextToken: number; readonly deletedBefore: number }
+  /** The file has been read, and holds no event. */
+  | { readonly kind: 'empty' }
   /** An operator has deleted the context, or purged the quarantine entry. */
   | { readonly kind: 'ordered' }
 
@@ -71,6 +73,7 @@ export function permits(evidence: Evidence, operation: Operation): boolean {
       return evidence.required > 0 && new Set(evidence.nodes).size >= evidence.required
     case 'expired':
       return operation.kind === 'unlink' && evidence.nextToken <= evidence.deletedBefore
+    case 'empty':
     case 'ordered':
       return operation.kind === 'unlink'
   }

@@ -57,11 +57,11 @@ export { findLaterTransactions, type LaterTransactions } from './segments/later-
 export { partKey, ReadCache } from './segments/read-cache.js'
 export { ReadSlots } from './segments/read-slots.js'
 export { RECORD_HEADER_BYTES } from './segments/record-header.js'
-export { parseSegmentFileName, segmentFileName } from './segments/segment.js'
+export { parseSegmentFileName, REPLACEMENT_FILE, segmentFileName } from './segments/segment.js'
 export { EventDeletedError } from './segments/segment-list.js'
 export { decodePart, encodePart, PART_BYTES, type SegmentPart } from './segments/segment-part.js'
 export { removeSegments } from './segments/segment-removal.js'
-export { STUB_BYTES, writeStub, writeSynced } from './segments/segment-stub.js'
+export { isStubFile, writeStub, writeSynced } from './segments/segment-stub.js'
 export { sameSegment, verifySegment } from './segments/segment-summary.js'
 export type {
   Corrections,

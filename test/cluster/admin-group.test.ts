@@ -32,7 +32,7 @@ t.test('a checkpoint that is written before the configuration arrives records th
     log: silentLogger,
     changed: async () => {},
     schema: CHANGE_SCHEMA,
-    pendingRemovals: () => []
+    deleted: () => {}
   }
   const admin = new AdminGroup(options)
   await admin.open(undefined, undefined)

@@ -22,7 +22,8 @@ t.test('the first node forms its cluster as soon as its disk has free space', as
     own,
     contexts: ['default'],
     administration,
-    link: { onGreeting: () => {} },
+    guard: { findCluster: async () => undefined, founded: async () => {} },
+    rules: { peers: [], mayTakeOver: false },
     clock,
     log: silentLogger,
     onWaiting: reason => void reasons.push(reason)

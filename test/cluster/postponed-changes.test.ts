@@ -25,7 +25,7 @@ t.test('a node whose disk is full keeps running, and creates a new context when 
   t.same(nodes.fatals, [])
 })
 
-t.test('a node that can not remove a file keeps running, and removes it with the next change', async t => {
+t.test('a node that can not remove a file keeps running, and removes it later', async t => {
   const nodes = nodesOf(t)
   const [a, b] = await nodes.form('a', 'b', 'c')
   const token = await nodes.append()
@@ -42,7 +42,7 @@ t.test('a node that can not remove a file keeps running, and removes it with the
   fs.injectFault(undefined)
   await a!.administration.createContext({ context: 'later' })
   await until('b has the next context', () => b!.eventStore.has('later'))
-  t.same(files(), [])
+  await until('the files are gone', () => files().length === 0)
   t.same(nodes.fatals, [])
 })
 

@@ -270,12 +270,12 @@ function lastToken({ eventStore }: MemoryNode): number {
 }
 
 function filesOf({ disk: { fs } }: MemoryNode): string {
-  const paths = fs.paths.filter(path => path.startsWith('/events/'))
+  const paths = fs.paths.filter(path => path.startsWith('/events/') && !path.endsWith('/replica.json'))
   return paths.map(path => path + fs.contentOf(path).toString('latin1')).join()
 }
 
 async function refusal({ administration }: MemoryNode) {
   const find = () => administration.health().findings.find(({ title }) => title.includes('refuses'))
-  await until('the verdict has the refusal', () => find() !== undefined)
+  await until('the health report has the refusal', () => find() !== undefined)
   return find()
 }

@@ -55,7 +55,7 @@ t.test('two old copies that return together never run, and keep their event file
       .groupOf({ replicationGroup: 'shop' })
       .members.find(member => member.node === node.name)!
     const { fs } = node.disk
-    const file = fs.paths.find(path => path.startsWith(`/events/orders.superseded-${id}/`))!
+    const file = fs.paths.find(path => path.startsWith(`/events/_quarantine/orders.member-${id}/0`))!
     t.equal(fs.contentOf(file).length, bytes, 'with the event that a lacks, and that only the journal had')
     t.equal(await node.eventStore.digest('orders', token + 1), await a.eventStore.digest('orders', token + 1))
   }
@@ -75,8 +75,8 @@ t.test('an old node that was unregistered meanwhile keeps its event files too', 
   const b = await nodes.start('b', disk)
   await until('b has left', () => b.cluster.admin.membershipState?.kind === 'left')
   t.match(b.disk.fs.paths.filter(path => path.endsWith('.events')).sort(), [
-    /orders\.superseded-/,
-    /stock\.superseded-/
+    /_quarantine\/orders\./,
+    /_quarantine\/stock\./
   ])
 })
 
@@ -175,11 +175,11 @@ for (const survivor of ['a', 's'])
       )
       if (survivor === 'a') {
         const { fs } = nodes.node('s').disk
-        const aside = () => fs.paths.filter(path => path.includes('.superseded-')).sort()
+        const aside = () => fs.paths.filter(path => /_quarantine.*\.events$/.test(path)).sort()
         await until('s has set its files aside', () => aside().length === 3)
         const disk = nodes.crash('a')
         for (const path of aside().slice(0, 2)) {
-          const stub = await disk.fs.open(path.replace(/\.superseded-\d+/, ''), 'write')
+          const stub = await disk.fs.open(path.replace(/_quarantine\/|\.member-\d+/g, ''), 'write')
           await stub.write([fs.contentOf(path)], 0)
           await stub.close()
         }

@@ -11,7 +11,7 @@ const MANIFEST = '/events/orders/preserved/manifest'
 // The cases spend their time waiting for timers.
 t.jobs = 4
 
-t.test('a new member keeps its copy if a crash has made it forget that it was added', async t => {
+t.test('a new member keeps its copy if it crashes right after it was added', async t => {
   const { nodes, a, b } = await ordersOnB(t)
   const token = await nodes.append()
   await b.eventStore.checkpointer.stop()
@@ -55,7 +55,7 @@ t.test('the old disk of a node that was started empty by mistake keeps the only 
   )
   nodes.crash('b')
   await startAndLeave(nodes, disk)
-  t.match(eventFiles(disk), [/orders\.superseded-/])
+  t.match(eventFiles(disk), [/_quarantine\/orders\./])
 })
 
 for (const preserveEventStore of [true, false])
@@ -68,8 +68,12 @@ for (const preserveEventStore of [true, false])
       await a.administration.removeNode('b')
       await nodes.settled()
       await startAndLeave(nodes, disk)
+      const { quarantine } = nodes.node('b').cluster
+      await until('b has learned of the order', async () => {
+        const [entry] = await quarantine.list()
+        return entry === undefined || /preserved/.test(entry.keptBecause)
+      })
       t.equal(eventFiles(disk).length, preserveEventStore ? 1 : 0)
-      t.equal(await disk.fs.exists(MANIFEST), preserveEventStore)
     }
   )
 
@@ -113,7 +117,7 @@ function createOrders(a: MemoryNode): Promise<void> {
   return a.administration.createContext({ context: 'orders', roles: [{ node: 'b', role: 'PRIMARY' }] })
 }
 
-/** A commit index alone is not stored. So b starts without the last change that it had applied, and hears of it only afterwards. */
+/** Starts b while no leader can repeat the last change to it. */
 async function restartCutOff(nodes: MemoryNodes): Promise<MemoryNode> {
   nodes.network.filter = () => false
   const b = await nodes.restart('b')

@@ -14,9 +14,14 @@ t.test('a removal that was interrupted by a power cut is finished at the next st
     for (let i = 0; i < EVENTS; i++) await node.store.parts.aggregates.append([event('a', i)])
     await node.eventStore.checkpointer.run()
     await node.store.parts.aggregates.append([event('a', EVENTS)])
-    const [record] = node.cluster.admin.metadata.contexts
-    fs.stopAfter(operations)
-    await node.eventStore.deleteContext(record!).catch(() => {})
+    const { eventStore } = node
+    const erase = eventStore.eraseContext.bind(eventStore)
+    eventStore.eraseContext = context => {
+      fs.stopAfter(operations)
+      return erase(context)
+    }
+    await node.contexts.purgeContext('default')
+    node.cluster.stop()
     fs.crash()
     store.crash(new SeededRandom(operations))
 
@@ -24,7 +29,7 @@ t.test('a removal that was interrupted by a power cut is finished at the next st
     t.same([...next.eventStore.refused], [], `cut after ${operations} operations`)
     t.same(await next.readStream(), [], 'the events are gone')
     await next.store.parts.aggregates.append([event('b', 0)])
-    t.same((await fs.attach().list('/data/events/default')).length, 1, 'and so are their files')
+    t.same(await fs.attach().list('/data/events/default'), [], 'and so are their files')
     await next.eventStore.close()
   }
 })
@@ -39,8 +44,7 @@ t.test('a power cut does not bring back the files of a context that was removed'
       fs: fs.attach()
     })
     for (let i = 0; i < EVENTS; i++) await node.store.parts.aggregates.append([event('a', i)])
-    const [record] = node.cluster.admin.metadata.contexts
-    await node.eventStore.deleteContext(record!)
+    await node.contexts.deleteContext('default')
     fs.crash()
     t.same(await fs.attach().list('/data/events/default'), [], `seed ${seed}`)
   }

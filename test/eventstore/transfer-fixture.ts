@@ -176,7 +176,7 @@ export class Member {
   }
 
   deleteContext(): Promise<void> {
-    return this.eventStore.deleteContext(DEFINITION)
+    return this.eventStore.eraseContext(DEFINITION)
   }
 
   close(): Promise<void> {

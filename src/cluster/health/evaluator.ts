@@ -51,7 +51,8 @@ function reportOn(
   // What is broken names the missing nodes already.
   const named = new Set(broken.flatMap(({ nodes }) => nodes))
   const degraded = findings.filter(
-    ({ severity, nodes }) => severity === 'degraded' && !nodes.every(node => named.has(node))
+    ({ kind, severity, nodes }) =>
+      severity === 'degraded' && (kind === 'changeFailing' || !nodes.every(node => named.has(node)))
   )
   const severity = broken.length > 0 ? 'broken' : degraded.length > 0 ? 'degraded' : 'works'
   return { severity, findings: [...broken, ...degraded] }

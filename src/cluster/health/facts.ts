@@ -1,5 +1,5 @@
 import type { NodeInfo } from '../metadata/node-info.js'
-import type { HeldStore } from '../rpc/protocol.js'
+import type { FailingChange, HeldStore } from '../rpc/protocol.js'
 
 /** What a node knows of its cluster. The verdict depends on nothing else. */
 export interface ClusterFacts {
@@ -7,13 +7,24 @@ export interface ClusterFacts {
   readonly node: string
   /** Why this node, which is to enter a cluster by itself, is in none yet. */
   readonly notJoined?: string | undefined
+  readonly split?: SplitFacts | undefined
   readonly nodes: readonly NodeFacts[]
   readonly contexts: readonly ContextFacts[]
+}
+
+export interface SplitFacts {
+  /** The nodes that are known to be in the other cluster. May be empty after a restart. */
+  readonly rivals: readonly string[]
+  /** The nodes that one cluster counts as its members, and that are in the other. */
+  readonly strays: readonly string[]
+  /** The id of this node's cluster, if it refuses appends because of the split. */
+  readonly suspendedCluster: string | undefined
 }
 
 export interface NodeFacts extends NodeInfo {
   /** The node runs, and is in no cluster: it has lost its data. */
   readonly isEmpty: boolean
+  readonly failing?: readonly FailingChange[]
 }
 
 export interface ContextFacts {

@@ -21,10 +21,14 @@ const KINDS: Partial<Record<MemberState, FindingKind>> = {
 }
 
 /** Everything that is wrong. A context that stores nothing has one problem: the cause. */
-export function problemsOf({ node, notJoined, nodes, contexts }: ClusterFacts): Problem[] {
+export function problemsOf({ node, notJoined, split, nodes, contexts }: ClusterFacts): Problem[] {
   if (notJoined !== undefined) return [{ kind: 'notJoined', severity: 'broken', nodes: [node] }]
   const missing = nodes.filter(({ connected }) => !connected)
   return [
+    ...(split ? [{ kind: 'splitCluster', severity: 'broken', nodes: split.strays } as const] : []),
+    ...nodes.flatMap(({ name, failing = [] }) =>
+      failing.map(({ context }) => ({ ...degraded('changeFailing', name), context }))
+    ),
     ...missing.map(({ name, isEmpty }) => degraded(isEmpty ? 'nodeEmpty' : 'nodeSilent', name)),
     ...contexts.flatMap(problemsIn),
     ...contexts.flatMap(missingOldEvents)

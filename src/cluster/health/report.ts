@@ -28,6 +28,10 @@ export type FindingKind =
   | 'storeHeld'
   /** Every copy that answers lacks events that retention has dropped. */
   | 'oldEventsMissing'
+  /** A node cannot carry out a change of a context, such as its creation, removal or erasure. */
+  | 'changeFailing'
+  /** A node is a member of this cluster according to some nodes, and of another one according to the rest. */
+  | 'splitCluster'
 
 /** Something that operators should know, with its texts. */
 export interface Finding {

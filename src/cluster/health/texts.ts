@@ -26,8 +26,38 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
       remedy: 'Deal with the reason. The node keeps trying'
     }
   }
+  if (subject.kind === 'splitCluster') return splitTexts(facts)
+  if (subject.kind === 'changeFailing') return failingChangeTexts(subject, facts)
   if (subject.kind === 'storeHeld') return heldStoreTexts(subject, facts)
   return subject.severity === 'broken' ? brokenTexts(subject, facts) : degradedTexts(subject, facts)
+}
+
+function splitTexts({ node, split }: ClusterFacts): Texts {
+  const { rivals, strays, suspendedCluster } = split!
+  const others = rivals.length > 0 ? formatList(rivals) : 'other nodes'
+  const effect =
+    suspendedCluster === undefined
+      ? 'Applications may be storing events in both, and the two histories are never merged'
+      : `${node} refuses appends until you decide`
+  const resume =
+    suspendedCluster === undefined
+      ? ''
+      : `, and restart ${node} once with myelin.cluster.continue-alone=${suspendedCluster}`
+  return {
+    title: `Split cluster: ${node} and ${others} are in different clusters`,
+    meaning: `One of the two counts ${formatList(strays)} as a member, which belongs to the other. ${effect}`,
+    remedy: `Stop ${formatList(strays)}, move the data directories aside, and start empty to join again. Keep the old directories: they have the events of the second cluster. To keep two clusters instead, run "myelin unregister-node -n ${strays[0]}" in the first one${resume}`
+  }
+}
+
+function failingChangeTexts({ contexts, nodes }: Subject, facts: ClusterFacts): Texts {
+  const { failing = [] } = facts.nodes.find(({ name }) => name === nodes[0])!
+  const { context, reason } = failing.find(({ context }) => contexts.includes(context))!
+  return {
+    title: `${nodes[0]} cannot carry out a change of ${formatList([...new Set(contexts)])}`,
+    meaning: `Context ${context}: ${reason}. Other contexts are not affected`,
+    remedy: `Remove the cause on ${nodes[0]}. The node keeps trying`
+  }
 }
 
 function heldStoreTexts({ contexts, nodes, severity }: Subject, facts: ClusterFacts): Texts {

@@ -1,6 +1,7 @@
 import { type Clock, formatAddress, isSameHost, type Logger, reasonOf } from '../../kernel/index.js'
-import type { Greeting, PeerAddress, PeerLink } from '../../peers/index.js'
+import type { PeerAddress } from '../../peers/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
+import type { FoundingGuard, FoundingRules } from './founding-guard.js'
 import type { JoinRequest } from './joiner.js'
 
 export interface AutoclusterOptions {
@@ -15,12 +16,12 @@ export interface AutoclusterOptions {
   /** Where other nodes reach this one. */
   readonly own: PeerAddress
   readonly administration: {
-    readonly node: string
     readonly isInitialised: boolean
     initialise(contexts: readonly string[], dcbContexts?: readonly string[]): Promise<void>
     join(request: JoinRequest): Promise<void>
   }
-  readonly link: Pick<PeerLink, 'onGreeting'>
+  readonly guard: Pick<FoundingGuard, 'findCluster' | 'founded'>
+  readonly rules: FoundingRules
   readonly clock: Clock
   readonly log: Logger
   /** Called with the reason why the node is not in its cluster yet, and with undefined once it is. */
@@ -35,38 +36,36 @@ const REPEAT_LOG_MS = 60_000
 
 /**
  * Forms a cluster without commands. The nodes may start in any order. Resolves when this node is in the cluster. If the first node
- * comes back empty, the others call it by its name, and it joins them again instead of beginning a second cluster.
+ * comes back empty, it joins the others again instead of founding a second cluster: see `FoundingGuard`.
  */
 export async function autocluster(options: AutoclusterOptions): Promise<void> {
-  const { first, own, contexts, administration } = options
-  const isFirst = isSameHost(first.host, own.host) && first.port === own.port
-  let target = first
-  if (isFirst) {
-    const caller = await greetedByCluster(options)
-    if (caller === undefined) {
-      const names = contexts.filter(name => name !== ADMIN_CONTEXT)
-      // All others wait for this node, so it tries again after a failure: its disk may be full for a while.
-      return untilInside(
-        options,
-        first,
-        'warn',
-        () => options.found?.() ?? administration.initialise(names, options.dcbContexts)
-      )
-    }
-    options.log.warn(
-      { through: caller.node },
-      'this node is empty, and its cluster still lives: it joins again instead of beginning another one'
-    )
-    target = caller.address
-  }
+  const { first, own, contexts, administration, guard, clock, log } = options
+  const isOwn = ({ host, port }: PeerAddress) => isSameHost(host, own.host) && port === own.port
   // Nodes that are started together wait for each other at first, which is no reason for a warning.
-  await untilInside(options, target, 'info', () => administration.join({ first: target, contexts }))
+  if (!isOwn(first)) return untilInside(options, 'info', () => administration.join({ first, contexts }))
+  const rules = { ...options.rules, peers: options.rules.peers.filter(peer => !isOwn(peer)) }
+  await new Promise<void>(resolve => clock.after(LISTEN_MS, resolve))
+  // All others wait for this node, so it tries again after a failure: its disk may be full for a while.
+  await untilInside(options, 'warn', async () => {
+    const member = await guard.findCluster(rules)
+    if (administration.isInitialised) return
+    if (member !== undefined) {
+      await administration.join({ first: member, contexts })
+      log.warn(
+        { through: formatAddress(member.host, member.port) },
+        'this node was empty, and its cluster still lives: it joins again instead of beginning another one'
+      )
+      return
+    }
+    const names = contexts.filter(name => name !== ADMIN_CONTEXT)
+    await (options.found?.() ?? administration.initialise(names, options.dcbContexts))
+    await guard.founded()
+  })
 }
 
 /** Tries until this node is in a cluster. `firstLevel`: log level of failures in the first minute. */
 async function untilInside(
-  { administration, clock, log, onWaiting }: AutoclusterOptions,
-  first: PeerAddress,
+  { first, administration, clock, log, onWaiting }: AutoclusterOptions,
   firstLevel: 'info' | 'warn',
   attempt: () => Promise<void>
 ): Promise<void> {
@@ -89,18 +88,4 @@ async function untilInside(
     }
   }
   onWaiting(undefined)
-}
-
-/** Waits for a greeting from a node of a cluster that knows this node as a member. Undefined: none came. */
-function greetedByCluster({
-  link,
-  administration,
-  clock
-}: AutoclusterOptions): Promise<Greeting | undefined> {
-  return new Promise(resolve => {
-    link.onGreeting(greeting => {
-      if (greeting.cluster !== undefined && greeting.target === administration.node) resolve(greeting)
-    })
-    clock.after(LISTEN_MS, () => resolve(undefined))
-  })
 }

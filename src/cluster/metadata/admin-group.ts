@@ -10,7 +10,7 @@ import type { Logger } from '../../kernel/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChange } from './change.js'
-import { ClusterMetadata, contextsBetween } from './cluster-metadata.js'
+import { ClusterMetadata } from './cluster-metadata.js'
 import { ADMIN_GROUP } from './names.js'
 import { waitingMember } from './positions.js'
 import type { ContextRecord, MetadataState } from './records.js'
@@ -25,20 +25,14 @@ export type MembershipState =
       readonly member: number
       readonly nodes: Readonly<Record<string, PeerAddress>>
     }
-  /** The node was removed from the cluster, and deletes its data. */
+  /** The node was removed from the cluster, and is giving up its replicas. */
   | { readonly kind: 'leaving'; readonly cluster: string | undefined }
   | { readonly kind: 'left'; readonly cluster: string | undefined }
 
 type Payload = Partial<MetadataState> & {
   readonly here?: MembershipState
-  /** Contexts to remove since the configuration of a peer was installed. They are stored because no log entry here names them. */
+  /** Only release 0.3.0 wrote this: contexts whose removal was still to be carried out. */
   readonly removed?: readonly ContextRecord[]
-}
-
-/** What a committed change has done to the list of contexts. */
-export interface ContextChanges {
-  readonly removed: readonly ContextRecord[]
-  readonly added: readonly ContextRecord[]
 }
 
 export interface AdminGroupOptions {
@@ -48,9 +42,9 @@ export interface AdminGroupOptions {
   /** The changes that this node knows. */
   readonly schema: ChangeSchema
   /** Carries a change out on this node. If this node has proposed the change, the proposer waits for the end. */
-  readonly changed: (changes: ContextChanges) => Promise<void>
-  /** Contexts whose removal this node could not carry out yet. */
-  readonly pendingRemovals: () => readonly ContextRecord[]
+  readonly changed: () => Promise<void>
+  /** Called at once with the contexts that a change has deleted, also while the log is replayed at the start. */
+  readonly deleted: (contexts: readonly (ContextRecord & { readonly cluster: string | undefined })[]) => void
 }
 
 const START: GroupPosition = { index: 0, term: 0 }
@@ -66,12 +60,9 @@ export class AdminGroup {
   #checkpointedIndex = 0
   #featureVersion = 1
   #isRunning = false
-  /** Number of changes that are being carried out here. There is no checkpoint meanwhile, so that a restart finds them in the log. */
-  #unfinished = 0
+  #isOpen = false
   #carrying: Promise<void> = Promise.resolve()
   readonly #accessListeners: (() => void)[] = []
-  /** Removed by entries that were replayed at the start. */
-  #removedInReplay: ContextRecord[] | undefined = []
 
   constructor(private readonly options: AdminGroupOptions) {
     this.options.eventStore.checkpointer.add({ group: ADMIN_GROUP, cut: () => this.#cut() })
@@ -97,7 +88,7 @@ export class AdminGroup {
 
   /** False while the node starts, and does not know yet whether it belongs to a cluster. */
   get isOpen(): boolean {
-    return this.#removedInReplay === undefined
+    return this.#isOpen
   }
 
   /** This node's id in the group; undefined while it belongs to no cluster. */
@@ -137,15 +128,16 @@ export class AdminGroup {
     return this.#carrying
   }
 
-  /** Applies the log entries after the last checkpoint. Resolves with the contexts whose removal has to be finished. */
+  /** Applies the log entries after the last checkpoint. */
   async open(
     restored: GroupCheckpoint | undefined,
     opened: OpenedGroup | undefined,
     isJournalLost = false
-  ): Promise<readonly ContextRecord[]> {
-    const { here, removed: removedBefore = [], ...state } = (restored?.payload ?? {}) as Payload
+  ): Promise<void> {
+    const { here, removed = [], ...state } = (restored?.payload ?? {}) as Payload
     this.#membershipState = here
     if (restored !== undefined) this.#metadata = new ClusterMetadata(state)
+    this.#reportDeleted({ cluster: this.#metadata.cluster, contexts: removed })
     const position = restored?.position ?? START
     this.#checkpointedIndex = position.index
     if (here?.kind === 'left') this.options.sequencer.remove(ADMIN_GROUP)
@@ -155,10 +147,8 @@ export class AdminGroup {
       this.#damagedAt = position
     } else if (here?.kind !== 'leaving' && (restored !== undefined || opened !== undefined))
       await this.#start(position)
-    const removed = [...removedBefore, ...(this.#removedInReplay ?? [])]
-    this.#removedInReplay = undefined
+    this.#isOpen = true
     if (!this.#metadata.initialised && this.#membershipState === undefined) this.#forgetEmpty()
-    return removed
   }
 
   /** Call this when the group has stopped, to `open` it again. */
@@ -166,7 +156,7 @@ export class AdminGroup {
     this.#isRunning = false
     this.#isJournalLost = false
     this.#damagedAt = undefined
-    this.#removedInReplay = []
+    this.#isOpen = false
   }
 
   /** Begins a cluster with this node as its only member. */
@@ -193,8 +183,11 @@ export class AdminGroup {
     this.#damagedAt = undefined
   }
 
-  /** This node was removed from the cluster. `removeEverything` must be repeatable, because it runs again after a crash. */
-  async leave(removeEverything: () => Promise<void>): Promise<void> {
+  /**
+   * Leaves the cluster. `removeEverything` must be repeatable, because it runs again after a crash. Afterwards the node waits for an
+   * operator, unless it is to be `asNew`.
+   */
+  async leave(removeEverything: () => Promise<void>, { asNew = false } = {}): Promise<void> {
     const { sequencer } = this.options
     const cluster = this.#metadata.cluster ?? this.#membershipState?.cluster
     if (this.#membershipState?.kind !== 'leaving') {
@@ -207,7 +200,7 @@ export class AdminGroup {
     this.#metadata = new ClusterMetadata()
     this.#isJournalLost = false
     this.#damagedAt = undefined
-    await this.#write(START, { here: { kind: 'left', cluster } })
+    await this.#write(START, asNew ? {} : { here: { kind: 'left', cluster } })
   }
 
   /** Resolves with the log index of the change. Rejects with the error of the change. */
@@ -246,8 +239,7 @@ export class AdminGroup {
       transfer: new PayloadTransfer({
         group: ADMIN_GROUP,
         checkpointer: this.options.eventStore.checkpointer,
-        refuse: () => (this.#removedInReplay === undefined ? undefined : 'this node is being started'),
-        stored: payload => this.#withRemoved(payload as Payload),
+        refuse: () => (this.#isOpen ? undefined : 'this node is being started'),
         installed: (payload, position) => this.#replace(payload as Payload, position)
       }),
       // A revoked token must stay revoked, and a deleted context deleted, also on a node that restarts without a leader.
@@ -264,57 +256,50 @@ export class AdminGroup {
 
   /** The proposer gets its answer when the change is carried out on its node. All other nodes carry it out, too. */
   #apply({ index, data }: CommittedEntry): Promise<number> | ServerError | number {
-    const { contexts: before, access } = this.#metadata
+    const { cluster, contexts, access } = this.#metadata
     const refused = this.#metadata.apply(JSON.parse(data.toString('utf8')) as MetadataChange)
     if (refused !== undefined) return refused
     if (this.#metadata.access !== access) this.#notifyAccess()
     if (this.#membershipState?.kind === 'joining' && this.#metadata.initialised)
       this.#membershipState = undefined
-    const changes = contextsBetween(before, this.#metadata.contexts)
-    if (this.#removedInReplay === undefined) {
-      const done = this.#carryOut(changes).then(() => index)
-      // If another node has proposed the change, no caller here handles its errors.
-      done.catch(() => {})
-      return done
-    }
-    this.#removedInReplay.push(...changes.removed)
-    return index
-  }
-
-  #withRemoved({ removed: _, ...payload }: Payload): Payload {
-    const here = [...this.options.pendingRemovals(), ...this.#metadata.contexts]
-    const { removed } = contextsBetween(here, new ClusterMetadata(payload).contexts)
-    return removed.length === 0 ? payload : { ...payload, removed }
+    this.#reportDeleted({ cluster, contexts })
+    return this.#isOpen ? this.#carryOut().then(() => index) : index
   }
 
   /** Replaces the configuration by that of a peer. */
   #replace({ removed: _, ...payload }: Payload, { index }: GroupPosition): void {
-    const before = this.#metadata.contexts
+    const before = this.#metadata
     this.#metadata = new ClusterMetadata(payload)
     this.#membershipState = undefined
     this.#checkpointedIndex = index
     this.#notifyAccess()
-    void this.#carryOut(contextsBetween(before, this.#metadata.contexts)).catch(() => {})
+    this.#reportDeleted(before)
+    void this.#carryOut()
   }
 
   #notifyAccess(): void {
     for (const listener of this.#accessListeners) listener()
   }
 
-  #carryOut(changes: ContextChanges): Promise<void> {
-    this.#unfinished++
-    const done = this.options.changed(changes).finally(() => {
-      this.#unfinished--
-    })
-    this.#carrying = done.catch(() => {})
-    return done
+  #reportDeleted({ cluster, contexts }: Pick<ClusterMetadata, 'cluster' | 'contexts'>): void {
+    if (contexts === this.#metadata.contexts) return
+    const deleted = contexts.filter(({ contextId }) => this.#metadata.findById(contextId) === undefined)
+    this.options.deleted(deleted.map(record => ({ ...record, cluster })))
+  }
+
+  #carryOut(): Promise<void> {
+    this.#carrying = this.options
+      .changed()
+      .catch((error: unknown) =>
+        this.options.log.error({ error }, 'a change of the cluster was not carried out on this node')
+      )
+    return this.#carrying
   }
 
   #cut(): CheckpointCut | undefined {
     const position = this.options.sequencer.applied(ADMIN_GROUP)
     const isSame = position.index <= this.#checkpointedIndex
-    if (!this.#isRunning || isSame || this.#unfinished > 0 || this.options.pendingRemovals().length > 0)
-      return undefined
+    if (!this.#isRunning || isSame) return undefined
     return {
       position,
       payload: {

@@ -93,6 +93,26 @@ export class ClusterMetadata {
     return findByName(this.#state.contexts, name)
   }
 
+  findById(contextId: number): ContextRecord | undefined {
+    return indexOf(this.#state.contexts).get(contextId)
+  }
+
+  /**
+   * Returns what an operator has ordered for the replica that has this member id in a context. Undefined if nothing, which includes a
+   * context that the metadata does not know yet.
+   */
+  orderFor(contextId: number, member: number | undefined): 'erase' | 'preserve' | undefined {
+    const { nextId, preservedIds = [], preservedMembers = [] } = this.#state
+    const record = this.findById(contextId)
+    if (record !== undefined)
+      return this.groupOf(record).preserving?.some(id => id === member) ? 'preserve' : undefined
+    if (contextId <= ADMIN_GROUP || contextId >= nextId) return undefined
+    const isPreserved =
+      preservedIds.includes(contextId) ||
+      preservedMembers.some(one => one.contextId === contextId && one.members.some(id => id === member))
+    return isPreserved ? 'preserve' : 'erase'
+  }
+
   groupOf({ replicationGroup }: Pick<ContextRecord, 'replicationGroup'>): GroupRecord {
     return findByName(this.#state.groups, replicationGroup) ?? NO_GROUP
   }
@@ -113,11 +133,6 @@ export class ClusterMetadata {
     ]
   }
 
-  /** True if the change that created this group is applied here. If no context has the group, a later change has removed it. */
-  hasSeenGroup(group: number): boolean {
-    return group < this.#state.nextId
-  }
-
   /** False: this member id comes from a change that is not applied here yet. */
   hasGivenId(member: number): boolean {
     return member < this.#state.nextMember
@@ -128,11 +143,6 @@ export class ClusterMetadata {
     // The id of the founder counts as given from the start, also on a node that has no configuration yet.
     if (this.nodes.length === 0) return false
     return this.hasGivenId(id) && !this.nodes.some(node => node.member === id || node.name === name)
-  }
-
-  /** The context with this id was deleted, and its event stores are kept. */
-  isPreserved(contextId: number): boolean {
-    return this.#state.preservedIds?.includes(contextId) ?? false
   }
 
   snapshot(): MetadataState {
@@ -257,15 +267,10 @@ function upgraded(restored: Partial<MetadataState>): MetadataState {
   }
 }
 
-/** The contexts that a node has to remove and to add when the list changes from `before` to `after`. */
-export function contextsBetween(
-  before: readonly ContextRecord[],
-  after: readonly ContextRecord[]
-): { readonly removed: readonly ContextRecord[]; readonly added: readonly ContextRecord[] } {
-  return { removed: without(before, after), added: without(after, before) }
-}
+const indexes = new WeakMap<readonly ContextRecord[], ReadonlyMap<number, ContextRecord>>()
 
-function without(records: readonly ContextRecord[], others: readonly ContextRecord[]): ContextRecord[] {
-  const ids = new Set(others.map(({ contextId }) => contextId))
-  return records.filter(({ contextId }) => !ids.has(contextId))
+function indexOf(contexts: readonly ContextRecord[]): ReadonlyMap<number, ContextRecord> {
+  if (!indexes.has(contexts))
+    indexes.set(contexts, new Map(contexts.map(record => [record.contextId, record])))
+  return indexes.get(contexts)!
 }

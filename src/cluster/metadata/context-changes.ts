@@ -4,7 +4,7 @@ import type { MetadataChange } from './change.js'
 import { directoryName, nextGeneration } from './context-directory.js'
 import { createGroup, refuseInternal } from './group-changes.js'
 import { ADMIN_CONTEXT, checkName } from './names.js'
-import { withFirstStore, withoutPreserved, withPreserved } from './preserved-contexts.js'
+import { withFirstStore, withoutPreserved, withTombstones } from './preserved-contexts.js'
 import type { ContextRecord, MetadataState } from './records.js'
 
 type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
@@ -77,14 +77,14 @@ export function deleteContext(
     group => group.name !== removed.replicationGroup || isUsed || !group.isImplicit
   )
   const access = state.access && { access: withoutContext(state.access, name) }
-  return { ...(preserve ? withPreserved(state, [removed]) : state), ...access, contexts, groups }
+  return { ...withTombstones(state, [removed], preserve), ...access, contexts, groups }
 }
 
 /** Replaces the context by a new, empty one with the same name. */
 export function purgeContext(state: MetadataState, { name }: Change<'purgeContext'>): MetadataState {
   const removed = findContext(state, name)
   const contexts = state.contexts.filter(context => context !== removed)
-  return addContext({ ...state, contexts }, removed)
+  return addContext({ ...withTombstones(state, [removed]), contexts }, removed)
 }
 
 function findContext(state: MetadataState, name: string): ContextRecord {

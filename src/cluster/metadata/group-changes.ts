@@ -13,7 +13,7 @@ import {
   withoutMember
 } from './members.js'
 import { ADMIN_CONTEXT, checkName } from './names.js'
-import { withPreserved } from './preserved-contexts.js'
+import { withTombstones } from './preserved-contexts.js'
 import type { ContextRecord, GroupRecord, MetadataState } from './records.js'
 
 type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
@@ -42,7 +42,7 @@ export function deleteGroup(state: MetadataState, { name, preserve }: Change<'de
     access &&
     state.contexts.filter(isGone).reduce((before, context) => withoutContext(before, context.name), access)
   return {
-    ...(preserve ? withPreserved(state, state.contexts.filter(isGone)) : state),
+    ...withTombstones(state, state.contexts.filter(isGone), preserve),
     ...(remaining && { access: remaining }),
     contexts: state.contexts.filter(context => !isGone(context)),
     groups: state.groups.filter(other => other !== group)

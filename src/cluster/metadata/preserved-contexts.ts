@@ -3,8 +3,26 @@ import type { FirstStore } from './change.js'
 import { findGroup, replace, revised } from './members.js'
 import { type ContextRecord, type MetadataState, type PreservedContext, storesEvents } from './records.js'
 
-/** Notes that the nodes keep the stores of these contexts, which are about to be deleted. */
-export function withPreserved(state: MetadataState, contexts: readonly ContextRecord[]): MetadataState {
+/**
+ * Records what is to become of the replicas of contexts that are about to be deleted. Ids are never reused, so the absence of a context is
+ * its tombstone, and only the exceptions from erasure need a record. They are permanent, because a node may return at any later time.
+ */
+export function withTombstones(
+  state: MetadataState,
+  contexts: readonly ContextRecord[],
+  preserve = false
+): MetadataState {
+  if (preserve) return withPreserved(state, contexts)
+  const added = contexts.flatMap(({ contextId, replicationGroup }) => {
+    const members = state.groups.find(({ name }) => name === replicationGroup)?.preserving
+    return members === undefined ? [] : [{ contextId, members }]
+  })
+  return added.length === 0
+    ? state
+    : { ...state, preservedMembers: [...(state.preservedMembers ?? []), ...added] }
+}
+
+function withPreserved(state: MetadataState, contexts: readonly ContextRecord[]): MetadataState {
   const added = contexts.map(
     ({ name, contextId, replicationGroup, settled, dcb = false }): PreservedContext => {
       const { members, revision } = findGroup(state, replicationGroup)

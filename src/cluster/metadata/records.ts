@@ -143,6 +143,8 @@ export interface MetadataState {
   readonly preserved?: readonly PreservedContext[]
   /** Ids of all contexts that were ever preserved, because a node may learn of a deletion at any later time. */
   readonly preservedIds?: readonly number[]
+  /** Members that were removed with the order to preserve their replicas, of contexts that were deleted afterwards. That order stands. */
+  readonly preservedMembers?: readonly { readonly contextId: number; readonly members: readonly number[] }[]
   /** The oldest first. */
   readonly recoveries?: readonly Recovery[]
   /** How many contexts of a name there have been: their directories must differ. */

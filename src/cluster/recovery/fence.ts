@@ -3,11 +3,10 @@ import type { Logger } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { ContextRecord, Continuation, NodeRecord } from '../metadata/records.js'
+import type { Markers } from '../metadata/markers.js'
+import type { Continuation, NodeRecord } from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
-import { disposalsOf } from '../replicas/disposals.js'
 import type { ClusterCalls, FateAnswer, FateCall } from '../rpc/protocol.js'
-import type { Markers } from './markers.js'
 
 export interface FenceOptions {
   readonly eventStore: EventStore
@@ -30,6 +29,8 @@ export class Fence {
   /** By group: what other nodes know, and this one may not have applied yet. */
   readonly #heard = new Map<number, Continuation>()
   #polls = 0
+  /** Members that answered, when they were last asked, that they are in another cluster. */
+  rivals: readonly string[] = []
 
   constructor(private readonly options: FenceOptions) {}
 
@@ -59,7 +60,10 @@ export class Fence {
   }
 
   /** The copy of this member must never run again. */
-  excludes({ group, continued }: ContextRecord, id: number | undefined): boolean {
+  excludes(
+    { group, continued }: { readonly group: number; readonly continued?: Continuation | undefined },
+    id: number | undefined
+  ): boolean {
     return isSuperseded(continued, id) || isSuperseded(this.#heard.get(group), id)
   }
 
@@ -74,6 +78,13 @@ export class Fence {
       )
     )
     if (admin.metadata.cluster !== cluster) return
+    const isRival = ({ name }: NodeRecord, i: number) => {
+      const { self, survivor } = answers[i] ?? {}
+      return (
+        self?.node === name && self.cluster !== null && self.cluster !== cluster && survivor === undefined
+      )
+    }
+    this.rivals = others.filter(isRival).map(({ name }) => name)
     for (const [group, continued] of answers.flatMap(answer => answer?.continued ?? []))
       if (continued.firstNewId >= (this.#heard.get(group)?.firstNewId ?? 0)) this.#heard.set(group, continued)
     const survivor = answers.find(answer => answer?.survivor !== undefined)?.survivor
@@ -89,6 +100,7 @@ export class Fence {
   /** This node leaves its cluster, and the groups of the next one have other members. */
   forget(): void {
     this.#heard.clear()
+    this.rivals = []
   }
 
   #refusal(cluster: string, survivor: string): ServerError {
@@ -99,12 +111,11 @@ export class Fence {
   }
 }
 
-/** What this node knows of recoveries in the cluster of the asking node, and of its removal. */
-export function fateOf({ cluster, leaver }: FateCall, metadata: ClusterMetadata): FateAnswer {
+/** What this node knows of recoveries in the cluster of the asking node. */
+export function fateOf({ cluster }: FateCall, metadata: ClusterMetadata): FateAnswer {
   if (cluster !== metadata.cluster)
     return { survivor: metadata.recoveries.find(({ lostCluster }) => lostCluster === cluster)?.node }
   return {
-    disposals: leaver && disposalsOf(leaver, metadata),
     continued: metadata.contexts.flatMap(({ group, continued }) =>
       continued ? [[group, continued] as const] : []
     )

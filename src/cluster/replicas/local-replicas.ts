@@ -1,138 +1,192 @@
-import type { Member } from '../../consensus/index.js'
-import type { EventStore } from '../../eventstore/index.js'
-import type { Clock, Logger, Timer } from '../../kernel/index.js'
+import assert from 'node:assert'
+import type { Member, OpenedGroup } from '../../consensus/index.js'
+import type { EventStore, QuarantineReason } from '../../eventstore/index.js'
+import { type Clock, type Logger, reasonOf, type Timer } from '../../kernel/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import { ADMIN_GROUP } from '../metadata/names.js'
 import { firstMembership } from '../metadata/positions.js'
-import { type ContextRecord, FOUNDER, storesEvents } from '../metadata/records.js'
-import { isSuperseded } from '../metadata/recovery-changes.js'
-import type { Disposal, Disposals, Leaver } from '../rpc/protocol.js'
+import type { ContextRecord } from '../metadata/records.js'
+import type { FailingChange } from '../rpc/protocol.js'
+import { KeyedQueue } from './keyed-queue.js'
 import type { OrphanedReplicas } from './orphaned-replicas.js'
+import { planReplica, type ReplicaAction } from './plan.js'
 import type { ReturningStores } from './preserved/returning-stores.js'
+import {
+  desiredMember,
+  type FactSources,
+  factsOf,
+  type KnownContext,
+  type TrackedReplica
+} from './replica-facts.js'
 
-export interface LocalReplicasOptions {
+export interface LocalReplicasOptions extends Pick<FactSources, 'isFenced'> {
   readonly metadata: () => ClusterMetadata
-  /** Name of this node in the metadata. Undefined: it is not there, or not yet; then `follow` opens and removes no store. */
+  /** Name of this node in the metadata; undefined while it has no record there, or must not act as the member that it names. */
   readonly ownName: () => string | undefined
   readonly eventStore: EventStore
   readonly clock: Clock
   readonly log: Logger
   readonly orphans: OrphanedReplicas
   readonly returning: Pick<ReturningStores, 'isReady' | 'keepOnly'>
-  /** Another copy has continued the context alone, and the one of this member must never run again. */
-  readonly isFenced: (record: ContextRecord, id: number | undefined) => boolean
-  /** Lets the copy continue alone if that is due. True: it was opened anew. */
-  readonly continueReplica: (record: ContextRecord, wanted: Member | undefined) => Promise<boolean>
+  /** Lets the replica continue alone if quorum-loss recovery has chosen it. Resolves with true if it was opened anew. */
+  readonly continueReplica: (record: ContextRecord, desired: Member | undefined) => Promise<boolean>
   readonly stopGroup: (group: number) => Promise<void>
-  /** Called when this node has created its copy of a context. */
+  /** Called when this node has created its replica of a context. */
   readonly created: (record: ContextRecord, member: Member) => void
-  /** This node's member id in the group of a context that is here. Undefined: the group does not run, and no checkpoint has the id. */
+  /** This node's member id in a group; undefined if the group does not run, and no checkpoint has the id. */
   readonly ownIdIn: (group: number) => number | undefined
-  /** True once the group has removed this member. */
-  readonly isRemoved: (context: ContextRecord, id: number) => Promise<boolean>
+  /** Resolves with true once the group has removed this member. */
+  readonly isRemoved: (group: number, id: number) => Promise<boolean>
+  /** Called when `failures` has changed. */
+  readonly failuresChanged: () => void
 }
 
-/** A context whose events are on this node. */
-interface Home {
-  readonly record: ContextRecord
-  /** This node's id in its group. */
-  readonly id: number | undefined
-  /** The group has removed this member. */
-  isLeft: boolean
-  isAsking: boolean
+interface Failure extends FailingChange {
+  readonly action: ReplicaAction['kind']
+  isDue: boolean
 }
 
-/** Contexts that open together share the syncs of journal and state store. */
-const OPENINGS_AT_ONCE = 32
-const RETRY_MS = 500
-/** Pause after a change that this node could not carry out. Its disk may have free space by then. */
-const RETRY_CHANGE_MS = 5000
+/** Contexts that open together share the fsyncs of journal and state store. */
+const CONCURRENCY = 32
+/** A replica that is replaced needs a removal and a creation. More steps than this mean that one has not had its effect. */
+const STEPS_MAX = 8
+const INQUIRY_INTERVAL_MS = 500
+const RETRY_MS = 5000
+/** Later changes do not wait for a step that has taken this long, such as the preserving of a large store. */
+const SLOW_MS = 2000
 
 /**
- * The contexts whose events are on this node. Follows the metadata: creates the stores that this node is to have, and removes those that
- * it is not to have any more. A store is removed only after a committed change has removed the context, or the group has removed this
- * member; never because the context is unknown here.
+ * Reconciles the replicas on this node with the cluster metadata, by the decisions of `planReplica`. It stores no tasks: what is left to do
+ * follows from the metadata and the disk, so a start finishes whatever a crash has interrupted. Contexts are reconciled independently, and
+ * one that fails is reported and retried without holding up the others.
  */
 export class LocalReplicas {
-  readonly #homes = new Map<number, Home>()
-  /** Removed by committed changes, and not removed on this node yet. */
-  readonly #removed = new Map<ContextRecord, Disposal | undefined>()
+  /** By context id, which is also the number of the group. */
+  readonly #replicas = new Map<number, TrackedReplica>()
+  /** Labelled directories without a state. They count once this node is in the cluster that they name. */
+  #unclaimed: (KnownContext & { readonly member?: number | undefined })[] = []
+  readonly #failures = new Map<number, Failure>()
+  /** By name, because a context has to be closed before a new one gets its name. */
+  readonly #queue = new KeyedQueue(CONCURRENCY, name => this.#reconcileName(name))
+  readonly #busySinceMs = new Map<string, number>()
+  #markDiscovered = () => {}
+  /** The group `_admin` runs, and may remove this node, before the start has taken stock. */
+  readonly #discovered = new Promise<void>(resolve => {
+    this.#markDiscovered = resolve
+  })
   #retry: Timer | undefined
-  /** Changes are carried out one after the other. */
-  #turns: Promise<unknown> = Promise.resolve()
-  /** While this is false, a context that seems to be missing may just not be open yet. */
   #isOpen = false
+  #isLeaving = false
   #isStopped = false
 
   constructor(private readonly options: LocalReplicasOptions) {}
 
-  /** The store of the context is open here. */
+  /** The changes that this node has tried to carry out, and could not. */
+  get failures(): FailingChange[] {
+    return [...this.#failures.values()].map(({ context, reason }) => ({ context, reason }))
+  }
+
+  /** Tells whether this node has a state of the context, running or not. */
   has(name: string): boolean {
     const record = this.options.metadata().find(name)
-    return record !== undefined && this.#homes.has(record.contextId)
+    const phase = record && this.#replicas.get(record.contextId)?.phase
+    return phase === 'open' || (phase === 'closed' && this.#isOpen)
   }
 
-  /** At the start: opens all contexts that are on disk, also those that this node is to give up. Then creates the missing ones. */
-  async open(
-    known: ReadonlySet<number>,
-    damages: ReadonlyMap<number, string | undefined>,
-    mayOpen = Promise.resolve(true)
-  ): Promise<void> {
-    // In turn, also the wait for `mayOpen`, because the leader of _admin may send changes meanwhile.
-    await this.#inTurn(async () => {
-      if (await mayOpen) await this.#open(known, damages)
-    })
-    // A failure is tried again later, and must not stop the start.
-    await this.follow().catch(() => {})
+  /** Tells whether this node has finished with a deleted context. */
+  hasRemoved(contextId: number): boolean {
+    return this.#isOpen && !this.#replicas.has(contextId)
   }
 
-  /** A committed removal is not carried out yet, so the next start has to find it in the log again. */
-  get isBehind(): boolean {
-    return this.#removed.size > 0
+  /** Remembers the names and directories of contexts that have just left the metadata. Call this before the next `reconcile`. */
+  noteDeleted(contexts: readonly KnownContext[]): void {
+    for (const context of contexts) {
+      const replica = this.#replicas.get(context.contextId)
+      if (replica !== undefined) replica.context = context
+      else this.#replicas.set(context.contextId, { context, phase: 'files', member: undefined })
+    }
   }
 
-  get pendingRemovals(): readonly ContextRecord[] {
-    return [...this.#removed.keys()]
+  /** Takes stock of the checkpoints, the logs and the directories on this node. Changes nothing of them. */
+  async discover(logs: readonly OpenedGroup[]): Promise<void> {
+    const { eventStore, metadata, ownIdIn, orphans } = this.options
+    const { checkpointer } = eventStore
+    const damages = new Map(logs.map(({ group, damage }) => [group, damage]))
+    const groups = new Set([...checkpointer.positions().keys(), ...damages.keys()])
+    groups.delete(ADMIN_GROUP)
+    const records = metadata().contexts.filter(({ group }) => groups.has(group))
+    const labels = await eventStore.labels(new Set(records.map(({ directory }) => directory)))
+    const clusters = [metadata().cluster, ...metadata().recoveries.map(({ lostCluster }) => lostCluster)]
+    const own = new Map(
+      labels.filter(({ cluster }) => clusters.includes(cluster)).map(label => [label.contextId, label])
+    )
+    for (const group of groups) {
+      const label = own.get(group)
+      this.#replicas.set(group, {
+        context: this.#replicas.get(group)?.context ?? (label && { ...label, group }),
+        phase: checkpointer.isBeingRemoved(group) ? 'removing' : 'closed',
+        member: ownIdIn(group) ?? label?.member,
+        damage: damages.get(group)
+      })
+    }
+    this.#unclaimed = labels
+      .filter(({ isPreserved }) => !isPreserved)
+      .map(label => ({ ...label, group: label.contextId }))
+    for (const record of records) if (orphans.has(record)) orphans.announce(record)
+    this.#markDiscovered()
   }
 
-  /** Those of these contexts that are open here, or have a checkpoint. */
-  copiesOf(records: readonly ContextRecord[]): Leaver['copies'] {
-    const { checkpointer } = this.options.eventStore
-    return records
-      .filter(
-        ({ contextId, group }) => this.#homes.has(contextId) || checkpointer.newest(group) !== undefined
-      )
-      .map(record => ({ contextId: record.contextId, id: this.#idOnDisk(record) }))
+  /** Opens what `discover` has found, and carries out all changes that are due. */
+  open(): Promise<void> {
+    this.#isOpen = true
+    return this.reconcile()
   }
 
-  /** The start is over, and all committed removals are carried out. */
-  get isUpToDate(): boolean {
-    return this.#isOpen && !this.isBehind
+  /** Resolves when this node has done what it can to have the desired replicas. Never rejects: see `failures`. */
+  async reconcile(): Promise<void> {
+    if (!this.#isOpen || this.#isStopped) return
+    const { metadata, returning, clock } = this.options
+    this.#claimDirectories()
+    const names = new Set<string>()
+    const missing: ContextRecord[] = []
+    for (const id of new Set([
+      ...this.#replicas.keys(),
+      ...metadata().contexts.map(({ contextId }) => contextId)
+    ])) {
+      const action = this.#plan(id)
+      const record = metadata().findById(id)
+      if (action.kind === 'create') missing.push(record!)
+      const hasWork = action.kind !== 'keep' || record?.continued !== undefined || this.#needsConversion(id)
+      if (hasWork ? !this.#isBackingOff(id, action) : this.#failures.has(id)) names.add(this.#nameOf(id))
+    }
+    returning.keepOnly(missing)
+    const isSlow = (name: string) =>
+      clock.monotonicMs() - (this.#busySinceMs.get(name) ?? Infinity) >= SLOW_MS
+    const runs = [...names].map(name => ({ isSlow: isSlow(name), done: this.#queue.run(name) }))
+    await Promise.all(runs.filter(run => !run.isSlow).map(run => run.done))
   }
 
-  /** Resolves when this node has the contexts that the metadata wants it to have, as far as that depends on this node. */
-  follow(): Promise<void> {
-    return this.#inTurn(async () => {
-      try {
-        await this.#removeAll()
-      } finally {
-        await this.#follow()
-      }
-    })
+  /** Gives up all replicas, because this node was removed from its cluster. Rejects if one is left; calling it again goes on. */
+  async removeAll(): Promise<void> {
+    this.#isLeaving = true
+    await this.#discovered
+    await this.open()
+    await this.#queue.idle()
+    const [failure] = this.failures
+    if (failure !== undefined) throw new Error(`${failure.context}: ${failure.reason}`)
+    assert(this.#replicas.size === 0 || this.#isStopped, 'the next cluster uses the same group numbers')
+    this.#isLeaving = false
   }
 
-  /** Removes contexts that committed changes have removed, also if a crash has left only a part of them. */
-  remove(records: readonly ContextRecord[], disposals: Disposals = {}): Promise<void> {
-    for (const record of records) this.#removed.set(record, disposals[record.contextId])
-    return this.#inTurn(() => this.#removeAll())
-  }
-
-  /** Closes all contexts and keeps their data, until `open` is called again. */
-  close(): Promise<void> {
-    return this.#inTurn(async () => {
-      this.#isOpen = false
-      await inParallel([...this.#homes.values()], ({ record }) => this.#close(record))
-      this.#homes.clear()
-    })
+  /** Closes all replicas and keeps their data, until `discover` and `open` are called again. */
+  async close(): Promise<void> {
+    const { eventStore, stopGroup, metadata } = this.options
+    this.#isOpen = false
+    await this.#queue.idle()
+    const records = metadata().contexts.filter(({ contextId }) => this.#replicas.has(contextId))
+    await Promise.all(records.map(record => eventStore.closeContext(record, () => stopGroup(record.group))))
+    for (const { contextId } of records) this.#replicas.delete(contextId)
+    this.#failures.clear()
   }
 
   stop(): void {
@@ -140,211 +194,211 @@ export class LocalReplicas {
     this.#retry?.cancel()
   }
 
-  /** A failure does not stop the other removals: each context has to be closed before a new one gets its name. */
-  async #removeAll(): Promise<void> {
-    const failures: unknown[] = []
-    for (const [record, disposal] of this.#removed) {
-      try {
-        await this.#delete(record, disposal)
-        this.#removed.delete(record)
-        this.options.log.info({ context: record.name }, 'context removed')
-      } catch (error) {
-        failures.push(error)
-      }
-    }
-    if (failures.length > 0) throw failures[0]
+  #claimDirectories(): void {
+    const { cluster } = this.options.metadata()
+    for (const context of this.#unclaimed)
+      if (context.cluster === cluster && !this.#replicas.has(context.contextId))
+        this.#replicas.set(context.contextId, { context, phase: 'files', member: context.member })
+    this.#unclaimed = this.#unclaimed.filter(context => context.cluster !== cluster)
   }
 
-  async #open(known: ReadonlySet<number>, damages: ReadonlyMap<number, string | undefined>): Promise<void> {
+  #plan(id: number): ReplicaAction {
+    return planReplica(...factsOf(id, this.#replicas.get(id), this.#sources()))
+  }
+
+  #sources(): FactSources {
+    const { metadata, orphans, isFenced } = this.options
+    const ownName = this.options.ownName()
+    const node = this.#isLeaving ? 'removed' : ownName === undefined ? 'unknown' : 'member'
+    return { metadata: metadata(), node, ownName, orphans, isFenced }
+  }
+
+  #contextOf(id: number): KnownContext | undefined {
     const metadata = this.options.metadata()
-    const there = metadata.contexts.filter(({ group }) => known.has(group))
-    await inParallel(there, async record => {
-      if (this.options.orphans.has(record)) {
-        this.options.orphans.announce(record)
-        return this.#note(record)
+    const record = metadata.findById(id)
+    return record ? { ...record, cluster: metadata.cluster } : this.#replicas.get(id)?.context
+  }
+
+  #nameOf(id: number): string {
+    return (this.options.metadata().findById(id) ?? this.#replicas.get(id)?.context)?.name ?? `with id ${id}`
+  }
+
+  #needsConversion(id: number): boolean {
+    const replica = this.#replicas.get(id)
+    return (
+      replica?.phase === 'open' && !replica.isConverted && this.options.metadata().findById(id)?.dcb === true
+    )
+  }
+
+  #isBackingOff(id: number, { kind }: ReplicaAction): boolean {
+    const failure = this.#failures.get(id)
+    return failure?.action === kind && !failure.isDue
+  }
+
+  async #reconcileName(name: string): Promise<void> {
+    const { metadata, clock } = this.options
+    this.#busySinceMs.set(name, clock.monotonicMs())
+    const isLive = (id: number) => metadata().findById(id) !== undefined
+    const former = [...this.#replicas.keys()].filter(id => !isLive(id) && this.#nameOf(id) === name)
+    const live = metadata().find(name)?.contextId
+    for (const id of live === undefined ? former : [...former, live]) await this.#reconcileContext(id, name)
+    this.#busySinceMs.delete(name)
+  }
+
+  async #reconcileContext(id: number, name: string): Promise<void> {
+    let action = this.#plan(id)
+    if (this.#isBackingOff(id, action)) return
+    try {
+      await this.#continueIfChosen(id)
+      for (let steps = 1; this.#isOpen && !this.#isStopped; steps++) {
+        assert(steps <= STEPS_MAX, `the step "${action.kind}" has no effect`)
+        action = this.#plan(id)
+        if ((await this.#execute(id, action)) === 'wait') break
       }
-      if (this.options.isFenced(record, this.#idOnDisk(record))) return this.#note(record)
-      // Until there is a checkpoint, the log names the members. A node without peers may have another name by now.
-      const self = metadata.nodes.length === 1 ? this.#wanted(metadata, record) : undefined
-      const membership = self && firstMembership(record, self)
-      await this.options.eventStore.openContext(
-        { ...record, ...(membership && { membership }) },
-        damages.get(record.group)
+      if (this.#needsConversion(id)) {
+        await this.options.eventStore.convertContext(this.#contextOf(id)!)
+        this.#replicas.get(id)!.isConverted = true
+      }
+      if (this.#failures.delete(id)) this.options.failuresChanged()
+    } catch (error) {
+      this.#failed(
+        id,
+        { context: name, reason: reasonOf(error), action: this.#plan(id).kind, isDue: false },
+        error
       )
-      // False if the context was partly removed before.
-      if (this.options.eventStore.has(record.name)) this.#note(record)
-    })
-    this.#isOpen = true
+    }
   }
 
-  async #follow(): Promise<void> {
-    const metadata = this.options.metadata()
-    if (!this.#isOpen || this.#isStopped || this.options.ownName() === undefined) return
-    const missing: (readonly [ContextRecord, Member])[] = []
-    for (const record of metadata.contexts) {
-      const wanted = this.#wanted(metadata, record)
-      // The entry that created the context may have been in the lost journal, so that the start did not know it.
-      if (!this.#homes.has(record.contextId) && this.options.orphans.has(record)) this.#note(record)
-      if (record.continued !== undefined) await this.#followSurvivor(record, wanted)
-      if (this.options.isFenced(record, wanted?.id)) continue
-      const home = this.#homes.get(record.contextId)
-      // After a crash, the configuration may lack the change that added this member, until the leader confirms it again.
-      if (home?.id !== undefined && !metadata.hasGivenId(home.id)) continue
-      if (home !== undefined && !isStill(home, wanted)) {
-        if (
-          wanted !== undefined &&
-          this.options.orphans.has(record) &&
-          (await this.#reopen(record, home, wanted))
+  async #continueIfChosen(id: number): Promise<void> {
+    const sources = this.#sources()
+    const record = sources.metadata.findById(id)
+    if (record?.continued === undefined || sources.node !== 'member') return
+    if (this.#plan(id).kind === 'open') await this.#execute(id, { kind: 'open' })
+    const labelled = { ...record, cluster: sources.metadata.cluster }
+    if (await this.options.continueReplica(labelled, desiredMember(record, sources))) this.#opened(id)
+  }
+
+  /** Resolves with `wait` if nothing more can be done now. */
+  async #execute(id: number, action: ReplicaAction): Promise<'wait' | undefined> {
+    switch (action.kind) {
+      case 'keep':
+        return 'wait'
+      case 'inquire':
+        void this.#inquire(id, this.#replicas.get(id)!)
+        return 'wait'
+      case 'create':
+        return this.#create(id)
+      case 'open':
+      case 'openAlone':
+      case 'resume':
+        return this.#open(id, action.kind)
+      case 'awaitDirectory':
+        throw new Error(
+          'it is to be preserved, but its directory is not in the event storage. Mount the volume with the event files, and restart this node'
         )
-          continue
-        if (!this.#isLeft(metadata, record, home)) continue
-        await this.#delete(record)
-        this.options.log.info({ context: record.name }, 'the events of a context have left this node')
-      }
-      if (wanted !== undefined && !this.#homes.has(record.contextId)) missing.push([record, wanted])
+      default:
+        await this.#remove(id, action)
+        return undefined
     }
-    this.options.returning.keepOnly(missing.map(([record]) => record))
-    await inParallel(missing, ([record, member]) => this.#create(record, member))
-    for (const record of metadata.contexts)
-      if (record.dcb) await this.options.eventStore.convertContext(record)
   }
 
-  /** The context has lost its majority once. The chosen copy goes on, and all older ones make way. */
-  async #followSurvivor(record: ContextRecord, wanted: Member | undefined): Promise<void> {
-    if (await this.options.continueReplica(record, wanted)) this.#note(record)
-    else if (this.#homes.has(record.contextId) && isSuperseded(record.continued, this.#idOnDisk(record)))
-      await this.#delete(record)
-  }
-
-  /** Only the first node of a cluster has copies without a checkpoint, and so without a stored id. */
-  #idOnDisk({ group }: ContextRecord): number {
-    return this.options.ownIdIn(group) ?? FOUNDER
-  }
-
-  /** Opens a copy whose journal was lost under the new id, as soon as that is safe. False: the copy is of no use, and has to be replaced. */
-  async #reopen(record: ContextRecord, home: Home, wanted: Member): Promise<boolean> {
-    const { orphans } = this.options
-    const metadata = this.options.metadata()
-    if (orphans.isOnlyCopy(record, metadata.membersOf(record))) await orphans.openAlone(record, wanted)
-    else if (!this.#isLeft(metadata, record, home)) return true
-    else if (!(await orphans.openAsSuccessor(record, wanted))) return false
-    this.#note(record)
-    return true
-  }
-
-  /** This node as a member that stores the events of the context. */
-  #wanted(metadata: ClusterMetadata, record: ContextRecord): Member | undefined {
-    const node = this.options.ownName()
-    return metadata.membersOf(record).find(member => member.node === node && storesEvents(member.role))
-  }
-
-  /** True if the group has removed this member. A leader reports a revision only when the group has no unwanted members left. */
-  #isLeft(metadata: ClusterMetadata, record: ContextRecord, home: Home): boolean {
-    const others = metadata.membersOf(record).filter(({ node }) => node !== this.options.ownName())
-    // Never delete the only copy of the events.
-    if (!others.some(({ role }) => storesEvents(role))) return false
-    if (record.settled >= metadata.groupOf(record).revision) return true
-    // The removal of an id whose journal is lost does not prove that others have the old events of this copy.
-    if (home.isLeft) return !this.options.orphans.has(record) || this.#wanted(metadata, record) !== undefined
-    void this.#ask(home)
-    return false
-  }
-
-  /** Asks until the group has removed this member. A leader that waits for this node's new id reports nothing before this store is gone. */
-  async #ask(home: Home): Promise<void> {
-    const { id } = home
-    if (home.isAsking || id === undefined) return
-    home.isAsking = true
-    while (!this.#isStopped && this.#homes.get(home.record.contextId) === home && !home.isLeft) {
-      home.isLeft = await this.options.isRemoved(home.record, id)
-      if (!home.isLeft) await new Promise<void>(resolve => this.options.clock.after(RETRY_MS, resolve))
-    }
-    home.isAsking = false
-    await this.follow().catch(() => {})
-  }
-
-  async #create(record: ContextRecord, member: Member): Promise<void> {
-    if (!(await this.options.returning.isReady(record, member))) return
+  async #create(id: number): Promise<'wait' | undefined> {
+    const { eventStore, returning, created, log } = this.options
+    const sources = this.#sources()
+    const record = { ...sources.metadata.findById(id)!, cluster: sources.metadata.cluster }
+    const member = desiredMember(record, sources)!
+    if (!(await returning.isReady(record, member))) return 'wait'
     const membership = firstMembership(record, member)
-    await this.options.eventStore.createContext({ ...record, ...(membership && { membership }) })
-    this.#note(record)
-    this.options.created(record, member)
+    await eventStore.createContext({ ...record, ...(membership && { membership }) })
+    this.#opened(id)
+    created(record, member)
     // Test containers wait for the beginning of this line.
-    this.options.log.info(
-      `${record.replicationGroup}: context ${record.name} created, my role ${member.role}`
-    )
+    log.info(`${record.replicationGroup}: context ${record.name} created, my role ${member.role}`)
+    return undefined
   }
 
-  #note(record: ContextRecord): void {
-    this.#homes.set(record.contextId, {
-      record,
-      id: this.options.ownIdIn(record.group),
-      isLeft: false,
-      isAsking: false
+  async #open(id: number, how: 'open' | 'openAlone' | 'resume'): Promise<undefined> {
+    const { eventStore, orphans } = this.options
+    const sources = this.#sources()
+    const record = { ...sources.metadata.findById(id)!, cluster: sources.metadata.cluster }
+    const member = desiredMember(record, sources)
+    if (how === 'open') {
+      // Until there is a checkpoint, the log names the members. A node without peers may have another name by now.
+      const membership = member && sources.metadata.nodes.length === 1 && firstMembership(record, member)
+      await eventStore.openContext(
+        { ...record, ...(membership && { membership }) },
+        this.#replicas.get(id)!.damage
+      )
+    } else if (how === 'openAlone') await orphans.openAlone(record, member!)
+    else if (!(await orphans.openAsSuccessor(record, member!))) {
+      await this.#remove(id, { kind: 'quarantine', reason: 'removed' })
+      return undefined
+    }
+    this.#opened(id)
+    return undefined
+  }
+
+  #opened(id: number): void {
+    const context = this.#replicas.get(id)?.context
+    this.#replicas.set(id, {
+      context: this.#contextOf(id) ?? context,
+      phase: 'open',
+      member: this.options.ownIdIn(id)
     })
   }
 
-  async #delete(record: ContextRecord, disposal?: Disposal): Promise<void> {
-    const { eventStore } = this.options
-    const isFenced =
-      this.#homes.has(record.contextId) && this.options.isFenced(record, this.#idOnDisk(record))
-    const isKept = !isFenced && (disposal === 'preserve' || this.#keepsStore(record))
-    // The home stays until the files are safe, so that a failure is tried again.
-    if (isKept) await eventStore.preserveContext(record)
-    else if (isFenced) await this.#setAside(record, 'another node has continued this context alone')
-    else if (disposal === 'setAside') await this.#setAside(record, 'this node was removed from its cluster')
-    this.#homes.delete(record.contextId)
-    if (!isKept) await eventStore.deleteContext(record)
-  }
-
-  #keepsStore(record: ContextRecord): boolean {
-    const metadata = this.options.metadata()
-    const ownId = () => this.#homes.get(record.contextId)?.id ?? this.options.ownIdIn(record.group)
-    const { preserving = [] } = metadata.groupOf(record)
-    return metadata.isPreserved(record.contextId) || preserving.some(id => id === ownId())
-  }
-
-  async #setAside(record: ContextRecord, cause: string): Promise<void> {
-    const label = `superseded-${this.#idOnDisk(record)}`
-    await this.#close(record)
-    const directory = await this.options.eventStore.setAside(record, label)
-    this.options.log.warn(
-      { context: record.name, directory },
-      `${cause}. The event files of this node are set aside, because they may have events that the others lack`
+  async #remove(id: number, action: ReplicaAction & { readonly reason?: QuarantineReason }): Promise<void> {
+    const { eventStore, metadata, ownName, log } = this.options
+    const replica = this.#replicas.get(id)!
+    const context = this.#contextOf(id)!
+    const hadState = replica.phase !== 'files'
+    if (hadState) replica.phase = 'removing'
+    if (action.kind === 'erase') await eventStore.eraseContext(context)
+    else if (action.kind === 'preserve') await eventStore.preserveContext(context)
+    else if (action.kind === 'discardState') await eventStore.discardState(id)
+    else if (action.kind === 'quarantine') {
+      const others = metadata().nodes.filter(({ name }) => name !== ownName())
+      const peers = others.map(({ internalHost: host, internalPort: port }) => ({ host, port }))
+      await eventStore.quarantineContext(context, { reason: action.reason, member: replica.member, peers })
+    }
+    this.#replicas.delete(id)
+    // The context may have been deleted meanwhile, and then that order is still to be carried out.
+    if (
+      action.kind === 'quarantine' &&
+      replica.context &&
+      metadata().orderFor(id, replica.member) === 'erase' &&
+      replica.context.cluster === metadata().cluster
     )
+      this.noteDeleted([replica.context])
+    if (hadState) log.info({ context: context?.name, action: action.kind }, 'replica removed from this node')
   }
 
-  #close(record: ContextRecord): Promise<void> {
-    return this.options.eventStore.closeContext(record, () => this.options.stopGroup(record.group))
+  /** A member that was disconnected when its group removed it is not told. And a leader may wait for the next id of this node. */
+  async #inquire(id: number, replica: TrackedReplica): Promise<void> {
+    const { isRemoved, clock } = this.options
+    if (replica.isInquiring) return
+    replica.isInquiring = true
+    while (!this.#isStopped && this.#replicas.get(id) === replica) {
+      replica.isRemovedByGroup = await isRemoved(id, replica.member!)
+      if (replica.isRemovedByGroup) return this.reconcile()
+      await new Promise<void>(resolve => clock.after(INQUIRY_INTERVAL_MS, resolve))
+    }
   }
 
-  #inTurn(task: () => Promise<void>): Promise<void> {
-    const done = this.#turns.then(task)
-    this.#turns = done.catch((error: unknown) => {
-      this.options.log.error({ error }, 'a change of the contexts was not carried out on this node')
-      this.#retryLater()
-    })
-    return done
-  }
-
-  #retryLater(): void {
+  #failed(id: number, failure: Failure, error: unknown): void {
+    const { log, clock, failuresChanged } = this.options
     if (this.#isStopped) return
-    this.#retry ??= this.options.clock.after(RETRY_CHANGE_MS, () => {
+    if (this.#failures.get(id)?.reason !== failure.reason)
+      log.error(
+        { context: failure.context, error },
+        'a change of a context has failed on this node, and will be retried'
+      )
+    this.#failures.set(id, failure)
+    failuresChanged()
+    this.#retry ??= clock.after(RETRY_MS, () => {
       this.#retry = undefined
-      void this.follow().catch(() => {})
+      for (const waiting of this.#failures.values()) waiting.isDue = true
+      void this.reconcile()
     })
   }
-}
-
-/** A store with an unknown member id may be the wanted one. It stays, because a new store with the same id would lack its votes. */
-function isStill({ id }: Home, wanted: Member | undefined): boolean {
-  return id === undefined ? wanted !== undefined : id === wanted?.id
-}
-
-async function inParallel<T>(items: readonly T[], task: (item: T) => Promise<void>): Promise<void> {
-  const waiting = items[Symbol.iterator]()
-  const next = async () => {
-    for (const item of waiting) await task(item)
-  }
-  await Promise.all(Array.from({ length: OPENINGS_AT_ONCE }, next))
 }

@@ -1,7 +1,7 @@
 import type { Consensus, GroupStatus } from '../../consensus/index.js'
 import type { Clock, Timer } from '../../kernel/index.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
-import type { GroupReport, HeldStore, NodeReport, ReportAnswer } from '../rpc/protocol.js'
+import type { FailingChange, GroupReport, HeldStore, NodeReport, ReportAnswer } from '../rpc/protocol.js'
 
 /** How a follower keeps up, as its leader sees it. */
 interface FollowerLag {
@@ -26,6 +26,7 @@ export interface NodeReportsOptions {
   /** The groups of which this node has dropped old events. */
   readonly withDropped: () => ReadonlySet<number>
   readonly held: () => readonly HeldStore[]
+  readonly failing: () => readonly FailingChange[]
   readonly connected: () => readonly string[]
   readonly send: (node: string, report: NodeReport) => Promise<ReportAnswer>
 }
@@ -47,6 +48,7 @@ export class NodeReports {
   readonly #reports = new Map<string, ReadonlyMap<number, GroupReport>>()
   readonly #older = new Set<string>()
   readonly #held = new Map<string, readonly HeldStore[]>()
+  readonly #failing = new Map<string, readonly FailingChange[]>()
   readonly #full = new Set<string>()
   /** Connected nodes that are in no cluster. */
   readonly #empty = new Set<string>()
@@ -107,6 +109,11 @@ export class NodeReports {
     return held?.find(store => store.group === group)
   }
 
+  /** The changes that a node has not been able to carry out. */
+  failingOn(node: string): readonly FailingChange[] {
+    return node === this.options.node ? this.options.failing() : (this.#failing.get(node) ?? [])
+  }
+
   isFull(node: string): boolean {
     return node === this.options.node ? this.options.isFull() : this.#full.has(node)
   }
@@ -121,7 +128,8 @@ export class NodeReports {
     return this.#older.has(node)
   }
 
-  received(node: string, { groups, isFull, rulesMax = 1, held = [] }: NodeReport): void {
+  received(node: string, { groups, isFull, rulesMax = 1, held = [], failing = [] }: NodeReport): void {
+    this.#failing.set(node, failing)
     this.#held.set(node, held)
     if (rulesMax < this.options.rulesMax) this.#older.add(node)
     else this.#older.delete(node)
@@ -137,6 +145,7 @@ export class NodeReports {
     this.#older.delete(node)
     this.#full.delete(node)
     this.#held.delete(node)
+    this.#failing.delete(node)
     this.#empty.delete(node)
     if (this.#reports.delete(node)) this.#wake()
   }
@@ -194,6 +203,7 @@ export class NodeReports {
       groups: this.#own(),
       rulesMax,
       held: this.options.held(),
+      failing: this.options.failing(),
       ...(isFull() && { isFull: true })
     }
     const text = JSON.stringify(report)

@@ -13,6 +13,7 @@ export const ClusterMethod = {
   store: '/myelin.Cluster/PreservedStore',
   history: '/myelin.Cluster/History',
   fate: '/myelin.Cluster/Fate',
+  attest: '/myelin.Cluster/Attest',
   copies: '/myelin.Cluster/Copies',
   report: '/myelin.Cluster/Report',
   transferLeadership: '/myelin.Cluster/TransferLeadership'
@@ -60,26 +61,39 @@ export interface StandingCall {
 /** Asks whether this cluster, or some of its contexts, have continued with a single node. */
 export interface FateCall {
   readonly cluster: string
-  readonly leaver?: Leaver
 }
-
-/** A node that `_admin` has removed, and the member ids of the copies that it still has. */
-export interface Leaver {
-  /** Its id in `_admin`. Undefined: it has applied its own removal. */
-  readonly member: number | undefined
-  readonly copies: readonly { readonly contextId: number; readonly id: number }[]
-}
-
-export type Disposal = 'delete' | 'preserve' | 'setAside'
-/** By context id. */
-export type Disposals = Readonly<Record<number, Disposal>>
 
 export interface FateAnswer {
   /** The node that has continued the whole cluster, under a new name. */
   readonly survivor?: string | undefined
   readonly continued?: readonly (readonly [group: number, Continuation])[]
-  /** For the `leaver`, if this node knows of its removal. */
-  readonly disposals?: Disposals | undefined
+  /** The answering node, and its cluster; null: it is in none. Absent while it starts, and from release 0.3.0 and earlier. */
+  readonly self?: { readonly node: string; readonly cluster: string | null } | undefined
+}
+
+/** Asks a node to vouch for the tokens from `from` up to, but not including, `to`, so that the caller can purge its own files of them. */
+export interface AttestCall {
+  readonly cluster: string
+  readonly contextId: number
+  /** The member id of the caller's former replica. */
+  readonly member: number | undefined
+  readonly from: number
+  readonly to: number
+  /** The caller's transaction that ends at `to`, if the node is to compare it with its own. */
+  readonly last: TransactionStamp | undefined
+}
+
+export type AttestAnswer =
+  /** The node has just read the range intact, and has to keep it. `required` such answers of one revision of the members permit a purge. */
+  | { readonly attestation: { readonly node: string; readonly revision: number; readonly required: number } }
+  /** An operator has decided what becomes of the caller's files. */
+  | { readonly order: 'erase' | 'preserve' }
+  | { readonly refusal: string }
+
+/** A change of a context that a node has not been able to carry out. */
+export interface FailingChange {
+  readonly context: string
+  readonly reason: string
 }
 
 /** What a node has of a context. */
@@ -173,6 +187,7 @@ export interface NodeReport {
   /** The node stores nothing more, because its disk is full or nearly full. */
   readonly isFull?: true | undefined
   readonly held?: readonly HeldStore[]
+  readonly failing?: readonly FailingChange[]
 }
 
 export interface ReportAnswer {
@@ -185,6 +200,8 @@ const TIMEOUT_MS = 2000
 const CHANGE_TIMEOUT_MS = 15_000
 /** The other side reads a whole segment. */
 const SCAN_TIMEOUT_MS = 60_000
+/** Long enough to wait for another caller, and to read a segment of 2 GiB from a slow disk. */
+const ATTEST_TIMEOUT_MS = 10 * 60_000
 
 /** Calls these methods. Rejects with the error of the other node, or with AXONIQ-1500. */
 export class ClusterCalls {
@@ -212,6 +229,11 @@ export class ClusterCalls {
 
   fate(address: PeerAddress, call: FateCall): Promise<FateAnswer> {
     return this.#ask({ ...address, inAnyCluster: true }, ClusterMethod.fate, call, TIMEOUT_MS)
+  }
+
+  attest(node: string | PeerAddress, call: AttestCall): Promise<AttestAnswer> {
+    const target = typeof node === 'string' ? node : { ...node, inAnyCluster: true as const }
+    return this.#ask(target, ClusterMethod.attest, call, ATTEST_TIMEOUT_MS)
   }
 
   copies(node: string): Promise<readonly ReplicaSummary[]> {

@@ -119,7 +119,7 @@ export class RetentionRound {
   async #takeBack(): Promise<void> {
     const dropped = new Map(this.#old.dropped.map(summary => [summary.segment, summary]))
     if (dropped.size === 0) return
-    for (const { segment, path } of await spareFiles(this.copy.store.options)) {
+    for (const { segment, path } of await spareFiles(this.copy.store, this.options.eventStore.quarantine)) {
       const summary = dropped.get(segment)
       if (summary === undefined) continue
       try {

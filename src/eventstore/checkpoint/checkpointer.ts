@@ -143,6 +143,11 @@ export class Checkpointer {
     this.#groups.delete(group)
   }
 
+  /** Checkpoints are taken regularly, which means that the start of the node is over. */
+  get isStarted(): boolean {
+    return this.#timer !== undefined
+  }
+
   startTimer(): void {
     const checkEveryMs = Math.min(this.options.intervalMs, 250)
     let dueMs = this.options.clock.monotonicMs() + this.options.intervalMs

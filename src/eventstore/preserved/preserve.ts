@@ -4,9 +4,10 @@ import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint } from '../context-state.js'
 import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
 import { CONTEXT_KEY_KINDS } from '../parts/all-parts.js'
+import type { ReplicaDirectory } from '../removal/quarantine.js'
 import { contextBucket, firstKeySpace, prefixEnd } from '../state/keys.js'
 import { encodeItem } from '../transfer/pieces.js'
-import { finishInstall, removeIncoming, type SegmentPlace } from '../transfer/segment-install.js'
+import { finishInstall, removeIncoming } from '../transfer/segment-install.js'
 import { relativeKey } from '../transfer/state-walk.js'
 import { PreservedFolder } from './preserved-folder.js'
 import { ReturnedSegments } from './returned-segments.js'
@@ -14,15 +15,16 @@ import { ReturnedSegments } from './returned-segments.js'
 const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken: 0 } }
 
 /**
- * Writes the checkpoint, the keys and the rest of the log of a stopped context beside its event files. The log is needed because a member
+ * Writes the checkpoint, the keys and the rest of the log of a stopped context beside its event files, or into the directory `target` to which they are about to move. The log is needed because a member
  * may not know yet that its last entries are confirmed. Can be repeated. Does nothing if this node has no data of the context.
  */
 export async function preserve(
   { name, group, contextId, dcb = false }: ContextDefinition,
-  place: SegmentPlace,
-  { checkpointer, sequencer, store, log }: EventStorePorts & { readonly checkpointer: Checkpointer }
+  place: ReplicaDirectory & EventStorePorts & { readonly checkpointer: Checkpointer },
+  target = place.directory
 ): Promise<void> {
-  const folder = new PreservedFolder(place)
+  const { fs, checkpointer, sequencer, store, log } = place
+  const folder = new PreservedFolder({ fs, directory: target })
   if (checkpointer.isBeingRemoved(group) || (await folder.isComplete())) return
   const newest = checkpointer.newest(group)
   const position = newest?.position ?? { index: 0, term: 0 }
@@ -34,7 +36,7 @@ export async function preserve(
   const { keySpace = firstKeySpace(contextId), installed: _, ...checkpoint } = payload
   await finishInstall(place, payload)
   await removeIncoming(place)
-  await new ReturnedSegments(place).remove()
+  await new ReturnedSegments(place).release()
   const segments = await new ClosedSegments(place).describe(checkpoint.segments)
   await folder.write(
     { contextId, dcb, position, checkpoint, logEnd, segments },
@@ -43,7 +45,8 @@ export async function preserve(
       entries: untilDamage(found.entries(group, position.index + 1, logEnd.index))
     }
   )
-  log.info({ context: name, directory: place.directory }, 'the event store is preserved')
+  if (target === place.directory)
+    log.info({ context: name, directory: place.directory }, 'the event store is preserved')
 }
 
 async function* keysOf(store: KeyValueStore, keySpace: number): AsyncGenerator<Buffer> {

@@ -26,7 +26,7 @@ export interface PreservedManifest {
 
 export interface PreservedContent {
   /** The keys at the checkpoint: runs of items, encoded as in a transfer. */
-  readonly keys: AsyncIterable<Buffer>
+  readonly keys?: AsyncIterable<Buffer>
   /** The log after the checkpoint. */
   readonly entries?: AsyncIterable<CommittedEntry>
 }
@@ -63,10 +63,20 @@ export class PreservedFolder {
     await this.remove()
     await this.#fs.createDirectory(this.path)
     const files = {
-      keys: await this.#writeAll('keys', keys),
+      keys: await this.#writeAll('keys', keys ?? []),
       log: await this.#writeAll('log', encodeEntries(entries))
     }
-    const json = Buffer.from(`\n${JSON.stringify({ format: FORMAT, ...manifest, files })}\n`)
+    await this.#writeManifest({ format: FORMAT, ...manifest, files })
+  }
+
+  /** Declares the store to be that of another context. */
+  async reassign(contextId: number): Promise<void> {
+    await this.#fs.remove(join(this.path, 'unfinished'))
+    await this.#writeManifest({ ...(await this.manifest()), contextId })
+  }
+
+  async #writeManifest(manifest: StoredManifest): Promise<void> {
+    const json = Buffer.from(`\n${JSON.stringify(manifest)}\n`)
     await this.#writeFile('unfinished', Buffer.concat([Buffer.from(hashOf(json)), json]))
     await this.#fs.syncDirectory(this.path)
     await this.#fs.rename(join(this.path, 'unfinished'), join(this.path, MANIFEST))
@@ -114,7 +124,7 @@ export class PreservedFolder {
     await this.#fs.removeIfEmpty(this.path)
   }
 
-  async #writeAll(kind: FileKind, pieces: AsyncIterable<Buffer>): Promise<string[]> {
+  async #writeAll(kind: FileKind, pieces: AsyncIterable<Buffer> | readonly Buffer[]): Promise<string[]> {
     const hashes: string[] = []
     for await (const bytes of joined(pieces)) {
       await this.#writeFile(`${kind}-${hashes.length}`, bytes)
@@ -155,7 +165,7 @@ async function* encodeEntries(entries: PreservedContent['entries']): AsyncGenera
     yield encodeItem(Buffer.concat([encodeOrdered(index), encodeOrdered(term)]), data)
 }
 
-async function* joined(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+async function* joined(pieces: AsyncIterable<Buffer> | readonly Buffer[]): AsyncGenerator<Buffer> {
   const gathered: Buffer[] = []
   let bytes = 0
   for await (const piece of pieces) {

@@ -7,7 +7,8 @@ import type { ContextDirectories } from '../context-directories.js'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../entry.js'
 import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
 import { PARTS } from '../parts/all-parts.js'
-import type { SegmentPlace } from '../transfer/segment-install.js'
+import type { ReplicaDirectory } from '../removal/quarantine.js'
+import { removeLabel } from '../removal/replica-label.js'
 import { PreservedFolder, type PreservedManifest } from './preserved-folder.js'
 import { ReturnedSegments } from './returned-segments.js'
 
@@ -92,12 +93,11 @@ export class PreservedStores {
     }
   }
 
-  /** True if the directory of a stopped context holds a preserved store. So it does if the member has not used its returned files yet. */
-  async staysAfterRemoval(directory: string, { group }: ContextDefinition): Promise<boolean> {
+  /** Makes the returned files of a stopped member a preserved store again, if it has not used them yet. */
+  async undoOffer(directory: string, { group }: ContextDefinition): Promise<void> {
     const { checkpointer, sequencer } = this.options
     const isEmpty = !checkpointer.newest(group)?.position.index && !sequencer.found?.lastIndex(group)
     if (isEmpty) await new ReturnedSegments(this.#place(directory)).undo()
-    return this.#folder(directory).isComplete()
   }
 
   async #firstOf(directories: readonly string[]): Promise<string | undefined> {
@@ -105,11 +105,13 @@ export class PreservedStores {
     return undefined
   }
 
-  async #moveTo(definition: ContextDefinition, directory: string): Promise<SegmentPlace> {
+  async #moveTo(definition: ContextDefinition, directory: string): Promise<ReplicaDirectory> {
     const { fs, directories } = this.options
     const own = await directories.of(definition.directory)
     if (own !== directory) {
-      await fs.removeIfEmpty(own)
+      // The tombstone of the former context must not reach these files.
+      await removeLabel({ fs, directory })
+      await removeLabel({ fs, directory: own })
       await fs.rename(directory, own)
       await fs.syncDirectory(dirname(own))
     }
@@ -120,7 +122,7 @@ export class PreservedStores {
     return new PreservedFolder(this.#place(directory))
   }
 
-  #place(directory: string): SegmentPlace {
-    return { fs: this.options.fs, directory, suffix: this.options.suffix }
+  #place(directory: string): ReplicaDirectory {
+    return { ...this.options, directory }
   }
 }

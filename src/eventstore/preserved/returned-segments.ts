@@ -1,6 +1,7 @@
 import { join } from 'node:path'
-import { parseSegmentFileName, type SegmentSummary } from '../../storage/index.js'
-import { RETURNED, type SegmentPlace } from '../transfer/segment-install.js'
+import { parseSegmentFileName, removeSegments, type SegmentSummary } from '../../storage/index.js'
+import { quarantineBeside, quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
+import { RETURNED } from '../transfer/segment-install.js'
 import { PRESERVED, PreservedFolder } from './preserved-folder.js'
 
 /**
@@ -10,13 +11,13 @@ import { PRESERVED, PreservedFolder } from './preserved-folder.js'
 export class ReturnedSegments {
   readonly #folder: PreservedFolder
 
-  constructor(private readonly place: SegmentPlace) {
+  constructor(private readonly place: ReplicaDirectory) {
     this.#folder = new PreservedFolder(place, RETURNED)
   }
 
   /** In one step, the store ceases to be a preserved one. `setAside` must follow. */
   async begin(): Promise<void> {
-    await this.remove()
+    await this.release()
     await this.#rename(PRESERVED, RETURNED)
   }
 
@@ -42,8 +43,17 @@ export class ReturnedSegments {
     return { directory: this.#folder.path, segments, dropped }
   }
 
-  remove(): Promise<void> {
-    return this.#folder.remove()
+  /** Gives up the files that no transfer has taken. They go to quarantine, because the leader may have only stubs of them. */
+  async release(): Promise<void> {
+    const files = await quarantineBeside(this.place).eventFiles(this.#folder.path)
+    await quarantineFiles(this.place, 'replaced', files)
+    await this.#folder.remove()
+  }
+
+  /** Destroys the files, because an operator has deleted the context. */
+  async erase(): Promise<void> {
+    await removeSegments({ ...this.place, directory: this.#folder.path }, { kind: 'ordered' })
+    await this.#folder.remove()
   }
 
   async #rename(from: string, to: string): Promise<void> {

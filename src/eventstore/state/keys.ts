@@ -15,6 +15,8 @@ export const KeyKind = {
   /** suffix: first token of a part; value: what a start must know about it while its segment is not full */
   segmentPart: 0x51,
   checkpoint: 0x43,
+  /** kind and context id; value: name of a deleted context whose remains are still to be erased */
+  erasure: 0x45,
   /** the whole key; value: identity of the log that the state comes from */
   log: 0x4c
 } as const

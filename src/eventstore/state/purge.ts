@@ -29,6 +29,12 @@ export async function purgeKeySpaces(store: KeyValueStore, keySpaces: readonly n
   }
 }
 
+export async function hasKeys(store: KeyValueStore, keySpace: number): Promise<boolean> {
+  for (const kind of CONTEXT_KEY_KINDS)
+    if ((await firstUsed(store, kind, [keySpace])) !== undefined) return true
+  return false
+}
+
 /** The first key space with a key of this kind, among `sorted` or between them. */
 async function firstUsed(
   store: KeyValueStore,

@@ -8,8 +8,6 @@ export interface PayloadTransferOptions {
   readonly checkpointer: Checkpointer
   /** The reason why no state can be received now; undefined when it can. */
   readonly refuse: () => string | undefined
-  /** Returns the form in which a received payload is stored in the checkpoint. */
-  readonly stored: (payload: unknown) => unknown
   /** Called when the payload is durable. Must replace the state in memory synchronously. */
   readonly installed: (payload: unknown, position: GroupPosition) => void
 }
@@ -97,8 +95,8 @@ class PayloadSink implements StateSink {
     const bytes = Buffer.concat(this.#parts)
     if (bytes.length !== this.#manifest?.bytes || crc32(bytes) !== this.#manifest.checksum) throw notWhole()
     const payload: unknown = JSON.parse(bytes.toString('utf8'))
-    const { checkpointer, group, stored } = this.options
-    await checkpointer.replace(group, { position, payload: stored(payload) })
+    const { checkpointer, group } = this.options
+    await checkpointer.replace(group, { position, payload })
     this.options.installed(payload, position)
     this.onEnd()
   }

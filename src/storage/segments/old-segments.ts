@@ -8,7 +8,7 @@ import { damaged } from './segment-damage.js'
 import type { SegmentList } from './segment-list.js'
 import type { SegmentFilesOptions } from './segment-recovery.js'
 import { shrinkToStub, writeStub, writeSynced } from './segment-stub.js'
-import { sameSegment, summaryOf, verifySegment } from './segment-summary.js'
+import { type SegmentCheck, sameSegment, summaryOf, verifySegment } from './segment-summary.js'
 import type { SegmentSummary } from './types.js'
 
 const PIECE_BYTES = 512 * 1024
@@ -104,7 +104,7 @@ export class OldSegments {
   }
 
   /** Reads the whole file. Rejects unless it is here and intact. */
-  async verify(summary: SegmentSummary): Promise<void> {
+  async verify(summary: SegmentCheck): Promise<void> {
     await verifySegment(this.options.fs, this.#require(summary).path, summary)
   }
 

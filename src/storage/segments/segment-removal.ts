@@ -21,7 +21,10 @@ export async function removeSegments(
   const ours = names.filter(
     name => name === REPLACEMENT_FILE || parseSegmentFileName(name, suffix) !== undefined
   )
-  for (const name of ours) await unlinkEventFile(fs, join(directory, name), evidence)
+  for (const name of ours) {
+    const path = join(directory, name)
+    await (name === REPLACEMENT_FILE ? fs.remove(path) : unlinkEventFile(fs, path, evidence))
+  }
   if (names.length > 0) await fs.syncDirectory(directory)
   if (ours.length === names.length) await fs.removeIfEmpty(directory)
 }

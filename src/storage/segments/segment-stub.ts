@@ -10,7 +10,7 @@ import type { SegmentSummary } from './types.js'
  * A stub stands in the place of a dropped segment, under the same name: `"dropped\n", u64 firstToken, u64 nextToken, u32 bytes of records,
  * u32 bytes of the file, u32 checksum over the record headers' checksums, u32 version, u32 checksum of the stub`. No segment is this short.
  */
-export const STUB_BYTES = TRAILER_BYTES
+const STUB_BYTES = TRAILER_BYTES
 const MARK = 'dropped\n'
 const CRC_AT = 40
 
@@ -54,6 +54,19 @@ function encodeStub(summary: SegmentSummary): Buffer {
   return stub
 }
 
+/** Tells whether a file is a stub, and so holds no events. */
+export async function isStubFile(fs: FileSystem, path: string): Promise<boolean> {
+  const file = await fs.open(path, 'read')
+  try {
+    const size = await file.size()
+    const bytes = Buffer.alloc(Math.min(size, STUB_BYTES))
+    await file.read(bytes, size - bytes.length)
+    return decodeStub(bytes) !== undefined
+  } finally {
+    await file.close()
+  }
+}
+
 /** Undefined unless these bytes, the end of a file, are a stub. */
 export function decodeStub(bytes: Buffer): SegmentSummary | undefined {
   if (
@@ -79,7 +92,7 @@ export async function writeSynced(
   path: string,
   pieces: AsyncIterable<Buffer> | readonly Buffer[]
 ): Promise<void> {
-  await fs.remove(path)
+  if (await fs.exists(path)) await fs.remove(path)
   const file = await fs.open(path, 'create')
   try {
     let position = 0

@@ -65,9 +65,7 @@ t.test('contexts lose two of three nodes under load, which return as new members
   await Promise.all(LOST.map(name => nodes.start(name)))
   for (const name of LOST) {
     const names = () => readdirSync(join(nodes.server(name).directory, 'data'))
-    await until(`${name} has set its copy aside`, () =>
-      names().some(file => file.startsWith('default.superseded-'))
-    )
+    await until(`${name} has set its copy aside`, () => names().some(file => file === '_quarantine'))
     await manual.runNext()
   }
   await cluster.judge()

@@ -63,13 +63,14 @@ for (const [state, blocked] of [
       await store.parts.transformations.compact()
       await nodes.start('b', disk)
       await eventually(() => tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PASSIVE_BACKUP' }))
+      // The superseded replica still has the old content, so the compaction is not finished on b until an operator has purged it.
+      const { quarantine } = nodes.node('b').cluster
+      await until('b has the transformation', () => transformationsOf('b')?.version === 1)
+      t.not(transformationsOf('b')?.erased, 1)
+      for (const { id } of await quarantine.list()) await quarantine.purge(id)
       for (const name of ['a', 'b']) {
         await until(`${name} has compacted`, () => transformationsOf(name)?.erased === 1)
-        t.same(
-          filesWithSecret(diskOf(name)).filter(path => !path.includes('.superseded-')),
-          [],
-          name
-        )
+        t.same(filesWithSecret(diskOf(name)), [], name)
       }
       t.same(nodes.fatals, [])
     }

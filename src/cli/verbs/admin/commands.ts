@@ -17,6 +17,7 @@ import { events } from './events.js'
 import { initCluster } from './init-cluster.js'
 import { metrics } from './metrics.js'
 import { processors } from './processors.js'
+import { quarantineCommands } from './quarantine.js'
 import { recoveries } from './recoveries.js'
 import { registerApplication } from './register-application.js'
 import { registerContext } from './register-context.js'
@@ -40,6 +41,7 @@ export const ADMIN_COMMANDS: readonly AdminCommand[] = [
   status,
   continueAlone,
   recoveries,
+  ...quarantineCommands,
   updateLicense,
   registerContext,
   contexts,

@@ -10,10 +10,9 @@ import type { ClusterCalls, HeldStore } from '../../rpc/protocol.js'
 export interface ReturningStoresOptions {
   readonly eventStore: EventStore
   readonly calls: Pick<ClusterCalls, 'history'>
-  readonly hasPeers: () => boolean
   readonly leaderOf: (group: number) => string | undefined
   /** Lets `isReady` be asked again for the contexts that are missing. */
-  readonly follow: () => void
+  readonly reconcile: () => void
   readonly clock: Clock
   readonly log: Logger
 }
@@ -37,7 +36,7 @@ export class ReturningStores {
   readonly #timer: Timer
 
   constructor(private readonly options: ReturningStoresOptions) {
-    this.#timer = options.clock.every(POLL_MS, () => this.#checks.size > 0 && options.follow())
+    this.#timer = options.clock.every(POLL_MS, () => this.#checks.size > 0 && options.reconcile())
   }
 
   get held(): HeldStore[] {
@@ -54,13 +53,10 @@ export class ReturningStores {
   async isReady(record: ContextRecord, member: Member): Promise<boolean> {
     const { preserved, checkpointer } = this.options.eventStore
     const { name, group, firstStore } = record
-    // The store was taken up before a crash, and the start did not know the context yet.
-    if (checkpointer.newest(group) !== undefined) {
-      this.#checks.delete(group)
-      return true
-    }
+    // The store was put in place, and opening it has failed.
+    if (checkpointer.newest(group) !== undefined) return true
     const isFounder = firstMembership(record, member)?.members.length !== 0
-    if (isFounder && firstStore === undefined) return !(await this.#isRemovedAlready(record))
+    if (isFounder && firstStore === undefined) return true
     const directory =
       (await preserved.inPlace(record)) ?? (await preserved.find(name, firstStore === FROM_BACKUP))
     if (directory !== undefined || isFounder) {
@@ -76,15 +72,6 @@ export class ReturningStores {
 
   stop(): void {
     this.#timer.cancel()
-  }
-
-  /** After a crash, the configuration may lack the removal that preserved this very context, until the leader confirms it again. */
-  async #isRemovedAlready(record: ContextRecord): Promise<boolean> {
-    const { eventStore, hasPeers } = this.options
-    const directory = hasPeers() ? await eventStore.preserved.inPlace(record) : undefined
-    if (directory === undefined) return false
-    const manifest = await eventStore.preserved.manifest(directory).catch(() => undefined)
-    return manifest?.contextId === record.contextId
   }
 
   #checkOf(group: number, directory: string | undefined, isFirst: boolean): Check {
@@ -105,7 +92,7 @@ export class ReturningStores {
       const reason = await this.#misfit(check, record)
       if (reason !== undefined) return this.#refuse(check, record, reason)
       check.state = 'fits'
-      this.options.follow()
+      this.options.reconcile()
     } catch (error) {
       if (error instanceof StorageDamagedError) return this.#refuse(check, record, error.message)
       check.report = {

@@ -1,4 +1,5 @@
 import { ReturnedSegments } from '../../preserved/returned-segments.js'
+import { quarantineBeside } from '../../removal/quarantine.js'
 import { contextBucket, otherKeySpace, prefixEnd } from '../../state/keys.js'
 import { ScheduleKey } from '../schedules/schedule-store.js'
 import { SnapshotKey } from '../snapshots/snapshot-store.js'
@@ -8,7 +9,7 @@ import type { Workplace } from './transformation-work.js'
 /** The state store keeps deleted and overwritten values until it compacts their keys. The values of these kinds are events. */
 const KINDS_WITH_EVENTS = [TransformationKey.transformation, ScheduleKey.schedule, SnapshotKey.snapshot]
 
-/** Removes the copies of old content outside the segments: in the journal, in interrupted transfers, and in the state store. */
+/** Removes the copies of old content outside the segments: in the journal, in interrupted transfers, and in the state store. Waits until none is in quarantine. */
 export async function eraseOldContent({
   state,
   waits,
@@ -33,7 +34,11 @@ export async function eraseOldContent({
   )
   await transfer.discardReceived()
   // A member that has caught up by the log, and not by a transfer, still has the files of its preserved store.
-  await new ReturnedSegments(options).remove()
+  await new ReturnedSegments(options).release()
+  await waits.until(
+    'the quarantine of this node holds older content of the context: see "myelin quarantine list"',
+    async () => (await quarantineBeside(options).entriesOf(options)).length === 0
+  )
   for (const kind of KINDS_WITH_EVENTS) {
     for (const space of [keySpace, otherKeySpace(keySpace)]) {
       waits.throwIfStopped()

@@ -236,6 +236,11 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
     null,
     'Last resort when the majority of a cluster is lost for good: the name of that cluster, which this node then continues alone. See docs/operations.md.'
   ),
+  list(
+    '.autocluster.peers',
+    null,
+    'Internal addresses (host or host:port) of all nodes of the cluster. An empty `autocluster.first` founds a cluster only after each of them whose name resolves has answered that it is in none (docs/operations.md).'
+  ),
   dataSize(
     '.raft.peer-queue-bytes-max',
     '8MB',

@@ -1,8 +1,17 @@
 import { join } from 'node:path'
 import type { FileSystem } from '../../storage/index.js'
 
-/** `continuing`: this node has begun to continue the cluster alone. `superseded`: another node has continued it without this one. */
-type Marker = 'continuing' | 'superseded'
+type Marker =
+  /** This node has begun to continue the cluster alone. */
+  | 'continuing'
+  /** Another node has continued it without this one. */
+  | 'superseded'
+  /** This node has founded it without a command. */
+  | 'founded'
+  /** Is named after a fingerprint of the metadata right after that founding, instead of the cluster. */
+  | 'provisional'
+  /** This node has founded it although another cluster has this node as a member. */
+  | 'split'
 
 /** Empty files that tell the next start what has happened to a cluster. They have no effect on a cluster of another name. */
 export class Markers {

@@ -1,0 +1,176 @@
+import type { ClusterOptions } from './cluster-options.js'
+import { ReplicationMonitor } from './health/replication-monitor.js'
+import { FoundingGuard } from './membership/founding-guard.js'
+import { Joiner } from './membership/joiner.js'
+import { OwnRecord } from './membership/own-record.js'
+import { MembershipReconciler } from './membership/reconciler.js'
+import { Rejoiner } from './membership/rejoiner.js'
+import { Relocation } from './membership/relocation.js'
+import { Topology } from './membership/topology.js'
+import { ownIdAt } from './metadata/admin-checkpoint.js'
+import { AdminGroup } from './metadata/admin-group.js'
+import type { RecoveryOrder } from './metadata/records.js'
+import { CHANGE_SCHEMA } from './metadata/schema.js'
+import { clusterService } from './peer-service.js'
+import { continueReplica } from './recovery/continue-replica.js'
+import { Fence } from './recovery/fence.js'
+import { QuorumRecovery } from './recovery/quorum-recovery.js'
+import { localReplicaSummaries } from './recovery/replica-summaries.js'
+import { startFirstElection } from './replicas/first-election.js'
+import { LocalReplicas } from './replicas/local-replicas.js'
+import { OrphanedReplicas } from './replicas/orphaned-replicas.js'
+import { ReturningStores } from './replicas/preserved/returning-stores.js'
+import { StoreAnswers } from './replicas/preserved/store-answers.js'
+import { StoreSurvey } from './replicas/preserved/store-survey.js'
+import { Attester } from './replicas/quarantine/attester.js'
+import { QuarantineKeeper } from './replicas/quarantine/quarantine-keeper.js'
+import { Removals } from './replicas/removals.js'
+import { ContextRouter } from './routing/context-router.js'
+import { MetadataWriter } from './routing/metadata-writer.js'
+import { NodeReports } from './routing/node-reports.js'
+import { ClusterCalls } from './rpc/protocol.js'
+import { Retention } from './tiering/retention.js'
+
+/** What the components need from the node's life cycle, which `Cluster` runs. */
+export interface LifeCycle {
+  /** Names of the nodes that this one has a connection to. */
+  readonly connected: () => readonly string[]
+  /** Carries out a committed change of the metadata. */
+  readonly changed: () => Promise<void>
+  readonly leave: (options?: { readonly asNew: boolean }) => Promise<void>
+  readonly reopenAlone: (order: RecoveryOrder) => Promise<void>
+  readonly isStopped: () => boolean
+}
+
+export type Components = Readonly<ReturnType<typeof createComponents>>
+
+/** A report lists at most this many failing changes. They mostly have one cause. */
+const FAILING_MAX = 20
+
+/** Who knows whom in the cluster code of one node. A component gets those that are made before it, and callbacks for the others. */
+export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) {
+  const { eventStore, consensus, link } = options
+  const { connected, isStopped } = lifeCycle
+  const node = options.describe().name
+  const calls = new ClusterCalls(options.calls)
+  const isConnected = (other: string) => connected().includes(other)
+
+  // The metadata, and how it is changed.
+  const admin: AdminGroup = new AdminGroup({
+    ...options,
+    schema: options.schema ?? CHANGE_SCHEMA,
+    changed: lifeCycle.changed,
+    deleted: contexts => local.noteDeleted(contexts)
+  })
+  const metadata = () => admin.metadata
+  const common = { ...options, node, admin, metadata, calls, connected }
+  const reports: NodeReports = new NodeReports({
+    ...common,
+    rulesMax: admin.featureVersionMax,
+    waitsFor: group => reconciler.waitsFor(group),
+    followers: status => replication.followers(status),
+    withDropped: () => retention.withDropped(),
+    held: () => returning.held,
+    failing: () => [...local.failures, ...eventStore.erasure.overdue].slice(0, FAILING_MAX),
+    isFull: () => eventStore.writesRefused !== undefined,
+    send: (other, report) => calls.report(other, report)
+  })
+  const changes = new MetadataWriter({ ...common, reports })
+
+  // This node's membership in the cluster.
+  const relocation: Relocation = new Relocation({ ...common, changes, changed: () => topology.update() })
+  const topology = new Topology({ ...common, relocation })
+  const ownRecord = new OwnRecord({ ...common, changes, isMoving: () => relocation.isMoving })
+  // Without its journal, this node must not act as the member that the metadata still names.
+  const ownName = () => (admin.isJournalLost ? undefined : ownRecord.current?.name)
+  const joiner = new Joiner({
+    ...common,
+    problem: () => link.problem,
+    admitted: (cluster, nodes) => topology.set(cluster, new Map(Object.entries(nodes)))
+  })
+  const rejoiner = new Rejoiner({ ...common, leave: () => lifeCycle.leave() })
+  const founding = new FoundingGuard({ ...common, discard: () => lifeCycle.leave({ asNew: true }) })
+  const fence = new Fence(common)
+  const removals = new Removals(calls, consensus)
+
+  // The replicas on this node.
+  const orphans = new OrphanedReplicas(common)
+  const returning: ReturningStores = new ReturningStores({
+    ...common,
+    leaderOf: group => reports.leaderOf(group),
+    reconcile: () => void local.reconcile()
+  })
+  const local: LocalReplicas = new LocalReplicas({
+    ...common,
+    ownName,
+    orphans,
+    returning,
+    isFenced: (context, id) => fence.excludes(context, id),
+    continueReplica: (record, desired) => continueReplica(record, desired, { ...options, orphans }),
+    stopGroup: group => consensus.stop(group),
+    created: (record, member) => startFirstElection(record, member, { ...options, isConnected, isStopped }),
+    ownIdIn: group =>
+      consensus.status(group)?.self ?? ownIdAt(eventStore.checkpointer.newest(group)?.position),
+    isRemoved: (group, id) => removals.has(group, id, connected()),
+    failuresChanged: () => reports.notify()
+  })
+  const stores = new StoreAnswers({
+    ...options,
+    hasPreserved: id => metadata().orderFor(id, undefined) === 'preserve' && local.hasRemoved(id)
+  })
+  const survey = new StoreSurvey({
+    ...common,
+    ask: (other, call) => (other === node ? stores.store(call) : calls.store(other, call))
+  })
+  const attester = new Attester(common)
+  const quarantine = new QuarantineKeeper({
+    ...common,
+    attest: (other, call) => (other === node ? attester.attest(call) : calls.attest(other, call))
+  })
+  const router = new ContextRouter({ ...common, ownName, local, reports, isConnected })
+
+  // Work on the groups.
+  const replication = new ReplicationMonitor({ ...common, adminDamage: () => admin.damage })
+  const retention: Retention = new Retention({ ...common, calls: options.calls })
+  const reconciler: MembershipReconciler = new MembershipReconciler({
+    ...common,
+    needed: (context, actual) => retention.guard.needed(context, actual),
+    report: revisions => changes.send({ kind: 'settled', revisions })
+  })
+  const copies = () => localReplicaSummaries(metadata().contexts, { ...options, orphans })
+  const quorumRecovery = new QuorumRecovery({
+    ...common,
+    changes,
+    reports,
+    copies,
+    reopenAlone: lifeCycle.reopenAlone
+  })
+
+  const formsByItself = options.formsByItself ?? false
+  const service = clusterService({ ...common, attester, stores, copies, changes, reports, formsByItself })
+  /** Everything with a timer. */
+  const running = [rejoiner, reconciler, retention, local, returning, quarantine, reports, replication]
+  return {
+    admin,
+    calls,
+    changes,
+    fence,
+    founding,
+    joiner,
+    local,
+    ownRecord,
+    quarantine,
+    quorumRecovery,
+    rejoiner,
+    relocation,
+    removals,
+    replication,
+    reports,
+    retention,
+    router,
+    running,
+    service,
+    survey,
+    topology
+  }
+}

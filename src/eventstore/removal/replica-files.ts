@@ -1,0 +1,136 @@
+import { basename, join } from 'node:path'
+import { reasonOf } from '../../kernel/index.js'
+import {
+  REPLACEMENT_FILE,
+  removeSegments,
+  StorageDamagedError,
+  StorageFullError
+} from '../../storage/index.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import type { ContextDirectories } from '../context-directories.js'
+import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
+import { PARTS } from '../parts/all-parts.js'
+import { preserve } from '../preserved/preserve.js'
+import { PreservedFolder } from '../preserved/preserved-folder.js'
+import type { PreservedStores } from '../preserved/preserved-stores.js'
+import { ReturnedSegments } from '../preserved/returned-segments.js'
+import { removeIncoming } from '../transfer/segment-install.js'
+import type { Quarantine, QuarantineNote, ReplicaDirectory } from './quarantine.js'
+import { removeLabel, writeLabel } from './replica-label.js'
+
+/** Below the directory of a context. Operators copy event files of a backup there, to replace offloaded ones that are lost. */
+export const RESTORED = 'restored'
+
+export type QuarantinedRemoval = Pick<QuarantineNote, 'reason' | 'member' | 'peers'>
+
+export interface ReplicaFilesOptions extends EventStorePorts {
+  readonly suffix: string
+  readonly directories: ContextDirectories
+  readonly checkpointer: Checkpointer
+  readonly preserved: PreservedStores
+  readonly quarantine: Quarantine
+}
+
+/** Labels the directories of replicas, and disposes of their files when a replica is removed. Every step can be repeated after a crash. */
+export class ReplicaFiles {
+  constructor(private readonly options: ReplicaFilesOptions) {}
+
+  async locate({ directory }: ContextDefinition): Promise<ReplicaDirectory> {
+    return { ...this.options, directory: await this.options.directories.of(directory) }
+  }
+
+  /** Labels the directory of a context that has just been opened. A failure does not close it: the next start tries again. */
+  async label(
+    { cluster, contextId, name, directory, group }: ContextDefinition,
+    path: string
+  ): Promise<void> {
+    const { fs, sequencer, log } = this.options
+    if (cluster === undefined) return
+    const member = sequencer.applied(group).membership?.self
+    await writeLabel({ fs, directory: path }, { cluster, contextId, name, directory, member }).catch(
+      (error: unknown) =>
+        log.warn({ context: name, reason: reasonOf(error) }, 'the label of a replica could not be written')
+    )
+  }
+
+  /** A member that is removed before it has received anything gets its preserved store back. Must run while it still has its state. */
+  async returnUnused(definition: ContextDefinition): Promise<void> {
+    if (this.options.checkpointer.isBeingRemoved(definition.group)) return
+    await this.options.preserved.undoOffer((await this.locate(definition)).directory, definition)
+  }
+
+  /** `isCertain`: the event files in the directory are those of this context. */
+  async erase(definition: ContextDefinition, isCertain: boolean): Promise<void> {
+    const { quarantine, directories, log } = this.options
+    for (const entry of await quarantine.entriesOf(definition))
+      if (entry.cluster !== undefined && entry.cluster === definition.cluster)
+        await quarantine.purge(entry, { kind: 'ordered' })
+    const replica = await this.locate(definition)
+    const { directory } = replica
+    if (await new PreservedFolder(replica).isComplete()) return
+    if (isCertain) {
+      await new ReturnedSegments(replica).erase()
+      await removeSegments({ ...replica, directory: join(directory, RESTORED) }, { kind: 'ordered' })
+      await removeSegments(replica, { kind: 'ordered' })
+      await this.#clear(replica)
+    } else if (await directories.holdsEvents(directory))
+      log.warn(
+        { context: definition.name, directory },
+        'the context is removed, but the event files in its directory stay, because it is not certain that they belong to it: they may be the last copy of other events, so find that out before you delete them by hand'
+      )
+  }
+
+  /** A replica without a single log entry leaves no preserved store, and so nothing that is worth a directory. */
+  async keepPreserved(definition: ContextDefinition): Promise<void> {
+    const replica = await this.locate(definition)
+    const isUsed =
+      (await new PreservedFolder(replica).isComplete()) ||
+      (await this.options.directories.holdsEvents(replica.directory))
+    if (!isUsed) await this.#clear(replica)
+  }
+
+  /**
+   * Writes the state of a stopped replica into a new quarantine entry, so that it can be restored with its snapshots, schedules and tags.
+   * Returns the function that moves the event files there, which must run once the removal is marked.
+   */
+  async prepareQuarantine(
+    definition: ContextDefinition,
+    { isCertain, ...removal }: QuarantinedRemoval & { readonly isCertain: boolean }
+  ): Promise<() => Promise<void>> {
+    const { quarantine, log } = this.options
+    const { name: context, cluster, contextId } = definition
+    await this.returnUnused(definition)
+    const replica = await this.locate(definition)
+    if (await new PreservedFolder(replica).isComplete()) return async () => {}
+    const stem = `${basename(replica.directory)}.member-${removal.member ?? 'unknown'}`
+    const note = isCertain ? { ...removal, context, cluster, contextId } : { reason: removal.reason, context }
+    const files = await quarantine.eventFiles(replica.directory)
+    // Without events, only a superseded replica can have something that the others lack, such as a scheduled event.
+    if (isCertain && (files.length > 0 || removal.reason === 'superseded')) {
+      const target = await quarantine.begin(stem, note, files)
+      await preserve(definition, { ...this.options, ...replica }, target).catch(async (error: unknown) => {
+        // The group has this state too, and the removal of a member is how operators free a disk, or replace a corrupt replica.
+        if (!(error instanceof StorageFullError || error instanceof StorageDamagedError)) throw error
+        await new PreservedFolder({ ...replica, directory: target }).remove()
+        log.warn(
+          { context, reason: error.message },
+          'only the event files of a replica go to quarantine, without its state'
+        )
+      })
+    }
+    return async () => {
+      await new ReturnedSegments(replica).release()
+      await quarantine.admit(stem, note, await quarantine.eventFiles(replica.directory))
+      await this.#clear(replica)
+    }
+  }
+
+  /** Removes what can be derived from event files. The label goes last, and the directory if no one else has put files there. */
+  async #clear(replica: ReplicaDirectory): Promise<void> {
+    await removeIncoming(replica)
+    for (const part of PARTS) await part.removeFiles?.(replica)
+    if (await replica.fs.isDirectory(replica.directory))
+      await replica.fs.remove(join(replica.directory, REPLACEMENT_FILE))
+    await removeLabel(replica)
+  }
+}

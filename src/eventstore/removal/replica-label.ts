@@ -1,0 +1,59 @@
+import { basename, join } from 'node:path'
+import { crc32 } from 'node:zlib'
+import type { FileSystem } from '../../storage/index.js'
+import { readJsonFile, writeJsonFile } from './json-file.js'
+
+/** Name of the label in the directory of a replica. */
+export const LABEL_FILE = 'replica.json'
+
+/** Says whose event files a directory holds, when the state store and the cluster metadata no longer do. */
+export interface ReplicaLabel {
+  /** Together with `contextId`, this identifies a context among all that ever existed. */
+  readonly cluster: string
+  readonly contextId: number
+  readonly name: string
+  /** As in `ContextDefinition`. */
+  readonly directory: string
+  /** This node's member id in the context's group. */
+  readonly member?: number | undefined
+}
+
+interface Location {
+  readonly fs: FileSystem
+  readonly directory: string
+}
+
+/**
+ * Returns the label of a directory. A label can lead to erasure, so it counts only if its checksum is right and the directory still has the
+ * name for which it was written: a copy that an operator has made under another name is nobody's replica.
+ */
+export async function readLabel({ fs, directory }: Location): Promise<ReplicaLabel | undefined> {
+  const { checksum, ...label } = ((await readJsonFile(fs, join(directory, LABEL_FILE))) ??
+    {}) as ReplicaLabel & {
+    readonly checksum?: number
+  }
+  const isInPlace = [label.directory, `context.${label.directory}`].includes(basename(directory))
+  return isInPlace && checksum === checksumOf(label) ? label : undefined
+}
+
+/** Writes the label durably, unless the directory has the same one. */
+export async function writeLabel(location: Location, label: ReplicaLabel): Promise<void> {
+  const found = await readLabel(location)
+  if (JSON.stringify(found) === JSON.stringify(label)) return
+  await writeJsonFile(location.fs, join(location.directory, LABEL_FILE), {
+    ...label,
+    checksum: checksumOf(label)
+  })
+}
+
+/** Removes the label durably, and the directory if nothing else is in it. */
+export async function removeLabel({ fs, directory }: Location): Promise<void> {
+  if (!(await fs.isDirectory(directory))) return
+  await fs.remove(join(directory, LABEL_FILE))
+  await fs.syncDirectory(directory)
+  await fs.removeIfEmpty(directory)
+}
+
+function checksumOf(label: ReplicaLabel): number {
+  return crc32(JSON.stringify(label))
+}

@@ -1,0 +1,184 @@
+import t from 'tap'
+import {
+  type DesiredReplica,
+  type LocalReplicaFacts,
+  planReplica
+} from '../../../src/cluster/replicas/plan.js'
+
+const WANTED: DesiredReplica = {
+  context: 'live',
+  node: 'member',
+  member: 5,
+  isMemberFenced: false,
+  isPreserved: false,
+  isSettled: true,
+  hasOtherReplicas: true
+}
+const OPEN: LocalReplicaFacts = {
+  state: 'open',
+  member: 5,
+  isMemberKnown: true,
+  hasDirectory: true,
+  fenced: undefined,
+  isOnlyReplica: false,
+  isRemovedByGroup: false
+}
+const UNWANTED = { member: undefined }
+const DELETED = { context: 'deleted', member: undefined } as const
+
+type Case = [
+  name: string,
+  desired: Partial<DesiredReplica>,
+  local: Partial<LocalReplicaFacts> | undefined,
+  action: string
+]
+
+const CASES: Case[] = [
+  ['a desired replica that runs', {}, {}, 'keep'],
+  ['a desired replica that is missing', {}, undefined, 'create'],
+  ['a missing replica of a node that the metadata does not know', { node: 'unknown' }, undefined, 'keep'],
+  ['a missing replica whose id was given up', { isMemberFenced: true }, undefined, 'keep'],
+  ['a replica on disk', {}, { state: 'closed' }, 'open'],
+  ['a replica on disk that is to leave', UNWANTED, { state: 'closed' }, 'open'],
+  [
+    'a replica of a context that the metadata has not reached',
+    { context: 'unknown', member: undefined },
+    { state: 'closed' },
+    'keep'
+  ],
+  ['a member that the metadata has not reached', UNWANTED, { isMemberKnown: false }, 'keep'],
+  ['a replica without a known id', {}, { member: undefined }, 'keep'],
+  ['a deleted context', DELETED, {}, 'erase'],
+  ['files of a deleted context on a volume that came late', DELETED, { state: 'files' }, 'erase'],
+  [
+    'a deleted context whose volume is missing',
+    DELETED,
+    { state: 'closed', hasDirectory: false },
+    'discardState'
+  ],
+  ['a preserved context', { ...DELETED, isPreserved: true }, {}, 'preserve'],
+  [
+    'a preserved context whose volume is missing',
+    { ...DELETED, isPreserved: true },
+    { state: 'closed', hasDirectory: false },
+    'awaitDirectory'
+  ],
+  ['bare files of a preserved context', { ...DELETED, isPreserved: true }, { state: 'files' }, 'forget'],
+  [
+    'a superseded replica of a preserved context',
+    { ...DELETED, isPreserved: true },
+    { fenced: 'committed' },
+    'quarantine superseded'
+  ],
+  ['a removed member', UNWANTED, {}, 'quarantine removed'],
+  ['a removed member that is to keep its store', { ...UNWANTED, isPreserved: true }, {}, 'preserve'],
+  ['a member that the group may still have', { ...UNWANTED, isSettled: false }, {}, 'inquire'],
+  [
+    'a member that the group says it has removed',
+    { ...UNWANTED, isSettled: false },
+    { isRemovedByGroup: true },
+    'quarantine removed'
+  ],
+  ['a member that was removed and added again', { member: 9 }, {}, 'quarantine removed'],
+  ['the only replica', { ...UNWANTED, hasOtherReplicas: false }, {}, 'keep'],
+  ['an interrupted removal', UNWANTED, { state: 'removing' }, 'quarantine removed'],
+  ['an interrupted removal that outdated metadata does not know of', {}, { state: 'removing' }, 'keep'],
+  ['a replica of an unregistered node', { node: 'removed' }, { state: 'closed' }, 'quarantine unregistered'],
+  ['files without a state that are not desired', UNWANTED, { state: 'files' }, 'quarantine unclaimed'],
+  ['files without a state that are desired', {}, { state: 'files' }, 'create'],
+  ['a replica that peers call superseded', UNWANTED, { state: 'closed', fenced: 'reported' }, 'keep'],
+  ['a superseded replica', UNWANTED, { state: 'closed', fenced: 'committed' }, 'quarantine superseded'],
+  [
+    'an orphan while the node waits for its new id',
+    { node: 'unknown', member: undefined },
+    { state: 'orphaned' },
+    'keep'
+  ],
+  [
+    'an orphan that is the only replica',
+    { member: 9, hasOtherReplicas: false },
+    { state: 'orphaned', isOnlyReplica: true },
+    'openAlone'
+  ],
+  [
+    'an orphan whose old id is still a member',
+    { member: 9, isSettled: false },
+    { state: 'orphaned' },
+    'inquire'
+  ],
+  [
+    'an orphan whose old id was removed',
+    { member: 9, isSettled: false },
+    { state: 'orphaned', isRemovedByGroup: true },
+    'resume'
+  ],
+  [
+    'an undesired orphan of an unsettled group',
+    { ...UNWANTED, isSettled: false },
+    { state: 'orphaned', isRemovedByGroup: true },
+    'keep'
+  ]
+]
+
+t.test('each situation has its step', async t => {
+  for (const [name, desired, local, expected] of CASES) {
+    const action = planReplica({ ...WANTED, ...desired }, local && { ...OPEN, ...local })
+    t.equal(Object.values(action).join(' '), expected, name)
+  }
+})
+
+t.test(
+  'whatever the facts are, only the deletion of a context erases, and no used id is created again',
+  async t => {
+    const both = [true, false]
+    const desireds = combinations<DesiredReplica>({
+      context: ['live', 'deleted', 'unknown'],
+      node: ['member', 'unknown', 'removed'],
+      member: [undefined, 5, 9],
+      isMemberFenced: both,
+      isPreserved: both,
+      isSettled: both,
+      hasOtherReplicas: both
+    })
+    const locals = combinations<LocalReplicaFacts>({
+      state: ['open', 'closed', 'orphaned', 'removing', 'files'],
+      member: [undefined, 5],
+      isMemberKnown: both,
+      hasDirectory: both,
+      fenced: [undefined, 'reported', 'committed'],
+      isOnlyReplica: both,
+      isRemovedByGroup: both
+    })
+    const violations = new Set<string>()
+    for (const desired of desireds.filter(
+      ({ context, member }) => context === 'live' || member === undefined
+    )) {
+      for (const local of locals) {
+        const { kind } = planReplica(desired, local)
+        const staysMember =
+          desired.context === 'live' &&
+          desired.node !== 'removed' &&
+          desired.member === 5 &&
+          local.member === 5
+        const isRemoval = ['erase', 'preserve', 'quarantine', 'discardState'].includes(kind)
+        if (kind === 'erase' && (desired.context !== 'deleted' || desired.isPreserved))
+          violations.add('erased without an order')
+        if (kind === 'create' && local.state !== 'files') violations.add('created over a state')
+        if (kind === 'open' && (local.state !== 'closed' || local.fenced))
+          violations.add('opened an orphaned or fenced replica')
+        if (isRemoval && staysMember && local.state !== 'files' && !local.fenced)
+          violations.add('removed a desired member')
+        if (kind !== 'keep' && desired.context === 'unknown' && desired.node !== 'removed')
+          violations.add('acted on ignorance')
+      }
+    }
+    t.strictSame([...violations], [])
+  }
+)
+
+function combinations<T>(values: { readonly [K in keyof T]: readonly T[K][] }): T[] {
+  return Object.entries<readonly unknown[]>(values).reduce<object[]>(
+    (all, [key, options]) => all.flatMap(one => options.map(value => ({ ...one, [key]: value }))),
+    [{}]
+  ) as T[]
+}

@@ -1,0 +1,189 @@
+import t from 'tap'
+import { StorageFullError } from '../../../src/storage/index.js'
+import { event } from '../../eventstore/store-fixture.js'
+import type { MemoryDisk } from '../memory/memory-node.js'
+import { checkpointed, until, withoutJournal } from '../memory/memory-nodes.js'
+import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
+
+// The cases spend their time waiting for timers.
+t.jobs = 4
+
+const KEEP = { preserveEventStore: true }
+const FIRST_FILE = `/events/${CONTEXT}/00000000000000000000.events`
+const eventFiles = ({ fs }: MemoryDisk) => fs.paths.filter(path => path.endsWith('.events'))
+const listOn = (tiered: TieredNodes, name: string) => tiered.nodes.node(name).cluster.quarantine.list()
+
+t.test('the files of a removed member are purged once the others have read the same events', async t => {
+  const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP', c: 'PASSIVE_BACKUP' })
+  const { disk } = tiered.nodes.node('c')
+  tiered.nodes.crash('b')
+  await tiered.admin.removeMember(CONTEXT, 'c')
+  await untilKept(tiered, 'c', /too few members.*b: /)
+  t.match(await listOn(tiered, 'c'), [{ context: CONTEXT, reason: 'removed', firstToken: 0, lastToken: 24 }])
+  await tiered.nodes.start('b', tiered.nodes.node('b').disk)
+  await until('c has no files left', () => disk.fs.paths.every(path => !path.startsWith('/events/')))
+})
+
+t.test('the last intact copy stays, and can be restored with its snapshots', async t => {
+  const tiered = await filled(t, { a: 'PASSIVE_BACKUP', b: 'PRIMARY' })
+  const a = tiered.nodes.node('a')
+  await tiered.store('b').parts.snapshots.append(event('long', 20))
+  await until(
+    'a has the snapshot',
+    () =>
+      a.consensus.applied(tiered.group).index >= tiered.nodes.node('b').consensus.applied(tiered.group).index
+  )
+  corrupt(tiered.nodes.node('b').disk)
+  await tiered.admin.removeMember(CONTEXT, 'a')
+  const { id } = await untilKept(tiered, 'a', /too few members have tokens 0 to \d+ intact/)
+
+  await t.rejects(a.cluster.quarantine.restore(id, CONTEXT), { code: 'AXONIQ-1304' })
+  await t.rejects(a.cluster.quarantine.restore('../orders', 'again'), { code: 'AXONIQ-1302' })
+  t.strictSame(await a.cluster.quarantine.restore(id, 'again'), {
+    context: 'again',
+    events: 25,
+    dcb: false,
+    hasState: true
+  })
+  t.strictSame(await listOn(tiered, 'a'), [])
+  await tiered.admin.createContext({ context: 'again' })
+  await until('the events are back', () => a.eventStore.knownHead('again') === 25)
+  const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: true }
+  let count = 0
+  for await (const events of a.eventStore.get('again').parts.aggregates.events(request))
+    count += events.length
+  t.equal(count, 5, 'the snapshot and the four events after it')
+})
+
+t.test(
+  'on a full disk the event files go to quarantine without their state, and can be restored',
+  async t => {
+    const tiered = await filled(t, { a: 'PASSIVE_BACKUP', b: 'PRIMARY' })
+    const a = tiered.nodes.node('a')
+    a.disk.fs.injectFault((operation, path) =>
+      operation === 'write' && path.includes('/preserved/') ? new StorageFullError('full') : undefined
+    )
+    corrupt(tiered.nodes.node('b').disk)
+    await tiered.admin.removeMember(CONTEXT, 'a')
+    const { id } = await untilKept(tiered, 'a', /too few/)
+    a.disk.fs.injectFault(undefined)
+    t.match(await a.cluster.quarantine.restore(id, 'again'), { events: 25, hasState: false })
+    await tiered.admin.createContext({ context: 'again' })
+    await until('the events are back', () => a.eventStore.knownHead('again') === 25)
+    t.equal(await tiered.nodes.append('again'), 25)
+  }
+)
+
+t.test('deleting the context erases its quarantine entries, also on an unregistered node', async t => {
+  const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP', c: 'PASSIVE_BACKUP' })
+  corrupt(tiered.nodes.node('a').disk)
+  await tiered.admin.removeMember(CONTEXT, 'b')
+  await tiered.admin.removeNode('c')
+  for (const name of ['b', 'c']) await untilKept(tiered, name, /too few members/)
+  await tiered.admin.deleteContext(CONTEXT)
+  for (const name of ['a', 'b', 'c'])
+    await until(`${name} has no events`, () => eventFiles(tiered.nodes.node(name).disk).length === 0)
+})
+
+t.test('an operator can purge an entry that nobody attests', async t => {
+  const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+  corrupt(tiered.nodes.node('a').disk)
+  await tiered.admin.removeMember(CONTEXT, 'b')
+  const { id } = await untilKept(tiered, 'b', /too few members/)
+  await tiered.nodes.node('b').cluster.quarantine.purge(id)
+  t.strictSame(eventFiles(tiered.nodes.node('b').disk), [])
+})
+
+t.test('the order to preserve a member outlives the deletion of its context', async t => {
+  const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+  const disk = tiered.nodes.crash('b')
+  await tiered.admin.removeMember(CONTEXT, 'b', KEEP)
+  await tiered.admin.deleteContext(CONTEXT)
+  await tiered.nodes.start('b', disk)
+  await until('b has preserved its store', () => disk.fs.exists(`/events/${CONTEXT}/preserved/manifest`))
+  const b = await tiered.nodes.restart('b')
+  await b.cluster.admin.carriedOut()
+  t.equal(eventFiles(disk).length, 3)
+})
+
+t.test('a SECONDARY that has kept only its event files serves the old events again', async t => {
+  const tiered = await filled(t, { a: 'PRIMARY', b: 'SECONDARY' })
+  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+  await tiered.untilFiles({ a: '--E' })
+  const old = await withoutJournal(tiered.nodes, 'b')
+  const disk = Object.assign(new (old.constructor as typeof MemoryDisk)(), { fs: old.fs })
+  const b = await tiered.nodes.start('b', disk)
+  await eventually(() => b.administration.join({ first: { host: 'a', port: 8224 }, contexts: [] }))
+  await until('b is a member again', () => tiered.has('b') && tiered.store('b').lastToken() === 24)
+  await tiered.untilFiles({ b: 'EEE' })
+  t.strictSame(await tiered.read('a'), range(0, 25))
+  await until('what is left is purged', async () => (await listOn(tiered, 'b')).length === 0)
+})
+
+t.test(
+  'a replica whose volume is missing stays closed, and its deletion reaches the volume later',
+  async t => {
+    const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+    await checkpointed(tiered.nodes.node('b'), tiered.group)
+    const disk = tiered.nodes.crash('b')
+    await disk.fs.rename(`/events/${CONTEXT}`, '/unmounted')
+    await disk.fs.syncDirectory('/')
+    const b = await tiered.nodes.start('b', disk)
+    t.match(b.eventStore.refused.get(CONTEXT), /If its volume is not mounted/)
+    await tiered.admin.deleteContext(CONTEXT)
+    await until('b has removed the state', () => !b.eventStore.has(CONTEXT))
+    await checkpointed(b, 0)
+    tiered.nodes.crash('b')
+    await disk.fs.rename('/unmounted', `/events/${CONTEXT}`)
+    await tiered.nodes.start('b', disk)
+    t.strictSame(eventFiles(disk), [])
+  }
+)
+
+t.test('no power cut during a removal loses a file', async t => {
+  for (let operations = 1, isDone = false; !isDone; operations += 2) {
+    const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+    const { disk, eventStore } = tiered.nodes.node('b')
+    corrupt(tiered.nodes.node('a').disk)
+    const quarantine = eventStore.quarantineContext.bind(eventStore)
+    const outcome = new Promise<boolean>(resolve => {
+      eventStore.quarantineContext = async (...args) => {
+        disk.fs.stopAfter(operations)
+        await quarantine(...args).then(
+          () => resolve(true),
+          () => resolve(false)
+        )
+        await new Promise(() => {})
+      }
+    })
+    await tiered.admin.removeMember(CONTEXT, 'b')
+    isDone = await outcome
+    await tiered.nodes.restart('b')
+    await until('the files are in quarantine', async () =>
+      (await listOn(tiered, 'b')).some(({ firstToken, lastToken }) => firstToken === 0 && lastToken === 24)
+    )
+    t.equal(eventFiles(disk).length, 3, `cut after ${operations} operations`)
+    await tiered.nodes.remove()
+  }
+})
+
+async function filled(
+  test: Parameters<typeof TieredNodes.form>[0],
+  roles: Record<string, string>
+): Promise<TieredNodes> {
+  const tiered = await TieredNodes.form(test, roles)
+  await tiered.fill(25)
+  await tiered.untilEvent(24, ...Object.keys(roles))
+  for (const name of Object.keys(roles)) await checkpointed(tiered.nodes.node(name), tiered.group)
+  return tiered
+}
+
+function corrupt({ fs }: MemoryDisk): void {
+  fs.flipBit(FIRST_FILE, 3000, 0)
+}
+
+async function untilKept(tiered: TieredNodes, name: string, reason: RegExp) {
+  const find = async () => (await listOn(tiered, name)).find(({ keptBecause }) => reason.test(keptBecause))
+  await until(`${name} keeps an entry because of ${reason}`, async () => (await find()) !== undefined)
+  return (await find())!
+}
