@@ -62,8 +62,9 @@ t.test('an argument that is not a property is refused before the start', async t
 })
 
 t.test('config check takes a file, properties, or both', async t => {
-  t.match(await run('config', 'check'), { exitCode: 1, printed: 'checked\n', check: [[], undefined] })
-  t.match(await run('config', 'check', 'a.properties'), { check: [[], 'a.properties'] })
+  const { exitCode, printed, check } = await run('config', 'check')
+  t.strictSame([exitCode, printed, check], [1, 'checked\n', [[], undefined]])
+  t.strictSame((await run('config', 'check', 'a.properties')).check, [[], 'a.properties'])
   t.match(await run('config', 'check', '--a=b', 'a.yml'), { check: [['--a=b'], 'a.yml'] })
   t.match(await run('config', 'check', '--a=b'), { check: [['--a=b'], undefined] })
   t.match(await run('config', 'check', 'a', 'b'), { exitCode: 2, complaint: /means/ })

@@ -212,7 +212,7 @@ t.test('a cancelled call ends on the other side, and its caller receives nothing
   served.call.write(Buffer.from('nobody hears this'))
   served.call.end()
   await sleep(5)
-  t.match(heard, { messages: [], ended: false, failure: undefined })
+  t.strictSame([heard.messages, heard.ended, heard.failure], [[], false, undefined])
   t.equal(pipe().calls.openCalls + pipe().served.openCalls, 0)
 })
 

@@ -190,7 +190,7 @@ t.test(
         t.equal(states.length, 1, `${name}: joint until told to leave`)
         leader.raw.proposeConfChange(LEAVE_JOINT)
       }
-      t.match(decodeConfChange(lastEntry(leader).data), { changes: [] }, name)
+      t.strictSame(decodeConfChange(lastEntry(leader).data).changes, [], name)
       leader.settle()
       ack(leader, 2, leader.raft.log.lastIndex)
       t.same(states, [entered, left], name)

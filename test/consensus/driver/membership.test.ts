@@ -13,7 +13,8 @@ t.test('a new primary catches up as a learner, then votes', async t => {
     { kind: 'add', member: { id: 2, node: 'b', role: 'PRIMARY', priority } }
   ])
   await cluster.advance(1000)
-  t.match(await changed, { conf: { voters: [1, 2], learners: [] }, members: { length: 2 } })
+  const { conf, members } = await changed
+  t.strictSame([conf.voters, conf.learners, members.length], [[1, 2], [], 2])
   t.equal(b.machine.applied.length, 20)
   t.match(b.status, { leader: 'a', self: 2, membership: { self: 2, conf: { voters: [1, 2] } } })
   const learner = (await cluster.a.log.entries(GROUP, 1, 99, 1e6)).filter(({ kind }) => kind === 2)
@@ -127,7 +128,11 @@ t.test('several primaries change in one joint configuration, which ends by itsel
     { kind: 'role', id: 3, role: 'PASSIVE_BACKUP' }
   ])
   await cluster.advance(1500)
-  t.match(await changed, { conf: { voters: [1, 4, 5], learners: [3], outgoing: [], autoLeave: false } })
+  const { voters, learners, outgoing, autoLeave } = (await changed).conf
+  t.strictSame(
+    { voters, learners, outgoing, autoLeave },
+    { voters: [1, 4, 5], learners: [3], outgoing: [], autoLeave: false }
+  )
   t.equal(await cluster.propose(cluster.a, 'x'), 'result of x')
   await cluster.advance(400)
   t.same(cluster.nodes[4]!.machine.applied, ['x'])
@@ -215,7 +220,8 @@ t.test('a dead active backup can be removed', async t => {
   await cluster.until(() => cluster.a.status.peers.some(({ id, isActive }) => id === 3 && !isActive))
   const changed = cluster.a.consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 3 }])
   await cluster.settle()
-  t.match(await changed, { conf: { voters: [1, 2], learners: [] } })
+  const { conf } = await changed
+  t.strictSame([conf.voters, conf.learners], [[1, 2], []])
   t.equal(cluster.a.status.gateRequired, 0)
 })
 

@@ -16,7 +16,8 @@ t.test('a MESSAGING_ONLY member is told the leader and the members, and stores n
   await cluster.advance(400)
   const changed = cluster.a.consensus.proposeMembership(GROUP, [FOR_MESSAGES])
   await cluster.settle()
-  t.match(await changed, { conf: { voters: [1, 2, 3], learners: [] }, members: { length: 4 } })
+  const { conf, members } = await changed
+  t.strictSame([conf.voters, conf.learners, members.length], [[1, 2, 3], [], 4])
   const seen = () => d.consensus.observed.get(GROUP)!
   t.match(seen(), { self: 4, leader: 'a', members: { length: 4 } })
   const { epoch } = seen()

@@ -15,12 +15,12 @@ t.test('errors that the server creates', async t => {
         errorMessage: {
           message: 'No Handler for command: order',
           location: 'AxonServer',
-          details: [],
           errorCode: ''
         },
         payload: undefined
       }
     ])
+    t.strictSame(answers.all[0]?.errorMessage?.details, [])
     t.match(answers.all[0]?.messageIdentifier, /^id-/)
     t.equal(messaging.commands.inProgress, 0)
   })

@@ -103,11 +103,9 @@ t.test('the status lists segments, clients and warnings for operators', async t 
       ]
     }
   )
-  t.match(await overview({ segmentStatus: [processorSegment(0, 1)] }), {
-    canMerge: false,
-    canPlay: false,
-    warnings: []
-  })
+  const whole = await overview({ segmentStatus: [processorSegment(0, 1)] })
+  t.match(whole, { canMerge: false, canPlay: false })
+  t.strictSame(whole?.warnings, [])
   t.match(await overview({ running: false, segmentStatus: [processorSegment(0, 1)] }), {
     canPause: false,
     canSplit: false

@@ -248,8 +248,10 @@ t.test('test suites can read the groups of a node and their members', async t =>
     { node: 'node-1' },
     { node: 'node-2' }
   ])
-  t.match((await node!.call('GET', '/internal/raft/status')).body, [
-    { context: '_admin', state: 'leader', followers: [] },
+  const groups = (await node!.call('GET', '/internal/raft/status')).body as { followers: unknown[] }[]
+  t.strictSame(groups[0]?.followers, [])
+  t.match(groups, [
+    { context: '_admin', state: 'leader' },
     { context: 'default', state: 'leader', followers: [{ node: 'node-2', behindEntries: 0 }] }
   ])
   t.match(await node!.call('GET', '/internal/raft/members/no'), refused(404, 'AXONIQ-2108'))

@@ -24,14 +24,15 @@ t.test('a clustered node follows the HTTP contract from its first start on', asy
   await t.test('before init a node is healthy, and reports that it has no contexts', async t => {
     t.match(await ask('/actuator/health'), { status: 200, body: { status: 'UP' } })
     t.match(await ask('/v1/public/context'), { status: 200, text: '[]' })
-    t.match(await ask('/v1/public/me'), {
+    const me = await ask('/v1/public/me')
+    const { contextNames, storageContextNames } = me.body as Record<string, unknown>
+    t.strictSame([contextNames, storageContextNames], [[], []])
+    t.match(me, {
       status: 200,
       body: {
         clustered: true,
         adminNode: false,
         developmentMode: true,
-        contextNames: [],
-        storageContextNames: [],
         name: 'axonserver',
         hostName: 'localhost',
         httpPort: server.httpPort,

@@ -231,11 +231,11 @@ t.test('config check reports how long certificates are valid, and their problems
         directory
       )
     )
-  t.match(await check('node'), {
-    notes: [/port grpc: node, good until .* \(99 days\)/, /internal/],
-    problems: [],
-    warnings: []
-  })
-  t.match(await check('brief'), { warnings: [/\(0 days\)/, /internal/], notes: [], problems: [] })
+  const valid = await check('node')
+  t.match(valid.notes, [/port grpc: node, good until .* \(99 days\)/, /internal/])
+  t.strictSame([valid.problems, valid.warnings], [[], []])
+  const expiring = await check('brief')
+  t.match(expiring.warnings, [/\(0 days\)/, /internal/])
+  t.strictSame([expiring.problems, expiring.notes], [[], []])
   t.match(await check('none'), { problems: [/none\.pem .*is not there/] })
 })
