@@ -1,107 +1,90 @@
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { credentials, loadPackageDefinition } from '@grpc/grpc-js'
-import axon from 'axon-server-node-api'
-import t from 'tap'
+import { join } from 'node:path'
+import { type ClientDuplexStream, credentials, makeClientConstructor } from '@grpc/grpc-js'
+import { loadSync, type ServiceDefinition } from '@grpc/proto-loader'
+import t, { type Test } from 'tap'
+import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
 
-const AxonClient = axon.loadAxonClient(definition => loadPackageDefinition(definition))
+// These stubs encode with protobuf.js, so they share no code with the server's own codecs.
+const definitions = loadSync(['event.proto', 'command.proto'], {
+  includeDirs: [join(repository, 'proto')],
+  longs: Number,
+  defaults: true
+})
 
-t.test('the published stubs for Node work unchanged', async t => {
+interface Inbound {
+  readonly ack?: object
+  readonly command?: { readonly messageIdentifier: string }
+}
+
+t.test('stubs that are generated from proto/ work on Node', async t => {
   const server = await ServerProcess.start()
   t.teardown(() => server.remove())
   t.teardown(() => server.stop())
-  const channel = credentials.createInsecure()
 
   t.test('events are appended and read back', async t => {
-    const store = new AxonClient.EventStore(server.address, channel)
-    t.teardown(() => store.close())
-    const id = randomUUID()
-    await new Promise<void>((resolve, reject) => {
-      const call = store.appendEvent((error, confirmation) => {
-        if (error) reject(error)
-        else {
-          t.equal(confirmation.getSuccess(), true)
-          resolve()
-        }
-      })
-      for (let i = 0; i < 5; i++) call.write(event(id, i))
+    const store = connect(t, 'event.EventStore', server)
+    const aggregateId = randomUUID()
+    const confirmation = await answerOf(done => {
+      const call = store.appendEvent!(done)
+      for (let i = 0; i < 5; i++) call.write(event(aggregateId, i))
       call.end()
     })
-    const request = new axon.GetAggregateEventsRequest()
-    request.setAggregateId(id)
-    const stream = store.listAggregateEvents(request)
+    t.hasStrict(confirmation, { success: true })
+    const stream = store.listAggregateEvents!({ aggregateId })
     const sequences: number[] = []
-    stream.on('data', (read: InstanceType<typeof axon.Event>) =>
-      sequences.push(read.getAggregateSequenceNumber())
-    )
+    stream.on('data', (read: ReturnType<typeof event>) => sequences.push(read.aggregateSequenceNumber))
     await once(stream, 'end')
-    t.same(sequences, [0, 1, 2, 3, 4])
+    t.strictSame(sequences, [0, 1, 2, 3, 4])
   })
 
   t.test('a command reaches its handler', async t => {
-    const commands = new AxonClient.CommandService(server.address, channel)
-    t.teardown(() => commands.close())
-    const handler = commands.openStream()
+    const commands = connect(t, 'command.CommandService', server)
+    const handler: ClientDuplexStream<object, Inbound> = commands.openStream!()
     t.teardown(() => handler.end())
     handler.on('error', () => {})
     const acknowledged = new Promise<void>(resolve => {
-      handler.on('data', (inbound: InstanceType<typeof axon.CommandProviderInbound>) => {
-        if (inbound.hasAck()) resolve()
-        const command = inbound.getCommand()
-        if (command !== undefined && inbound.hasCommand()) handler.write(answer(command))
+      handler.on('data', ({ ack, command }: Inbound) => {
+        if (ack) resolve()
+        if (!command) return
+        const requestIdentifier = command.messageIdentifier
+        handler.write({ commandResponse: { messageIdentifier: randomUUID(), requestIdentifier } })
       })
     })
-    handler.write(subscription('greet'))
-    handler.write(permits())
+    handler.write({
+      instructionId: randomUUID(),
+      subscribe: { messageId: randomUUID(), command: 'greet', clientId: 'node-1', componentName: 'node' }
+    })
+    handler.write({ flowControl: { clientId: 'node-1', permits: 100 } })
     await acknowledged
-    const command = new axon.Command()
-    command.setMessageIdentifier(randomUUID())
-    command.setName('greet')
-    const response = await new Promise<InstanceType<typeof axon.CommandResponse>>((resolve, reject) =>
-      commands.dispatch(command, (error, response) => (error ? reject(error) : resolve(response)))
-    )
-    t.equal(response.getRequestIdentifier(), command.getMessageIdentifier())
-    t.equal(response.getErrorCode(), '')
+    const messageIdentifier = randomUUID()
+    const response = await answerOf(done => commands.dispatch!({ messageIdentifier, name: 'greet' }, done))
+    t.hasStrict(response, { requestIdentifier: messageIdentifier, errorCode: '' })
   })
 })
 
-function event(aggregateId: string, sequence: number) {
-  const event = new axon.Event()
-  event.setMessageIdentifier(randomUUID())
-  event.setAggregateIdentifier(aggregateId)
-  event.setAggregateSequenceNumber(sequence)
-  event.setAggregateType('Order')
-  event.setTimestamp(Date.now())
-  return event
+function connect(t: Test, service: string, server: ServerProcess) {
+  const definition = definitions[`io.axoniq.axonserver.grpc.${service}`] as ServiceDefinition
+  const client = new (makeClientConstructor(definition, service))(
+    server.address,
+    credentials.createInsecure()
+  )
+  t.teardown(() => client.close())
+  return client
 }
 
-function subscription(name: string) {
-  const subscribe = new axon.CommandSubscription()
-  subscribe.setMessageId(randomUUID())
-  subscribe.setCommand(name)
-  subscribe.setClientId('node-1')
-  subscribe.setComponentName('node')
-  const outbound = new axon.CommandProviderOutbound()
-  outbound.setInstructionId(randomUUID())
-  outbound.setSubscribe(subscribe)
-  return outbound
+function answerOf(call: (done: (error: Error | null, answer: unknown) => void) => void): Promise<unknown> {
+  return new Promise((resolve, reject) => call((error, answer) => (error ? reject(error) : resolve(answer))))
 }
 
-function permits() {
-  const flow = new axon.FlowControl()
-  flow.setClientId('node-1')
-  flow.setPermits(100)
-  const outbound = new axon.CommandProviderOutbound()
-  outbound.setFlowControl(flow)
-  return outbound
-}
-
-function answer(command: InstanceType<typeof axon.Command>) {
-  const response = new axon.CommandResponse()
-  response.setMessageIdentifier(randomUUID())
-  response.setRequestIdentifier(command.getMessageIdentifier())
-  const outbound = new axon.CommandProviderOutbound()
-  outbound.setCommandResponse(response)
-  return outbound
+function event(aggregateIdentifier: string, aggregateSequenceNumber: number) {
+  return {
+    messageIdentifier: randomUUID(),
+    aggregateIdentifier,
+    aggregateSequenceNumber,
+    aggregateType: 'Order',
+    timestamp: Date.now()
+  }
 }
