@@ -84,7 +84,7 @@ module.exports = {
       severity: 'error',
       from: { path: '^src/' },
       to: {
-        path: 'node_modules/(@grpc/grpc-js|rocksdb|classic-level|@harperfast/rocksdb-js|@nxtedition/rocksdb|fastify|node-forge|prom-client)/'
+        path: 'node_modules/(@grpc/grpc-js|rocksdb|classic-level|@harperfast/rocksdb-js|fastify|node-forge|prom-client)/'
       }
     },
     {

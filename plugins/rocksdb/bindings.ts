@@ -1,12 +1,10 @@
 import type { Engine } from './engine.js'
-import { type AbstractLevelClass, BUFFER_ENCODINGS } from './engines/abstract-level-engine.js'
-import { type ClassicLevel, ClassicLevelEngine } from './engines/classic-level-engine.js'
+import { ClassicLevelEngine, type ClassicLevelLibrary } from './engines/classic-level-engine.js'
 import type { HarperfastLibrary } from './engines/harperfast-database.js'
 import { HarperfastEngine } from './engines/harperfast-engine.js'
 import { type Leveldown, LeveldownEngine } from './engines/leveldown-engine.js'
-import { NxteditionEngine, type RocksLevel } from './engines/nxtedition-engine.js'
 
-export type BindingName = 'rocksdb' | 'harperfast' | 'nxtedition' | 'classic-level'
+export type BindingName = 'rocksdb' | 'harperfast' | 'classic-level'
 
 /** Which engine the files belong to. The files of RocksDB and LevelDB look alike, and each engine destroys those of the other. */
 export type EngineFamily = 'rocksdb' | 'leveldb'
@@ -24,21 +22,15 @@ export interface Binding {
   create(library: unknown, location: string): Engine
 }
 
-const ROCKSDB_HEADER = 'deps/rocksdb/rocksdb/include/rocksdb/version.h'
-const ROCKSDB_NUMBERS = /#define ROCKSDB_(?:MAJOR|MINOR|PATCH) (\d+)/g
-
-/**
- * In the order in which they are tried. The last one blocks the event loop during a sync: it is installed only in a checkout,
- * and is meant for directories that it wrote earlier.
- */
+/** In the order in which they are tried. */
 export const BINDINGS: readonly Binding[] = [
   {
     name: 'rocksdb',
     packageName: 'rocksdb',
     family: 'rocksdb',
     engineName: 'RocksDB',
-    versionFile: ROCKSDB_HEADER,
-    versionNumbers: ROCKSDB_NUMBERS,
+    versionFile: 'deps/rocksdb/rocksdb/include/rocksdb/version.h',
+    versionNumbers: /#define ROCKSDB_(?:MAJOR|MINOR|PATCH) (\d+)/g,
     create: (library, location) => new LeveldownEngine((library as (location: string) => Leveldown)(location))
   },
   {
@@ -57,22 +49,7 @@ export const BINDINGS: readonly Binding[] = [
     engineName: 'LevelDB',
     versionFile: 'deps/leveldb/leveldb-1.20/include/leveldb/db.h',
     versionNumbers: /k(?:Major|Minor)Version = (\d+)/g,
-    create: (library, location) => {
-      const { ClassicLevel } = library as { readonly ClassicLevel: AbstractLevelClass<ClassicLevel> }
-      return new ClassicLevelEngine(new ClassicLevel(location, BUFFER_ENCODINGS))
-    }
-  },
-  {
-    name: 'nxtedition',
-    packageName: '@nxtedition/rocksdb',
-    family: 'rocksdb',
-    engineName: 'RocksDB',
-    versionFile: ROCKSDB_HEADER,
-    versionNumbers: ROCKSDB_NUMBERS,
-    create: (library, location) => {
-      const { RocksLevel } = library as { readonly RocksLevel: AbstractLevelClass<RocksLevel> }
-      return new NxteditionEngine(new RocksLevel(location, BUFFER_ENCODINGS))
-    }
+    create: (library, location) => new ClassicLevelEngine(library as ClassicLevelLibrary, location)
   }
 ]
 

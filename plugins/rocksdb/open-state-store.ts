@@ -115,6 +115,6 @@ async function choose(
     verify: candidate => verifyBinding(candidate, runtime, sources)
   })
   if (passedOver.length > 0)
-    log.info({ engine: describeBinding(installed), passedOver }, 'storage engine chosen')
+    log.debug({ engine: describeBinding(installed), passedOver }, 'storage engine chosen')
   return installed
 }

@@ -8,7 +8,7 @@ export interface StoreMarker {
   /** Format of the stored data: keys, and values with their checksums. */
   readonly format: number
   readonly family: EngineFamily
-  readonly binding: BindingName
+  readonly binding: BindingName | typeof RETIRED_BINDING
   readonly bindingVersion: string
   readonly engineVersion?: string | undefined
   readonly createdBy: string
@@ -17,6 +17,9 @@ export interface StoreMarker {
 }
 
 export const MARKER_FORMAT = 1
+
+/** Releases up to 0.2.0 could use `@nxtedition/rocksdb` (RocksDB 9.7.4). `harperfast` opens the directories that it wrote. */
+const RETIRED_BINDING = 'nxtedition'
 const MARKER_FILE = 'store.json'
 const MARKER_BYTES_MAX = 64 * 1024
 const ENGINE_DIRECTORY = 'db'
@@ -72,7 +75,7 @@ function checked(
   }
   const isComplete =
     (family === 'rocksdb' || family === 'leveldb') &&
-    bindingNamed(binding ?? '') !== undefined &&
+    (binding === RETIRED_BINDING || bindingNamed(binding ?? '') !== undefined) &&
     typeof bindingVersion === 'string' &&
     typeof isInitialized === 'boolean'
   if (!isComplete) throw unreadable(directory)

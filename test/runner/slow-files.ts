@@ -42,7 +42,6 @@ export const SLOW_FILES = [
   'test/plugins/rocksdb/classic-level.test.ts',
   'test/plugins/rocksdb/damage.test.ts',
   'test/plugins/rocksdb/newest-lts.test.ts',
-  'test/plugins/rocksdb/nxtedition.test.ts',
   'test/plugins/rocksdb/rocksdb.test.ts',
   'test/plugins/tls/files.test.ts',
   'test/plugins/tls/nodes.test.ts',

@@ -1,52 +1,95 @@
 import type { KeyRange } from '../../../src/storage/index.js'
-import { BLOCK_CACHE_BYTES, type EngineBatch, type EngineOpenOptions, WRITE_BUFFER_BYTES } from '../engine.js'
-import { type AbstractLevel, AbstractLevelEngine } from './abstract-level-engine.js'
+import {
+  BLOCK_CACHE_BYTES,
+  type Engine,
+  type EngineBatch,
+  type EngineIterator,
+  type EngineOpenOptions,
+  type Entry,
+  PAGE_BYTES,
+  WRITE_BUFFER_BYTES
+} from '../engine.js'
 
-export interface ClassicLevel extends AbstractLevel {
+/** What the package `classic-level` exports. */
+export interface ClassicLevelLibrary {
+  readonly ClassicLevel: new (location: string, options: object) => Database
+}
+
+interface Database {
+  open(options: object): Promise<void>
+  close(): Promise<void>
+  batch(): Batch
+  iterator(options: object): { nextv(entriesMax: number): Promise<Entry[]>; close(): Promise<void> }
   getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]>
   approximateSize(start: Buffer, end: Buffer): Promise<number>
   compactRange(start: Buffer, end: Buffer): Promise<void>
+}
+
+interface Batch {
+  put(key: Buffer, value: Buffer): unknown
+  del(key: Buffer): unknown
+  clear(): unknown
+  write(options: object): Promise<void>
 }
 
 /** Sorts before all stored keys. Compacting the range from this key to itself therefore only writes the write buffer to a table. */
 const NO_KEY = Buffer.of(0)
 
 /** `classic-level` does all work in the thread pool. LevelDB does not verify the checksums of blocks that it reads. */
-export class ClassicLevelEngine extends AbstractLevelEngine<ClassicLevel> {
+export class ClassicLevelEngine implements Engine {
+  readonly #database: Database
   #hasUnsynced = false
 
+  constructor({ ClassicLevel }: ClassicLevelLibrary, location: string) {
+    this.#database = new ClassicLevel(location, { keyEncoding: 'buffer', valueEncoding: 'buffer' })
+  }
+
   open({ createIfMissing }: EngineOpenOptions): Promise<void> {
-    return this.database.open({
+    return this.#database.open({
       createIfMissing,
       cacheSize: BLOCK_CACHE_BYTES,
       writeBufferSize: WRITE_BUFFER_BYTES
     })
   }
 
-  override batch(): EngineBatch {
-    const batch = super.batch()
-    return { ...batch, write: sync => this.#write(batch, sync) }
+  close(): Promise<void> {
+    return this.#database.close()
+  }
+
+  batch(): EngineBatch {
+    const batch = this.#database.batch()
+    return {
+      put: (key, value) => void batch.put(key, value),
+      delete: key => void batch.del(key),
+      write: sync => this.#write(batch, sync),
+      discard: () => void batch.clear()
+    }
+  }
+
+  iterator({ gte, lt, reverse = false, limit = -1 }: KeyRange): EngineIterator {
+    const iterator = this.#database.iterator({ gte, lt, reverse, limit, highWaterMarkBytes: PAGE_BYTES })
+    return { next: entriesMax => iterator.nextv(entriesMax), close: () => iterator.close() }
   }
 
   getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
-    return this.database.getMany(keys)
+    return this.#database.getMany(keys)
   }
 
   approximateSize({ gte, lt }: KeyRange): Promise<number> {
-    return this.database.approximateSize(gte, lt)
+    return this.#database.approximateSize(gte, lt)
   }
 
   compact({ gte, lt }: KeyRange): Promise<void> {
-    return this.database.compactRange(gte, lt)
+    return this.#database.compactRange(gte, lt)
   }
 
   /**
    * LevelDB syncs only its current log file, but the previous one may hold batches that were not synced. So these batches are written to a
    * table first. If that fails, LevelDB refuses the write.
    */
-  async #write(batch: EngineBatch, sync: boolean): Promise<void> {
-    if (sync && this.#hasUnsynced) await this.database.compactRange(NO_KEY, NO_KEY)
+  async #write(batch: Batch, sync: boolean): Promise<void> {
+    if (sync && this.#hasUnsynced) await this.#database.compactRange(NO_KEY, NO_KEY)
     this.#hasUnsynced = !sync
-    await batch.write(sync)
+    await batch.write({ sync })
   }
 }

@@ -6,9 +6,10 @@ import { type Choice, chooseBinding } from '../../../plugins/rocksdb/choose-bind
 import { findInstalled, type InstalledBinding } from '../../../plugins/rocksdb/installed-binding.js'
 import { probe, type Verdict } from '../../../plugins/rocksdb/probe.js'
 import { describeRuntime, type Runtime, thisRuntime } from '../../../plugins/rocksdb/runtime.js'
-import type { StoreMarker } from '../../../plugins/rocksdb/store-marker.js'
+import { readMarker, type StoreMarker, writeMarker } from '../../../plugins/rocksdb/store-marker.js'
 import { VerdictCache } from '../../../plugins/rocksdb/verdict-cache.js'
 import { verifyBinding } from '../../../plugins/rocksdb/verify-binding.js'
+import { NodeFileSystem } from '../../../src/storage/index.js'
 import { temporaryDirectory } from './support/state-stores.js'
 
 const NODE_20: Runtime = {
@@ -23,7 +24,6 @@ const NODE_24: Runtime = { ...NODE_20, nodeVersion: '24.21.0' }
 const VERSIONS: Readonly<Record<string, readonly [version: string, engineVersion: string]>> = {
   rocksdb: ['5.2.1', '6.17.3'],
   harperfast: ['2.15.0', '11.13.2'],
-  nxtedition: ['12.2.12', '9.7.4'],
   'classic-level': ['3.0.0', '1.20']
 }
 
@@ -85,16 +85,14 @@ t.test('one of the installed bindings is chosen', async t => {
     async t => {
       t.equal(await chosen({}), 'rocksdb')
       t.equal(await chosen({ broken: { rocksdb: 'it aborts' } }), 'harperfast')
-      t.equal(await chosen({ broken: { rocksdb: 'it aborts' }, missing: ['harperfast'] }), 'classic-level')
       const choice = await choose({
         broken: { rocksdb: 'it aborts' },
-        missing: ['harperfast', 'classic-level']
+        missing: ['harperfast']
       })
-      t.equal(choice.installed.binding.name, 'nxtedition')
+      t.equal(choice.installed.binding.name, 'classic-level')
       t.strictSame(choice.passedOver, [
         'rocksdb: it aborts',
-        'harperfast: the package @harperfast/rocksdb-js is not installed',
-        'classic-level: the package classic-level is not installed'
+        'harperfast: the package @harperfast/rocksdb-js is not installed'
       ])
     }
   )
@@ -107,11 +105,9 @@ t.test('one of the installed bindings is chosen', async t => {
     'a newer engine of the same family may open the store, but not an older one or another family',
     async t => {
       t.equal(await chosen({ marker: markerOf('rocksdb'), broken: { rocksdb: 'it aborts' } }), 'harperfast')
-      t.equal(await chosen({ marker: markerOf('rocksdb'), missing: ['rocksdb', 'harperfast'] }), 'nxtedition')
-      t.equal(await chosen({ marker: markerOf('nxtedition'), missing: ['nxtedition'] }), 'harperfast')
-      await t.rejects(choose({ marker: markerOf('nxtedition'), missing: ['nxtedition', 'harperfast'] }), {
+      await t.rejects(choose({ marker: markerOf('harperfast'), missing: ['harperfast'] }), {
         message:
-          /^No storage engine may open \/data\/state, which nxtedition 12\.2\.12 wrote, with Node 24.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 9\.7\.4 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) destroys what nxtedition/
+          /^No storage engine may open \/data\/state, which harperfast 2\.15\.0 wrote, with Node 24.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 11\.13\.2 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) destroys what harperfast/
       })
       await t.rejects(choose({ marker: markerOf('classic-level'), missing: ['classic-level'] }), {
         message: /destroys what classic-level 3\.0\.0 wrote.*Run a Node version for which classic-level works/
@@ -122,14 +118,23 @@ t.test('one of the installed bindings is chosen', async t => {
     }
   )
 
+  await t.test('only harperfast opens a directory of the retired binding nxtedition', async t => {
+    const directory = await temporaryDirectory(t)
+    const written = { binding: 'nxtedition', bindingVersion: '12.2.12', engineVersion: '9.7.4' } as const
+    const fs = new NodeFileSystem()
+    await writeMarker(fs, directory, markerOf('rocksdb', { ...written, isInitialized: false }))
+    const marker = (await readMarker(fs, directory))!
+    t.equal(await chosen({ marker }), 'harperfast')
+    await t.rejects(choose({ marker, missing: ['harperfast'] }), {
+      message: /which nxtedition 12\.2\.12 wrote.*with Node 22\.18 or later it opens/
+    })
+  })
+
   await t.test('an older release of the same binding is refused', async t => {
-    const older = installed('nxtedition', { version: '12.0.0', engineVersion: '9.6.0' })
-    await t.rejects(
-      choose({ marker: markerOf('nxtedition'), found: [older], missing: ['rocksdb', 'harperfast'] }),
-      {
-        message: /@nxtedition\/rocksdb 12\.0\.0 \(RocksDB 9\.6\.0\) is older than/
-      }
-    )
+    const older = installed('harperfast', { version: '2.14.0', engineVersion: '11.12.0' })
+    await t.rejects(choose({ marker: markerOf('harperfast'), found: [older] }), {
+      message: /@harperfast\/rocksdb-js 2\.14\.0 \(RocksDB 11\.12\.0\) is older than/
+    })
   })
 
   await t.test(
@@ -137,11 +142,11 @@ t.test('one of the installed bindings is chosen', async t => {
     async t => {
       const stripped = { engineVersion: undefined }
       const marker = markerOf('rocksdb', stripped)
-      const world = { marker, found: [installed('rocksdb', stripped), installed('nxtedition', stripped)] }
+      const world = { marker, found: [installed('rocksdb', stripped), installed('harperfast', stripped)] }
       t.equal(await chosen(world), 'rocksdb')
       await t.rejects(choose({ ...world, broken: { rocksdb: 'it aborts' } }), {
         message:
-          /it is not known whether @nxtedition\/rocksdb 12\.2\.12 \(RocksDB\) can read what rocksdb 5\.2\.1 wrote/
+          /it is not known whether @harperfast\/rocksdb-js 2\.15\.0 \(RocksDB\) can read what rocksdb 5\.2\.1 wrote/
       })
     }
   )
@@ -152,19 +157,18 @@ t.test('one of the installed bindings is chosen', async t => {
       message:
         'myelin.storage.engine=rocksdb does not work with Node 24.21.0 on linux-x64 (glibc) (rocksdb: it aborts). Set myelin.storage.engine=auto, or run a Node version that it supports'
     })
-    await t.rejects(choose({ setting: 'nxtedition', missing: ['nxtedition'] }), {
+    await t.rejects(choose({ setting: 'harperfast', missing: ['harperfast'] }), {
       message: /is not installed/
     })
     await t.rejects(choose({ setting: 'lmdb' }), {
-      message:
-        'myelin.storage.engine=lmdb is not known: set auto, rocksdb, harperfast, classic-level, nxtedition'
+      message: 'myelin.storage.engine=lmdb is not known: set auto, rocksdb, harperfast, classic-level'
     })
   })
 
   await t.test('when no binding works, the error has each reason and what to install', async t => {
-    await t.rejects(choose({ missing: ['rocksdb', 'harperfast', 'nxtedition', 'classic-level'] }), {
+    await t.rejects(choose({ missing: ['rocksdb', 'harperfast', 'classic-level'] }), {
       message:
-        /^No storage engine works with Node 24.*Install one of the packages rocksdb, @harperfast\/rocksdb-js, classic-level, @nxtedition/
+        /^No storage engine works with Node 24.*Install one of the packages rocksdb, @harperfast\/rocksdb-js, classic-level$/
     })
   })
 })
@@ -203,7 +207,6 @@ t.test('bindings are verified before use', async t => {
     t.strictSame(await verify('rocksdb', { ...NODE_20, libc: 'musl' }), [true, 1])
     t.strictSame(await verify('rocksdb', { ...NODE_20, arch: 'arm64' }), [true, 1])
     t.strictSame(await verify('rocksdb', { ...NODE_20, nodeVersion: '21.7.0' }), [true, 1])
-    t.strictSame(await verify('nxtedition', NODE_20), [true, 1])
     t.strictSame(await verify('classic-level', NODE_20), [true, 1])
   })
 })
@@ -215,9 +218,9 @@ t.test('results of trials are remembered', async t => {
 
   await t.test('a result is valid for the same Node, processor and package only', async t => {
     const cache = new VerdictCache(file, NODE_24)
-    await cache.remember(installed('nxtedition'), works)
+    await cache.remember(installed('harperfast'), works)
     await cache.remember(installed('rocksdb'), crashes)
-    t.strictSame(await new VerdictCache(file, NODE_24).find(installed('nxtedition')), works)
+    t.strictSame(await new VerdictCache(file, NODE_24).find(installed('harperfast')), works)
     t.strictSame(await cache.find(installed('rocksdb')), crashes)
     t.equal(await cache.find(installed('rocksdb', { version: '5.2.2' })), undefined)
     t.equal(await cache.find(installed('rocksdb', { isPrebuilt: false })), undefined)
@@ -228,14 +231,14 @@ t.test('results of trials are remembered', async t => {
       { processor: 'old' }
     ]) {
       const elsewhere = new VerdictCache(file, { ...NODE_24, ...change } as Runtime)
-      t.equal(await elsewhere.find(installed('nxtedition')), undefined)
+      t.equal(await elsewhere.find(installed('harperfast')), undefined)
     }
   })
 
   await t.test('a result that may change is not remembered', async t => {
     const cache = new VerdictCache(file, NODE_20)
-    await cache.remember(installed('nxtedition'), { works: false, why: 'no space left', isFinal: false })
-    t.equal(await cache.find(installed('nxtedition')), undefined)
+    await cache.remember(installed('harperfast'), { works: false, why: 'no space left', isFinal: false })
+    t.equal(await cache.find(installed('harperfast')), undefined)
   })
 
   await t.test('the number of remembered results is limited', async t => {

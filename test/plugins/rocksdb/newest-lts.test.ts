@@ -29,7 +29,7 @@ t.test('the other Node has version 22 or later', { skip }, async t => {
   t.ok(Number(/^v(\d+)/.exec(stdout)?.[1]) >= 22)
 })
 
-for (const name of ['harperfast', 'nxtedition', 'classic-level', 'rocksdb', 'choosing', 'opening']) {
+for (const name of ['harperfast', 'classic-level', 'rocksdb', 'choosing', 'opening']) {
   t.test(`the tests of ${name} pass on the newer Node`, { skip }, async t => {
     const { code, signal, output } = await run([join(here, `${name}.test.js`)])
     t.strictSame([code, signal], [0, null])
@@ -52,53 +52,31 @@ t.test('on the newer Node, a configured binding that does not work is refused', 
   t.match(output, /^refused: myelin\.storage\.engine=rocksdb does not work with Node 2\d/)
 })
 
-t.test('a rocksdb store of Node 20 can move to the newer Node, but not back', { skip }, async t => {
-  if (!process.version.startsWith('v20.')) return t.pass('needs Node 20', { skip: 'this is not Node 20' })
-  const directory = await temporaryDirectory(t)
-  t.match(
-    (await run([openChild, directory, 'rocksdb', 'write'], process.execPath)).output,
-    /^opened rocksdb 5/
-  )
-  const there = await run([openChild, directory, hasHarperfast ? 'nxtedition' : 'auto'])
-  t.match(there.output, /^opened @nxtedition\/rocksdb .* 1000 rows/)
-  const back = await run([openChild, directory, 'rocksdb'], process.execPath)
-  t.match(back.output, /^refused: .*is older than the RocksDB 9/)
-  t.match(
-    (await run([openChild, directory, 'auto'], process.execPath)).output,
-    /^opened @nxtedition.* 1000 rows/
-  )
-})
-
 t.test('harperfast passes the tests with damaged files', { skip: skipHarperfast }, async t => {
   const { code, output } = await run([join(here, 'damage.test.js'), 'harperfast'])
   t.equal(code, 0)
   t.match(output, /harperfast, a zeroed page at/)
 })
 
-for (const [writer, setting] of [
-  ['rocksdb', 'auto'],
-  ['nxtedition', 'harperfast']
-] as const) {
-  t.test(
-    `harperfast reads the tables and the log of a killed ${writer}`,
-    { skip: skipHarperfast },
-    async t => {
-      const reason = await whyNot(t, writer)
-      if (reason !== undefined) return t.pass(reason, { skip: reason })
-      const directory = await temporaryDirectory(t)
-      await run([openChild, directory, writer, 'write'], process.execPath)
-      t.equal(
-        (await run([damageChild, 'write-batches', directory, writer], process.execPath)).signal,
-        'SIGKILL'
-      )
-      t.match((await run([openChild, directory, setting])).output, /^opened @harperfast.* 1000 rows/)
-      const findings: unknown = JSON.parse((await run([damageChild, 'read', directory, 'auto'])).output)
-      t.has(findings, { rows: BATCHES, checkpoint: BATCHES, wrongValues: 0, damageReports: 0 })
-      const back = await run([openChild, directory, writer], process.execPath)
-      t.match(back.output, /^refused: .*is older than the RocksDB 11/)
-    }
-  )
-}
+t.test(
+  'harperfast reads the tables and the log of a killed rocksdb, with no way back',
+  { skip: skipHarperfast },
+  async t => {
+    const reason = await whyNot(t, 'rocksdb')
+    if (reason !== undefined) return t.pass(reason, { skip: reason })
+    const directory = await temporaryDirectory(t)
+    await run([openChild, directory, 'rocksdb', 'write'], process.execPath)
+    t.equal(
+      (await run([damageChild, 'write-batches', directory, 'rocksdb'], process.execPath)).signal,
+      'SIGKILL'
+    )
+    t.match((await run([openChild, directory, 'auto'])).output, /^opened @harperfast.* 1000 rows/)
+    const findings: unknown = JSON.parse((await run([damageChild, 'read', directory, 'auto'])).output)
+    t.has(findings, { rows: BATCHES, checkpoint: BATCHES, wrongValues: 0, damageReports: 0 })
+    const back = await run([openChild, directory, 'rocksdb'], process.execPath)
+    t.match(back.output, /^refused: .*is older than the RocksDB 11/)
+  }
+)
 
 t.test('the server starts on the newer Node, and keeps its state', { skip }, async t => {
   const first = await ServerProcess.start({ node: node! })

@@ -274,7 +274,7 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
   ),
   choice(
     '.storage.engine',
-    ['auto', 'rocksdb', 'harperfast', 'nxtedition', 'classic-level'],
+    ['auto', 'rocksdb', 'harperfast', 'classic-level'],
     'auto',
     'Database library of the state store; auto: the first one that works on this machine.'
   ),

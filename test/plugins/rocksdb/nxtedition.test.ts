@@ -1,4 +1,0 @@
-import t from 'tap'
-import { testEngine } from './support/engine-tests.js'
-
-await testEngine(t, 'nxtedition')
