@@ -1,13 +1,8 @@
 // Makes the files that browsers load from the sources in plugins/dashboard/page. `bundle.mjs` calls it.
-import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
 
 const PAGE = 'plugins/dashboard/page'
-
-export function dashboardSources(root) {
-  return readdirSync(join(root, PAGE), { recursive: true }).map(file => join(root, PAGE, file))
-}
 
 /** Resolves with esbuild's `metafile`, which names the libraries in the files. */
 export async function bundleDashboard(root, target) {

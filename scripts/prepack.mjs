@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Builds the server before `npm pack` and `npm publish`. In a fresh clone it installs the build tools first.
+// Builds the server and its type declarations before `npm pack` and `npm publish`. In a fresh clone it installs the build tools first.
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'

@@ -14,6 +14,7 @@ import {
   warnOfReadableData,
   writeBanner
 } from './cli/index.js'
+import { DashboardAddress } from './kernel/dashboard-address.js'
 import type { CommandFile } from './kernel/index.js'
 import type { Kernel } from './kernel/kernel.js'
 import { readProduct } from './kernel/product.js'
@@ -84,6 +85,8 @@ async function run({ argv, explain }: StartRequest, stop: StopRequest): Promise<
     log.info(
       `Started AxonServer in ${seconds(performance.now() - startMs)} seconds (process running for ${seconds(process.uptime() * 1000)})`
     )
+    const dashboardUrl = kernel.services.find(DashboardAddress)?.url
+    if (dashboardUrl !== undefined) log.info(`Dashboard: ${dashboardUrl}`)
     return await runUntilStopped(kernel, stop)
   } finally {
     pidFile.remove()

@@ -46,7 +46,7 @@ export function fileRoutes(): HttpRoute[] {
 
 async function load(name: string) {
   const plain = await readFile(join(readProduct().directory, 'dist/bundle/dashboard', name)).catch(cause => {
-    throw new Error(`The file ${name} of the dashboard cannot be read. In a checkout, run "npm run build"`, {
+    throw new Error(`The file ${name} of the dashboard cannot be read. In a checkout, run "npm run bundle"`, {
       cause
     })
   })

@@ -1,4 +1,4 @@
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, isIPv6 } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
 import type { FastifyInstance } from 'fastify'
 import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
@@ -18,6 +18,8 @@ export interface HttpListenerOptions extends HttpServerOptions {
 /** Used instead of `localhost`, for which Fastify opens further servers that would get no connection limit and no new certificates. */
 const LOOPBACK = ['127.0.0.1', '::1']
 
+const WILDCARDS = ['::', '0.0.0.0']
+
 /** Opens an HTTP port, and closes it. */
 export class HttpListener implements MetricsSource {
   #app: FastifyInstance | undefined
@@ -30,6 +32,17 @@ export class HttpListener implements MetricsSource {
   get port(): number {
     const address = this.#app?.server.address() as AddressInfo | null | undefined
     return address?.port ?? this.options.port
+  }
+
+  /**
+   * The URL of the start page. A port on all addresses is named `localhost`; with TLS it is named `hostName`, which certificates are
+   * issued for.
+   */
+  url(hostName: string): string {
+    const { hosts, tls, contextPath } = this.options
+    const host = hosts.find(host => !WILDCARDS.includes(host)) ?? (tls === undefined ? 'localhost' : hostName)
+    const scheme = tls === undefined ? 'http' : 'https'
+    return `${scheme}://${isIPv6(host) ? `[${host}]` : host}:${this.port}${contextPath}/`
   }
 
   *measurements() {

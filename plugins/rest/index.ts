@@ -7,6 +7,7 @@ import { EventStoreToken } from '../../src/eventstore/index.js'
 import {
   Clock,
   ConfigurationReport,
+  DashboardAddress,
   definePlugin,
   HealthCheck,
   KernelInfo,
@@ -66,6 +67,7 @@ export default definePlugin({
   name: 'rest',
   version: '1.0.0',
   kernel: '^0.2.0',
+  provides: [DashboardAddress],
   requires: [
     Administration,
     AccessAdministration,
@@ -80,10 +82,12 @@ export default definePlugin({
   optional: [Tls, AccessGate, BrowserPages],
   collects: [Interceptor, HttpRoutes, HealthCheck, MetricsSource],
   extends: [NodeService],
-  register: ({ services }) =>
+  register: ({ services }) => {
+    services.bind(DashboardAddress, () => ({}))
     services.add(NodeService, bound =>
       statusService({ messaging: bound.get(MessagingToken), eventStore: bound.get(EventStoreToken) })
-    ),
+    )
+  },
   start: async ({ services, settings, log }) => {
     const options = restOptions(settings)
     const { hosts, port, contextPath, trustProxy, connectionsMax, actuatorPort } = options
@@ -123,6 +127,7 @@ export default definePlugin({
     ]
     routes.push(contributedRoutes(services.all(HttpRoutes), { log: common.log }))
     await main.listen(actuatorPort === undefined ? [actuator, ...routes] : routes)
+    if (pages !== undefined) services.get(DashboardAddress).url = main.url(hostName)
     if (actuatorPort === undefined) return open
     const portProperty = 'management.server.port'
     const own = new HttpListener({

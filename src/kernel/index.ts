@@ -7,6 +7,7 @@ export { ConfigurationReport, type EffectiveProperty, MASK } from './config/effe
 export { parseBoolean, parseDataSize, parseDuration, parseList } from './config/formats.js'
 export { type NodeIdentity, nodeIdentity } from './config/node-identity.js'
 export type { PropertyName } from './config/property-table.js'
+export { DashboardAddress } from './dashboard-address.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
 export { Fatal } from './fatal.js'

@@ -32,7 +32,7 @@ export class ServerError extends Error {
   }
 }
 
-/** `instanceof` also accepts errors of other copies of this class: the bundled server has one copy, a plugin may import another. */
+/** `instanceof` also accepts errors of other copies of this class: a plugin may bring its own copy of the package. */
 Object.defineProperty(ServerError, Symbol.hasInstance, {
   value(this: unknown, error: unknown): boolean {
     if (this !== ServerError) return Function.prototype[Symbol.hasInstance].call(this as () => void, error)

@@ -1,61 +1,117 @@
-import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
+import { execFileSync, spawnSync } from 'node:child_process'
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync
+} from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { until } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
 
-/** Installs the product in its own directory, as it is after `npm start`. */
-function checkout(t: Test): string {
-  const directory = t.testdir()
-  mkdirSync(join(directory, 'dist'))
-  for (const name of ['bin', 'package.json'])
-    cpSync(join(repository, name), join(directory, name), { recursive: true })
-  for (const name of ['node_modules', 'dist/src', 'dist/plugins'])
-    symlinkSync(join(repository, name), join(directory, name))
-  execFileSync(process.execPath, [join(repository, 'scripts/bundle.mjs'), join(directory, 'dist/bundle')])
+t.setTimeout(300_000)
+
+// Outside the repository, so that Node cannot resolve `myelin` to the files that tsc has written there.
+const work = mkdtempSync(join(tmpdir(), 'myelin-bundle-'))
+t.teardown(() => rmSync(work, { recursive: true, force: true }))
+
+/** A fresh clone after `npm ci`. */
+const clone = join(work, 'clone')
+for (const name of ['bin', 'src', 'plugins', 'scripts', 'examples', 'package.json', 'tsconfig.json'])
+  cpSync(join(repository, name), join(clone, name), { recursive: true })
+symlinkSync(join(repository, 'node_modules'), join(clone, 'node_modules'))
+
+const bundledMs = () => statSync(join(clone, 'dist/bundle/src/main.js')).mtimeMs
+
+/** Runs `npm start` in the clone, with the arguments that `ServerProcess` passes to `myelin start`. */
+async function npmStart(t: Test, properties: Record<string, string> = {}): Promise<ServerProcess> {
+  const prefix = ['sh', '-c', 'shift 3 && exec npm start -- "$@"', 'sh']
+  const env = { npm_config_update_notifier: 'false' }
+  const server = await ServerProcess.start({ checkout: clone, directory: clone, prefix, env, properties })
+  t.teardown(() => stop(server))
+  return server
+}
+
+/** npm may end before the server, which removes its process id file last. */
+async function stop(server: ServerProcess): Promise<void> {
+  await server.stop()
+  await until('the server has stopped', () => !existsSync(join(clone, 'AxonIQ.pid')))
+}
+
+/** Also proves that the server recognizes the plugin's `ServerError`. */
+async function greeterAnswers(t: Test, server: ServerProcess): Promise<void> {
+  const client = new EventClient(server.address)
+  await t.rejects(client.unary('/example.Greeter/Greet', Buffer.alloc(0)), {
+    message: /\[AXONIQ-0001\] A name has/
+  })
+  client.close()
+}
+
+function copyOfGreeter(name: string): string {
+  const directory = join(work, name)
+  cpSync(join(repository, 'examples/greeter'), directory, { recursive: true })
   return directory
 }
 
-/** Only the bundled main module prints this text. */
-const MARK = 'the bundle runs'
+t.test('without a bundle, the executable says how to make one', async t => {
+  const { status, stderr } = spawnSync(process.execPath, [join(clone, 'bin/myelin.cjs'), '--version'])
+  t.equal(status, 1)
+  t.match(String(stderr), 'run "npm ci && npm run bundle"')
+})
 
-function mark(directory: string): void {
-  const main = join(directory, 'dist/bundle/src/main.js')
-  writeFileSync(main, `console.log('${MARK}');export * from './marked.js'`)
-}
+t.test('the first npm start needs no output of tsc, even for a plugin without a copy of myelin', async t => {
+  const server = await npmStart(t, { 'myelin.plugins': `+${copyOfGreeter('mounted')}` })
+  t.strictSame(readdirSync(join(clone, 'dist')).sort(), ['bundle', 'engines'])
+  await greeterAnswers(t, server)
+  const client = new EventClient(server.address)
+  await client.append('a', 0, 3)
+  t.equal((await client.read(3)).length, 3)
+  client.close()
+  await server.waitFor(/Started AxonServer.*\n.*Dashboard: .*\n/, 20_000)
+  t.equal(/Dashboard: (.*)/.exec(server.output)?.[1], `${server.url}/`)
+  const page = await fetch(`${server.url}/`, { headers: { accept: 'text/html' } })
+  t.match(await page.text(), '<script')
+})
 
 t.test(
-  'the bundled server stores events, and recognizes errors of a plugin with its own copy of the classes',
+  'a start without changes reuses the bundle, and loads a plugin with its own copy of myelin',
   async t => {
-    const directory = checkout(t)
-    cpSync(join(directory, 'dist/bundle/src/main.js'), join(directory, 'dist/bundle/src/marked.js'))
-    mark(directory)
-    const plugins = 'grpc,tls,journal,peers,raft,rocksdb,eventstore,messaging,cluster,rest'
-    const properties = { 'myelin.plugins': `${plugins},${join(repository, 'examples/greeter')}` }
-    const server = await ServerProcess.start({ checkout: directory, properties })
-    t.teardown(() => server.remove())
-    t.match(server.output, MARK)
-    const client = new EventClient(server.address)
-    await client.append('a', 0, 3)
-    t.equal((await client.read(3)).length, 3)
-    await t.rejects(client.unary('/example.Greeter/Greet', Buffer.alloc(0)), {
-      message: /\[AXONIQ-0001\] A name has/
-    })
-    client.close()
-    t.equal((await fetch(`${server.url}/actuator/health`)).status, 200)
-    t.equal(await server.stop(), 0)
-
-    // After a compilation without bundling, the start must not run the old bundle.
-    const compiled = join(directory, 'dist/.tsbuildinfo')
-    writeFileSync(compiled, '')
-    const laterS = Date.now() / 1000 + 60
-    utimesSync(compiled, laterS, laterS)
-    const unbundled = await ServerProcess.start({ checkout: directory })
-    t.teardown(() => unbundled.remove())
-    t.notMatch(unbundled.output, MARK)
-    t.match(unbundled.output, /runs unbundled.*because the code was compiled after.*npm run build/)
-    t.equal(await unbundled.stop(), 0)
+    const plugin = copyOfGreeter('installed')
+    for (const name of ['package.json', 'dist/bundle'])
+      cpSync(join(clone, name), join(plugin, 'node_modules/myelin', name), { recursive: true })
+    const beforeMs = bundledMs()
+    await greeterAnswers(t, await npmStart(t, { 'myelin.plugins': `+${plugin}` }))
+    t.equal(bundledMs(), beforeMs)
   }
 )
+
+t.test('myelin/testing starts a kernel with built-in and third-party plugins', async t => {
+  const program = `import { TestKernel } from 'myelin/testing'
+    const kernel = await TestKernel.start({ plugins: ['tls', ${JSON.stringify(join(clone, 'examples/greeter'))}] })
+    await kernel.stop()
+    console.log('stopped')`
+  const output = execFileSync(process.execPath, ['--input-type=module', '-e', program], { cwd: clone })
+  t.equal(String(output), 'stopped\n')
+})
+
+t.test('npm start picks up an edit, even in a file that is older than the bundle', async t => {
+  const file = join(clone, 'src/cli/banner.ts')
+  writeFileSync(file, readFileSync(file, 'utf8').replace('message router', 'MESSAGE ROUTER'))
+  utimesSync(file, 1, 1)
+  t.match((await npmStart(t, { 'myelin.plugins': '+./examples/greeter' })).output, 'MESSAGE ROUTER')
+})
+
+t.test('npm start does not run the previous bundle if a source does not compile', async t => {
+  writeFileSync(join(clone, 'src/cli/banner.ts'), 'export function (')
+  await t.rejects(npmStart(t), { message: /the server ended with 1.*banner\.ts/s })
+})

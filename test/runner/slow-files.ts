@@ -27,6 +27,7 @@ export const SLOW_FILES = [
   'test/eventstore/transfer.test.ts',
   'test/eventstore/transformations/power-cuts.test.ts',
   'test/hostile/',
+  'test/kernel/bundle.test.ts',
   'test/kernel/examples.test.ts',
   'test/kernel/plugin-recipes.test.ts',
   'test/plugins/backup/',

@@ -4,10 +4,7 @@ import { repository } from './repository.js'
 
 let isCurrent = false
 
-/**
- * The executable of the server, as people run it: `bin/myelin.cjs` starts the bundle. After a compilation alone it would start the compiled
- * files instead, and hide faults that only the bundle has. So the bundle is made again first if it is older.
- */
+/** The executable of the server, as people run it. It starts the bundle, so that is first made again if a source has changed. */
 export function shippedServer(): string {
   if (!isCurrent) execFileSync(process.execPath, [join(repository, 'scripts', 'bundle.mjs')])
   isCurrent = true

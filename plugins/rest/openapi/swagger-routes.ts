@@ -57,7 +57,9 @@ export function swaggerRoutes(): Routes {
       if (!files.has(name)) files.set(name, readCopy(name))
       const content = await files.get(name)!.catch(cause => {
         files.delete(name)
-        throw new Error(`${name} of Swagger UI cannot be read. In a checkout, run "npm run build"`, { cause })
+        throw new Error(`${name} of Swagger UI cannot be read. In a checkout, run "npm run bundle"`, {
+          cause
+        })
       })
       return reply.type(type).header('Cache-Control', 'max-age=3600').send(content)
     })

@@ -82,6 +82,7 @@ t.test('the server starts on the newer Node, and keeps its state', { skip }, asy
   const first = await ServerProcess.start({ node: node! })
   t.teardown(() => first.remove())
   t.equal(await first.stop(), 0)
+  t.notMatch(first.output, /aborts the process/, 'the log has no reasons against other engines')
   const second = await ServerProcess.start({ node: node!, directory: first.directory, standalone: false })
   const contexts = (await (await fetch(`${second.url}/v1/public/context`)).json()) as { context: string }[]
   t.same(contexts.map(({ context }) => context).sort(), ['_admin', 'default'])
