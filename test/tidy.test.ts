@@ -82,6 +82,7 @@ t.test('the change log speaks of this version', t => {
   const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as {
     version: string
   }
-  t.match(readFileSync(join(repository, 'CHANGELOG.md'), 'utf8'), `## ${version}`)
+  const heading = version.endsWith('-dev') ? 'Unreleased' : version
+  t.match(readFileSync(join(repository, 'CHANGELOG.md'), 'utf8'), `## ${heading}`)
   t.end()
 })

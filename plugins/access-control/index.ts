@@ -19,7 +19,7 @@ const RECHECK_INTERVAL_MS = 5_000
 export default definePlugin({
   name: 'access-control',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [FixedTokensToken, AccessControlToken, AccessGate],
   requires: [AccessAdministration, Administration, Clock, Logger],
   collects: [Authenticator],

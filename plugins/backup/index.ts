@@ -16,7 +16,7 @@ const BackupsToken = token<Backups>('backup/Backups@1')
 export default definePlugin({
   name: 'backup',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [BackupsToken],
   requires: [Administration, EventStoreToken, Sequencer, Clock],
   extends: [HttpRoutes, HealthCheck, MetricsSource],

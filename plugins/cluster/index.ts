@@ -53,7 +53,7 @@ const ClusterToken = token<Cluster>('cluster/Cluster@1')
 export default definePlugin({
   name: 'cluster',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [ClusterToken, ClusterWait, Administration, AccessAdministration, ContextGate, ContextPlaces],
   requires: [
     EventStoreToken,

@@ -22,7 +22,7 @@ import { StateRoutes } from './state-routes.js'
 export default definePlugin({
   name: 'dashboard',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [BrowserPages],
   requires: [Administration, EventStoreToken, MessagingToken, NodeCalls, Clock, KernelInfo],
   optional: [ClusterWait],

@@ -43,7 +43,7 @@ const PROGRESS_PAUSE_MS = 10
 export default definePlugin({
   name: 'eventstore',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [EventStoreToken],
   requires: [Sequencer, KeyValueStore, FileSystem, Clock, Logger, Fatal],
   extends: [GrpcService, HealthCheck, MetricsSource],

@@ -37,7 +37,7 @@ const CONNECTIONS_EXPECTED = 1000
 export default definePlugin({
   name: 'grpc',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   requires: [Logger, Clock],
   optional: [Tls, AccessGate, ContextGate, ContextPlaces, NodeCalls, ClientMethods],
   // The services run the interceptors, whose plugins must have started before the first call.

@@ -24,7 +24,7 @@ const IDENTITY_MAX = 2 ** 32 - 1
 export default definePlugin({
   name: 'journal',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [LogStorage, FileSystem],
   requires: [Logger, Clock, Fatal],
   extends: [MetricsSource],

@@ -26,7 +26,7 @@ const GRPC_LOGGER = 'io.axoniq.axonserver.grpc'
 export default definePlugin({
   name: 'messaging',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [MessagingToken],
   requires: [Clock, Logger],
   optional: [NodeCalls],

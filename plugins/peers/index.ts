@@ -26,7 +26,7 @@ const PeerNetworkToken = token<PeerNetwork>('peers/PeerNetwork@1')
 export default definePlugin({
   name: 'peers',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [PeerNetworkToken, PeerLink, NodeCalls, ClientMethods, TransportToken],
   requires: [Logger, Clock, KernelInfo],
   optional: [Tls],

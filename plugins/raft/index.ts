@@ -19,7 +19,7 @@ import { raftMetrics } from './metrics.js'
 export default definePlugin({
   name: 'raft',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [ConsensusToken, Sequencer],
   requires: [LogStorage, TransportToken, Logger, Clock, Fatal],
   extends: [HealthCheck, MetricsSource],

@@ -11,7 +11,7 @@ import { streamRoutes } from './stream-routes.js'
 export default definePlugin({
   name: 'rest-messages',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   requires: [LocalCalls, Clock],
   extends: [HttpRoutes],
   register: ({ services }) => {

@@ -66,7 +66,7 @@ const PREFIX = 'axoniq.axonserver'
 export default definePlugin({
   name: 'rest',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [DashboardAddress],
   requires: [
     Administration,

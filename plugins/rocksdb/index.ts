@@ -12,7 +12,7 @@ const VERSION = '1.0.0'
 export default definePlugin({
   name: 'rocksdb',
   version: VERSION,
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [KeyValueStore],
   requires: [FileSystem, Logger],
   extends: [HealthCheck, MetricsSource],

@@ -11,7 +11,7 @@ import { StreamSelector, StreamSelectorToken } from './stream-selector.js'
 export default definePlugin({
   name: 'search',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [SearchesToken, StreamSelectorToken],
   requires: [EventStoreToken, Clock],
   extends: [GrpcService, MetricsSource, EventSelector],

@@ -8,7 +8,7 @@ import { asksForTls, portPlans, TlsPorts, TlsPortsToken } from './tls-ports.js'
 export default definePlugin({
   name: 'tls',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [Tls, TlsPortsToken],
   requires: [Logger, Clock],
   extends: [HealthCheck, MetricsSource],

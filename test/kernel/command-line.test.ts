@@ -111,7 +111,7 @@ function launch(
 t.test('a start is reported when the server is ready, and a stop removes the process id file', async t => {
   const server = launch(t, 'good')
   await server.waitFor(started, 20_000)
-  t.match(server.output, /^Myelin \d+\.\d+\.\d+, .*\n/, 'the banner comes first')
+  t.match(server.output, /^Myelin \d+\.\d+\.\d+(-[\w.]+)?, .*\n/, 'the banner comes first')
   t.match(server.output, /INFO .* io.axoniq.axonserver.AxonServer +: Started AxonServer/)
   t.match(server.output, /threads=16/, 'the thread pool has its size before the first use')
   const pidFile = join(server.directory, 'AxonIQ.pid')

@@ -140,6 +140,24 @@ t.test('each error in loading has its own code and message', async t => {
   await refuses(t, './wrong-peer', 'KERNEL_PLUGIN_VERSION', /built for Myelin \^99.0.0/)
 })
 
+t.test('a prerelease of Myelin satisfies the same ranges as its release', async t => {
+  const accepts = (version: string, kernel: string) =>
+    loadPlugins(
+      [{ name: 'moon', version: '1.0.0', kernel }],
+      { builtIn: '/nowhere', cwd: fixtures, path: [] },
+      { ...product, version }
+    ).then(
+      () => true,
+      error => (error.code === 'KERNEL_PLUGIN_VERSION' ? false : Promise.reject(error))
+    )
+  for (const version of ['0.4.0', '0.4.0-dev', '0.4.0-rc.1+build-7']) {
+    for (const range of ['^0.4.0', '~0.4.0', '>=0.4.0', '0.4.0', '^0.4.0-dev', '*'])
+      t.equal(await accepts(version, range), true, `${version} is in ${range}`)
+    for (const range of ['^0.3.0', '<0.4.0', '^0.4.1'])
+      t.equal(await accepts(version, range), false, `${version} is not in ${range}`)
+  }
+})
+
 t.test('the error for an invalid declaration lists all its faults', async t => {
   const error = await failure(['./bad-manifest'])
   t.match(error, { code: 'KERNEL_PLUGIN_MANIFEST' })

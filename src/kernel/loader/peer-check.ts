@@ -25,8 +25,9 @@ export function checkPeers(located: LocatedPlugin, product: Product): void {
   if (!canFindOwnPackage(located.file)) offerOwnPackage(product)
 }
 
+/** Throws unless `version` is in `range`. A prerelease counts as its release: `0.4.0-dev` satisfies the same ranges as `0.4.0`. */
 export function checkVersion(plugin: string, range: string, version: string): void {
-  if (satisfies(version, range, { includePrerelease: true })) return
+  if (satisfies(version.replace(/[-+].*/, ''), range)) return
   throw new KernelError('KERNEL_PLUGIN_VERSION', { plugin, range, version })
 }
 

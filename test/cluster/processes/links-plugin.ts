@@ -8,7 +8,7 @@ import { type PeerAddress, PeerLink } from '../../../src/peers/index.js'
 export default definePlugin({
   name: 'links',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   config: [{ name: 'links.addresses', type: 'list', default: '', doc: 'Of other nodes, as name=host:port.' }],
   requires: [PeerLink],
   start: ({ services, settings }) => {

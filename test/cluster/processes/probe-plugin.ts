@@ -15,7 +15,7 @@ const ports = new WeakMap<Services, ProbePort>()
 export default definePlugin({
   name: 'probe',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   config: [{ name: 'probe.host', type: 'string', default: '127.0.0.1', doc: 'Where the probe listens.' }],
   requires: [ConsensusToken, EventStoreToken, Administration, LogStorage],
   start: async ({ services, settings, log }) => {
