@@ -53,7 +53,7 @@ public final class Enrolments {
                 .componentRegistry(registry -> registry.registerComponent(AxonServerConfiguration.class, c -> server)
                         .registerComponent(ManagedChannelCustomizer.class, c -> channel -> channel.intercept(streams)))
                 .messaging(messaging -> messaging.eventProcessing(processing -> processing.pooledStreaming(
-                        // With several segments, version 5.0.0 seems to skip events after a broken stream ("Projections" in docs/dcb.md).
+                        // With several segments, version 5.0.0 seems to skip events after a broken stream ("Versions of Axon Framework" in docs/dcb.md).
                         pooled -> pooled.defaults(processor -> processor.initialSegmentCount(1))
                                 .defaultProcessor("projection", handlers -> handlers.autodetected(c -> this)))))
                 .start();
