@@ -25,7 +25,7 @@ export interface StepOptions {
 
 /**
  * Runs the lines `$ myelin …` of sections of docs/operations.md in their order, and compares standard output with the lines below each, if any.
- * Numbers and the widths of columns may differ, and `…` stands for any text in a line.
+ * Numbers, the suffix `-dev` of a version and the widths of columns may differ, and `…` stands for any text in a line.
  */
 export class Manual {
   readonly #text: string
@@ -93,5 +93,10 @@ function patternOf(printed: string): RegExp {
 }
 
 function normalised(text: string): string {
-  return text.replace(/\d+/g, '0').replace(/ +/g, ' ').replace(/^ | $/gm, '').trim()
+  return text
+    .replace(/(?<=\d)-dev\b/g, '')
+    .replace(/\d+/g, '0')
+    .replace(/ +/g, ' ')
+    .replace(/^ | $/gm, '')
+    .trim()
 }

@@ -19,7 +19,7 @@ export interface ServerProcessOptions {
   readonly startDeadlineMs?: number
   /** Another Node executable than the one that runs the test. */
   readonly node?: string
-  /** Another compiled checkout of the product. */
+  /** Another bundled checkout of the product. */
   readonly checkout?: string
 }
 

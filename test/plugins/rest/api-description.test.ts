@@ -48,7 +48,7 @@ t.test('every route has a description, whose examples fit its schemas', async t 
     status: 200,
     text: /MIT/
   })
-  t.match(await call(`${server.url}/store/swagger-ui/..%2Flibraries.json`), { status: 404 })
+  t.match(await call(`${server.url}/store/swagger-ui/..%2FTHIRD-PARTY-LICENSES.txt`), { status: 404 })
 })
 
 t.test('the description of a route of a plugin checks its input', async t => {
