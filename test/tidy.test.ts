@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import t from 'tap'
 import { repository } from './support/repository.js'
 
-const files = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard'], {
-  cwd: repository
-})
+// Git refuses a clone that belongs to another user, as one that is mounted into a container does.
+const git = ['-c', 'safe.directory=*', 'ls-files', '-z', '--cached', '--others', '--exclude-standard']
+const files = execFileSync('git', git, { cwd: repository })
   .toString()
-  .split('\n')
+  .split('\0')
   .filter(file => file !== '' && existsSync(join(repository, file)))
 const isCode = (file: string) =>
   /^(src|plugins)\/.*\.tsx?$/.test(file) && !file.startsWith('src/wire/generated/')

@@ -1,16 +1,5 @@
 import { fdatasyncSync, fstatSync, readSync, writevSync } from 'node:fs'
-import {
-  access,
-  type FileHandle,
-  mkdir,
-  open,
-  readdir,
-  rename,
-  rm,
-  rmdir,
-  stat,
-  statfs
-} from 'node:fs/promises'
+import { type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat, statfs } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { FileSystem, OpenFile } from './file-system.js'
 import { StorageFullError } from './log-storage.js'
@@ -39,7 +28,7 @@ export class NodeFileSystem implements FileSystem {
 
   async exists(path: string): Promise<boolean> {
     try {
-      await access(path)
+      await stat(path)
       return true
     } catch (error) {
       if (isMissing(error)) return false

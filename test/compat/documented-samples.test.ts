@@ -1,9 +1,8 @@
-import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { TestAuthority } from '../support/certificates.js'
-import { run } from '../support/client-checks.js'
+import { findProgram, run } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
 import { until } from '../support/cluster-processes.js'
 import { myelin } from '../support/command-line.js'
@@ -65,13 +64,13 @@ t.test('the samples of the documentation work with a protected node', async t =>
     traefik: block => [
       ...block('sh')
         .trim()
-        .replace('myelin.yml', write('myelin.yml', block('yaml')))
-        .split(' '),
+        .split(' ')
+        .map(word => word.replace('myelin.yml', () => write('myelin.yml', block('yaml')))),
       '--global.checknewversion=false'
     ]
   }
   for (const [name, commandOf] of Object.entries(proxies)) {
-    const runs = process.env.CI_FULL === '1' && spawnSync('which', [name]).status === 0
+    const runs = process.env.CI_FULL === '1' && findProgram(name) !== undefined
     await t.test(
       `${name} passes on logins and clients`,
       { skip: !runs && `needs ${name} and CI_FULL=1` },

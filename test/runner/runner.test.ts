@@ -35,7 +35,7 @@ t.test('the lists of files name only what exists', async t => {
 t.test('a guarded process ends when its test is killed', { timeout: 60_000 }, async t => {
   const program = `
     import { spawn } from 'node:child_process'
-    import { endWithThisProcess } from '${new URL('../support/process-guard.js', import.meta.url)}'
+    import { endWithThisProcess } from ${JSON.stringify(new URL('../support/process-guard.js', import.meta.url))}
     endWithThisProcess(spawn('sleep', ['120'], { detached: true, stdio: 'inherit' }))
     process.kill(process.pid, 'SIGKILL')`
   const test = spawn(process.execPath, ['--input-type=module', '--eval', program])

@@ -1,10 +1,11 @@
-import { chmodSync, existsSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { type FileSystem, NodeFileSystem, StorageFullError } from '../../src/storage/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
+import { unprivileged, unprivilegedDirectory } from '../support/unprivileged.js'
 
 const disks: [string, () => Promise<{ fs: FileSystem; root: string; remove: () => Promise<void> }>][] = [
   [
@@ -88,17 +89,20 @@ t.test(
   }
 )
 
-t.test(
-  'NodeFileSystem reports a directory that it may not read, instead of an empty one',
-  { skip: process.getuid?.() === 0 && 'root may read everything' },
-  async t => {
-    const root = t.testdir({ closed: { file: 'x' } })
-    chmodSync(join(root, 'closed'), 0)
-    t.teardown(() => chmodSync(join(root, 'closed'), 0o700))
-    await t.rejects(new NodeFileSystem().list(join(root, 'closed')), { message: /Cannot list/ })
-    await t.rejects(new NodeFileSystem().exists(join(root, 'closed/file')), { message: /Cannot access/ })
-  }
-)
+t.test('NodeFileSystem reports a directory that it may not read, instead of an empty one', async t => {
+  const root = unprivilegedDirectory(t)
+  const fs = new NodeFileSystem()
+  mkdirSync(join(root, 'closed'), { mode: 0 })
+  t.teardown(() => chmodSync(join(root, 'closed'), 0o700))
+  await t.rejects(
+    unprivileged(root, () => fs.list(join(root, 'closed'))),
+    { message: /Cannot list/ }
+  )
+  await t.rejects(
+    unprivileged(root, () => fs.exists(join(root, 'closed/file'))),
+    { message: /Cannot access/ }
+  )
+})
 
 t.test(
   'NodeFileSystem continues without syncing directories if that is not possible, and reports it once',

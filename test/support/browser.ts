@@ -1,11 +1,10 @@
-import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import axe from 'axe-core'
 import { chromium, type Locator, type Page } from 'playwright-core'
 import type { Test } from 'tap'
-import { missingProgram } from './client-checks.js'
+import { findProgram, missingProgram } from './client-checks.js'
 import { until } from './cluster-processes.js'
 
 const DEADLINE_MS = 60_000
@@ -30,7 +29,7 @@ export class Tab {
   }
 
   static async open(t: Pick<Test, 'teardown'>, switches: readonly string[] = []): Promise<Tab> {
-    const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim()
+    const executablePath = findProgram('chromium')!
     const browser = await chromium.launch({ executablePath, args: ['--disable-gpu', ...switches] })
     t.teardown(() => browser.close())
     return new Tab(await browser.newPage({ viewport: { width: 1360, height: 860 } }))

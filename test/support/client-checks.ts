@@ -1,11 +1,30 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
+import { accessSync, constants, statSync } from 'node:fs'
+import { delimiter, resolve } from 'node:path'
 import type { Test } from 'tap'
+
+/** The path of a program, found as a shell would. Many minimal systems have no `which`. */
+export function findProgram(name: string): string | undefined {
+  return (process.env.PATH ?? '')
+    .split(delimiter)
+    .map(directory => resolve(directory, name))
+    .find(isExecutable)
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK)
+    return statSync(path).isFile()
+  } catch {
+    return false
+  }
+}
 
 /**
  * Why a test is skipped when a program is missing; undefined when all are there. Throws instead where the programs are required, as in CI.
  */
 export function missingProgram(...programs: readonly string[]): string | undefined {
-  const missing = programs.filter(program => spawnSync('which', [program]).status !== 0)
+  const missing = programs.filter(program => findProgram(program) === undefined)
   if (missing.length === 0) return undefined
   if (process.env.MYELIN_REQUIRE_CLIENTS === '1') throw new Error(`this test needs ${missing.join(', ')}`)
   return `not run: this test needs ${missing.join(', ')}`

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runMyelin, until } from './cluster-processes.js'
+import { escapeRegExp } from './regexp.js'
 import { repository } from './repository.js'
 
 export interface ManualOptions {
@@ -88,7 +89,7 @@ function manualSections(): Map<string, string> {
 }
 
 function patternOf(printed: string): RegExp {
-  const literal = normalised(printed).replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')
+  const literal = escapeRegExp(normalised(printed))
   return new RegExp(`^${literal.replaceAll('…', '.*')}$`)
 }
 

@@ -1,10 +1,13 @@
 import { execFileSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 
-/** Creates certificates as the scripts of the published examples do: version 1, with only a common name. */
+/** Creates certificates as the scripts of the published examples do: with only a common name. */
 const SUBJECT = '/C=NL/ST=Utrecht/L=Utrecht/O=Example'
 
-function openssl(cwd: string, line: string): void {
-  execFileSync('openssl', line.split(' '), { cwd, stdio: 'pipe' })
+/** `line` is split at spaces, so absolute paths go into `more`. */
+function openssl(cwd: string, line: string, ...more: string[]): void {
+  execFileSync('openssl', [...line.split(' '), ...more], { cwd, stdio: 'pipe' })
 }
 
 /** Writes `tls.crt` and `tls.key`. */
@@ -21,7 +24,12 @@ export function authority(directory: string, file: string, name: string): void {
     directory,
     `req -new -newkey rsa:2048 -nodes -keyout ${file}.key -out ${file}.csr -subj ${SUBJECT}/CN=${name}`
   )
-  openssl(directory, `x509 -req -days 365 -in ${file}.csr -signkey ${file}.key -out ${file}.crt`)
+  // Without this extension, a current OpenSSL makes a version 3 root that may not sign certificates.
+  writeFileSync(join(directory, `${file}.ext`), 'basicConstraints=critical,CA:TRUE\n')
+  openssl(
+    directory,
+    `x509 -req -days 365 -in ${file}.csr -signkey ${file}.key -extfile ${file}.ext -out ${file}.crt`
+  )
 }
 
 /** Writes a key, a certificate and a key store. */
@@ -32,7 +40,11 @@ export function signed(directory: string, host: string, ca: string, file: string
   )
   openssl(
     directory,
-    `x509 -req -days 365 -in ${file}.csr -CA ${ca}.crt -CAkey ${ca}.key -CAcreateserial -out ${file}.crt`
+    `x509 -req -days 365 -in ${file}.csr -CAcreateserial -out ${file}.crt`,
+    '-CA',
+    `${ca}.crt`,
+    '-CAkey',
+    `${ca}.key`
   )
   keyStore(directory, file)
 }

@@ -106,7 +106,8 @@ t.test('a node and a context come back with the commands of the manual, while a 
 
 /** Runs a command in a pseudo-terminal, and answers its question. Resolves with what the terminal shows. */
 async function atTerminal(command: string, answer: string): Promise<string> {
-  const child = spawn('script', ['-qc', `"${process.execPath}" "${shippedServer()}" ${command}`, '/dev/null'])
+  const env = { ...process.env, SHELL: '/bin/sh', NODE: process.execPath, SERVER: shippedServer() }
+  const child = spawn('script', ['-qc', `"$NODE" "$SERVER" ${command}`, '/dev/null'], { env })
   let shown = ''
   child.stdout.on('data', chunk => {
     shown += chunk

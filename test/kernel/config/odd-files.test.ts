@@ -1,7 +1,8 @@
-import { chmodSync, symlinkSync } from 'node:fs'
+import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { checkConfiguration } from '../../../src/kernel/config/index.js'
+import { unprivileged, unprivilegedDirectory } from '../../support/unprivileged.js'
 
 function check(t: Test, files: Record<string, string>, argv: readonly string[] = []): string {
   return checkConfiguration({ argv, env: {}, cwd: t.testdir(files) }).text
@@ -74,18 +75,16 @@ t.test('the summary uses the singular for one error or warning', async t => {
 t.test(
   'an unreadable directory below config is skipped with a warning, but lost+found without one',
   async t => {
-    const cwd = t.testdir({
-      config: {
-        'lost+found': {},
-        private: { 'axonserver.properties': 'server.port=1\n' },
-        open: { 'axonserver.properties': 'server.port=9000\n' }
-      }
-    })
+    const cwd = unprivilegedDirectory(t)
+    for (const name of ['lost+found', 'private', 'open'])
+      mkdirSync(join(cwd, 'config', name), { recursive: true })
+    writeFileSync(join(cwd, 'config/private/axonserver.properties'), 'server.port=1\n')
+    writeFileSync(join(cwd, 'config/open/axonserver.properties'), 'server.port=9000\n')
     symlinkSync('circle', join(cwd, 'config/circle'))
     const closed = [join(cwd, 'config/lost+found'), join(cwd, 'config/private')]
     for (const directory of closed) chmodSync(directory, 0)
     try {
-      const { text, exitCode } = asNobody(() => checkConfiguration({ argv: [], env: {}, cwd }))
+      const { text, exitCode } = await unprivileged(cwd, () => checkConfiguration({ argv: [], env: {}, cwd }))
       t.match(text, /server\.port = 9000/)
       t.match(text, /Warnings:\n {2}config\/private: this user may not look into this directory/)
       t.notMatch(text, /lost\+found|circle/)
@@ -95,14 +94,3 @@ t.test(
     }
   }
 )
-
-/** Runs without root rights, because root may read every directory. */
-function asNobody<T>(action: () => T): T {
-  if (process.geteuid?.() !== 0) return action()
-  process.seteuid?.(65_534)
-  try {
-    return action()
-  } finally {
-    process.seteuid?.(0)
-  }
-}

@@ -1,8 +1,9 @@
-import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { loadConfiguration } from '../../../src/kernel/config/index.js'
 import type { PropertyName } from '../../../src/kernel/index.js'
+import { unprivileged, unprivilegedDirectory } from '../../support/unprivileged.js'
 
 const key = 'axoniq.axonserver.name'
 
@@ -328,15 +329,14 @@ t.test('an unreadable source stops the start, and the error does not show its co
   t.throws(() => load({ files: { 'axonserver.properties': '#'.repeat(5_000_000) } }), /larger than/)
 })
 
-t.test(
-  'a file without permission stops the start',
-  { skip: process.getuid?.() === 0 && 'root may read all' },
-  async t => {
-    const cwd = t.testdir({ 'axonserver.properties': 'a=b' })
-    chmodSync(join(cwd, 'axonserver.properties'), 0)
-    t.throws(() => loadConfiguration({ argv: [], env: {}, cwd }), /cannot be read \(EACCES\)/)
-  }
-)
+t.test('a file without permission stops the start', async t => {
+  const cwd = unprivilegedDirectory(t)
+  writeFileSync(join(cwd, 'axonserver.properties'), 'a=b', { mode: 0 })
+  await t.rejects(
+    unprivileged(cwd, () => loadConfiguration({ argv: [], env: {}, cwd })),
+    /axonserver\.properties.*cannot be read \(EACCES\)/
+  )
+})
 
 function thrown(action: () => unknown): Error {
   try {

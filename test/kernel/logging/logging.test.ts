@@ -207,7 +207,7 @@ t.test('an unwritable log file is reported once, and logging to the console cont
   logger.info('two')
   await close()
   t.equal(lines.length, 3)
-  t.match(lines[0], / WARN .*the log file cannot be written; records are lost file=\S+plain\/a\.log/)
+  t.match(lines[0], / WARN .*the log file cannot be written; records are lost file=.+plain\/a\.log/)
   t.equal(droppedRecords(), 3)
 })
 
@@ -250,8 +250,8 @@ t.test('the process continues when its output pipe is closed', async t => {
   const base = new URL('../../../src/kernel/', import.meta.url).href
   writeFileSync(
     program,
-    `import { settingsFrom } from '${base}config/index.js'
-import { createLogger } from '${base}logging/index.js'
+    `import { settingsFrom } from ${JSON.stringify(`${base}config/index.js`)}
+import { createLogger } from ${JSON.stringify(`${base}logging/index.js`)}
 const control = createLogger(settingsFrom({}))
 const timer = setInterval(() => {
   control.logger.info('still here')

@@ -1,52 +1,40 @@
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { connect as connectHttp2 } from 'node:http2'
 import { type AddressInfo, connect as connectTcp } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { createServer } from 'node:tls'
 import t from 'tap'
 import { unaryMethod } from '../../../src/wire/grpc/index.js'
-import { missingProgram } from '../../support/client-checks.js'
+import { TestAuthority } from '../../support/certificates.js'
 import { eventually, exchange, recorder, serve } from './fixture.js'
 
-t.test(
-  'a connection may use TLS, and its records may split frames at any place',
-  { skip: missingProgram('openssl') ?? false },
-  async t => {
-    const directory = mkdtempSync(join(tmpdir(), 'myelin-tls-'))
-    t.teardown(() => rmSync(directory, { recursive: true }))
-    const [key, cert] = [join(directory, 'key.pem'), join(directory, 'cert.pem')]
-    const request = `req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=localhost -keyout ${key} -out ${cert}`
-    execFileSync('openssl', request.split(' '), { stdio: 'ignore' })
+t.test('a connection may use TLS, and its records may split frames at any place', async t => {
+  const { key, certificate: cert } = new TestAuthority(t.testdir()).issue()
 
-    const take = recorder('/test.Service/Take', 'clientStream', ({ call, messages }) => ({
-      onHalfClose() {
-        for (const message of messages) call.write(message)
-        call.end()
-      }
-    }))
-    const echo = unaryMethod('/test.Service/Echo', message => message)
-    const server = await serve(t, [take.method, echo], { transport: 'own' })
-    const options = { key: readFileSync(key), cert: readFileSync(cert), ALPNProtocols: ['h2'] }
-    const secure = createServer(options, socket => server.transport.accept(socket))
-    await new Promise<void>(resolve => secure.listen(0, '127.0.0.1', resolve))
-    t.teardown(() => secure.close())
-    const { port } = secure.address() as AddressInfo
+  const take = recorder('/test.Service/Take', 'clientStream', ({ call, messages }) => ({
+    onHalfClose() {
+      for (const message of messages) call.write(message)
+      call.end()
+    }
+  }))
+  const echo = unaryMethod('/test.Service/Echo', message => message)
+  const server = await serve(t, [take.method, echo], { transport: 'own' })
+  const options = { key, cert, ALPNProtocols: ['h2'] }
+  const secure = createServer(options, socket => server.transport.accept(socket))
+  await new Promise<void>(resolve => secure.listen(0, '127.0.0.1', resolve))
+  t.teardown(() => secure.close())
+  const { port } = secure.address() as AddressInfo
 
-    const session = connectHttp2(`https://127.0.0.1:${port}`, { rejectUnauthorized: false })
-    t.teardown(() => session.destroy())
-    const sent = Array.from({ length: 30 }, (_, index) => Buffer.alloc(index * 3000, index))
-    t.strictSame((await exchange(session, '/test.Service/Take', sent)).messages, sent)
-    const answers = await Promise.all(
-      Array.from({ length: 200 }, (_, index) => exchange(session, echo.path, [Buffer.of(index)]))
-    )
-    t.ok(answers.every(({ messages, status }, index) => status === '0' && messages[0]?.[0] === index))
-    t.equal(session.alpnProtocol, 'h2')
+  const session = connectHttp2(`https://127.0.0.1:${port}`, { rejectUnauthorized: false })
+  t.teardown(() => session.destroy())
+  const sent = Array.from({ length: 30 }, (_, index) => Buffer.alloc(index * 3000, index))
+  t.strictSame((await exchange(session, '/test.Service/Take', sent)).messages, sent)
+  const answers = await Promise.all(
+    Array.from({ length: 200 }, (_, index) => exchange(session, echo.path, [Buffer.of(index)]))
+  )
+  t.ok(answers.every(({ messages, status }, index) => status === '0' && messages[0]?.[0] === index))
+  t.equal(session.alpnProtocol, 'h2')
 
-    session.destroy()
-    const plain = connectTcp(port, '127.0.0.1')
-    plain.on('error', () => {}).end('GET / HTTP/1.1\r\n\r\n')
-    await eventually(() => plain.closed, 'a connection without TLS is closed')
-  }
-)
+  session.destroy()
+  const plain = connectTcp(port, '127.0.0.1')
+  plain.on('error', () => {}).end('GET / HTTP/1.1\r\n\r\n')
+  await eventually(() => plain.closed, 'a connection without TLS is closed')
+})

@@ -18,6 +18,8 @@ import { DirectoryLock } from '../../../plugins/journal/directory-lock.js'
 import { LockFile } from '../../../plugins/journal/lock-file.js'
 import { thisProcess } from '../../../plugins/journal/process-identity.js'
 import { type Clock, type Logger, silentLogger, systemClock } from '../../../src/kernel/index.js'
+import { escapeRegExp } from '../../support/regexp.js'
+import { unprivileged, unprivilegedDirectory } from '../../support/unprivileged.js'
 
 interface Watched {
   readonly lock: DirectoryLock
@@ -87,7 +89,9 @@ t.test('a second server is refused with a reason, in this process and in another
   const first = lockOf(directory).lock
   await first.take()
   await t.rejects(lockOf(directory).lock.take(), {
-    message: new RegExp(`^Process ${process.pid} uses ${directory} already .*Stop it, or give this node`)
+    message: new RegExp(
+      `^Process ${process.pid} uses ${escapeRegExp(directory)} already .*Stop it, or give this node`
+    )
   })
   await first.release()
 
@@ -241,25 +245,24 @@ t.test('a holder that loses its lock is told once, and does not touch the new lo
 })
 
 t.test('a lock that can not be renewed causes one warning, and does not end the server', async t => {
-  const directory = t.testdir()
+  const directory = unprivilegedDirectory(t)
   const path = join(directory, 'lock')
   const { lock, lost, warnings } = lockOf(directory)
   await lock.take()
   const renewals = () => Number(/"renewals":"(\d+)"/.exec(readFileSync(path, 'utf8'))?.[1])
   await until(() => renewals() > 0)
   chmodSync(path, 0)
-  // Root may write to every file, so the test acts as another user.
-  const isRoot = process.geteuid?.() === 0
-  if (isRoot) process.seteuid?.(65_534)
-  await until(() => warnings.length > 0 || lost.length > 0)
-  await new Promise(resolve => setTimeout(resolve, 50))
-  if (isRoot) process.seteuid?.(0)
+  await unprivileged(directory, async () => {
+    await until(() => warnings.length > 0 || lost.length > 0)
+    await new Promise(resolve => setTimeout(resolve, 50))
+  })
   chmodSync(path, 0o600)
   const before = renewals()
   await until(() => renewals() > before)
   t.same(lost, [])
   t.equal(warnings.length, 1)
   t.match(warnings[0], /cannot be renewed/)
+  await lock.release()
   await lock.release()
 })
 

@@ -1,10 +1,9 @@
-import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { chromium } from 'playwright-core'
 import t from 'tap'
-import { missingProgram } from '../../support/client-checks.js'
+import { findProgram, missingProgram } from '../../support/client-checks.js'
 import { ServerProcess } from '../../support/server-process.js'
 
 t.test(
@@ -26,7 +25,7 @@ t.test(
     })
     await once(proxy, 'listening')
     const root = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/outer/store/`
-    const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim()
+    const executablePath = findProgram('chromium')!
     const browser = await chromium.launch({ executablePath, args: ['--disable-gpu'] })
     t.teardown(() => browser.close())
     const page = await browser.newPage()

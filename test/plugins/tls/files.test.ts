@@ -9,11 +9,11 @@ import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { future, past, TestAuthority } from '../../support/certificates.js'
 import { missingProgram } from '../../support/client-checks.js'
+import { unprivileged, unprivilegedDirectory } from '../../support/unprivileged.js'
 
 const ssl = 'axoniq.axonserver.ssl'
 
-function readerIn(t: Test) {
-  const directory = t.testdir()
+function readerIn(t: Test, directory = t.testdir()) {
   const warnings: string[] = []
   const log = { ...silentLogger, warn: (...said: unknown[]) => void warnings.push(String(said.at(-1))) }
   const start = async (properties: Readonly<Record<string, string | boolean>>) => {
@@ -104,18 +104,17 @@ t.test(
   }
 )
 
-t.test(
-  'a file that this user may not read is named in the error',
-  { skip: process.getuid?.() === 0 && 'root may read every file' },
-  async t => {
-    const { directory, authority, start } = readerIn(t)
-    authority.write('good')
-    writeFileSync(join(directory, 'secret.key'), 'x', { mode: 0o000 })
-    await t.rejects(start(grpc('good.pem', 'secret.key')), {
+t.test('a file that this user may not read is named in the error', async t => {
+  const { directory, authority, start } = readerIn(t, unprivilegedDirectory(t))
+  authority.write('good')
+  writeFileSync(join(directory, 'secret.key'), 'x', { mode: 0o000 })
+  await t.rejects(
+    unprivileged(directory, () => start(grpc('good.pem', 'secret.key'))),
+    {
       message: /secret\.key .*may not be read by this user/
-    })
-  }
-)
+    }
+  )
+})
 
 t.test('incomplete settings are refused, and the error names what is missing', async t => {
   const { authority, start } = readerIn(t)
