@@ -26,6 +26,15 @@ t.test('new kinds and fields are found at any depth, but only if a change uses t
   t.same(newer(3, full), [])
 })
 
+t.test('DCB contexts, conversions and the role SECONDARY need version 2', async t => {
+  const newer = (change: object) => wordsNewerThan(1, change, VOCABULARY)
+  const create = { kind: 'createContext', name: 'orders' }
+  t.same(newer({ ...create, roles: [{ node: 'a', role: 'PRIMARY' }] }), [])
+  t.same(newer({ ...create, roles: [{ node: 'a', role: 'SECONDARY' }] }), ['SECONDARY'])
+  t.same(newer({ ...create, dcb: true }), ['dcb'])
+  t.same(newer({ kind: 'convertContext', name: 'orders' }), ['convertContext'])
+})
+
 t.test('a new kind of change is refused until the last node is updated, also one outside _admin', async t => {
   const nodes = nodesOf(t)
   nodes.vocabularies.set('b', LATER)

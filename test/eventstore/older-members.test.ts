@@ -1,0 +1,40 @@
+import t from 'tap'
+import { STREAM_RULES } from '../../src/eventstore/parts/streams/stream-state.js'
+import { TRANSFORMATION_RULES } from '../../src/eventstore/parts/transformations/transformation-entries.js'
+import { streamProperties } from '../support/stream-client.js'
+import { quiet } from './streams/stream-fixture.js'
+import { GroupHistory, Member } from './transfer-fixture.js'
+import { disk } from './transfer-pair.js'
+
+const FEATURES: { name: string; version: number; use(member: Member): Promise<unknown> }[] = [
+  {
+    name: 'Persistent streams',
+    version: STREAM_RULES,
+    use: ({ store }) => store.parts.streams.create('s', streamProperties())
+  },
+  {
+    name: 'Transformations',
+    version: TRANSFORMATION_RULES,
+    use: ({ store }) => store.parts.transformations.start('a test')
+  }
+]
+
+for (const { name, version, use } of FEATURES)
+  t.test(`${name} are refused with the reason until all members can apply them`, async t => {
+    const member = await Member.open(disk(new GroupHistory()))
+    member.machine.useRules!(version - 1)
+    let isAnswered = false
+    const attempt = use(member).finally(() => (isAnswered = true))
+    const refused = t.rejects(attempt, {
+      code: 'AXONIQ-2311',
+      message: new RegExp(`^${name} cannot be used .* runs an older version .* Nothing was changed`)
+    })
+    while (!isAnswered) {
+      member.clock.advance(1000)
+      await quiet()
+    }
+    await refused
+
+    member.machine.useRules!(version)
+    await t.resolves(use(member))
+  })
