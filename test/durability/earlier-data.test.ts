@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import t from 'tap'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { repository } from '../support/repository.js'
-import { checkContent } from '../upgrade/content.js'
+import { aggregates } from '../upgrade/content/aggregates.js'
+import { clockOneDayAfter } from '../upgrade/saved-clock.js'
 
 /** Data of the last build before clusters. Its node had no name and knew no other node. */
 const LONE_NODE = '16d989d'
@@ -18,11 +19,12 @@ for (const ending of ['stopped', 'killed']) {
       t.equal(spawnSync('tar', ['xzf', archive, '-C', directory]).status, 0)
       const nodes = new ClusterProcesses()
       t.teardown(() => nodes.remove())
-      await nodes.start('node-1', { directory })
-      await checkContent(t, nodes.server('node-1'))
+      const env = clockOneDayAfter(join(directory, 'data'))
+      await nodes.start('node-1', { directory, env })
+      await t.resolves(aggregates.check(nodes.server('node-1')))
 
       const port = String((await nodes.ports('node-1')).internal)
-      await Promise.all(['node-2', 'node-3'].map(name => nodes.start(name)))
+      await Promise.all(['node-2', 'node-3'].map(name => nodes.start(name, { env })))
       for (const name of ['node-2', 'node-3']) {
         const { errors } = await nodes.run(name, 'register-node', '-h', 'localhost', '-p', port)
         t.equal(errors, '', `${name} joins it`)
@@ -30,7 +32,7 @@ for (const ending of ['stopped', 'killed']) {
       await nodes.settled('node-1')
       await nodes.kill('node-1')
       await nodes.settled('node-2')
-      await checkContent(t, nodes.server('node-3'))
+      await t.resolves(aggregates.check(nodes.server('node-3')))
     }
   )
 }

@@ -53,7 +53,7 @@ export const SLOW_FILES = [
   'test/storage/journal/raft-traffic-damage.test.ts',
   'test/storage/segments/segment-crash.test.ts',
   'test/storage/segments/segment-damage.test.ts',
-  'test/upgrade/rolling-upgrade.test.ts',
+  'test/upgrade/',
   'test/wire/http2/h2spec.test.ts',
   'test/wire/scan.test.ts'
 ]

@@ -1,5 +1,5 @@
 import { Readable, type Writable } from 'node:stream'
-import { Client, credentials } from '@grpc/grpc-js'
+import { Client, credentials, Metadata } from '@grpc/grpc-js'
 import {
   ApplyTransformationRequest,
   StartTransformationRequest,
@@ -24,11 +24,13 @@ export interface Replacement {
   readonly event: Buffer
 }
 
-/** Transforms the events of the context `default` over the real port of a server. */
+/** Transforms the events of a context over the real port of a server. */
 export class TransformationClient {
   readonly #client: Client
+  readonly #metadata = new Metadata()
 
-  constructor(address: string) {
+  constructor(address: string, context = 'default') {
+    this.#metadata.set('AxonIQ-Context', context)
     this.#client = new Client(address, credentials.createInsecure(), {
       'grpc.use_local_subchannel_pool': 1,
       'grpc.max_reconnect_backoff_ms': 1000
@@ -103,8 +105,14 @@ export class TransformationClient {
   }
 
   #open(method: string) {
-    return this.#client.makeBidiStreamRequest<Buffer, Buffer>(`${PACKAGE}.${method}`, bytes, bytes, {
-      deadline: Date.now() + DEADLINE_MS
-    })
+    return this.#client.makeBidiStreamRequest<Buffer, Buffer>(
+      `${PACKAGE}.${method}`,
+      bytes,
+      bytes,
+      this.#metadata,
+      {
+        deadline: Date.now() + DEADLINE_MS
+      }
+    )
   }
 }

@@ -1,31 +1,36 @@
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type ClusterProcesses, until } from '../support/cluster-processes.js'
 import { repository } from '../support/repository.js'
 
-/** The release whose data this version opens, and with which it runs in one cluster. */
+/** The release with which this version runs in one cluster. */
 export const LAST_RELEASE = '0.2.0'
+
+const RELEASES = join(repository, 'test/upgrade/releases')
+
+/** The releases whose data this version opens. */
+export const SAVED_RELEASES = readdirSync(RELEASES).filter(name => /^\d/.test(name))
 
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 
 /** Where `save-release.ts` keeps a part of a release. */
-export function archiveOf(name: string, version = LAST_RELEASE): string {
-  return join(repository, 'test/upgrade/releases', version, `${name}.tar.gz`)
+export function archiveOf(name: string, release: string): string {
+  return join(RELEASES, release, `${name}.tar.gz`)
 }
 
-/** Unpacks a part of the last release into a directory that is removed when this process ends. */
-export function unpack(name: string): string {
+/** Unpacks a part of a release into a directory that is removed when this process ends. */
+export function unpack(name: string, release: string): string {
   const directory = mkdtempSync(join(tmpdir(), 'myelin-release-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
-  execFileSync('tar', ['xzf', archiveOf(name), '-C', directory])
+  execFileSync('tar', ['xzf', archiveOf(name, release), '-C', directory])
   return directory
 }
 
 /** The server of the last release, for the option `checkout` of `ServerProcess`. It uses the storage engines of this checkout. */
 export function lastReleaseServer(): string {
-  const directory = unpack('server')
+  const directory = unpack('server', LAST_RELEASE)
   for (const path of ['node_modules', 'dist/engines'])
     symlinkSync(join(repository, path), join(directory, path))
   return directory
@@ -44,12 +49,14 @@ export function autocluster(firstPort: number | string): Record<string, string> 
   }
 }
 
-/** Waits until every node sees all nodes in all contexts, and their leaders. */
+/** Waits until every node sees all nodes in `_admin` and `default`, and a leader for every context. */
 export async function formed(nodes: ClusterProcesses): Promise<void> {
   for (const name of NODES) {
     await until(`${name} sees all members`, async () => {
       const contexts = await nodes.contexts(name)
-      return contexts.length > 0 && contexts.every(({ roles }) => roles.length === NODES.length)
+      return ['_admin', 'default'].every(wanted =>
+        contexts.some(({ context, roles }) => context === wanted && roles.length === NODES.length)
+      )
     })
     await nodes.settled(name)
   }

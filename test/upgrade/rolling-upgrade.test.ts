@@ -1,127 +1,90 @@
-import { setTimeout } from 'node:timers/promises'
+import semver from 'semver'
 import t, { type Test } from 'tap'
 import { Application } from '../cluster/processes/application.js'
 import { command } from '../messaging/fixtures.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
-import { EventClient } from '../support/event-client.js'
-import { TransformationClient } from '../support/transformation-client.js'
-import { autocluster, formed, lastReleaseServer, NODES } from './last-release.js'
+import { becomes } from '../support/repeated.js'
+import { checkCluster, featuresOf, resumeFeatures, SMALL_FILES, writeToCluster } from './content/index.js'
+import { GATED_FEATURES } from './gated-features.js'
+import { autocluster, formed, LAST_RELEASE, lastReleaseServer, NODES } from './last-release.js'
+import { startClient, workloads } from './load.js'
 
-const EVENTS_PER_APPEND = 3
+/** How many operations of each client must succeed in each stage, with each leader. */
+const STEPS_MIN = 10
 
-t.test('a cluster of the last release is upgraded node by node while clients append', async t => {
-  const nodes = new ClusterProcesses()
+const isReleased = ({ since }: { readonly since: string }) => semver.lte(since, LAST_RELEASE)
+
+t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { timeout: 600_000 }, async t => {
+  const nodes = new ClusterProcesses(SMALL_FILES)
+  t.teardown(() => nodes.remove())
   const checkout = lastReleaseServer()
   const properties = autocluster((await nodes.ports(NODES[0])).internal)
-  t.teardown(() => nodes.remove())
-  await Promise.all(NODES.map(name => nodes.start(name, { checkout, properties })))
+  const startRelease = (name: string) => nodes.start(name, { checkout, properties })
+  await Promise.all(NODES.map(startRelease))
   await formed(nodes)
-  const writers = NODES.map(name => startWriter(name, nodes.server(name).address))
-  t.teardown(() => Promise.all(writers.map(writer => writer.stop())))
+  await writeToCluster(nodes, LAST_RELEASE, Date.now(), startRelease)
+
+  const load = workloads().filter(isReleased)
+  for (const workload of load) await workload.prepare?.(nodes.server(NODES[0]))
+  const clients = load.flatMap(workload =>
+    NODES.map(name => startClient(workload, name, () => nodes.server(name)))
+  )
+  const stopLoad = () => Promise.all(clients.map(client => client.stop()))
+  t.teardown(stopLoad)
 
   for (const upgraded of NODES) {
     t.equal(await nodes.server(upgraded).stop(), 0, `${upgraded} stops`)
     await nodes.start(upgraded)
     await formed(nodes)
-    // The first node has the new version, and the last one has the old version until the end.
-    for (const leader of [NODES[0], NODES[2]]) {
+    // The last node has the old version until the end, and the first one has the new version.
+    for (const leader of [NODES[2], NODES[0]]) {
       await lead(nodes, leader)
-      const wanted = writers.map(({ confirmed }) => confirmed.length + 20)
-      await until(`every node confirms appends while ${leader} leads`, () =>
-        writers.every(({ confirmed }, i) => confirmed.length >= wanted[i]!)
-      )
-      if (upgraded !== NODES[0]) await checkStreams(nodes, upgraded)
+      const wanted = clients.map(({ acknowledged }) => acknowledged.length + STEPS_MIN)
+      const stalled = () =>
+        clients
+          .filter(({ acknowledged }, i) => acknowledged.length < wanted[i]!)
+          .map(({ workload, node }) => `${workload.name} on ${node}`)
+      await becomes(`no client stalls while ${leader} leads`, stalled, [])
+      await checkGatedFeatures(t, nodes, upgraded, leader)
     }
-    t.equal((await createContext(nodes, upgraded, { context: `after-${upgraded}` })).ok, true)
-    const tagged = await createContext(nodes, upgraded, { context: 'tagged', dcbContext: true })
-    if (upgraded === NODES[2]) t.ok(tagged.ok, 'what is new works when all nodes are new')
-    else t.match(await tagged.text(), /Nothing was changed.*dcb.*update .*node-3/)
-    const converted = await nodes.run(upgraded, 'convert-context', '-c', `after-${NODES[0]}`, '--yes')
-    if (upgraded === NODES[2]) t.equal(converted.exitCode, 0, converted.errors)
-    else t.match(converted.errors, /Nothing was changed.*convertContext.*update .*node-3/)
-    const roles = [
-      { node: NODES[0], role: 'PRIMARY' },
-      { node: NODES[1], role: 'SECONDARY' }
-    ]
-    if (upgraded !== NODES[2])
-      t.match(
-        await (await createContext(nodes, upgraded, { context: 'tiered', roles })).text(),
-        /Nothing was changed.*SECONDARY/
-      )
     await checkCommands(t, nodes, upgraded)
-    if (upgraded !== NODES[0]) await checkTransformations(nodes, upgraded === NODES[2])
+    await checkCluster(t, nodes, LAST_RELEASE)
   }
 
-  await Promise.all(writers.map(writer => writer.stop()))
-  await checkEvents(
-    t,
-    nodes,
-    writers.flatMap(({ confirmed }) => confirmed)
-  )
+  await stopLoad()
+  for (const workload of load) {
+    const acknowledged = clients.flatMap(client => (client.workload === workload ? client.acknowledged : []))
+    for (const name of NODES)
+      await t.resolves(workload.verify(nodes.server(name), acknowledged), `${workload.name}, on ${name}`)
+  }
+  await resumeFeatures(t, featuresOf(LAST_RELEASE, 'cluster'), nodes.server(NODES[0]))
+  const contextsOn = async (name: string) => (await nodes.contexts(name)).map(({ context }) => context).sort()
   for (const name of NODES)
-    await until(`${name} has all contexts`, async () => (await nodes.contexts(name)).length === 6)
+    await becomes(`${name} has all contexts`, () => contextsOn(name), await contextsOn(NODES[0]))
 })
 
-/** Appends one new aggregate after the other through one node, also while it is down. */
-function startWriter(name: string, address: string) {
-  const confirmed: string[] = []
-  const client = new EventClient(address)
-  let isStopped = false
-  const work = async () => {
-    for (let i = 0; !isStopped; i++) {
-      await client.append(`${name}-${i}`, 0, EVENTS_PER_APPEND).then(
-        () => confirmed.push(`${name}-${i}`),
-        () => {}
-      )
-      await setTimeout(5)
-    }
-    client.close()
-  }
-  const working = work()
-  const stop = () => {
-    isStopped = true
-    return working
-  }
-  return { confirmed, stop }
-}
-
+/** Makes this node the leader of all contexts in the replication group `default`. */
 async function lead(nodes: ClusterProcesses, name: string): Promise<void> {
   await until(`${name} leads`, async () => {
-    await nodes.run(name, 'transfer-leadership', '-g', 'default', '-n', name)
-    return (await nodes.contexts(name)).some(
-      ({ context, leader }) => context === 'default' && leader === name
-    )
+    const { exitCode } = await nodes.run(name, 'transfer-leadership', '-g', 'default', '-n', name)
+    const contexts = await nodes.contexts(name)
+    return exitCode === 0 && contexts.some(({ context, leader }) => context === 'default' && leader === name)
   })
 }
 
-/** Persistent streams are refused with the reason until the last node is upgraded, whichever version leads. */
-function checkStreams(nodes: ClusterProcesses, upgraded: string): Promise<void> {
-  const expected = upgraded === NODES[2] ? /^$/ : /runs an older version|may run another version/
-  return until(`a change of a persistent stream is answered with ${expected}`, async () => {
-    const response = await fetch(`${nodes.server(upgraded).url}/v1/persistent-streams/any`, {
-      method: 'DELETE'
-    })
-    return expected.test(await response.text())
-  })
-}
-
-/** Transformations are refused in words until all nodes are new, also by a new leader. */
-async function checkTransformations(nodes: ClusterProcesses, areAllNew: boolean): Promise<void> {
-  const client = new TransformationClient(nodes.server(NODES[0]).address)
-  const wanted = areAllNew ? /^accepted$/ : /Transformations cannot be used.*older version/
-  await until(`the answer to Compact is ${wanted}`, async () => {
-    if (!areAllNew) await lead(nodes, NODES[0])
-    return wanted.test(await client.call('Compact').then(() => 'accepted', String))
-  }).finally(() => client.close())
-}
-
-function createContext(nodes: ClusterProcesses, node: string, body: object): Promise<Response> {
-  const headers = { 'content-type': 'application/json' }
-  return fetch(`${nodes.server(node).url}/v1/context`, {
-    method: 'POST',
-    headers,
-    body: JSON.stringify(body)
-  })
+/** What the last release has works between the versions. What it lacks is refused until the last node is upgraded. */
+async function checkGatedFeatures(t: Test, nodes: ClusterProcesses, upgraded: string, leader: string) {
+  for (const feature of GATED_FEATURES) {
+    const works = isReleased(feature) || upgraded === NODES[2]
+    // Only a leader of the new version can say why it refuses.
+    if (!works && leader !== NODES[0]) continue
+    const what = `${feature.name} ${works ? 'works' : 'is refused'} after ${upgraded}, while ${leader} leads`
+    const attempt = async () => {
+      if (!works) await lead(nodes, leader)
+      return feature.attempt(nodes.server(upgraded), `${upgraded}-${leader}`)
+    }
+    await t.resolves(becomes(what, attempt, works ? feature.accepted : feature.refused), what)
+  }
 }
 
 /** Three applications, which the cluster spreads over its nodes, send commands to each other. */
@@ -138,21 +101,4 @@ async function checkCommands(t: Test, nodes: ClusterProcesses, round: string): P
       await until(`${name} is handled`, async () => (await sender.send(command({ name }))) === '')
   }
   await Promise.all(applications.map(application => application.close()))
-}
-
-async function checkEvents(t: Test, nodes: ClusterProcesses, confirmed: readonly string[]): Promise<void> {
-  const clients = NODES.map(name => new EventClient(nodes.server(name).address))
-  t.teardown(() => clients.map(client => client.close()))
-  const count = (await clients[0]!.lastToken()) + 1
-  const logs = await Promise.all(clients.map(client => client.read(count)))
-  t.equal(new Set(logs.map(log => JSON.stringify(log))).size, 1, 'all nodes have the same events')
-  const stored = new Map<string, string>()
-  for (const { aggregate, sequence } of logs[0]!)
-    stored.set(aggregate, (stored.get(aggregate) ?? '') + sequence)
-  t.same([...new Set(stored.values())], ['012'], 'each append is stored whole, once and in order')
-  t.same(
-    confirmed.filter(aggregate => !stored.has(aggregate)),
-    [],
-    'no confirmed append is missing'
-  )
 }

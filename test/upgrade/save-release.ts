@@ -3,7 +3,8 @@ import { mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { ServerProcess } from '../support/server-process.js'
-import { writeContent } from './content.js'
+import { myelin } from './content/feature.js'
+import { featuresOf, SMALL_FILES, writeToCluster } from './content/index.js'
 import { archiveOf, autocluster, formed, NODES, savedAddress } from './last-release.js'
 
 // Saves the server of a release and data that it wrote: see README.md.
@@ -11,32 +12,35 @@ if (process.argv[2] === undefined) throw new Error('usage: save-release.js BUILT
 const checkout = resolve(process.argv[2])
 const { version } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')) as { version: string }
 
-/** Small files, so that the events fill several of them. */
-const SMALL = { 'axoniq.axonserver.event.segment-size': '4KB', 'myelin.journal.reserve-size': '4KB' }
+/** After the nodes have stopped, and before the date on which `saved-data.test.ts` starts them. */
+const dueMs = Date.now() + 3_600_000
 
 save('server', checkout, ['package.json', 'bin', 'dist/bundle'])
-await saveLoneNode('stopped', 'SIGTERM')
-await saveLoneNode('killed', 'SIGKILL')
-await saveCluster()
+await Promise.all([saveSingleNode('stopped', 'SIGTERM'), saveSingleNode('killed', 'SIGKILL'), saveCluster()])
 
-async function saveLoneNode(name: string, signal: NodeJS.Signals): Promise<void> {
-  const server = await ServerProcess.start({
-    checkout,
-    properties: { ...SMALL, 'axoniq.axonserver.name': 'lone' }
-  })
-  await writeContent(server)
+async function saveSingleNode(name: string, signal: NodeJS.Signals): Promise<void> {
+  const properties = { ...SMALL_FILES, 'axoniq.axonserver.name': 'single' }
+  const server = await ServerProcess.start({ checkout, properties })
+  for (const feature of featuresOf(version, 'node')) await feature.write(server, { dueMs })
+  if (signal === 'SIGTERM') await saveBackup(server)
   await server.stop(signal)
   save(name, server.directory)
   server.remove()
 }
 
+async function saveBackup(server: ServerProcess): Promise<void> {
+  await myelin(server, 'backup create backup')
+  save('backup', server.directory, ['backup'])
+}
+
 /** The first node is stopped and the others are killed, so the next start has both a checkpoint and journals to read. */
 async function saveCluster(): Promise<void> {
   const firstPort = savedAddress(NODES[0])['axoniq.axonserver.internal-port']!
-  const nodes = new ClusterProcesses({ ...SMALL, ...autocluster(firstPort) })
-  for (const name of NODES) await nodes.start(name, { checkout, properties: savedAddress(name) })
+  const nodes = new ClusterProcesses({ ...SMALL_FILES, ...autocluster(firstPort) })
+  const start = (name: string) => nodes.start(name, { checkout, properties: savedAddress(name) })
+  for (const name of NODES) await start(name)
   await formed(nodes)
-  await writeContent(nodes.server(NODES[0]))
+  await writeToCluster(nodes, version, dueMs, start)
   for (const name of NODES) await nodes.server(name).stop(name === NODES[0] ? 'SIGTERM' : 'SIGKILL')
   for (const name of NODES) save(name, nodes.server(name).directory)
   await nodes.remove()

@@ -1,43 +1,84 @@
-import t from 'tap'
-import { BytesClient } from '../../bench/client.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
-import { sourceRequest } from '../support/dcb-messages.js'
+import { join } from 'node:path'
+import semver from 'semver'
+import t, { type Test } from 'tap'
+import { ClusterProcesses, runMyelin } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
-import { appendOnce, becomes } from '../support/repeated.js'
+import { becomes } from '../support/repeated.js'
 import { ServerProcess } from '../support/server-process.js'
-import { checkContent } from './content.js'
-import { formed, NODES, savedAddress, unpack } from './last-release.js'
+import { access, CREDENTIALS } from './content/administration.js'
+import { checkCluster, checkFeatures, featuresOf, resumeFeatures } from './content/index.js'
+import { formed, NODES, SAVED_RELEASES, savedAddress, unpack } from './last-release.js'
+import { clockOneDayAfter } from './saved-clock.js'
 
-for (const ending of ['stopped', 'killed'])
-  t.test(`data of one node of the last release that was ${ending} opens unchanged`, async t => {
-    const server = await ServerProcess.start({ directory: unpack(ending) })
-    t.teardown(() => server.stop('SIGKILL'))
-    await checkContent(t, server)
+const FIRST_RELEASE_WITH_BACKUPS = '0.3.0'
+
+for (const release of SAVED_RELEASES) {
+  const features = featuresOf(release, 'node')
+
+  for (const ending of ['stopped', 'killed'])
+    t.test(`data of a single node of ${release} that was ${ending} opens`, async t => {
+      const directory = unpack(ending, release)
+      const options = { directory, env: clockOneDayAfter(join(directory, 'data')) }
+      const server = await ServerProcess.start(options)
+      t.teardown(() => server.stop('SIGKILL'))
+      await checkFeatures(t, features, server)
+      await resumeFeatures(t, features, server)
+      t.equal(await server.stop(), 0)
+      if (!features.includes(access)) return
+
+      const properties = { 'axoniq.axonserver.accesscontrol.enabled': 'true' }
+      const secured = await ServerProcess.start({ ...options, properties })
+      t.teardown(() => secured.stop('SIGKILL'))
+      await checkCredentials(t, secured)
+    })
+
+  t.test(`data of a cluster of ${release} opens`, async t => {
+    const nodes = new ClusterProcesses()
+    t.teardown(() => nodes.remove())
+    const directories = NODES.map(name => unpack(name, release))
+    const env = clockOneDayAfter(join(directories[0]!, 'data'))
+    await Promise.all(
+      NODES.map((name, i) =>
+        nodes.start(name, { directory: directories[i]!, env, properties: savedAddress(name) })
+      )
+    )
+    await formed(nodes)
+    await checkCluster(t, nodes, release)
+    await resumeFeatures(t, featuresOf(release, 'cluster'), nodes.server(NODES[0]))
   })
 
-t.test('data of three nodes of the last release opens unchanged, and aggregates continue', async t => {
-  const nodes = new ClusterProcesses()
-  t.teardown(() => nodes.remove())
-  await Promise.all(
-    NODES.map(name => nodes.start(name, { directory: unpack(name), properties: savedAddress(name) }))
-  )
-  await formed(nodes)
-  for (const name of NODES) await checkContent(t, nodes.server(name))
+  if (semver.gte(release, FIRST_RELEASE_WITH_BACKUPS))
+    t.test(`a backup of ${release} is verified and restored`, async t => {
+      const directory = unpack('backup', release)
+      const env = clockOneDayAfter(join(directory, 'backup'))
+      for (const command of [['verify'], ['restore', '--yes']]) {
+        const { exitCode, errors } = await runMyelin(['backup', ...command, 'backup'], directory)
+        t.equal(exitCode, 0, `backup ${command[0]} ${errors}`)
+      }
+      const server = await ServerProcess.start({ directory, env })
+      t.teardown(() => server.stop('SIGKILL'))
+      const restored = features.filter(({ notInBackups }) => !notInBackups)
+      await checkFeatures(t, restored, server)
+      await resumeFeatures(t, restored, server)
+    })
+}
 
-  const client = new EventClient(nodes.server('node-2').address, 'orders')
-  t.teardown(() => client.close())
-  await becomes('a used number is refused', () => client.append('a', 0, 1).catch(String), /expected 60/)
-  await appendOnce(client, 'a', 60, 1)
-
-  await until(
-    'the context is converted',
-    async () => (await nodes.run('node-1', 'convert-context', '-c', 'orders', '--yes')).exitCode === 0
+async function checkCredentials(t: Test, server: ServerProcess): Promise<void> {
+  const { token, revokedToken, user, password } = CREDENTIALS
+  const read = (token: string) => {
+    const client = new EventClient(server.address, 'default', token)
+    return client.lastToken().finally(() => client.close())
+  }
+  await t.resolves(
+    becomes('the last token', () => read(token), 120),
+    'the token of an application is accepted'
   )
-  const dcb = new BytesClient(nodes.server('node-3').address, 'orders')
-  t.teardown(() => dcb.close())
-  const request = sourceRequest({ from: 0, criteria: [{ tags: ['Order=a'] }] })
-  await until('its 61 events are found by tag, and the marker follows', async () => {
-    const answers = dcb.serverStream('/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore/Source', request)
-    return (await answers.toArray().catch(() => [])).length === 62
-  })
-})
+  await t.rejects(read(revokedToken), /UNAUTHENTICATED|PERMISSION_DENIED/, 'a revoked token is refused')
+  const logIn = async (password: string) => {
+    const body = new URLSearchParams({ username: user, password })
+    const response = await fetch(`${server.url}/login`, { method: 'POST', body, redirect: 'manual' })
+    const headers = { cookie: response.headers.get('set-cookie')?.split(';')[0] ?? '' }
+    return (await fetch(`${server.url}/v1/public/users`, { headers })).ok
+  }
+  t.same([await logIn(password), await logIn('wrong')], [true, false], 'only the right password is accepted')
+}

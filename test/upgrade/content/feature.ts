@@ -1,0 +1,94 @@
+import { BytesClient } from '../../../bench/client.js'
+import { allSettled, listContexts, runMyelin, until } from '../../support/cluster-processes.js'
+import { EventClient } from '../../support/event-client.js'
+import { becomes } from '../../support/repeated.js'
+import type { ServerProcess } from '../../support/server-process.js'
+
+/**
+ * A feature that stores data. `write` runs against the release that is saved, and the other steps against later versions. So the steps
+ * use only the public interfaces, and what `write` stores must not change once a release has been saved with it: add a feature instead.
+ * Each step rejects if the server does not behave as expected.
+ */
+export interface Feature {
+  readonly name: string
+  /** The first release whose saved data has it. */
+  readonly since: string
+  /** Its contexts have only some of the nodes as members, `node-1` always among them. So all its steps go through that node. */
+  readonly needsCluster?: true
+  /** Backups do not contain it. */
+  readonly notInBackups?: true
+  write(server: ServerProcess, options: WriteOptions): Promise<void>
+  /** Reads the data through one node, and changes nothing. */
+  check(server: ServerProcess): Promise<void>
+  /** Continues to work with the data. Runs once, after all checks. */
+  resume?(server: ServerProcess): Promise<void>
+}
+
+export interface WriteOptions {
+  /** When the scheduled events that `check` expects are due, in epoch milliseconds. */
+  readonly dueMs: number
+  /** Runs the action while that node of the cluster is stopped. */
+  readonly whileStopped?: (node: string, action: () => Promise<void>) => Promise<void>
+}
+
+export const EVENT_API = '/io.axoniq.axonserver.grpc.event'
+
+/** Runs a command that can be repeated, until it succeeds. Its arguments contain no spaces. */
+export function myelin(server: ServerProcess, command: string): Promise<void> {
+  const run = async () => {
+    const { exitCode, errors } = await runMyelin([...command.split(' '), '-S', server.url])
+    return exitCode === 0 ? 'succeeded' : errors
+  }
+  return becomes(`myelin ${command}`, run, 'succeeded')
+}
+
+/** Resolves with the body of the response, which is the error message if the request failed. */
+export async function rest(
+  server: ServerProcess,
+  method: string,
+  path: string,
+  body?: object
+): Promise<string> {
+  const json = body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+  return (await fetch(server.url + path, { method, ...json })).text()
+}
+
+export async function getJson<T>(server: ServerProcess, path: string): Promise<T> {
+  return JSON.parse(await rest(server, 'GET', path)) as T
+}
+
+/** Creates a context, and waits until it serves reads. `options` are further members of the REST request. */
+export async function createContext(server: ServerProcess, context: string, options = {}): Promise<void> {
+  let answer = ''
+  const exists = async () => (await listContexts(server.url)).some(listed => listed.context === context)
+  await until(`${context} is created`, async () => {
+    if (await exists()) return true
+    answer = await rest(server, 'POST', '/v1/context', { context, ...options })
+    return exists()
+  }).catch(error => Promise.reject(new Error(`${error}: ${answer}`)))
+  await allSettled(server.url)
+  await becomes(`${context} serves reads`, () => withEvents(server, context, c => c.lastToken()), /^-?\d+$/)
+}
+
+export async function withEvents<T>(
+  server: ServerProcess,
+  context: string,
+  use: (client: EventClient) => Promise<T>
+): Promise<T> {
+  const client = new EventClient(server.address, context)
+  return use(client).finally(() => client.close())
+}
+
+/** Makes a gRPC call of any kind with one request, and resolves with all responses. */
+export async function call(
+  server: ServerProcess,
+  context: string,
+  path: string,
+  request: Buffer = Buffer.alloc(0)
+): Promise<Buffer[]> {
+  const client = new BytesClient(server.address, context)
+  return client
+    .serverStream(path, request)
+    .toArray()
+    .finally(() => client.close())
+}

@@ -1,0 +1,79 @@
+import semver from 'semver'
+import type { Test } from 'tap'
+import type { ClusterProcesses } from '../../support/cluster-processes.js'
+import type { ServerProcess } from '../../support/server-process.js'
+import { formed, NODES } from '../last-release.js'
+import {
+  access,
+  deletedContext,
+  loadBalancing,
+  preservedStore,
+  quorumLossRecovery,
+  roles
+} from './administration.js'
+import { aggregates, convertedContext, futureSchedules } from './aggregates.js'
+import { dcbContext } from './dcb.js'
+import type { Feature } from './feature.js'
+import { deletionByAge, secondary } from './retention.js'
+import { persistentStreams } from './streams.js'
+import { transformations } from './transformations.js'
+
+/** Those that wait for a checkpoint come first, so that a killed node has the others only in its journal. */
+const FEATURES: readonly Feature[] = [
+  quorumLossRecovery,
+  secondary,
+  deletionByAge,
+  transformations,
+  roles,
+  preservedStore,
+  deletedContext,
+  access,
+  loadBalancing,
+  convertedContext,
+  futureSchedules,
+  persistentStreams,
+  dcbContext,
+  aggregates
+]
+
+/** Properties of the nodes that write the content: small files, so that the events fill several of them. */
+export const SMALL_FILES = {
+  'axoniq.axonserver.event.segment-size': '4KB',
+  'myelin.journal.reserve-size': '4KB'
+}
+
+export function featuresOf(release: string, where: 'node' | 'cluster'): Feature[] {
+  return FEATURES.filter(
+    ({ since, needsCluster }) => semver.lte(since, release) && (where === 'cluster' || !needsCluster)
+  )
+}
+
+/** Writes through the first node. `start` starts a node of the release again. */
+export async function writeToCluster(
+  nodes: ClusterProcesses,
+  release: string,
+  dueMs: number,
+  start: (node: string) => Promise<unknown>
+): Promise<void> {
+  const whileStopped = async (node: string, action: () => Promise<void>) => {
+    await nodes.server(node).stop()
+    await action()
+    await start(node)
+    await formed(nodes)
+  }
+  for (const feature of featuresOf(release, 'cluster'))
+    await feature.write(nodes.server(NODES[0]), { dueMs, whileStopped })
+}
+
+export async function checkCluster(t: Test, nodes: ClusterProcesses, release: string): Promise<void> {
+  for (const name of NODES)
+    await checkFeatures(t, featuresOf(release, name === NODES[0] ? 'cluster' : 'node'), nodes.server(name))
+}
+
+export async function checkFeatures(t: Test, features: readonly Feature[], server: ServerProcess) {
+  await Promise.all(features.map(feature => t.resolves(feature.check(server), `has ${feature.name}`)))
+}
+
+export async function resumeFeatures(t: Test, features: readonly Feature[], server: ServerProcess) {
+  for (const { name, resume } of features) if (resume) await t.resolves(resume(server), `continues ${name}`)
+}

@@ -1,0 +1,81 @@
+import { runMyelin } from '../support/cluster-processes.js'
+import type { ServerProcess } from '../support/server-process.js'
+import { call, createContext, EVENT_API, rest } from './content/feature.js'
+
+/**
+ * An operation that earlier versions cannot apply. While a node of an earlier release is in the cluster, it must be refused with the
+ * reason. Otherwise it must work, also between different versions. Add one with each feature that raises a feature version.
+ */
+export interface GatedFeature {
+  readonly name: string
+  /** The first release that has it. */
+  readonly since: string
+  /** Resolves with the answer, or the error. It is repeated until the answer is as expected. `round` is new in each stage of an upgrade. */
+  attempt(server: ServerProcess, round: string): Promise<string>
+  readonly accepted: RegExp
+  readonly refused: RegExp
+}
+
+/** If an election hides the answer to the first attempt, the next one finds the context. */
+const CREATED = /"success":true|^$|exists already/
+
+export const GATED_FEATURES: readonly GatedFeature[] = [
+  {
+    name: 'creating a DCB context',
+    since: '0.3.0',
+    attempt: (server, round) =>
+      rest(server, 'POST', '/v1/context', { context: `tagged-${round}`, dcbContext: true }),
+    accepted: CREATED,
+    refused: /Nothing was changed.*dcb.*update .*node-3/
+  },
+  {
+    name: 'converting a context',
+    since: '0.3.0',
+    async attempt(server, round) {
+      const context = `classic-${round}`
+      await createContext(server, context)
+      const { exitCode, errors } = await runMyelin([
+        'convert-context',
+        '-c',
+        context,
+        '--yes',
+        '-S',
+        server.url
+      ])
+      return exitCode === 0 ? 'converted' : errors
+    },
+    accepted: /^converted$/,
+    refused: /Nothing was changed.*convertContext.*update .*node-3/
+  },
+  {
+    name: 'the role SECONDARY',
+    since: '0.3.0',
+    attempt(server, round) {
+      const roles = [
+        { node: 'node-1', role: 'PRIMARY' },
+        { node: 'node-2', role: 'SECONDARY' }
+      ]
+      return rest(server, 'POST', '/v1/context', { context: `tiered-${round}`, roles })
+    },
+    accepted: CREATED,
+    refused: /Nothing was changed.*SECONDARY/
+  },
+  {
+    name: 'changing a persistent stream',
+    since: '0.3.0',
+    attempt: server => rest(server, 'DELETE', '/v1/persistent-streams/any'),
+    accepted: /^$/,
+    refused: /runs an older version|may run another version/
+  },
+  {
+    name: 'compacting transformed events',
+    since: '0.3.0',
+    attempt: server =>
+      call(server, 'default', `${EVENT_API}.EventTransformationService/Compact`).then(
+        () => 'accepted',
+        String
+      ),
+    accepted: /^accepted$/,
+    refused: /Transformations cannot be used.*older version/
+  }
+]
