@@ -32,7 +32,9 @@ export class Tab {
     const executablePath = findProgram('chromium')!
     const browser = await chromium.launch({ executablePath, args: ['--disable-gpu', ...switches] })
     t.teardown(() => browser.close())
-    return new Tab(await browser.newPage({ viewport: { width: 1360, height: 860 } }))
+    return new Tab(
+      await browser.newPage({ viewport: { width: 1360, height: 860 }, locale: 'en-US', timezoneId: 'UTC' })
+    )
   }
 
   /** The visible text, with one blank for any white space. */

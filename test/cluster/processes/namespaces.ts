@@ -119,6 +119,7 @@ function claimSubnet(): number {
   for (let subnet = 0; subnet < SUBNETS; subnet++) {
     const bridge = bridgeOf(`my${subnet}`)
     const { status, stderr } = spawnSync('ip', ['link', 'add', bridge, 'type', 'bridge'], {
+      env: { ...process.env, LC_ALL: 'C' },
       encoding: 'utf8'
     })
     if (status === 0) return subnet
