@@ -6,7 +6,7 @@ import { type ClusterProcesses, until } from '../support/cluster-processes.js'
 import { repository } from '../support/repository.js'
 
 /** The release with which this version runs in one cluster. */
-export const LAST_RELEASE = '0.2.0'
+export const LAST_RELEASE = '0.3.0'
 
 const RELEASES = join(repository, 'test/upgrade/releases')
 
