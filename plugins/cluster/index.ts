@@ -33,6 +33,7 @@ import { ContextGate, ContextPlaces, GrpcService, waitForLeaderMs } from '../../
 import { HttpRoutes } from '../../src/wire/index.js'
 import { clusterHealth } from './cluster-health.js'
 import { clusterMetrics } from './cluster-metrics.js'
+import { configurationFindings } from './configuration-findings.js'
 import { contextAdminService } from './context-admin-service.js'
 import { warnOfEvenPrimaries } from './even-primaries.js'
 import { startFormation } from './formation.js'
@@ -80,7 +81,8 @@ export default definePlugin({
           describe: nodeDescription(bound, settings),
           randomId: randomUUID,
           clock: bound.get(Clock),
-          wait: bound.get(ClusterWait)
+          wait: bound.get(ClusterWait),
+          warnings: configurationFindings(settings, bound.get(Clock).now())
         })
     )
     services.bind(AccessAdministration, bound => new ClusterAccess(bound.get(ClusterToken), new Passwords()))

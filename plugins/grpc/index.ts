@@ -1,4 +1,5 @@
 import {
+  bindAddress,
   Clock,
   definePlugin,
   HealthCheck,
@@ -84,6 +85,7 @@ export default definePlugin({
 function optionsOf(settings: Settings): Omit<GatewayOptions, 'clock' | 'log'> {
   return {
     transport: settings.string('myelin.grpc.transport') as TransportName,
+    host: bindAddress(settings.string('myelin.grpc.bind-address')),
     port: settings.number(`${PREFIX}.port`),
     keepAliveMs: settings.number(`${PREFIX}.keep-alive-time`),
     keepAliveTimeoutMs: settings.number(`${PREFIX}.keep-alive-timeout`),

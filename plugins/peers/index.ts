@@ -2,6 +2,7 @@ import { randomInt, randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { TransportToken } from '../../src/consensus/index.js'
 import {
+  bindAddress,
   Clock,
   definePlugin,
   HealthCheck,
@@ -64,6 +65,7 @@ function optionsOf(settings: Settings): Omit<PeerNetworkOptions, 'clock' | 'log'
     incarnation: randomInt(1, INCARNATION_MAX),
     advertisedHost: internalAdvertisedHost,
     tokens: commonTokens(settings),
+    host: bindAddress(settings.string('myelin.cluster.bind-address')),
     port: settings.number(`${PREFIX}.internal-port`),
     keepAliveMs: settings.number(`${PREFIX}.keep-alive-time`),
     keepAliveTimeoutMs: settings.number(`${PREFIX}.keep-alive-timeout`),

@@ -33,7 +33,7 @@ export interface PeerNetworkOptions {
   /** Host name by which the other nodes reach this one. */
   readonly advertisedHost: string
   /** Undefined: every address of this machine. */
-  readonly host?: string
+  readonly host?: string | undefined
   /** 0: any free port. */
   readonly port: number
   readonly clock: Clock

@@ -92,7 +92,7 @@ function refusal(error: unknown, host: string, { port, portProperty }: HttpListe
       ? 'another process listens there. Stop it, or choose another port'
       : code === 'EACCES'
         ? 'this user may not listen there. Choose a port above 1023'
-        : `${message}. Choose an address of this machine (server.address), or another port`
+        : `${message}. Choose an address of this machine (${portProperty.replace(/port$/, 'address')}), or another port`
   return new Error(`HTTP cannot listen on ${host} port ${port}: ${reason} (${portProperty})`, {
     cause: error
   })

@@ -94,7 +94,11 @@ export default definePlugin({
     const sources = () => [requests, sessions, ...open].flatMap(source => [...source.measurements()])
     const actuator = actuatorRoutes(actuatorOptions(services, settings, options, { measurements: sources }))
     const gate = closedGate(services, settings)
-    const sessions = new Sessions(services.get(Clock), options.sessionTimeoutMs)
+    const sessions = new Sessions(
+      services.get(Clock),
+      options.sessionTimeoutMs,
+      settings.boolean('server.servlet.session.cookie.secure')
+    )
     const tls = tlsOfPort(services, settings, 'http')
     const clientOf = (socket: Socket) => tls?.clientOf(socket)
     const { hostName, internalHostName } = services.get(MessagingToken).node
@@ -114,9 +118,10 @@ export default definePlugin({
     const { product } = services.get(KernelInfo)
     const pages = services.find(BrowserPages)
     if (pages === undefined) log.info({}, NO_PAGES)
+    const hasDocument = settings.boolean('springdoc.api-docs.enabled')
     const routes = [
-      documentRoutes(common),
-      swaggerRoutes(),
+      ...(hasDocument ? [documentRoutes(common)] : []),
+      ...(hasDocument && settings.boolean('springdoc.swagger-ui.enabled') ? [swaggerRoutes()] : []),
       pageRoute(product, pages),
       ...apiRoutes(services, settings, () => main.port),
       ...(gate === undefined ? [] : [loginRoutes(pages ?? plainLoginPage(product), gate, sessions)])
@@ -128,7 +133,7 @@ export default definePlugin({
     const own = new HttpListener({
       ...common,
       tls: tlsOfPort(services, settings, 'actuator'),
-      hosts,
+      hosts: options.actuatorHosts,
       port: actuatorPort,
       portProperty,
       contextPath: ''
@@ -158,6 +163,7 @@ function actuatorOptions(services: Services, settings: Settings, options: RestOp
   return {
     basePath: options.actuatorPath,
     exposes: options.exposes,
+    hidesLinks: !settings.boolean('management.endpoints.web.discovery.enabled'),
     app: options.showsInfo ? app : undefined,
     checks: [
       ...services.all(HealthCheck),

@@ -1,4 +1,10 @@
-import { bareHost, type HealthStatus, type PropertyName, type Settings } from '../../src/kernel/index.js'
+import {
+  bindAddress,
+  type HealthStatus,
+  offersEndpoint,
+  type PropertyName,
+  type Settings
+} from '../../src/kernel/index.js'
 
 export interface RestOptions {
   /** Tried in this order: IPv4 alone is used only if the machine has no IPv6. */
@@ -10,6 +16,8 @@ export interface RestOptions {
   readonly connectionsMax: number
   /** Undefined: the actuator uses the main HTTP port. */
   readonly actuatorPort: number | undefined
+  /** Like `hosts`, for the actuator on a port of its own. */
+  readonly actuatorHosts: readonly string[]
   readonly actuatorPath: string
   readonly exposes: (endpoint: string) => boolean
   /** Whether health shows its components. */
@@ -26,17 +34,17 @@ export interface RestOptions {
 
 export function restOptions(settings: Settings): RestOptions {
   const port = settings.number('server.port')
-  const host = settings.string('server.address')
   const actuatorPort = settings.number('management.server.port')
   return {
-    hosts: host === undefined ? ['::', '0.0.0.0'] : [bareHost(host).replace(/\.$/, '')],
+    hosts: hostsOf(settings.string('server.address')),
     port,
     contextPath: pathPrefix(settings, 'server.servlet.context-path'),
     trustProxy: (settings.string('server.forward-headers-strategy') ?? 'none') !== 'none',
     connectionsMax: settings.number('server.tomcat.max-connections'),
     actuatorPort: actuatorPort === port ? undefined : actuatorPort,
     actuatorPath: pathPrefix(settings, 'management.endpoints.web.base-path'),
-    exposes: exposure(settings),
+    actuatorHosts: hostsOf(settings.string('management.server.address') || settings.string('server.address')),
+    exposes: endpoint => offersEndpoint(settings, endpoint),
     showsDetails: showsDetails(settings),
     healthCode: healthCode(settings),
     probes: probes(settings),
@@ -61,11 +69,9 @@ function pathPrefix(settings: Settings, property: PropertyName): string {
   )
 }
 
-function exposure(settings: Settings): (endpoint: string) => boolean {
-  const included = settings.list('management.endpoints.web.exposure.include')
-  const excluded = settings.list('management.endpoints.web.exposure.exclude')
-  const has = (list: readonly string[], endpoint: string) => list.includes('*') || list.includes(endpoint)
-  return endpoint => has(included, endpoint) && !has(excluded, endpoint)
+function hostsOf(address: string | undefined): readonly string[] {
+  const host = bindAddress(address)
+  return host === undefined ? ['::', '0.0.0.0'] : [host]
 }
 
 function healthCode(settings: Settings): (status: HealthStatus) => number {

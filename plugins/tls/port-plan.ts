@@ -1,9 +1,10 @@
 import { hostname } from 'node:os'
-import { nodeIdentity, type PropertyName, type Settings } from '../../src/kernel/index.js'
+import { httpClientAuth, nodeIdentity, type PropertyName, type Settings } from '../../src/kernel/index.js'
 import { type TlsPort, tlsDemand } from '../../src/wire/index.js'
 import type { Purpose } from './material/key-pair.js'
 import type { KeyStoreFile } from './material/key-store.js'
 import type { NamedFile } from './material/named-file.js'
+import { type TlsPolicy, tlsPolicy } from './tls-policy.js'
 
 /** The TLS settings of one port. */
 export interface PortPlan {
@@ -15,7 +16,7 @@ export interface PortPlan {
   /** Part of a client certificate that names the application. */
   readonly principal: 'cn' | 'san-uri' | 'off'
   readonly purpose: Purpose
-  readonly minVersion: 'TLSv1.2' | 'TLSv1.3'
+  readonly policy: TlsPolicy
   readonly protocols?: readonly string[]
   /** Host name under which others reach the port, and the property that sets it. */
   readonly host: string
@@ -27,7 +28,6 @@ export type PairFiles =
   | { readonly kind: 'keyStore'; readonly store: KeyStoreFile }
 
 const SSL = 'axoniq.axonserver.ssl'
-const CLIENT_AUTH = { none: 'none', want: 'optional', need: 'require' } as const
 
 /** Undefined: the port has no TLS. Throws if a necessary property is missing. */
 export function portPlan(settings: Settings, port: TlsPort): PortPlan | undefined {
@@ -57,16 +57,17 @@ function grpcPlan(settings: Settings, demand: string): Plan {
     clientAuth,
     principal: principalOf(settings),
     purpose: 'server',
-    minVersion: 'TLSv1.2',
+    policy: tlsPolicy(settings, SSL),
     protocols: ['h2']
   }
 }
 
-/** Both ends are Myelin nodes, so TLS 1.3 is enough. */
+/** Both ends are Myelin nodes, so the newest allowed version of TLS is enough. */
 function internalPlan(settings: Settings, demand: string): Plan {
   const clientAuth = settings.string(`${SSL}.internal-client-auth`) as 'none' | 'require'
   const trust = fileOf(settings, `${SSL}.internal-trust-manager-file`)
   refuseBlindTrust(clientAuth, `${SSL}.internal-client-auth`, trust, `${SSL}.internal-trust-manager-file`)
+  const policy = tlsPolicy(settings, SSL)
   return {
     port: 'internal',
     pair: pemOf(
@@ -79,19 +80,18 @@ function internalPlan(settings: Settings, demand: string): Plan {
     clientAuth,
     principal: 'off',
     purpose: clientAuth === 'require' ? 'server and client' : 'server',
-    minVersion: 'TLSv1.3'
+    policy: { ...policy, minVersion: policy.maxVersion }
   }
 }
 
 function httpPlan(settings: Settings, demand: string, port: 'http' | 'actuator'): Plan {
   if (settings.isSet('server.ssl.enabled') && !settings.boolean('server.ssl.enabled'))
     throw new Error(`${demand} is true and server.ssl.enabled is false. Take one of them away`)
-  const own = settings.string('server.ssl.client-auth') as keyof typeof CLIENT_AUTH | undefined
-  const property = own === undefined ? `${SSL}.client-auth` : 'server.ssl.client-auth'
-  const wanted = own === undefined ? (settings.string(property) as PortPlan['clientAuth']) : CLIENT_AUTH[own]
+  const { mode, property } = httpClientAuth(settings)
   // Kubernetes probes cannot show a certificate.
-  const clientAuth = port === 'actuator' ? 'none' : wanted
-  const trust = fileOf(settings, `${SSL}.trust-manager-file`)
+  const clientAuth = port === 'actuator' ? 'none' : mode
+  const trust =
+    fileOf(settings, 'server.ssl.trust-certificate') ?? fileOf(settings, `${SSL}.trust-manager-file`)
   refuseBlindTrust(clientAuth, property, trust, `${SSL}.trust-manager-file`)
   return {
     port,
@@ -100,7 +100,7 @@ function httpPlan(settings: Settings, demand: string, port: 'http' | 'actuator')
     clientAuth,
     principal: principalOf(settings),
     purpose: 'server',
-    minVersion: 'TLSv1.2'
+    policy: tlsPolicy(settings, 'server.ssl')
   }
 }
 

@@ -110,11 +110,14 @@ A property can be set in several places. A later place in this list overrides an
 3. the same two in \`config/\`, then in every directory in \`config/\`, in alphabetical order
 4. the same files for each active profile: \`axonserver-<profile>.yml\` and \`.properties\` (\`spring.profiles.active\`)
 5. environment variables
-6. \`-Dname=value\` on the command line, or in \`JAVA_TOOL_OPTIONS\`
+6. \`-Dname=value\` on the command line, or in \`JAVA_OPTS\`, \`JAVA_TOOL_OPTIONS\`, \`JDK_JAVA_OPTIONS\` or \`_JAVA_OPTIONS\`
 7. \`SPRING_APPLICATION_JSON\`
 8. \`--name=value\` on the command line; \`--name\` alone turns a switch on
 
 \`spring.config.location\` names files or directories that replace 2 and 3. \`spring.config.additional-location\` names further ones.
+Both are given in the environment or on the command line. Inside a file, \`spring.config.import\` names further files, which override that
+file. A path starts beside the importing file, or with \`file:\` in the working directory. \`optional:\` allows it to be missing, and
+\`name[.yaml]\` gives the format of a file without an extension. Other kinds of locations, such as \`configtree:\`, stop the start.
 
 ## How to write them
 
@@ -131,5 +134,8 @@ A property can be set in several places. A later place in this list overrides an
 * \`name=\` without a value sets a text or list to empty. Any other property, and any secret, stays unset.
 
 A value that cannot be read stops the start. An unknown key does not. If it begins with \`axoniq.\` or \`myelin.\`, it causes a warning, which
-\`myelin.config.strict=true\` turns into an error.`
+\`myelin.config.strict=true\` turns into an error.
+
+Security settings are the exception: if ignoring one would leave the node more open than was asked, it stops the start, whether it is listed
+here or not. See [Settings fail closed](security.md#settings-fail-closed).`
 }

@@ -29,6 +29,8 @@ export interface ClusterAdministrationOptions {
   readonly randomId: () => string
   readonly clock: Clock
   readonly wait?: Readonly<ClusterWait>
+  /** Warnings about the configuration of this node, which every verdict includes. */
+  readonly warnings?: Verdict['findings']
 }
 
 /** Carries out what operators ask for, over any interface. */
@@ -209,7 +211,9 @@ export class ClusterAdministration implements Administration {
   }
 
   verdict(isVisible?: (context: string) => boolean): Verdict {
-    return this.#judge.judge(this.#facts(), this.#now(), isVisible)
+    const { severity, findings } = this.#judge.judge(this.#facts(), this.#now(), isVisible)
+    const all = [...findings, ...(this.options.warnings ?? [])]
+    return { severity: severity === 'works' && all.length > 0 ? 'degraded' : severity, findings: all }
   }
 
   onChange(listener: () => void): void {

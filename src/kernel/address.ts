@@ -43,3 +43,8 @@ export function isSameHost(one: string, other: string): boolean {
 function isHost(text: string): boolean {
   return isIPv6(text) || HOST_NAME.test(text)
 }
+
+/** The host to listen on, from the value of a property. Undefined: all addresses. */
+export function bindAddress(written: string | undefined): string | undefined {
+  return written ? bareHost(written).replace(/\.$/, '') : undefined
+}

@@ -1,4 +1,4 @@
-import { type Configuration, loadConfiguration, readConfiguration } from './config/configuration.js'
+import { type Configuration, type Reading, readConfiguration, requireUsable } from './config/configuration.js'
 import { ConfigurationError } from './config/configuration-error.js'
 import { KernelError } from './kernel-error.js'
 import type { PropertyDeclaration } from './plugin.js'
@@ -13,7 +13,7 @@ export interface Surroundings {
  * The configuration is read twice when a plugin declares properties, because the list of plugins is itself a property. The first
  * reading does not refuse unknown keys: they may belong to a plugin.
  */
-export function readBeforePlugins(surroundings: Surroundings): Configuration {
+export function readBeforePlugins(surroundings: Surroundings): Reading {
   return inWords(() => {
     const reading = readConfiguration(surroundings)
     if (reading.problems.length > 0) throw new ConfigurationError(reading.problems)
@@ -22,13 +22,13 @@ export function readBeforePlugins(surroundings: Surroundings): Configuration {
 }
 
 export function readWithPlugins(
-  first: Configuration,
+  first: Reading,
   surroundings: Surroundings,
   declarations: readonly PropertyDeclaration[]
 ): Configuration {
-  const mustRefuse = first.warnings.length > 0 && first.settings.boolean('myelin.config.strict')
-  if (declarations.length === 0 && !mustRefuse) return first
-  return inWords(() => loadConfiguration({ ...surroundings, declarations }))
+  return inWords(() =>
+    requireUsable(declarations.length === 0 ? first : readConfiguration({ ...surroundings, declarations }))
+  )
 }
 
 function inWords<T>(read: () => T): T {

@@ -1,5 +1,13 @@
 // Only contracts and small helpers, because every area and test imports this file. To run a kernel, import kernel.ts.
-export { ADDRESS_FORMS, bareHost, canonicalHost, formatAddress, isSameHost, parseAddress } from './address.js'
+export {
+  ADDRESS_FORMS,
+  bareHost,
+  bindAddress,
+  canonicalHost,
+  formatAddress,
+  isSameHost,
+  parseAddress
+} from './address.js'
 export { Clock, systemClock, type Timer } from './clock.js'
 export { ConfigurationError } from './config/configuration-error.js'
 export { defaultBoolean, defaultNumber } from './config/defaults.js'
@@ -7,6 +15,9 @@ export { ConfigurationReport, type EffectiveProperty, MASK } from './config/effe
 export { parseBoolean, parseDataSize, parseDuration, parseList } from './config/formats.js'
 export { type NodeIdentity, nodeIdentity } from './config/node-identity.js'
 export type { PropertyName } from './config/property-table.js'
+export { offersEndpoint } from './config/security/actuator-access.js'
+export { type Exposure, exposuresOf } from './config/security/exposures.js'
+export { httpClientAuth, type TlsPort, tlsDemand } from './config/security/tls-demand.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
 export { Fatal } from './fatal.js'

@@ -135,13 +135,16 @@ function callerOf({ remoteAddress, remotePort }: Socket): string {
 
 function reasonOf(
   { code, message }: NodeJS.ErrnoException,
-  { port, purpose, property }: ConnectionsOptions
+  { port, host, purpose, property }: ConnectionsOptions
 ): string {
   switch (code) {
     case 'EADDRINUSE':
       return `Port ${port} for ${purpose} is taken by another process. Stop that process, or set ${property} to a free port.`
     case 'EACCES':
       return `This user may not open port ${port} for ${purpose}. Set ${property} to a port above 1023.`
+    case 'EADDRNOTAVAIL':
+    case 'ENOTFOUND':
+      return `Port ${port} for ${purpose} cannot be opened on ${host}. Set its bind-address to an address of this machine.`
     default:
       return `Port ${port} for ${purpose} cannot be opened: ${message}. Correct ${property}.`
   }

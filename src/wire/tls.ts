@@ -1,9 +1,8 @@
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket, TlsOptions } from 'node:tls'
-import { type PropertyName, type Services, type Settings, token } from '../kernel/index.js'
+import { type Services, type Settings, type TlsPort, tlsDemand, token } from '../kernel/index.js'
 
-/** The ports for clients, for other nodes, for HTTP, and for the actuator if it has an HTTP port of its own. */
-export type TlsPort = 'grpc' | 'internal' | 'http' | 'actuator'
+export { type TlsPort, tlsDemand }
 
 /** TLS of one port. */
 export interface PortTls {
@@ -37,14 +36,4 @@ export function tlsOfPort(services: Services, settings: Settings, port: TlsPort)
   throw new Error(
     `${property} asks for TLS, and no plugin provides it: the port would be unencrypted. Add tls to myelin.plugins, or remove ${property}`
   )
-}
-
-/** The property that asks for TLS on a port; undefined: none does. */
-export function tlsDemand(settings: Settings, port: TlsPort): string | undefined {
-  const isOn = (name: PropertyName) => settings.isSet(name) && settings.boolean(name)
-  if (port === 'grpc' || port === 'internal')
-    return (['axoniq.axonserver.ssl.enabled'] as const).find(name => settings.boolean(name))
-  const demand = (['security.require-ssl', 'server.ssl.enabled'] as const).find(isOn)
-  if (demand !== undefined || settings.isSet('server.ssl.enabled')) return demand
-  return (['server.ssl.key-store', 'server.ssl.certificate'] as const).find(name => settings.isSet(name))
 }

@@ -24,7 +24,9 @@ export class Sessions {
   constructor(
     private readonly clock: Pick<Clock, 'monotonicMs'>,
     /** server.servlet.session.timeout */
-    private readonly timeoutMs: number
+    private readonly timeoutMs: number,
+    /** server.servlet.session.cookie.secure */
+    private readonly isAlwaysSecure = false
   ) {}
 
   get size(): number {
@@ -59,14 +61,17 @@ export class Sessions {
     const id = randomBytes(ID_BYTES).toString('base64url')
     this.#removeExpired()
     this.#add(id, { identity, usedMs: this.clock.monotonicMs() })
-    reply.header('Set-Cookie', cookie(id, request.protocol === 'https'))
+    reply.header('Set-Cookie', cookie(id, this.isAlwaysSecure || request.protocol === 'https'))
   }
 
   end(request: FastifyRequest, reply: FastifyReply): void {
     const id = idOf(request)
     if (id === undefined) return
     this.#remove(id)
-    reply.header('Set-Cookie', `${cookie('', request.protocol === 'https')}; Max-Age=0`)
+    reply.header(
+      'Set-Cookie',
+      `${cookie('', this.isAlwaysSecure || request.protocol === 'https')}; Max-Age=0`
+    )
   }
 
   #add(id: string, session: Session): void {

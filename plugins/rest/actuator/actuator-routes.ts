@@ -19,6 +19,8 @@ export interface ActuatorOptions {
   /** Empty, or with a slash at its beginning and none at its end. */
   readonly basePath: string
   readonly exposes: (endpoint: string) => boolean
+  /** The base path does not list the endpoints. */
+  readonly hidesLinks?: boolean
   readonly app: { readonly name: string; readonly description: string; readonly version: string } | undefined
   readonly checks: readonly HealthCheck[]
   readonly showsDetails: RestOptions['showsDetails']
@@ -44,7 +46,7 @@ export function actuatorRoutes(options: ActuatorOptions): Routes {
   return app => {
     for (const { routes } of endpoints) routes(app)
     // With an empty base path there is no list of links, because `/` is the dashboard.
-    if (options.basePath === '') return
+    if (options.basePath === '' || options.hidesLinks) return
     app.get(options.basePath, needs('OPEN', ACTUATOR.links), async (request, reply) => {
       const base = `${request.protocol}://${request.host}${request.url.split('?')[0]}`
       const links = [['self', ''] as const, ...endpoints.flatMap(endpoint => endpoint.links)].map(

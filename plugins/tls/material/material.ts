@@ -36,7 +36,8 @@ export async function readFiles({ pair, trust }: PortPlan): Promise<FileContents
 
 /** Throws UnusableFileError if a file cannot be used. */
 export async function materialOf(plan: PortPlan, files: FileContents, nowMs: number): Promise<Material> {
-  const { pair, purpose, minVersion } = plan
+  const { pair, purpose } = plan
+  const { warnings, ...policy } = plan.policy
   const [chainFile, keyFile] = pair.kind === 'pem' ? [pair.chain, pair.key] : [pair.store, pair.store]
   const opened = await openPair(pair, files)
   checkPair(opened, { chainFile, keyFile, purpose, nowMs })
@@ -44,7 +45,7 @@ export async function materialOf(plan: PortPlan, files: FileContents, nowMs: num
   const context: SecureContextOptions = {
     key: opened.key.export({ type: 'pkcs8', format: 'pem' }),
     cert: opened.chain.map(certificate => certificate.toString()).join(''),
-    minVersion,
+    ...policy,
     // A trust file with the issuing authority alone is enough, as for Java and curl.
     allowPartialTrustChain: true,
     ...(authorities && { ca: authorities.map(certificate => certificate.toString()) })
@@ -56,7 +57,7 @@ export async function materialOf(plan: PortPlan, files: FileContents, nowMs: num
     secure,
     certificate: opened.chain[0]!,
     authority: authorities?.[0],
-    warnings: warningsOf(plan, opened, nowMs)
+    warnings: [...warnings, ...warningsOf(plan, opened, nowMs)]
   }
 }
 

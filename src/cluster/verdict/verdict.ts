@@ -28,6 +28,8 @@ export type FindingKind =
   | 'storeHeld'
   /** Every copy that answers lacks events that retention has dropped. */
   | 'oldEventsMissing'
+  /** The configuration of the node leaves a way around a protection that it asks for. */
+  | 'insecureConfiguration'
 
 /** Something that operators should know, with its texts. */
 export interface Finding {

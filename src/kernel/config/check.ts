@@ -21,8 +21,11 @@ export function checkConfiguration(options: LoadOptions, findings: Findings = NO
 const NOTHING_FOUND: Findings = { problems: [], warnings: [], notes: [] }
 
 function describe(reading: Reading, found: Findings): CheckResult {
-  const problems = [...reading.problems, ...found.problems]
-  const warnings = [...reading.warnings, ...found.warnings]
+  const problems = [...reading.problems, ...reading.refusals, ...reading.exposures, ...found.problems]
+  const warnings = [
+    ...reading.warnings.filter(warning => !reading.exposures.includes(warning)),
+    ...found.warnings
+  ]
   const effective = reading.effective()
   const set = effective.filter(({ source }) => source !== 'default')
   const width = Math.max(0, ...set.map(({ name }) => name.length))

@@ -9,6 +9,7 @@ import { PropertyIndex } from './property-index.js'
 import { PROPERTY_TABLE } from './property-table.js'
 import { type ResolvedValues, resolveValues } from './resolved-values.js'
 import { validate } from './schema.js'
+import { reviewSecurity, type SecurityReview } from './security/review.js'
 import { SettingsView } from './settings-view.js'
 import { gatherSources, type Surroundings } from './sources/gather.js'
 import { matchFileEntries, type Source } from './sources/source.js'
@@ -32,12 +33,21 @@ export interface Configuration extends ConfigurationReport {
 /** A configuration that may be wrong. */
 export interface Reading extends Configuration {
   readonly problems: readonly string[]
+  /** Security settings that would be ignored. They stop the start, unless a plugin turns out to declare them. */
+  readonly refusals: readonly string[]
+  /** Those of the warnings that are errors in `myelin config check`. */
+  readonly exposures: readonly string[]
 }
 
 export function loadConfiguration(options: LoadOptions): Configuration {
-  const reading = readConfiguration(options)
-  const strict = reading.problems.length === 0 && reading.settings.boolean('myelin.config.strict')
-  const problems = strict ? reading.warnings : reading.problems
+  return requireUsable(readConfiguration(options))
+}
+
+/** Throws a `ConfigurationError` if a node must not start with this configuration. */
+export function requireUsable(reading: Reading): Configuration {
+  const errors = [...reading.problems, ...reading.refusals]
+  const strict = errors.length === 0 && reading.settings.boolean('myelin.config.strict')
+  const problems = strict ? reading.warnings : errors
   if (problems.length > 0) throw new ConfigurationError(problems)
   return reading
 }
@@ -68,6 +78,8 @@ export function readConfiguration(options: LoadOptions): Reading {
   return interpret(sources, index, options.env, options.cwd)
 }
 
+const NOT_REVIEWED: SecurityReview = { refusals: [], warnings: [], exposures: [] }
+
 function interpret(
   sources: readonly Source[],
   index: PropertyIndex,
@@ -78,8 +90,12 @@ function interpret(
   const validation = validate(index.properties, resolved.set.values())
   const unknown = unknownKeys(sources, index)
   const { values } = validation
+  const settings = new SettingsView({ index, values, set: resolved.set, cwd })
+  const security = validation.problems.length > 0 ? NOT_REVIEWED : reviewSecurity(settings, resolved, sources)
   return {
-    settings: new SettingsView({ index, values, set: resolved.set, cwd }),
+    settings,
+    refusals: security.refusals,
+    exposures: security.exposures,
     problems: [
       ...sources.flatMap(source => source.problems),
       ...resolved.problems,
@@ -90,7 +106,9 @@ function interpret(
       ...sources.flatMap(({ warnings = [] }) => warnings),
       ...resolved.warnings,
       ...oddPaths(resolved.set.values()),
-      ...unknown.warnings
+      ...unknown.warnings,
+      ...security.warnings,
+      ...security.exposures
     ],
     notes: notesOf(resolved, env),
     otherKeys: unknown.others,

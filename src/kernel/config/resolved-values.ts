@@ -1,3 +1,4 @@
+import { parseList } from './formats.js'
 import { normaliseKey } from './key.js'
 import { expandPlaceholders, PlaceholderError, type Replacement, type Resolver } from './placeholders.js'
 import type { PropertyIndex } from './property-index.js'
@@ -13,6 +14,8 @@ export interface ResolvedValues {
   readonly set: ReadonlyMap<string, SetProperty>
   readonly problems: readonly string[]
   readonly warnings: readonly string[]
+  /** The value of a key that is no property, with its placeholders replaced as far as possible. A flag without a value is `true`. */
+  textOf(entry: RawEntry): string
 }
 
 /** Later sources win, key by key. */
@@ -35,6 +38,22 @@ export function resolveValues(
 ): ResolvedValues {
   const resolution = new Resolution(mergeSources(sources), freeKeys(sources), index, env)
   return resolution.run()
+}
+
+/** The items of one list, before the whole configuration is known. `entry`: counts instead of the one that the sources set. */
+export function listSetting(
+  sources: readonly Source[],
+  name: string,
+  index: PropertyIndex,
+  env: NodeJS.ProcessEnv,
+  entry?: MatchedEntry
+): readonly string[] {
+  const last: Source = { entries: [], unknown: [], problems: [], matched: entry === undefined ? [] : [entry] }
+  return itemsOf(resolveValues([...sources, last], index, env).set.get(name)?.value ?? [])
+}
+
+export function itemsOf(value: string | readonly string[]): readonly string[] {
+  return typeof value === 'string' ? parseList(value) : value
 }
 
 /** Keys that are no property. Placeholders may refer to them. */
@@ -70,7 +89,21 @@ class Resolution implements Resolver {
         this.#problems.push(`${entry.match.name} (${entry.where}): ${error.message}.`)
       }
     }
-    return { set, problems: this.#problems, warnings: this.#warnings }
+    return {
+      set,
+      problems: this.#problems,
+      warnings: [...this.#warnings],
+      textOf: entry => this.#textOf(entry)
+    }
+  }
+
+  #textOf({ value = 'true', ...entry }: RawEntry): string {
+    try {
+      return this.#expandFree({ ...entry, value }, []).text.trim()
+    } catch (error) {
+      if (!(error instanceof PlaceholderError)) throw error
+      return [value].flat().join(',')
+    }
   }
 
   set(name: string, chain: readonly string[]): Replacement | undefined {

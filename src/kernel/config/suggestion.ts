@@ -2,12 +2,12 @@ import { normaliseKey } from './key.js'
 
 const LENGTH_MAX = 120
 
-/** The known name that was probably meant, or undefined when none is near. */
-export function nearestName(key: string, names: Iterable<string>): string | undefined {
+/** The known name that was probably meant, or undefined when none is near. `editsMax`: by default more for a longer key. */
+export function nearestName(key: string, names: Iterable<string>, editsMax?: number): string | undefined {
   if (key.length > LENGTH_MAX) return undefined
   const wanted = comparable(key)
   let best: string | undefined
-  let bestDistance = Math.max(2, Math.floor(wanted.length / 5)) + 1
+  let bestDistance = (editsMax ?? Math.max(2, Math.floor(wanted.length / 5))) + 1
   for (const name of names) {
     const candidate = comparable(name)
     if (Math.abs(candidate.length - wanted.length) >= bestDistance) continue

@@ -1,6 +1,6 @@
 import { mapPrefix } from './property.js'
 import type { PropertyIndex } from './property-index.js'
-import type { Source, UnknownEntry } from './sources/source.js'
+import type { RawEntry, Source } from './sources/source.js'
 import { nearestName } from './suggestion.js'
 
 export interface UnknownKeys {
@@ -22,7 +22,7 @@ export function unknownKeys(sources: readonly Source[], index: PropertyIndex): U
   return { warnings, others }
 }
 
-function describe({ key, where }: UnknownEntry, index: PropertyIndex | undefined): string {
+function describe({ key, where }: RawEntry, index: PropertyIndex | undefined): string {
   const near = index && nearestName(key, names(index))
   const question = near === undefined ? '' : ` Did you mean ${near}?`
   return `${key} (${where}) is not a property that this server knows, and has no effect.${question}`

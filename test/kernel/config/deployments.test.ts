@@ -256,7 +256,10 @@ _.ssl.internal-trust-manager-file=ssl/internal-ca.crt
     }
   },
   'cluster with mutual TLS': {
-    files: { 'axonserver.properties': '_.ssl.client-auth=require\n_.ssl.internal-client-auth=require\n' },
+    files: {
+      'axonserver.properties':
+        '_.ssl.enabled=true\n_.ssl.client-auth=require\n_.ssl.internal-client-auth=require\nsecurity.require-ssl=true\n'
+    },
     expect({ settings }) {
       t.equal(settings.string('axoniq.axonserver.ssl.internal-client-auth'), 'require')
     }

@@ -20,7 +20,10 @@ t.test('a property that has run into the value before it is named', async t => {
 })
 
 t.test('other values may contain equal signs', async t => {
-  for (const line of [`${PREFIX}.accesscontrol.token=a.b_c==`, 'info.app.description=with server.port=1'])
+  for (const line of [
+    `${PREFIX}.accesscontrol.enabled=true\n${PREFIX}.accesscontrol.token=a.b_c==`,
+    'info.app.description=with server.port=1'
+  ])
     t.equal(check(t, line).exitCode, 0, line)
 })
 

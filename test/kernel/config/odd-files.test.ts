@@ -45,11 +45,6 @@ axoniq.axonserver.accesscontrol.enabled=true
   t.match(check(t, files('prod & eu')), /axonserver\.properties:2: "prod & eu" is no profile/)
 })
 
-t.test('an import of other files has no effect and is reported', async t => {
-  const text = check(t, { 'axonserver.properties': 'spring.config.import=file:more.properties\n' })
-  t.match(text, /spring\.config\.import .* has no effect\. Name them in spring\.config\.additional-location/)
-})
-
 t.test('a byte order mark does not change the first key, even in a Latin-1 file', async t => {
   const bytes = Buffer.from('\u00ef\u00bb\u00bfaxoniq.axonserver.name=n\u00e4me\n', 'latin1')
   t.match(check(t, { 'axonserver.properties': bytes as unknown as string }), /name = n\u00e4me/)

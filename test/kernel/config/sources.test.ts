@@ -251,7 +251,7 @@ t.test('configuration locations can be replaced, added and optional', async t =>
   t.equal(name([], { SPRING_CONFIG_ADDITIONAL_LOCATION: 'optional:file:./none/,./other/' }), 'other 1')
   t.equal(name(['--spring.config.location=config/*/']), 'below 8024')
   t.equal(name(['--spring.config.name=named']), 'named 8024')
-  t.equal(name([], { SPRING_CONFIG_NAME: 'named' }), 'below 1', 'only the command line changes the file name')
+  t.throws(() => name([], { SPRING_CONFIG_NAME: 'named' }), /has an effect only on the command line/)
   t.throws(() => name(['--spring.config.location=./none/']), { message: /\.\/none\/, which does not exist/ })
 })
 

@@ -87,3 +87,24 @@ t.test('the HTTP code of each health status can be configured', async t => {
   const { healthCode } = options({ [`${prefix}.warn`]: 503, [`${prefix}.out-of-service`]: 200 })
   t.same((['WARN', 'OUT_OF_SERVICE', 'DOWN', 'UP'] as const).map(healthCode), [503, 200, 503, 200])
 })
+
+t.test('every way to switch an endpoint off takes effect', async t => {
+  const rows: readonly [Record<string, string>, string][] = [
+    [{ 'endpoints.web.exposure.exclude': 'ENV' }, 'health loggers'],
+    [{ 'endpoint.env.enabled': 'no' }, 'health loggers'],
+    [{ 'endpoint.Env.access': 'NONE' }, 'health loggers'],
+    [{ 'endpoint.loggers.access': 'read_only' }, 'health env'],
+    [{ 'endpoints.enabled-by-default': 'false', 'endpoint.health.enabled': 'true' }, 'health'],
+    [{ 'endpoints.access.default': 'none', 'endpoint.health.access': 'read-only' }, 'health'],
+    [
+      { 'endpoints.access.max-permitted': 'read-only', 'endpoint.loggers.access': 'unrestricted' },
+      'health env'
+    ]
+  ]
+  for (const [properties, expected] of rows) {
+    const { exposes } = options(
+      Object.fromEntries(Object.entries(properties).map(([key, value]) => [`management.${key}`, value]))
+    )
+    t.equal(['health', 'env', 'loggers'].filter(exposes).join(' '), expected, JSON.stringify(properties))
+  }
+})

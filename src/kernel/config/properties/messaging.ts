@@ -179,6 +179,8 @@ export const GRPC_METRICS_PROPERTIES = group('gRPC metrics', 'axoniq.axonserver.
   int('.z-pages-port', 8888, 'Port of zPages.', PAGES)
 ])
 
+const ENDPOINT_ACCESS = ['none', 'read-only', 'unrestricted']
+
 export const MANAGEMENT_PROPERTIES = group('Management', 'management', [
   list(
     '.endpoints.web.exposure.include',
@@ -186,6 +188,31 @@ export const MANAGEMENT_PROPERTIES = group('Management', 'management', [
     'Endpoints that /actuator offers; *: all.'
   ),
   list('.endpoints.web.exposure.exclude', null, 'Endpoints that /actuator does not offer.'),
+  flag('.endpoints.web.discovery.enabled', true, 'List the endpoints at /actuator.'),
+  flag(
+    '.endpoints.enabled-by-default',
+    true,
+    'Offer the exposed endpoints that have no switch of their own.'
+  ),
+  flag('.endpoint.<id>.enabled', null, 'Whether this endpoint is offered, if it is exposed.'),
+  choice(
+    '.endpoints.access.default',
+    ENDPOINT_ACCESS,
+    null,
+    'Access to the endpoints that have no setting of their own.'
+  ),
+  choice(
+    '.endpoints.access.max-permitted',
+    ENDPOINT_ACCESS,
+    'unrestricted',
+    'Upper limit of the access to every endpoint.'
+  ),
+  choice(
+    '.endpoint.<id>.access',
+    ENDPOINT_ACCESS,
+    null,
+    'Access to this endpoint. With read-only, loggers is not offered.'
+  ),
   text(
     '.endpoints.web.base-path',
     '/actuator',
@@ -215,7 +242,13 @@ export const MANAGEMENT_PROPERTIES = group('Management', 'management', [
     min: 0,
     max: 65535
   }),
-  flag('.security.enabled', false, 'Old switch for access control of the actuator.', {
+  text(
+    '.server.address',
+    null,
+    'Address that the port of the actuator binds to. Needs management.server.port.',
+    { inherits: 'server.address' }
+  ),
+  flag('.security.enabled', false, 'Old switch for access control of the actuator; true stops the start.', {
     accepted: 'Access control has its own properties.'
   }),
   text('info.app.name', null, 'Name of the product on /actuator/info.', {

@@ -304,6 +304,12 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
     'Client connections that may be open at the same time, if the limit of open files allows it (docs/security.md).',
     { min: 1 }
   ),
+  text('.grpc.bind-address', null, 'Address that the port for clients binds to.', {
+    defaultText: 'all addresses'
+  }),
+  text('.cluster.bind-address', null, 'Address that the port for the other nodes binds to.', {
+    defaultText: 'all addresses'
+  }),
   duration('.grpc.drain-timeout', '5s', 'How long a stop waits for calls in progress to end.', {
     max: 9 * 60_000
   })

@@ -53,6 +53,16 @@ export const TLS_PROPERTIES = group('TLS', 'axoniq.axonserver.ssl', [
     'off',
     'Part of a client certificate that names the application when a call has no token.'
   ),
+  list(
+    '.enabled-protocols',
+    null,
+    'TLS versions of both gRPC ports: TLSv1.2, TLSv1.3. Nodes use the newest among themselves.',
+    { defaultText: 'both', aliases: ['.protocols'] }
+  ),
+  list('.ciphers', null, 'Cipher suites of both gRPC ports, by their IANA or OpenSSL names.', {
+    defaultText: 'those of Node.js',
+    aliases: ['.cipher-suites']
+  }),
   flag('security.require-ssl', false, 'Serve only HTTPS on the HTTP port.'),
   text('server.ssl.key-store-type', null, 'Kind of the HTTP key store: PKCS12.'),
   path('server.ssl.key-store', null, 'Key store with key and certificate of the HTTP port; turns HTTPS on.'),
@@ -67,6 +77,23 @@ export const TLS_PROPERTIES = group('TLS', 'axoniq.axonserver.ssl', [
     'Whether HTTP clients are asked for a certificate. An actuator on a port of its own never asks for one.',
     { defaultText: 'as axoniq.axonserver.ssl.client-auth' }
   ),
+  path(
+    'server.ssl.trust-certificate',
+    null,
+    'Certificate authorities (PEM) whose certificates are accepted from HTTP clients.',
+    { defaultText: 'as axoniq.axonserver.ssl.trust-manager-file' }
+  ),
+  list('server.ssl.enabled-protocols', null, 'TLS versions of HTTPS: TLSv1.2, TLSv1.3.', {
+    defaultText: 'both'
+  }),
+  text(
+    'server.ssl.protocol',
+    'TLS',
+    'TLSv1.3 allows only that version for HTTPS, unless server.ssl.enabled-protocols is set.'
+  ),
+  list('server.ssl.ciphers', null, 'Cipher suites of HTTPS, by their IANA or OpenSSL names.', {
+    defaultText: 'those of Node.js'
+  }),
   flag('server.ssl.enabled', null, 'HTTPS on the HTTP port.', {
     defaultText: 'true if a key store or certificate is set'
   })
@@ -94,7 +121,12 @@ export const ACCESS_CONTROL_PROPERTIES = group('Access control', 'axoniq.axonser
 const LDAP = { accepted: 'Users are kept by the server itself; there is no LDAP login.' }
 
 export const LDAP_PROPERTIES = group('LDAP', 'axoniq.axonserver.enterprise.ldap', [
-  flag('.enabled', false, 'Check dashboard users against LDAP.', LDAP),
+  flag(
+    '.enabled',
+    false,
+    'Check dashboard users against LDAP. Without access control, true stops the start.',
+    LDAP
+  ),
   text('.server-name', 'localhost', 'Host of the LDAP server.', LDAP),
   int('.server-port', 389, 'Port of the LDAP server.', LDAP),
   text('.server-url', null, 'Address of the LDAP server, instead of host and port.', LDAP),
@@ -116,7 +148,12 @@ const OAUTH = { accepted: 'Users are kept by the server itself; there is no OAut
 const REGISTRATION = 'spring.security.oauth2.client.registration.<google|oidcclient>'
 
 export const OAUTH_PROPERTIES = group('OAuth2', 'axoniq.axonserver.enterprise.oauth2', [
-  flag('.enabled', false, 'Log dashboard users in through another provider.', OAUTH),
+  flag(
+    '.enabled',
+    false,
+    'Log dashboard users in through another provider. Without access control, true stops the start.',
+    OAUTH
+  ),
   choice('.mode', ['google', 'oidc'], null, 'Kind of provider.', OAUTH),
   text('.authorization-uri', '/oauth2/authorization', 'Path that starts such a login.', OAUTH),
   text('.username-map.<provider>', null, 'Claim that holds the user name.', OAUTH),

@@ -19,7 +19,7 @@ export function parseArguments(argv: readonly string[]): Arguments {
 
 /** The `-D` options in the environment variables that Java uses. */
 export function parseJavaOptions(env: NodeJS.ProcessEnv): RawEntry[] {
-  return ['JAVA_OPTS', 'JAVA_TOOL_OPTIONS'].flatMap(name =>
+  return ['JAVA_OPTS', 'JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS'].flatMap(name =>
     parseSystemProperties(splitWords(env[name] ?? ''), name)
   )
 }

@@ -14,6 +14,9 @@ const OTHER_MEANING = new Set([
   'MYELIN_CACERT'
 ])
 
+/** Unknown variables in these namespaces may be meant for this server, or for another program. */
+const SHARED_NAMESPACES = /^(axonserver|spring|management|server|security|grpc[._]server)[._-]/i
+
 export function readEnvironment(env: NodeJS.ProcessEnv, index: PropertyIndex): Source {
   const entries: RawEntry[] = []
   for (const [name, value] of Object.entries(env)) {
@@ -21,7 +24,11 @@ export function readEnvironment(env: NodeJS.ProcessEnv, index: PropertyIndex): S
     entries.push({ key: name, value, where: `environment variable ${name}` })
   }
   const source = matchEntries(entries, name => index.findEnvironment(name))
-  return { ...source, unknown: source.unknown.filter(({ key }) => /^(axoniq|myelin)[._-]/i.test(key)) }
+  return {
+    ...source,
+    unknown: source.unknown.filter(({ key }) => /^(axoniq|myelin)[._-]/i.test(key)),
+    foreign: source.unknown.filter(({ key }) => SHARED_NAMESPACES.test(key))
+  }
 }
 
 /**

@@ -20,6 +20,8 @@ export interface FileReader {
 
 /** A file, or one of the documents in it. */
 export interface FileSource extends Source {
+  /** Absolute. */
+  readonly path: string
   readonly profiles: readonly string[] | undefined
 }
 
@@ -29,32 +31,46 @@ export function fileReader(
   cwd: string,
   index: PropertyIndex
 ): FileReader {
-  const read = (file: string) => readConfigurationFile(file, cwd, index)
-  const files = locations.flatMap(({ kind, path }) => {
+  const read = (file: File) => readConfigurationFile(file, cwd, index)
+  const files = locations.flatMap((location): File[] => {
+    const { kind, path } = location
     if (kind === 'closed') return []
-    return kind === 'file' ? [path] : EXTENSIONS.map(extension => join(path, baseName + extension))
+    return kind === 'file'
+      ? [location]
+      : EXTENSIONS.map(extension => ({ path: join(path, baseName + extension) }))
   })
   const closed = locations.filter(({ kind }) => kind === 'closed').map(({ path }) => passedOver(path, cwd))
   return {
     base: () => [...closed, ...files.flatMap(read)],
-    forProfile: profile => files.flatMap(file => read(profileVariant(file, profile)))
+    forProfile: profile => files.flatMap(file => read({ ...file, path: profileVariant(file.path, profile) }))
   }
 }
 
-function readConfigurationFile(file: string, cwd: string, index: PropertyIndex): FileSource[] {
-  const label = labelOf(file, cwd)
-  const text = readText(file, label)
+type File = Omit<Location, 'kind'>
+
+function readConfigurationFile({ path, format }: File, cwd: string, index: PropertyIndex): FileSource[] {
+  const label = labelOf(path, cwd)
+  const text = readText(path, label)
   if (text === undefined) return []
-  const parse = /\.ya?ml$/.test(file) ? parseYaml : parseProperties
+  const parse = /\.ya?ml$/.test(format ?? path) ? parseYaml : parseProperties
   return parse(text, label).map(({ entries, profiles }) => ({
     ...matchFileEntries(entries, index),
+    path,
     profiles
   }))
 }
 
 function passedOver(directory: string, cwd: string): FileSource {
   const warning = `${labelOf(directory, cwd)}: this user may not look into this directory; configuration in it has no effect.`
-  return { entries: [], matched: [], unknown: [], problems: [], warnings: [warning], profiles: undefined }
+  return {
+    entries: [],
+    matched: [],
+    unknown: [],
+    problems: [],
+    warnings: [warning],
+    path: directory,
+    profiles: undefined
+  }
 }
 
 function labelOf(file: string, cwd: string): string {

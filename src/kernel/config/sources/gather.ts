@@ -1,10 +1,11 @@
-import { parseList } from '../formats.js'
 import type { PropertyIndex } from '../property-index.js'
-import { resolveValues } from '../resolved-values.js'
+import { listSetting, mergeSources } from '../resolved-values.js'
 import { parseArguments, parseJavaOptions } from './arguments.js'
 import { parseJson, readEnvironment } from './environment.js'
-import { type FileReader, type FileSource, fileReader } from './files.js'
+import { fileReader } from './files.js'
+import { type FileSearch, readDocuments } from './imports.js'
 import { findLocations } from './locations.js'
+import { activeProfiles } from './profiles.js'
 import { matchFileEntries, type RawEntry, type Source } from './source.js'
 
 /** What the configuration is read from. */
@@ -18,21 +19,60 @@ export interface Surroundings {
 
 /** All sources, the weakest first. */
 export function gatherSources(surroundings: Surroundings, index: PropertyIndex): Source[] {
+  const { cwd, env, file } = surroundings
   const given = givenSources(surroundings, index)
-  const reader = readerOf(surroundings, given, index)
-  const base = reader.base()
-  const unconditional = base.filter(document => document.profiles === undefined)
-  const profiles = listSetting(
-    [...unconditional, ...given.all],
-    'spring.profiles.active',
-    index,
-    surroundings.env
-  )
-  const isActive = (profile: string) =>
-    profile.startsWith('!') ? !profiles.includes(profile.slice(1).trim()) : profiles.includes(profile)
-  const applies = (document: FileSource) => document.profiles?.some(isActive) ?? true
-  const files = [...base, ...profiles.flatMap(profile => reader.forProfile(profile))].filter(applies)
-  return [...files, ...given.all]
+  const setting = (sources: readonly Source[], name: string) => listSetting(sources, name, index, env)
+  const locations = findLocations({
+    cwd,
+    file,
+    location: setting(given.all, LOCATION),
+    additional: setting(given.all, ADDITIONAL_LOCATION)
+  })
+  // As in Axon Server, only the command line can change the name of the files.
+  const [baseName = 'axonserver'] = setting([given.options], NAME)
+  const search = { locations, baseName, given: given.all, index, env, cwd }
+  const profiles = activeProfiles([...readDocuments(search, undefined), ...given.all], index, env)
+  const files = readDocuments(search, profiles)
+  const sources = [...files, ...given.all]
+  const problems = [
+    ...misplacedLocations(files),
+    ...unusedNames(sources, search),
+    ...lateProfiles(sources, profiles, index, env)
+  ]
+  return [...sources, { entries: [], matched: [], unknown: [], problems }]
+}
+
+const LOCATION = 'spring.config.location'
+const ADDITIONAL_LOCATION = 'spring.config.additional-location'
+const NAME = 'spring.config.name'
+const UNREAD = 'Files that may hold security settings would not be read.'
+
+function* misplacedLocations(files: readonly Source[]): Generator<string> {
+  for (const { match, value, where } of files.flatMap(({ matched }) => matched)) {
+    if (value.length > 0 && (match.name === LOCATION || match.name === ADDITIONAL_LOCATION))
+      yield `${match.name} (${where}) has no effect inside a file. ${UNREAD} Use spring.config.import here.`
+  }
+}
+
+function* unusedNames(
+  sources: readonly Source[],
+  { locations, baseName, index, env, cwd }: FileSearch
+): Generator<string> {
+  const directories = locations.filter(({ kind }) => kind === 'directory')
+  const hasFiles = (name: string) => fileReader(directories, name, cwd, index).base().length > 0
+  if (!listSetting(sources, NAME, index, env).some(name => name !== baseName && hasFiles(name))) return
+  const { where } = mergeSources(sources).get(NAME)!
+  yield `${NAME} (${where}) has an effect only on the command line, and with one name. ${UNREAD} Write --${NAME}=<name>, or remove it.`
+}
+
+function* lateProfiles(
+  sources: readonly Source[],
+  profiles: readonly string[],
+  index: PropertyIndex,
+  env: NodeJS.ProcessEnv
+): Generator<string> {
+  for (const late of activeProfiles(sources, index, env).filter(profile => !profiles.includes(profile)))
+    yield `The profile ${late} is activated by a file or document that itself depends on a profile, which has no effect. ${UNREAD} Name it in spring.profiles.group.<profile> of the main file.`
 }
 
 /** The sources that are not files: environment, system properties, JSON, arguments. */
@@ -54,27 +94,4 @@ function jsonEntries(entries: readonly RawEntry[], env: NodeJS.ProcessEnv): RawE
   if (property !== undefined) return parseJson([property.value ?? ''].flat().join(','), property.where)
   const variable = env.SPRING_APPLICATION_JSON
   return variable === undefined ? [] : parseJson(variable, 'environment variable SPRING_APPLICATION_JSON')
-}
-
-function readerOf({ cwd, env, file }: Surroundings, given: GivenSources, index: PropertyIndex): FileReader {
-  const setting = (name: string) => listSetting(given.all, name, index, env)
-  const locations = findLocations({
-    cwd,
-    file,
-    location: setting('spring.config.location'),
-    additional: setting('spring.config.additional-location')
-  })
-  // As in Axon Server, only the command line can change the name of the files.
-  const [baseName = 'axonserver'] = listSetting([given.options], 'spring.config.name', index, env)
-  return fileReader(locations, baseName, cwd, index)
-}
-
-function listSetting(
-  sources: readonly Source[],
-  name: string,
-  index: PropertyIndex,
-  env: NodeJS.ProcessEnv
-): readonly string[] {
-  const value = resolveValues(sources, index, env).set.get(name)?.value ?? []
-  return typeof value === 'string' ? parseList(value) : value
 }

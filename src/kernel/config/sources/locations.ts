@@ -7,7 +7,14 @@ export interface Location {
   /** `closed`: a directory that this user has no right to read. */
   readonly kind: 'directory' | 'file' | 'closed'
   readonly path: string
+  /** The extension that decides how a file is parsed, if its own does not: `.yaml` from `secrets[.yaml]`. */
+  readonly format?: string
 }
+
+/** `optional:file:secrets[.yaml]`. A scheme has two letters or more, because one letter is a drive of Windows. */
+const PLACE = /^(?:optional:)?(?:([a-z][a-z0-9-]+):(?:\/\/)?)?(.*?)(?:\[(\.\w+)\])?$/s
+/** Places in Axon Server's own archive, which hold only its defaults. */
+const PACKAGED_DEFAULTS = /^\/?(config\/)?((axonserver|application)\.(properties|ya?ml))?$/
 
 export interface LocationOptions {
   readonly cwd: string
@@ -20,9 +27,42 @@ export interface LocationOptions {
 }
 
 export function findLocations({ cwd, file, location, additional }: LocationOptions): Location[] {
-  if (file !== undefined) return readLocation(file, cwd, `There is no file ${file}.`)
+  if (file !== undefined) return readPath(resolve(cwd, file), file, `There is no file ${file}.`)
   const usual = location.length > 0 ? location : ['optional:./', 'optional:./config/', 'optional:./config/*/']
-  return [...usual, ...additional].flatMap(written => readLocation(written, cwd, missingLocation(written)))
+  return [
+    ...locationsOf(usual, 'spring.config.location', cwd),
+    ...locationsOf(additional, 'spring.config.additional-location', cwd)
+  ]
+}
+
+/**
+ * The places that a property names, in Spring's notation. Throws for a place that is missing and not `optional:`, and for one that this
+ * server cannot read: it may hold security settings. `origin`: the property, for messages. `base`: where a path without `file:` starts.
+ */
+export function locationsOf(values: readonly string[], origin: string, cwd: string, base = cwd): Location[] {
+  return values
+    .flatMap(group => group.split(';'))
+    .flatMap(item => {
+      const written = item.trim()
+      const isOptional = written.startsWith('optional:')
+      const [, scheme, place = '', hint] = PLACE.exec(written)!
+      if (place.includes('${'))
+        throw new ConfigurationError([
+          `${origin} has a placeholder without a value. Set it, or give it a default.`
+        ])
+      if (scheme === 'classpath' && (isOptional || PACKAGED_DEFAULTS.test(place))) return []
+      if (scheme === 'configtree' && isOptional && !isDirectory(resolve(cwd, place))) return []
+      if (scheme !== undefined && scheme !== 'file')
+        throw new ConfigurationError([
+          `${origin} names a location of the kind ${scheme}:, which this server cannot read, and which may hold security settings. Put its properties into a file or into environment variables, and remove the location.`
+        ])
+      const missing = `${origin} names ${written}, which does not exist. Write optional:${written} if that is intended.`
+      const path = resolve(scheme === undefined ? base : cwd, place)
+      return readPath(path, written, isOptional ? undefined : missing).map(found => ({
+        ...found,
+        ...(hint && { format: hint })
+      }))
+    })
 }
 
 /** The variant of a file for a profile: `x.properties`, `x-prod.properties`. */
@@ -31,22 +71,16 @@ export function profileVariant(file: string, profile: string): string {
   return join(dirname(file), `${basename(file, extension)}-${profile}${extension}`)
 }
 
-function missingLocation(written: string): string {
-  return `spring.config.location names ${written}, which does not exist. Write optional:${written} if that is intended.`
-}
-
-/** `missing`: the error if nothing is there. */
-function readLocation(written: string, cwd: string, missing: string): Location[] {
-  const optional = written.startsWith('optional:')
-  const place = written.replace(/^optional:/, '').replace(/^file:(\/\/)?/, '')
-  if (place.startsWith('classpath:')) return []
-  if (place.endsWith('*/') || place.endsWith('*'))
-    return subdirectories(resolve(cwd, place.replace(/\*\/?$/, '')))
-  const path = resolve(cwd, place)
+/** `missing`: the error if nothing is there; undefined: that is no error. */
+function readPath(path: string, written: string, missing: string | undefined): Location[] {
+  if (basename(path) === '*') return subdirectories(dirname(path))
+  if (basename(dirname(path)) === '*')
+    return subdirectories(dirname(dirname(path))).flatMap(directory =>
+      readPath(join(directory.path, basename(path)), written, undefined)
+    )
   const stat = statOf(path, written)
-  if (stat?.isDirectory()) return [{ kind: 'directory', path }]
-  if (stat !== undefined) return [{ kind: 'file', path }]
-  if (optional) return []
+  if (stat !== undefined) return [{ kind: stat.isDirectory() ? 'directory' : 'file', path }]
+  if (missing === undefined) return []
   throw new ConfigurationError([missing])
 }
 

@@ -11,7 +11,9 @@ export interface RawEntry {
 
 export interface Source {
   readonly entries: readonly RawEntry[]
-  readonly unknown: readonly UnknownEntry[]
+  readonly unknown: readonly RawEntry[]
+  /** Unknown environment variables that matter only if they ask for a protection. */
+  readonly foreign?: readonly RawEntry[]
   readonly matched: readonly MatchedEntry[]
   readonly problems: readonly string[]
   readonly warnings?: readonly string[]
@@ -20,11 +22,6 @@ export interface Source {
 export interface MatchedEntry {
   readonly match: Match
   readonly value: string | readonly string[]
-  readonly where: string
-}
-
-export interface UnknownEntry {
-  readonly key: string
   readonly where: string
 }
 
@@ -37,7 +34,7 @@ export function matchEntries(entries: readonly RawEntry[], find: Finder): Source
     string,
     { readonly entry: RawEntry; readonly match: Match; readonly items: string[] }
   >()
-  const unknown: UnknownEntry[] = []
+  const unknown: RawEntry[] = []
   const problems: string[] = []
   for (const entry of entries) {
     const match = find(entry.key)

@@ -1,0 +1,24 @@
+import type { Settings } from '../../settings.js'
+
+/** Whether the actuator offers an endpoint, such as `env`: it must be exposed, and not switched off. */
+export function offersEndpoint(settings: Settings, id: string): boolean {
+  const names = (list: readonly string[]) => list.some(name => name === '*' || name.toLowerCase() === id)
+  const isExposed =
+    names(settings.list('management.endpoints.web.exposure.include')) &&
+    !names(settings.list('management.endpoints.web.exposure.exclude'))
+  const levels = [accessOf(settings, id), settings.string('management.endpoints.access.max-permitted')]
+  // Only `loggers` can change something, and it has no read-only form.
+  return isExposed && !levels.includes('none') && !(id === 'loggers' && levels.includes('read-only'))
+}
+
+function accessOf(settings: Settings, id: string): string {
+  const own = new Map(
+    [...settings.map('management.endpoint')].map(([key, value]) => [key.toLowerCase(), value])
+  )
+  const enabled = own.get(`${id}.enabled`)
+  if (enabled === 'false') return 'none'
+  const access = own.get(`${id}.access`)
+  if (access !== undefined || enabled === 'true') return access ?? 'unrestricted'
+  if (!settings.boolean('management.endpoints.enabled-by-default')) return 'none'
+  return settings.string('management.endpoints.access.default') ?? 'unrestricted'
+}

@@ -1,0 +1,137 @@
+import type { Settings } from '../../settings.js'
+import { normaliseEnvironmentName } from '../key.js'
+import type { PropertyName } from '../property-table.js'
+import type { ResolvedValues } from '../resolved-values.js'
+import type { MatchedEntry, RawEntry, Source } from '../sources/source.js'
+import { nearestName } from '../suggestion.js'
+import { isWildcard } from './addresses.js'
+import { exposuresOf } from './exposures.js'
+import { KNOWN_RULES } from './known-rules.js'
+import { isOff, type Outcome, type Protection, type Rule, refuse, type Setting, warn } from './rule.js'
+import { tlsDemand } from './tls-demand.js'
+import { UNKNOWN_RULES } from './unknown-rules.js'
+
+export interface SecurityReview {
+  /** Each of them stops the start. */
+  readonly refusals: readonly string[]
+  readonly warnings: readonly string[]
+  /** See `exposuresOf`. */
+  readonly exposures: readonly string[]
+}
+
+/** A typing error in one of these leaves the node open. */
+const SWITCHES: readonly PropertyName[] = [
+  'axoniq.axonserver.accesscontrol.enabled',
+  'axoniq.axonserver.ssl.enabled',
+  'axoniq.axonserver.ssl.client-auth',
+  'axoniq.axonserver.ssl.internal-client-auth',
+  'security.require-ssl',
+  'server.ssl.enabled',
+  'server.ssl.client-auth',
+  'server.address',
+  'management.server.address',
+  'spring.config.import'
+]
+
+/** A shorter key, such as `sql.enabled`, resembles a switch by chance. */
+const SHORT_KEY_LENGTH = 12
+
+/**
+ * Security settings fail closed: if ignoring a setting would leave the node more open than was asked, it is refused. A setting that
+ * asks for nothing stricter than what the node does anyway gets at most a warning.
+ */
+export function reviewSecurity(
+  settings: Settings,
+  resolved: ResolvedValues,
+  sources: readonly Source[]
+): SecurityReview {
+  const protection: Protection = {
+    settings,
+    hasGrpcTls: tlsDemand(settings, 'grpc') !== undefined,
+    hasHttps: tlsDemand(settings, 'http') !== undefined,
+    hasAccessControl: settings.boolean('axoniq.axonserver.accesscontrol.enabled')
+  }
+  const refusals: string[] = []
+  const warnings: string[] = []
+  const report = (key: string, where: string, outcome: Outcome | undefined) => {
+    if (outcome === undefined) return
+    const messages = outcome.action === 'refuse' ? refusals : warnings
+    messages.push(`${key} (${where}) ${outcome.text}.`)
+  }
+  for (const { match, value, where } of resolved.set.values()) {
+    const setting = { id: idOf(match.name), key: match.name, value: [value].flat().join(',') }
+    report(match.name, where, judge(KNOWN_RULES, setting, protection))
+  }
+  for (const { match, where } of blankedSwitches(sources, resolved))
+    report(
+      match.name,
+      where,
+      refuse(
+        'is empty, which would switch off what another source switches on. Give it a value, or remove it'
+      )
+    )
+  for (const [id, entries] of unknownEntries(sources)) {
+    const { key, where } = entries[0]!
+    const setting = { id, key, value: entries.map(resolved.textOf).join(',') }
+    const outcome = judgeTypo(setting, resolved) ?? judge(UNKNOWN_RULES, setting, protection)
+    // `unknownKeys` has warned about this server's own namespaces.
+    if (outcome?.action === 'refuse' || !/^(axoniq|myelin)/.test(id)) report(key, where, outcome)
+  }
+  const exposures = exposuresOf(settings).map(
+    ({ title, meaning, remedy }) => `${title}. ${meaning}. ${remedy}.`
+  )
+  return { refusals, warnings, exposures }
+}
+
+function judge(rules: readonly Rule[], setting: Setting, protection: Protection): Outcome | undefined {
+  return rules.find(({ keys }) => keys.test(setting.id))?.judge(setting, protection)
+}
+
+/** Finds a switch that is misspelt or has a wrong prefix. */
+function judgeTypo(setting: Setting, { set }: ResolvedValues): Outcome | undefined {
+  const meant = isOff(setting.value) || isWildcard(setting.value) ? undefined : switchMeantBy(setting)
+  if (meant === undefined) return undefined
+  if (!isOff(String(set.get(meant)?.value ?? '')))
+    return warn(`has no effect, and ${meant} is set. Remove it`)
+  return refuse(
+    `is not a property that this server knows, so it would protect nothing. Write ${meant}, or remove it`
+  )
+}
+
+function switchMeantBy({ id, key }: Setting): string | undefined {
+  if (/accesscontrolenabled?$/.test(id)) return SWITCHES[0]
+  // Clients, which may share the file, have `axon.axonserver.ssl-enabled`, but nothing below `ssl.`.
+  const name = key.replace(/^axon\.axonserver\.(?=ssl\.)/i, 'axoniq.axonserver.')
+  return nearestName(name, SWITCHES, id.length < SHORT_KEY_LENGTH ? 0 : 2)
+}
+
+/** Switches that one source turns on, and a stronger one resets with an empty value, such as a variable that a template left blank. */
+function* blankedSwitches(sources: readonly Source[], { set }: ResolvedValues): Generator<MatchedEntry> {
+  const entries = sources.flatMap(({ matched }) => matched)
+  for (const name of SWITCHES.filter(name => !set.has(name))) {
+    const own = entries.filter(({ match }) => match.name === name)
+    if (own.slice(0, -1).some(({ value }) => !isOff(String(value)))) yield own.at(-1)!
+  }
+}
+
+/** By id: the entry of the strongest source that sets the key, or that source's items if it is a list. */
+function unknownEntries(sources: readonly Source[]): Map<string, RawEntry[]> {
+  const strongest = new Map<string, RawEntry[]>()
+  for (const { unknown, foreign = [] } of sources) {
+    const own = new Map<string, RawEntry[]>()
+    for (const entry of [...unknown, ...foreign]) {
+      const id = idOf(entry.key)
+      const items = LIST_INDEX.test(entry.key) ? (own.get(id) ?? []) : []
+      items.push(entry)
+      own.set(id, items)
+    }
+    for (const [id, entries] of own) strongest.set(id, entries)
+  }
+  return strongest
+}
+
+const LIST_INDEX = /(\[\d+\]|_\d+_?)$/
+
+function idOf(key: string): string {
+  return normaliseEnvironmentName(key.replace(LIST_INDEX, '')).replace(/[^a-z0-9]/g, '')
+}

@@ -1,0 +1,73 @@
+import type { Settings } from '../../settings.js'
+
+/** A key that is set, with the value that counts. */
+export interface Setting {
+  /** The key in lower case, without separators and list index, so that all spellings are equal: `serversslclientauth`. */
+  readonly id: string
+  /** The key as it is written. */
+  readonly key: string
+  /** Placeholders are replaced, and the items of a list joined with commas. May be secret: no message shows it. */
+  readonly value: string
+}
+
+/** What the node does with the settings that take effect. */
+export interface Protection {
+  readonly settings: Settings
+  readonly hasGrpcTls: boolean
+  readonly hasHttps: boolean
+  readonly hasAccessControl: boolean
+}
+
+/** What follows from ignoring a setting. `text` continues a sentence that begins with the key, and says what to do. */
+export interface Outcome {
+  readonly action: 'refuse' | 'warn'
+  readonly text: string
+}
+
+/** The first rule whose `keys` match the `id` of a setting decides. Undefined: the setting takes effect, or asks for nothing stricter. */
+export interface Rule {
+  readonly keys: RegExp
+  judge(setting: Setting, protection: Protection): Outcome | undefined
+}
+
+/** Ignoring the setting would leave the node more open than was asked. */
+export function refuse(text: string): Outcome {
+  return { action: 'refuse', text }
+}
+
+/** The setting has no effect, and the node is as closed as was asked. */
+export function warn(text: string): Outcome {
+  return { action: 'warn', text }
+}
+
+export function isOff(value: string): boolean {
+  return /^(|false|no|off|0|none|disabled)$/i.test(value)
+}
+
+export const ENABLE_GRPC_TLS = 'Set axoniq.axonserver.ssl.enabled=true, with a certificate and its key'
+export const ENABLE_HTTPS =
+  'Set security.require-ssl=true, with server.ssl.certificate and server.ssl.certificate-private-key'
+export const ENABLE_ACCESS_CONTROL = 'Set axoniq.axonserver.accesscontrol.enabled=true'
+
+/** For a login that this server does not have. With access control, nobody gets in who could not before. */
+export function missingLogin({ hasAccessControl }: Protection): Outcome {
+  return hasAccessControl
+    ? warn(
+        'asks for a kind of login that this server does not have. Only registered users and applications can log in'
+      )
+    : refuse(
+        `asks for a kind of login that this server does not have, and access control is off, so everybody would get in. ${ENABLE_ACCESS_CONTROL}, and register users with myelin register-user`
+      )
+}
+
+/** Whether a list of TLS versions leaves out TLS 1.2, the oldest that this server speaks. */
+export function excludesTls12(value: string): boolean {
+  return value !== '' && !value.split(',').some(name => /^(TLS|all|TLSv1\.2)$/i.test(name.trim()))
+}
+
+export function missingEncryption({ value }: Setting): Outcome | undefined {
+  if (isOff(value)) return undefined
+  return refuse(
+    'asks for encryption that this server does not have: data is stored unencrypted. Encrypt the volumes, and remove this property'
+  )
+}

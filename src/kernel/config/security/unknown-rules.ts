@@ -1,0 +1,238 @@
+import { nearestName } from '../suggestion.js'
+import { offersEndpoint } from './actuator-access.js'
+import { isWildcard } from './addresses.js'
+import {
+  ENABLE_HTTPS,
+  excludesTls12,
+  isOff,
+  missingEncryption,
+  missingLogin,
+  type Outcome,
+  type Protection,
+  type Rule,
+  refuse,
+  type Setting,
+  warn
+} from './rule.js'
+import { httpClientAuth } from './tls-demand.js'
+
+/** The prefixes of this server's own properties, and of the gRPC servers of Spring. */
+const OWN = '(axoniq(?!console|platform)|axonserver|myelin|(spring)?grpcserver)'
+/** Tokens, keys, certificates and their details ask for nothing by themselves. */
+const CREDENTIAL =
+  /(token|password|secret|key|cert|certificate|chain|store|file|path|dir|alias|type|provider)$/
+const CREDENTIAL_FILES = [
+  'sslcertchainfile',
+  'sslprivatekeyfile',
+  'sslinternalcertchainfile',
+  'sslinternalprivatekeyfile'
+]
+/** Files that say which certificates to refuse. */
+const TRUST = /crl|ocsp|revo[ck]|(trust\w*|ca|cacert|cacertificate)(file|path|cert|certificate)$|truststore$/
+/** Begins a word of a key: `accesslog` and `processlimit` hold `ssl` too. */
+const SECURITY_WORD =
+  /\.(m?tls|ssl|https|cipher|access\.?control|acl\b|o?auth(?!or\b)|security|ldap|oidc|saml|sso\b|(ip\.?)?(allow|white|deny)\.?list|allowed\.?(ip|host|network))/
+/** A switch that protects when it is off. */
+const PERMISSION = /allow|permit|insecure|skip|disable|anonymous|plaintext/
+const OBSOLETE_ALGORITHM = /^(SSLv\w+|D?TLSv1(\.[01])?|RC4|3?DES\w*|MD[25]\w*|anon|NULL)$/i
+
+const UNUSED = warn('is not supported, and has no effect. Remove it')
+
+/**
+ * Keys that are no property of this server. Namespaces that are about security end with a rule for all their other keys, so that a
+ * key which nobody has thought of is refused too.
+ */
+export const UNKNOWN_RULES: readonly Rule[] = [
+  // Further configuration
+  { keys: /^springconfig(onnotfound|uselegacyprocessing)$|^springprofilesvalidate$/, judge: () => undefined },
+  {
+    keys: /^spring(config|profiles)|^springcloud(config|vault|consulconfig|kubernetes(config|secrets))(uri|host|enabled)$/,
+    judge: ({ value }) =>
+      isOff(value)
+        ? undefined
+        : refuse(
+            'decides which configuration counts, and is not supported, so security settings could be missed. Use spring.config.import or spring.profiles.active'
+          )
+  },
+  {
+    keys: /^(ssl|accesscontrol)$/,
+    judge: ({ value }) =>
+      value === ''
+        ? refuse(
+            'looks like YAML, and the settings below it have no effect. Write whole property names, or move them to axonserver.yml'
+          )
+        : undefined
+  },
+
+  // HTTPS
+  {
+    keys: /^serverssl(servername)?bundle/,
+    judge: (_, { hasHttps, settings }) =>
+      !hasHttps && settings.isSet('server.ssl.enabled')
+        ? UNUSED
+        : refuse(`names an SSL bundle, which is not supported. ${ENABLE_HTTPS}, and remove this property`)
+  },
+  { keys: /^springsslbundle/, judge: () => UNUSED },
+  {
+    keys: /^serverssltruststore$/,
+    judge: ({ value }, { hasHttps, settings }) =>
+      value !== '' && hasHttps && httpClientAuth(settings).mode !== 'none'
+        ? refuse(
+            'is not supported, so certificates of other authorities would be accepted. Export its authorities as PEM, name that file in server.ssl.trust-certificate, and remove this property'
+          )
+        : UNUSED
+  },
+  { keys: /^management(server)?ssl/, judge: judgeActuatorTls },
+  { keys: /^serverssl/, judge: judgeUnknownProtection },
+
+  // TLS of the Java runtime
+  {
+    keys: /^javaxnetssltruststore$/,
+    judge: (_, { hasGrpcTls, settings }) =>
+      hasGrpcTls && !settings.isSet('axoniq.axonserver.ssl.internal-trust-manager-file')
+        ? refuse(
+            'is not supported, so nodes would trust all public authorities. Name your authorities (PEM) in axoniq.axonserver.ssl.internal-trust-manager-file'
+          )
+        : undefined
+  },
+  {
+    keys: /^jdktls(server(protocols|ciphersuites)|disabledalgorithms|namedgroups)$|^comsunnetsslcheckrevocation$|^javasecurityproperties$/,
+    judge: ({ id, value }, { hasGrpcTls, hasHttps }) => {
+      const isMet = id.endsWith('protocols')
+        ? !excludesTls12(value)
+        : isOff(value) || value.split(',').every(name => OBSOLETE_ALGORITHM.test(name.trim()))
+      return isMet || !(hasGrpcTls || hasHttps)
+        ? undefined
+        : refuse(
+            'restricts TLS in Java, and has no effect here. Use enabled-protocols and ciphers below axoniq.axonserver.ssl and server.ssl, and remove this property'
+          )
+    }
+  },
+
+  // Actuator
+  {
+    keys: /^managementendpointhealth(showcomponents|roles)$/,
+    judge: ({ id, value }, protection) => {
+      const details = protection.settings.string('management.endpoint.health.show-details')
+      const isMet =
+        details === 'never' ||
+        (id.endsWith('roles')
+          ? value === ''
+          : /^always$/i.test(value) || (details === 'when-authorized' && /^when/i.test(value)))
+      return isMet
+        ? undefined
+        : whileOffered('health', protection, 'Set management.endpoint.health.show-details=never')
+    }
+  },
+  {
+    keys: /^managementendpointenv(showvalues|roles|(additional)?keystosanitize)$/,
+    judge: ({ value }, protection) => {
+      // With access control, only administrators can read `env`.
+      const isMet =
+        /^(|always)$/i.test(value) ||
+        (protection.hasAccessControl && /^(when.?authorized|(ROLE_)?ADMIN)$/i.test(value))
+      return isMet ? undefined : whileOffered('env', protection)
+    }
+  },
+  {
+    keys: /^management(prometheusmetricsexport|metricsexportprometheus|(metricsexportdefaults|defaultsmetricsexport))enabled$/,
+    judge: ({ value }, protection) => (isOff(value) ? whileOffered('prometheus', protection) : undefined)
+  },
+
+  // Logins and sessions
+  {
+    keys: /^springsecurity(filter|oauth2client)|^axoniqaxonserverenterprise(ldap|oauth2)/,
+    judge: () => undefined
+  },
+  {
+    keys: /^springsecurity|^security(basic|user|oauth2)/,
+    judge: ({ value }, protection) => (isOff(value) ? undefined : missingLogin(protection))
+  },
+  {
+    keys: /^serverservletsessioncookiemaxage$/,
+    judge: ({ value }, { hasAccessControl }) =>
+      hasAccessControl && !/^(-|$)/.test(value)
+        ? refuse(
+            'is not supported, so logins would last longer than was asked. Limit them with server.servlet.session.timeout, and remove this property'
+          )
+        : undefined
+  },
+  {
+    keys: /^servertomcat(remoteip)?(internal|trusted)proxies$/,
+    judge: ({ value }, { settings }) =>
+      value === '.*' || settings.string('server.forward-headers-strategy') === 'none'
+        ? undefined
+        : refuse(
+            'is not supported: X-Forwarded headers are trusted from every private address. Let only your proxy reach the HTTP port and remove this property, or set server.forward-headers-strategy=none'
+          )
+  },
+
+  // What this server's own namespaces do not have
+  {
+    keys: new RegExp(`^${OWN}\\w*encrypt`),
+    judge: missingEncryption
+  },
+  {
+    keys: new RegExp(
+      `^${OWN}\\w*(address|interface|(bind|listen)(host|ip|on|to)?)$|^springgrpcserverhost$|^(management)?server(bind|listen)(address|host)?$`
+    ),
+    judge: ({ id, value }) =>
+      isWildcard(value) || /advertis|public|external|mail/.test(id)
+        ? undefined
+        : refuse(
+            'is not a property that this server knows, so the port would listen on all addresses. Use myelin.grpc.bind-address, myelin.cluster.bind-address, server.address or management.server.address'
+          )
+  },
+  {
+    keys: new RegExp(`^${OWN}`),
+    judge: (setting, protection) => {
+      const words = setting.key
+        .replace(/([a-z])([A-Z])/g, '$1.$2')
+        .replace(/[-_]/g, '.')
+        .toLowerCase()
+      return SECURITY_WORD.test(words) ? judgeUnknownProtection(setting, protection) : undefined
+    }
+  }
+]
+
+function judgeUnknownProtection(
+  { id, value }: Setting,
+  { hasGrpcTls, hasHttps }: Protection
+): Outcome | undefined {
+  const isSwitchedOn = /^(true|yes|on|need|required?)$/i.test(value)
+  const isCredential = CREDENTIAL.test(id) || nearestName(id, CREDENTIAL_FILES, 2) !== undefined
+  if (isCredential && !isSwitchedOn && !(TRUST.test(id) && (hasGrpcTls || hasHttps))) return UNUSED
+  const asksForNothing = PERMISSION.test(id)
+    ? /^(|true|yes|on|1|\*)$/i.test(value)
+    : isOff(value) || (/protocols?$/.test(id) && !excludesTls12(value))
+  if (asksForNothing) return undefined
+  return refuse(
+    'looks like a security setting, and this server does not know it, so it would protect nothing. Correct it (see docs/security.md), or remove it'
+  )
+}
+
+/** The port of the actuator has the TLS settings of the HTTP port, and never asks for a certificate. */
+function judgeActuatorTls(setting: Setting, protection: Protection): Outcome | undefined {
+  const { id, value } = setting
+  if (isOff(value) || (id.endsWith('clientauth') && /^want$/i.test(value))) return undefined
+  if (/ssl(enabled|keystore|certificate)$/.test(id))
+    return protection.hasHttps
+      ? warn('has no effect: the actuator uses the certificate of the HTTP port. Remove it')
+      : refuse(
+          `asks for TLS on the port of the actuator, which has it only together with the HTTP port. ${ENABLE_HTTPS}`
+        )
+  const outcome = judgeUnknownProtection(setting, protection)
+  if (outcome?.action !== 'refuse') return outcome
+  return refuse(
+    'is not supported: the port of the actuator follows server.ssl, and never asks for a certificate. Set it there, or restrict the port with management.server.address, and remove this property'
+  )
+}
+
+function whileOffered(
+  endpoint: string,
+  { settings }: Protection,
+  remedy = `Add ${endpoint} to management.endpoints.web.exposure.exclude`
+): Outcome | undefined {
+  if (!offersEndpoint(settings, endpoint)) return undefined
+  return refuse(`is not supported, so the endpoint ${endpoint} would show more than was asked. ${remedy}`)
+}

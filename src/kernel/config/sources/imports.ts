@@ -1,0 +1,55 @@
+import { dirname } from 'node:path'
+import type { PropertyIndex } from '../property-index.js'
+import { listSetting } from '../resolved-values.js'
+import { type FileSource, fileReader } from './files.js'
+import { type Location, locationsOf } from './locations.js'
+import { isActive } from './profiles.js'
+import type { Source } from './source.js'
+
+export interface FileSearch {
+  readonly locations: readonly Location[]
+  /** Name of the files in a directory, without extension. */
+  readonly baseName: string
+  /** The sources that are not files. */
+  readonly given: readonly Source[]
+  readonly index: PropertyIndex
+  readonly env: NodeJS.ProcessEnv
+  readonly cwd: string
+}
+
+const IMPORT = 'spring.config.import'
+
+/**
+ * The documents that count, the weakest first, each followed by what it imports. A place is imported only once, so cycles end.
+ * `profiles` undefined: they are not known yet, and only documents that depend on none are read.
+ */
+export function readDocuments(search: FileSearch, profiles: readonly string[] | undefined): FileSource[] {
+  const { baseName, given, index, env, cwd } = search
+  const documents: FileSource[] = []
+  const seen = new Set<string>()
+
+  const read = (locations: readonly Location[]): void => {
+    const reader = fileReader(locations, baseName, cwd, index)
+    const found = [...reader.base(), ...(profiles ?? []).flatMap(profile => reader.forProfile(profile))]
+    for (const document of found.filter(({ profiles: condition }) => isActive(condition, profiles))) {
+      seen.add(document.path)
+      documents.push(document)
+      readImports(document, dirname(document.path))
+    }
+  }
+
+  const readImports = ({ matched }: Source, directory: string): void => {
+    const entry = matched.find(({ match }) => match.name === IMPORT)
+    if (entry === undefined) return
+    const written = listSetting([...documents, ...given], IMPORT, index, env, entry)
+    for (const location of locationsOf(written, `${IMPORT} (${entry.where})`, cwd, directory)) {
+      if (seen.has(location.path)) continue
+      seen.add(location.path)
+      read([location])
+    }
+  }
+
+  read(search.locations)
+  for (const source of given) readImports(source, cwd)
+  return documents
+}

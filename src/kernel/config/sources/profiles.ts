@@ -1,0 +1,46 @@
+import { normaliseEnvironmentName } from '../key.js'
+import type { PropertyIndex } from '../property-index.js'
+import { itemsOf, listSetting, resolveValues } from '../resolved-values.js'
+import type { Source } from './source.js'
+
+const INCLUDE = 'spring.profiles.include'
+const GROUP = 'spring.profiles.group.<profile>'
+
+/** The active profiles, the weakest first: the included ones, then the active or else the default ones, each followed by its group. */
+export function activeProfiles(
+  sources: readonly Source[],
+  index: PropertyIndex,
+  env: NodeJS.ProcessEnv
+): string[] {
+  const { set } = resolveValues(sources, index, env)
+  const groups = [...set.values()].filter(({ match }) => match.property.name === GROUP)
+  const profiles = new Set<string>()
+  const activate = (profile: string): void => {
+    if (profiles.has(profile)) return
+    profiles.add(profile)
+    const group = groups.find(
+      ({ match }) => normaliseEnvironmentName(match.mapKey!) === normaliseEnvironmentName(profile)
+    )
+    for (const member of itemsOf(group?.value ?? [])) activate(member)
+  }
+  // Unlike other properties, the includes of all sources add up.
+  const included = sources.flatMap(({ matched }) => matched.filter(({ match }) => match.name === INCLUDE))
+  const named = [
+    ...included.flatMap(entry => listSetting(sources, INCLUDE, index, env, entry)),
+    ...itemsOf(set.get('spring.profiles.active')?.value ?? [])
+  ]
+  const defaults = itemsOf(set.get('spring.profiles.default')?.value ?? 'default')
+  for (const profile of named.length > 0 ? named : defaults) activate(profile)
+  return [...profiles]
+}
+
+/** Whether a document with this `spring.config.activate.on-profile` counts. While `profiles` are unknown, only one without does. */
+export function isActive(
+  condition: readonly string[] | undefined,
+  profiles: readonly string[] | undefined
+): boolean {
+  if (condition === undefined || profiles === undefined) return condition === undefined
+  return condition.some(name =>
+    name.startsWith('!') ? !profiles.includes(name.slice(1).trim()) : profiles.includes(name)
+  )
+}

@@ -1,0 +1,226 @@
+import t from 'tap'
+import { readConfiguration } from '../../../src/kernel/config/configuration.js'
+import { checkConfiguration, environmentName, loadConfiguration } from '../../../src/kernel/config/index.js'
+
+type Verdict = 'refused' | 'exposed' | 'warned' | 'accepted'
+
+/** `_` stands for `axoniq.axonserver`. The first property of a row is the one that is judged. */
+const TLS = '_.ssl.enabled=true'
+const HTTPS = 'security.require-ssl=true'
+const ACCESS = '_.accesscontrol.enabled=true'
+const MUTUAL = `_.ssl.client-auth=require ${TLS}`
+
+const ROWS: Record<Verdict, readonly string[]> = {
+  refused: [
+    '_.ssl.client-auth=require',
+    '_.ssl.client-auth=REQUIRE _.ssl.enabled=false',
+    `_.ssl.client-auth=require ${HTTPS}`,
+    '_.ssl.internal-client-auth=require',
+    `server.ssl.client-auth=need ${TLS}`,
+    'server.ssl.enabled-protocols=TLSv1.3',
+    'server.ssl.protocol=TLSv1.3',
+    '_.ssl.ciphers=TLS_AES_256_GCM_SHA384',
+    'server.ssl.bundle=web',
+    `server.ssl.trust-store=ca.p12 server.ssl.client-auth=need ${HTTPS}`,
+    `server.ssl.crl-file=revoked.pem ${HTTPS}`,
+    `server.ssl.invented-later=strict ${HTTPS}`,
+    `_.ssl.require-client-certificate=true ${TLS}`,
+    `_.ssl.internal-trust-manger-file=ca.pem ${TLS}`,
+    `_.ssl.allow-plaintext=false ${TLS}`,
+    `_.ssl.min-version=TLSv1.3 ${TLS}`,
+    '_.ssl.enable=true',
+    '_.tls.enabled=true',
+    '_.acesscontrol.enabled=true',
+    '_.accesscontrol.enable=true _.accesscontrol.enabled=false',
+    'axoniq.axonsever.ssl.enabled=true',
+    'myelin.accesscontrol.enabled=true',
+    `_.accesscontrol.token-ttl=1h ${ACCESS}`,
+    `_.accesscontrol.token=\${MISSING} ${ACCESS}`,
+    `_.accesscontrol.internal-token={cipher}abc ${ACCESS}`,
+    'security.requires-ssl=true',
+    'server.adress=127.0.0.1',
+    '_.bind-address=127.0.0.1',
+    'grpc.server.address=127.0.0.1',
+    'management.server.address=127.0.0.1',
+    'management.server.ssl.enabled=true',
+    'management.server.ssl.key-store=actuator.p12',
+    `management.server.ssl.client-auth=need ${HTTPS}`,
+    'management.security.enabled=true',
+    'management.endpoint.health.show-components=never',
+    'management.endpoint.health.roles=ADMIN',
+    'management.endpoint.env.show-values=never',
+    'management.prometheus.metrics.export.enabled=false',
+    '_.enterprise.ldap.enabled=true',
+    '_.enterprise.oauth2.enabled=true',
+    'spring.security.user.password=hunter2',
+    'spring.security.oauth2.resourceserver.jwt.issuer-uri=https://example.com',
+    `server.servlet.session.cookie.max-age=5m ${ACCESS}`,
+    'server.tomcat.remoteip.internal-proxies=10.0.0.1 server.forward-headers-strategy=native',
+    '_.event.encryption.enabled=true',
+    '_.experimental.encryption=true',
+    'myelin.storage.encryption-key=hunter2',
+    'spring.config.activate.on-cloud-platform=kubernetes',
+    'spring.cloud.config.uri=https://example.com',
+    `spring.profiles.active=\${MISSING}`
+  ],
+  exposed: [
+    MUTUAL,
+    `${MUTUAL} ${ACCESS}`,
+    `${MUTUAL} server.address=10.0.0.1`,
+    `${MUTUAL} ${HTTPS} server.ssl.client-auth=none`,
+    `${MUTUAL} ${HTTPS} server.ssl.client-auth=want`
+  ],
+  warned: [
+    '_.accesscontrol.token=hunter2',
+    '_.accesscontrol.admin-token=hunter2',
+    '_.accesscontrol.internal-token=hunter2',
+    '_.accesscontrol.systemtokenfile=token',
+    '_.ssl.cert-chain-file=node.pem',
+    '_.ssl.private-key-file=node.key',
+    '_.ssl.trust-manager-file=ca.pem',
+    '_.ssl.client-auth=optional',
+    'server.ssl.key-store=node.p12 server.ssl.enabled=false',
+    'server.ssl.key-password=hunter2',
+    'server.ssl.trust-store=ca.p12',
+    'server.ssl.enabled-protocols=TLSv1.2,TLSv1.3',
+    'server.ssl.ciphers=TLS_AES_256_GCM_SHA384 server.ssl.enabled=false',
+    'spring.ssl.bundle.pem.web.keystore.certificate=node.pem',
+    `management.server.ssl.enabled=true ${HTTPS}`,
+    `_.enterprise.ldap.enabled=true ${ACCESS}`,
+    `spring.security.user.password=hunter2 ${ACCESS}`,
+    `_.accesscontrol.enable=true ${ACCESS}`,
+    '_.tls.enabled=false',
+    '_.event.encryption.enabled=false',
+    '_.bind-address=0.0.0.0',
+    '_.access-log.enabled=true',
+    'axoniq.console.authentication=hunter2'
+  ],
+  accepted: [
+    '_.ssl.client-auth=none',
+    'server.ssl.protocol=TLS',
+    `server.ssl.enabled-protocols=TLSv1.3 ${HTTPS}`,
+    `_.ssl.trust-manager-file=ca.pem ${HTTPS}`,
+    `${MUTUAL} ${HTTPS}`,
+    `${MUTUAL} server.address=127.0.0.1`,
+    `${MUTUAL} server.address=::1`,
+    `${MUTUAL} myelin.plugins=-rest,-dashboard`,
+    `${MUTUAL} ${ACCESS} server.ssl.client-auth=none`,
+    'management.server.address=0.0.0.0',
+    'management.server.address=127.0.0.1 server.address=127.0.0.1',
+    'management.server.address=127.0.0.1 management.server.port=9000',
+    'management.server.ssl.enabled=false',
+    `management.server.ssl.enabled=\${MISSING:false}`,
+    'management.security.enabled=false',
+    'management.endpoint.shutdown.enabled=false',
+    'management.endpoint.health.show-components=always',
+    'management.endpoint.health.show-components=never management.endpoint.health.show-details=never',
+    'management.endpoint.env.show-values=never management.endpoints.web.exposure.include=health',
+    '_.enterprise.ldap.enabled=false',
+    '_.enterprise.ldap.initial-bind-password=hunter2',
+    'spring.security.oauth2.client.registration.google.client-secret=hunter2',
+    'server.servlet.session.cookie.http-only=true',
+    'server.servlet.session.cookie.same-site=strict',
+    'server.tomcat.remoteip.internal-proxies=10.0.0.1',
+    'axon.axonserver.ssl-enabled=true',
+    'sql.enabled=true'
+  ]
+}
+
+type Pairs = readonly (readonly [string, string])[]
+interface Given {
+  readonly argv?: readonly string[]
+  readonly env?: NodeJS.ProcessEnv
+}
+
+const camelCase = (key: string) => key.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase())
+const SPELLINGS: Record<string, (pairs: Pairs) => Given> = {
+  arguments: pairs => ({ argv: pairs.map(([key, value]) => `--${key}=${value}`) }),
+  'camel case': pairs => ({ argv: pairs.map(([key, value]) => `-D${camelCase(key)}=${value}`) }),
+  environment: pairs => ({
+    env: Object.fromEntries(pairs.map(([key, value]) => [environmentName(key), value]))
+  }),
+  'environment without dashes': pairs => ({
+    env: Object.fromEntries(pairs.map(([key, value]) => [environmentName(key.replaceAll('-', '')), value]))
+  })
+}
+
+function pairsOf(row: string): Pairs {
+  return row.split(' ').map(pair => pair.replace(/^_/, 'axoniq.axonserver').split('=') as [string, string])
+}
+
+const empty = t.testdir()
+
+function judged({ argv = [], env = {} }: Given, cwd = empty) {
+  const { problems, refusals, exposures, warnings } = readConfiguration({ argv, env, cwd })
+  const found = Object.entries({ invalid: problems, refused: refusals, exposed: exposures, warned: warnings })
+  const [verdict = 'accepted', messages = []] = found.find(([, messages]) => messages.length > 0) ?? []
+  return { verdict, text: messages.join('\n') }
+}
+
+for (const [expected, rows] of Object.entries(ROWS)) {
+  t.test(`settings that are ${expected}, in every spelling`, async t => {
+    for (const row of rows) {
+      const pairs = pairsOf(row)
+      const results = Object.values(SPELLINGS).map(spell => judged(spell(pairs)))
+      t.strictSame([...new Set(results.map(({ verdict }) => verdict))], [expected], row)
+      const { text } = results[0]!
+      t.notMatch(text, 'hunter2', 'no value is shown')
+      if (expected === 'refused')
+        t.match(text, `${pairs[0]![0]} (argument`, 'the message names key and place')
+    }
+  })
+}
+
+t.test('options of the Java runtime are refused while they would restrict TLS', async t => {
+  const verdict = (option: string, row = TLS) =>
+    judged({ ...SPELLINGS.arguments!(pairsOf(row)), env: { JDK_JAVA_OPTIONS: `-D${option}` } }).verdict
+  t.equal(verdict('jdk.tls.server.protocols=TLSv1.3'), 'refused')
+  t.equal(verdict('jdk.tls.server.protocols=TLSv1.2,TLSv1.3'), 'accepted')
+  t.equal(verdict('jdk.tls.disabledAlgorithms=SSLv3,TLSv1.1'), 'accepted')
+  t.equal(verdict('javax.net.ssl.trustStore=ca.jks'), 'refused')
+  t.equal(verdict('javax.net.ssl.trustStore=ca.jks', ACCESS), 'accepted')
+})
+
+t.test(
+  'the strongest source decides, also for an unknown key, and a blank cannot switch protection off',
+  async t => {
+    const yaml =
+      'management:\n  server:\n    ssl:\n      enabled: true\naxoniq.axonserver.accesscontrol.enabled: true\n'
+    const cwd = t.testdir({ 'axonserver.yml': yaml })
+    t.match(judged({}, cwd), { verdict: 'refused', text: 'management.server.ssl.enabled (axonserver.yml:4)' })
+    const env = { MANAGEMENT_SERVER_SSL_ENABLED: 'false' }
+    t.equal(judged({ env }, cwd).verdict, 'accepted')
+    const access = (value: string) =>
+      judged({ env: { ...env, AXONIQ_AXONSERVER_ACCESSCONTROL_ENABLED: value } }, cwd)
+    t.match(access(''), { verdict: 'refused', text: /is empty, which would switch off/ })
+    t.equal(access('false').verdict, 'accepted')
+  }
+)
+
+t.test('YAML in a property file is refused if it holds security settings', async t => {
+  const cwd = t.testdir({
+    'axonserver.properties': 'axoniq:\n  axonserver:\n    accesscontrol:\n      enabled: true\n'
+  })
+  t.match(judged({}, cwd), { verdict: 'refused', text: /looks like YAML/ })
+})
+
+t.test('a refusal stops the start, an exposure does not, and both are errors in config check', async t => {
+  const options = (row: string) => ({ argv: SPELLINGS.arguments!(pairsOf(row)).argv!, env: {}, cwd: empty })
+  t.throws(
+    () => loadConfiguration(options('_.ssl.client-auth=require')),
+    /TLS is off.*Set axoniq\.axonserver\.ssl\.enabled=true/
+  )
+  t.match(
+    loadConfiguration(options(MUTUAL)).warnings.join(),
+    /HTTP port is open.*Set security\.require-ssl=true/
+  )
+  t.throws(() => loadConfiguration(options(`${MUTUAL} myelin.config.strict=true`)), /HTTP port is open/)
+  for (const row of ['_.ssl.client-auth=require', MUTUAL])
+    t.match(checkConfiguration(options(row)), { exitCode: 1, text: /^1 error, 0 warnings\.$/m }, row)
+})
+
+t.test('a key that a plugin declares is not refused', async t => {
+  const name = 'spring.security.user.name'
+  const declarations = [{ name, type: 'string', default: null, doc: 'A user.' }] as const
+  t.doesNotThrow(() => loadConfiguration({ argv: [`--${name}=ann`], env: {}, cwd: empty, declarations }))
+})
