@@ -259,7 +259,11 @@ else {
     const shown = [`--cert=${folder}/operator.crt`, `--key=${folder}/operator.key`]
     t.match(await nodes.quicktest(machine, ...application, ...shown, hostOf(1)), [/^axonserver-[123]\./])
 
-    const plain = await start(4, 'rootCA', { '_.ssl.enabled': 'false' })
+    const plain = await start(4, 'rootCA', {
+      '_.ssl.enabled': 'false',
+      '_.ssl.client-auth': 'none',
+      '_.ssl.internal-client-auth': 'none'
+    })
     await plain.waitFor(/If it has TLS, set axoniq\.axonserver\.ssl\.enabled here, too/, 30_000)
     await plain.stop()
     const foreign = await start(4, 'otherCA')
