@@ -8,7 +8,7 @@ const GreeterToken = token('example/Greeter@1')
 export default definePlugin({
   name: '@example/greeter',
   version: '1.0.0',
-  kernel: '^0.3.0',
+  kernel: '^0.4.0',
   config: [{ name: 'greeter.phrase', type: 'string', default: 'Hello', doc: 'What a greeting begins with.' }],
   provides: [GreeterToken],
   extends: [GrpcService, HealthCheck, MetricsSource],
