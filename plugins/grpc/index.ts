@@ -1,4 +1,5 @@
 import {
+  bindAddress,
   Clock,
   definePlugin,
   HealthCheck,
@@ -37,7 +38,7 @@ const CONNECTIONS_EXPECTED = 1000
 export default definePlugin({
   name: 'grpc',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   requires: [Logger, Clock],
   optional: [Tls, AccessGate, ContextGate, ContextPlaces, NodeCalls, ClientMethods],
   // The services run the interceptors, whose plugins must have started before the first call.
@@ -84,6 +85,7 @@ export default definePlugin({
 function optionsOf(settings: Settings): Omit<GatewayOptions, 'clock' | 'log'> {
   return {
     transport: settings.string('myelin.grpc.transport') as TransportName,
+    host: bindAddress(settings.string('myelin.grpc.bind-address')),
     port: settings.number(`${PREFIX}.port`),
     keepAliveMs: settings.number(`${PREFIX}.keep-alive-time`),
     keepAliveTimeoutMs: settings.number(`${PREFIX}.keep-alive-timeout`),

@@ -2,6 +2,7 @@ import { randomInt, randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { TransportToken } from '../../src/consensus/index.js'
 import {
+  bindAddress,
   Clock,
   definePlugin,
   HealthCheck,
@@ -26,7 +27,7 @@ const PeerNetworkToken = token<PeerNetwork>('peers/PeerNetwork@1')
 export default definePlugin({
   name: 'peers',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
   provides: [PeerNetworkToken, PeerLink, NodeCalls, ClientMethods, TransportToken],
   requires: [Logger, Clock, KernelInfo],
   optional: [Tls],
@@ -64,6 +65,7 @@ function optionsOf(settings: Settings): Omit<PeerNetworkOptions, 'clock' | 'log'
     incarnation: randomInt(1, INCARNATION_MAX),
     advertisedHost: internalAdvertisedHost,
     tokens: commonTokens(settings),
+    host: bindAddress(settings.string('myelin.cluster.bind-address')),
     port: settings.number(`${PREFIX}.internal-port`),
     keepAliveMs: settings.number(`${PREFIX}.keep-alive-time`),
     keepAliveTimeoutMs: settings.number(`${PREFIX}.keep-alive-timeout`),

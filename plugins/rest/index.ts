@@ -7,6 +7,7 @@ import { EventStoreToken } from '../../src/eventstore/index.js'
 import {
   Clock,
   ConfigurationReport,
+  DashboardAddress,
   definePlugin,
   HealthCheck,
   KernelInfo,
@@ -65,7 +66,8 @@ const PREFIX = 'axoniq.axonserver'
 export default definePlugin({
   name: 'rest',
   version: '1.0.0',
-  kernel: '^0.2.0',
+  kernel: '*',
+  provides: [DashboardAddress],
   requires: [
     Administration,
     AccessAdministration,
@@ -80,10 +82,12 @@ export default definePlugin({
   optional: [Tls, AccessGate, BrowserPages],
   collects: [Interceptor, HttpRoutes, HealthCheck, MetricsSource],
   extends: [NodeService],
-  register: ({ services }) =>
+  register: ({ services }) => {
+    services.bind(DashboardAddress, () => ({}))
     services.add(NodeService, bound =>
       statusService({ messaging: bound.get(MessagingToken), eventStore: bound.get(EventStoreToken) })
-    ),
+    )
+  },
   start: async ({ services, settings, log }) => {
     const options = restOptions(settings)
     const { hosts, port, contextPath, trustProxy, connectionsMax, actuatorPort } = options
@@ -94,7 +98,11 @@ export default definePlugin({
     const sources = () => [requests, sessions, ...open].flatMap(source => [...source.measurements()])
     const actuator = actuatorRoutes(actuatorOptions(services, settings, options, { measurements: sources }))
     const gate = closedGate(services, settings)
-    const sessions = new Sessions(services.get(Clock), options.sessionTimeoutMs)
+    const sessions = new Sessions(
+      services.get(Clock),
+      options.sessionTimeoutMs,
+      settings.boolean('server.servlet.session.cookie.secure')
+    )
     const tls = tlsOfPort(services, settings, 'http')
     const clientOf = (socket: Socket) => tls?.clientOf(socket)
     const { hostName, internalHostName } = services.get(MessagingToken).node
@@ -114,21 +122,23 @@ export default definePlugin({
     const { product } = services.get(KernelInfo)
     const pages = services.find(BrowserPages)
     if (pages === undefined) log.info({}, NO_PAGES)
+    const hasDocument = settings.boolean('springdoc.api-docs.enabled')
     const routes = [
-      documentRoutes(common),
-      swaggerRoutes(),
+      ...(hasDocument ? [documentRoutes(common)] : []),
+      ...(hasDocument && settings.boolean('springdoc.swagger-ui.enabled') ? [swaggerRoutes()] : []),
       pageRoute(product, pages),
       ...apiRoutes(services, settings, () => main.port),
       ...(gate === undefined ? [] : [loginRoutes(pages ?? plainLoginPage(product), gate, sessions)])
     ]
     routes.push(contributedRoutes(services.all(HttpRoutes), { log: common.log }))
     await main.listen(actuatorPort === undefined ? [actuator, ...routes] : routes)
+    if (pages !== undefined) services.get(DashboardAddress).url = main.url(hostName)
     if (actuatorPort === undefined) return open
     const portProperty = 'management.server.port'
     const own = new HttpListener({
       ...common,
       tls: tlsOfPort(services, settings, 'actuator'),
-      hosts,
+      hosts: options.actuatorHosts,
       port: actuatorPort,
       portProperty,
       contextPath: ''
@@ -158,6 +168,7 @@ function actuatorOptions(services: Services, settings: Settings, options: RestOp
   return {
     basePath: options.actuatorPath,
     exposes: options.exposes,
+    hidesLinks: !settings.boolean('management.endpoints.web.discovery.enabled'),
     app: options.showsInfo ? app : undefined,
     checks: [
       ...services.all(HealthCheck),

@@ -28,6 +28,8 @@ export interface ClusterAdministrationOptions {
   readonly randomId: () => string
   readonly clock: Clock
   readonly wait?: Readonly<ClusterWait>
+  /** Warnings about the configuration of this node, which every verdict includes. */
+  readonly warnings?: HealthReport['findings']
 }
 
 /** Carries out what operators ask for, over any interface. */
@@ -208,7 +210,9 @@ export class ClusterAdministration implements Administration {
   }
 
   health(isVisible?: (context: string) => boolean): HealthReport {
-    return this.#health.evaluate(this.#facts(), this.#now(), isVisible)
+    const { severity, findings } = this.#health.evaluate(this.#facts(), this.#now(), isVisible)
+    const all = [...findings, ...(this.options.warnings ?? [])]
+    return { severity: severity === 'works' && all.length > 0 ? 'degraded' : severity, findings: all }
   }
 
   onChange(listener: () => void): void {

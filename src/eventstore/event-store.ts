@@ -392,13 +392,18 @@ export class EventStore {
   /** Whether the event files in the directory of a context are certainly its own: it has run on them, or their label says so. */
   async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
     if (this.#running(definition) !== undefined) return true
+    const { group, contextId, cluster } = definition
     const label = await readLabel(await this.#files.locate(definition))
-    if (label?.contextId === definition.contextId && label.cluster === definition.cluster) return true
-    if (this.#isRefused(definition)) return false
-    const { group } = definition
-    const { found } = this.ports.sequencer
-    const hasState = this.checkpointer.newest(group) !== undefined || (found?.lastIndex(group) ?? 1) > 0
-    return hasState && (label === undefined || label.contextId === definition.contextId)
+    const isLabelled = label?.contextId === contextId && label.cluster === cluster
+    const hasState = this.#hasState(group)
+    if (this.#isRefused(definition)) return isLabelled && hasState
+    return isLabelled || (hasState && (label === undefined || label.contextId === contextId))
+  }
+
+  #hasState(group: number): boolean {
+    return (
+      this.checkpointer.newest(group) !== undefined || (this.ports.sequencer.found?.lastIndex(group) ?? 1) > 0
+    )
   }
 
   /** Stops a context for good. A checkpoint comes first, so that the log holds on to no journal file if the removal fails. */
@@ -427,10 +432,8 @@ export class EventStore {
     disposeOfFiles: () => Promise<void>
   ): Promise<void> {
     const { sequencer } = this.ports
-    const hasState =
-      this.checkpointer.newest(group) !== undefined || (sequencer.found?.lastIndex(group) ?? 1) > 0
     // Without this mark, a start after a crash would find a state whose log is lost.
-    if (hasState) await this.checkpointer.beginRemoval(group)
+    if (this.#hasState(group)) await this.checkpointer.beginRemoval(group)
     sequencer.remove(group)
     await disposeOfFiles()
     await this.#purgeKeys(contextId)

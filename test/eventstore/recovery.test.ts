@@ -148,7 +148,7 @@ t.test('the journal of another node is refused, and nothing changes', async t =>
 t.test('event files that are gone, older or from another node are refused', async t => {
   const gone = await killed(t)
   for (const name of readdirSync(eventsOf(gone))) rmSync(join(eventsOf(gone), name))
-  await refuses(t, gone, /is damaged .*the file is not there/)
+  await refuses(t, gone, /is missing or empty.*If its volume is not mounted/)
 
   const older = newNode(t)
   const node = await StoreFixture.open(older)

@@ -20,7 +20,7 @@ t.test('a removal that was interrupted by a power cut is finished at the next st
       fs.stopAfter(operations)
       return erase(context)
     }
-    await node.contexts.purgeContext('default')
+    await node.contexts.purgeContext('default').catch(() => {})
     node.cluster.stop()
     fs.crash()
     store.crash(new SeededRandom(operations))

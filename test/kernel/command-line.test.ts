@@ -62,8 +62,9 @@ t.test('an argument that is not a property is refused before the start', async t
 })
 
 t.test('config check takes a file, properties, or both', async t => {
-  t.match(await run('config', 'check'), { exitCode: 1, printed: 'checked\n', check: [[], undefined] })
-  t.match(await run('config', 'check', 'a.properties'), { check: [[], 'a.properties'] })
+  const { exitCode, printed, check } = await run('config', 'check')
+  t.strictSame([exitCode, printed, check], [1, 'checked\n', [[], undefined]])
+  t.strictSame((await run('config', 'check', 'a.properties')).check, [[], 'a.properties'])
   t.match(await run('config', 'check', '--a=b', 'a.yml'), { check: [['--a=b'], 'a.yml'] })
   t.match(await run('config', 'check', '--a=b'), { check: [['--a=b'], undefined] })
   t.match(await run('config', 'check', 'a', 'b'), { exitCode: 2, complaint: /means/ })
@@ -110,7 +111,7 @@ function launch(
 t.test('a start is reported when the server is ready, and a stop removes the process id file', async t => {
   const server = launch(t, 'good')
   await server.waitFor(started, 20_000)
-  t.match(server.output, /^Myelin \d+\.\d+\.\d+, .*\n/, 'the banner comes first')
+  t.match(server.output, /^Myelin \d+\.\d+\.\d+(-[\w.]+)?, .*\n/, 'the banner comes first')
   t.match(server.output, /INFO .* io.axoniq.axonserver.AxonServer +: Started AxonServer/)
   t.match(server.output, /threads=16/, 'the thread pool has its size before the first use')
   const pidFile = join(server.directory, 'AxonIQ.pid')

@@ -27,6 +27,7 @@ export const SLOW_FILES = [
   'test/eventstore/transfer.test.ts',
   'test/eventstore/transformations/power-cuts.test.ts',
   'test/hostile/',
+  'test/kernel/bundle.test.ts',
   'test/kernel/examples.test.ts',
   'test/kernel/plugin-recipes.test.ts',
   'test/plugins/backup/',
@@ -42,7 +43,6 @@ export const SLOW_FILES = [
   'test/plugins/rocksdb/classic-level.test.ts',
   'test/plugins/rocksdb/damage.test.ts',
   'test/plugins/rocksdb/newest-lts.test.ts',
-  'test/plugins/rocksdb/nxtedition.test.ts',
   'test/plugins/rocksdb/rocksdb.test.ts',
   'test/plugins/tls/files.test.ts',
   'test/plugins/tls/nodes.test.ts',
@@ -53,7 +53,7 @@ export const SLOW_FILES = [
   'test/storage/journal/raft-traffic-damage.test.ts',
   'test/storage/segments/segment-crash.test.ts',
   'test/storage/segments/segment-damage.test.ts',
-  'test/upgrade/rolling-upgrade.test.ts',
+  'test/upgrade/',
   'test/wire/http2/h2spec.test.ts',
   'test/wire/scan.test.ts'
 ]

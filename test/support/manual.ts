@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runMyelin, until } from './cluster-processes.js'
+import { escapeRegExp } from './regexp.js'
 import { repository } from './repository.js'
 
 export interface ManualOptions {
@@ -25,7 +26,7 @@ export interface StepOptions {
 
 /**
  * Runs the lines `$ myelin …` of sections of docs/operations.md in their order, and compares standard output with the lines below each, if any.
- * Numbers and the widths of columns may differ, and `…` stands for any text in a line.
+ * Numbers, the suffix `-dev` of a version and the widths of columns may differ, and `…` stands for any text in a line.
  */
 export class Manual {
   readonly #text: string
@@ -88,10 +89,15 @@ function manualSections(): Map<string, string> {
 }
 
 function patternOf(printed: string): RegExp {
-  const literal = normalised(printed).replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')
+  const literal = escapeRegExp(normalised(printed))
   return new RegExp(`^${literal.replaceAll('…', '.*')}$`)
 }
 
 function normalised(text: string): string {
-  return text.replace(/\d+/g, '0').replace(/ +/g, ' ').replace(/^ | $/gm, '').trim()
+  return text
+    .replace(/(?<=\d)-dev\b/g, '')
+    .replace(/\d+/g, '0')
+    .replace(/ +/g, ' ')
+    .replace(/^ | $/gm, '')
+    .trim()
 }

@@ -32,6 +32,8 @@ export type FindingKind =
   | 'changeFailing'
   /** A node is a member of this cluster according to some nodes, and of another one according to the rest. */
   | 'splitCluster'
+  /** The configuration of the node leaves a way around a protection that it asks for. */
+  | 'insecureConfiguration'
 
 /** Something that operators should know, with its texts. */
 export interface Finding {

@@ -65,7 +65,7 @@ for (const [state, blocked] of [
       await eventually(() => tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PASSIVE_BACKUP' }))
       // The superseded replica still has the old content, so the compaction is not finished on b until an operator has purged it.
       const { quarantine } = nodes.node('b').cluster
-      await until('b has the transformation', () => transformationsOf('b')?.version === 1)
+      await until('b has the transformation', () => transformationsOf('b')?.saved.version === 1)
       t.not(transformationsOf('b')?.erased, 1)
       for (const { id } of await quarantine.list()) await quarantine.purge(id)
       for (const name of ['a', 'b']) {

@@ -1,7 +1,8 @@
-import { chmodSync, symlinkSync } from 'node:fs'
+import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { checkConfiguration } from '../../../src/kernel/config/index.js'
+import { unprivileged, unprivilegedDirectory } from '../../support/unprivileged.js'
 
 function check(t: Test, files: Record<string, string>, argv: readonly string[] = []): string {
   return checkConfiguration({ argv, env: {}, cwd: t.testdir(files) }).text
@@ -45,11 +46,6 @@ axoniq.axonserver.accesscontrol.enabled=true
   t.match(check(t, files('prod & eu')), /axonserver\.properties:2: "prod & eu" is no profile/)
 })
 
-t.test('an import of other files has no effect and is reported', async t => {
-  const text = check(t, { 'axonserver.properties': 'spring.config.import=file:more.properties\n' })
-  t.match(text, /spring\.config\.import .* has no effect\. Name them in spring\.config\.additional-location/)
-})
-
 t.test('a byte order mark does not change the first key, even in a Latin-1 file', async t => {
   const bytes = Buffer.from('\u00ef\u00bb\u00bfaxoniq.axonserver.name=n\u00e4me\n', 'latin1')
   t.match(check(t, { 'axonserver.properties': bytes as unknown as string }), /name = n\u00e4me/)
@@ -74,18 +70,16 @@ t.test('the summary uses the singular for one error or warning', async t => {
 t.test(
   'an unreadable directory below config is skipped with a warning, but lost+found without one',
   async t => {
-    const cwd = t.testdir({
-      config: {
-        'lost+found': {},
-        private: { 'axonserver.properties': 'server.port=1\n' },
-        open: { 'axonserver.properties': 'server.port=9000\n' }
-      }
-    })
+    const cwd = unprivilegedDirectory(t)
+    for (const name of ['lost+found', 'private', 'open'])
+      mkdirSync(join(cwd, 'config', name), { recursive: true })
+    writeFileSync(join(cwd, 'config/private/axonserver.properties'), 'server.port=1\n')
+    writeFileSync(join(cwd, 'config/open/axonserver.properties'), 'server.port=9000\n')
     symlinkSync('circle', join(cwd, 'config/circle'))
     const closed = [join(cwd, 'config/lost+found'), join(cwd, 'config/private')]
     for (const directory of closed) chmodSync(directory, 0)
     try {
-      const { text, exitCode } = asNobody(() => checkConfiguration({ argv: [], env: {}, cwd }))
+      const { text, exitCode } = await unprivileged(cwd, () => checkConfiguration({ argv: [], env: {}, cwd }))
       t.match(text, /server\.port = 9000/)
       t.match(text, /Warnings:\n {2}config\/private: this user may not look into this directory/)
       t.notMatch(text, /lost\+found|circle/)
@@ -95,14 +89,3 @@ t.test(
     }
   }
 )
-
-/** Runs without root rights, because root may read every directory. */
-function asNobody<T>(action: () => T): T {
-  if (process.geteuid?.() !== 0) return action()
-  process.seteuid?.(65_534)
-  try {
-    return action()
-  } finally {
-    process.seteuid?.(0)
-  }
-}

@@ -1,8 +1,9 @@
-import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { loadConfiguration } from '../../../src/kernel/config/index.js'
 import type { PropertyName } from '../../../src/kernel/index.js'
+import { unprivileged, unprivilegedDirectory } from '../../support/unprivileged.js'
 
 const key = 'axoniq.axonserver.name'
 
@@ -251,7 +252,7 @@ t.test('configuration locations can be replaced, added and optional', async t =>
   t.equal(name([], { SPRING_CONFIG_ADDITIONAL_LOCATION: 'optional:file:./none/,./other/' }), 'other 1')
   t.equal(name(['--spring.config.location=config/*/']), 'below 8024')
   t.equal(name(['--spring.config.name=named']), 'named 8024')
-  t.equal(name([], { SPRING_CONFIG_NAME: 'named' }), 'below 1', 'only the command line changes the file name')
+  t.throws(() => name([], { SPRING_CONFIG_NAME: 'named' }), /has an effect only on the command line/)
   t.throws(() => name(['--spring.config.location=./none/']), { message: /\.\/none\/, which does not exist/ })
 })
 
@@ -328,15 +329,14 @@ t.test('an unreadable source stops the start, and the error does not show its co
   t.throws(() => load({ files: { 'axonserver.properties': '#'.repeat(5_000_000) } }), /larger than/)
 })
 
-t.test(
-  'a file without permission stops the start',
-  { skip: process.getuid?.() === 0 && 'root may read all' },
-  async t => {
-    const cwd = t.testdir({ 'axonserver.properties': 'a=b' })
-    chmodSync(join(cwd, 'axonserver.properties'), 0)
-    t.throws(() => loadConfiguration({ argv: [], env: {}, cwd }), /cannot be read \(EACCES\)/)
-  }
-)
+t.test('a file without permission stops the start', async t => {
+  const cwd = unprivilegedDirectory(t)
+  writeFileSync(join(cwd, 'axonserver.properties'), 'a=b', { mode: 0 })
+  await t.rejects(
+    unprivileged(cwd, () => loadConfiguration({ argv: [], env: {}, cwd })),
+    /axonserver\.properties.*cannot be read \(EACCES\)/
+  )
+})
 
 function thrown(action: () => unknown): Error {
   try {
