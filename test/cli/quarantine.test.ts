@@ -1,0 +1,63 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import type { QuarantineStatus } from '../../src/cluster/index.js'
+import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { EventClient } from '../support/event-client.js'
+
+t.test('an operator lists, restores and purges what an unregistered node has kept', async t => {
+  const nodes = new ClusterProcesses()
+  t.teardown(() => nodes.remove())
+  const [first, second] = await Promise.all([nodes.start('node-1'), nodes.start('node-2')])
+  const run = async (node: string, line: string) => {
+    const { exitCode, output, errors } = await nodes.run(node, ...line.split(' '))
+    t.equal(exitCode, 0, `${line} ${errors}`)
+    return output
+  }
+  await run('node-1', 'init-cluster')
+  await run('node-1', 'register-context -c orders')
+  await run('node-2', `register-node -h localhost -p ${(await nodes.ports('node-1')).internal}`)
+  await nodes.settled('node-1')
+  for (const context of ['default', 'orders']) {
+    const client = new EventClient(first.address, context)
+    await client.append('a', 0, 3).finally(() => client.close())
+    // Other events in the files of node-1 keep it from vouching for those of node-2.
+    const file = join(first.directory, 'data', context, '00000000000000000000.events')
+    await until('the events are in their file', () => readFileSync(file).length > 100)
+    writeFileSync(file, readFileSync(file).fill(0, 80, 90), { flag: 'r+' })
+  }
+  await run('node-1', 'unregister-node -n node-2')
+
+  const list = async () =>
+    JSON.parse((await nodes.run('node-2', 'quarantine', 'list', '-o', 'json')).output) as QuarantineStatus[]
+  await until(
+    'both replicas are in quarantine',
+    async () => (await list()).filter(({ keptBecause }) => /too few/.test(keptBecause)).length === 2
+  )
+  const [kept, purged] = (await list()).map(({ id }) => id)
+  t.match(
+    await run('node-2', 'quarantine list'),
+    /context default, tokens 0 to 2, .*\n {2}kept because too few members/
+  )
+  t.match(await nodes.run('node-2', 'quarantine', 'purge', purged!), {
+    exitCode: 1,
+    errors: /Nothing was changed/
+  })
+  t.match(await nodes.run('node-2', 'quarantine', 'purge', '../default', '--yes'), {
+    errors: /no quarantine entry/
+  })
+  await run('node-2', `quarantine purge ${purged} --yes`)
+
+  await until('node-2 has left', () => second.output.includes('removed from its cluster'))
+  await until('node-2 can found a cluster', async () => (await nodes.contexts('node-2')).length === 0)
+  await run('node-2', 'init-cluster')
+  t.match(
+    await run('node-2', `quarantine restore ${kept} --as saved`),
+    /Restored 3 events\. .*\n {2}myelin register-context -c saved\n/
+  )
+  await run('node-2', 'register-context -c saved')
+  await nodes.settled('node-2')
+  const client = new EventClient(second.address, 'saved')
+  t.equal(await client.lastToken().finally(() => client.close()), 2)
+  t.match(await run('node-2', 'quarantine list'), /is empty/)
+})

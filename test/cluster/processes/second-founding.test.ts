@@ -1,0 +1,116 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { EventClient } from '../../support/event-client.js'
+
+const [FIRST, SECOND, THIRD] = ['node-1', 'node-2', 'node-3'] as const
+const OTHERS = [SECOND, THIRD]
+
+t.test('an empty first node gives up a founding that has stored nothing, also after a restart', async t => {
+  const cluster = await afterOutage(t, ['data'])
+  await cluster.start(FIRST)
+  await cluster.nodes.settled(FIRST)
+  await cluster.nodes.kill(FIRST)
+  await cluster.start(FIRST)
+  await Promise.all(OTHERS.map(name => cluster.start(name)))
+  await cluster.untilRejoined()
+})
+
+t.test('with a list of peers, an empty first node founds nothing while they are down', async t => {
+  const cluster = await afterOutage(t, ['data'])
+  const ports = await Promise.all([FIRST, ...OTHERS].map(name => cluster.nodes.ports(name)))
+  await cluster.start(FIRST, {
+    'myelin.autocluster.peers': ports.map(({ internal }) => `localhost:${internal}`).join()
+  })
+  await cluster.untilStatus(FIRST, /founds no cluster until localhost:\d+, localhost:\d+ of/)
+  await Promise.all(OTHERS.map(name => cluster.start(name)))
+  await cluster.untilRejoined()
+})
+
+t.test('a first node that still has event files founds nothing', async t => {
+  const cluster = await afterOutage(t, ['data/state', 'data/_journal'])
+  await cluster.start(FIRST)
+  await cluster.untilStatus(FIRST, /has event files of context default/)
+  await Promise.all(OTHERS.map(name => cluster.start(name)))
+  await cluster.untilRejoined()
+  await until('its old files are purged', async () =>
+    /is empty/.test((await cluster.nodes.run(FIRST, 'quarantine', 'list')).output)
+  )
+})
+
+t.test(
+  'if two clusters arise, both report it, and the new one refuses appends until it is told to go on',
+  async t => {
+    const cluster = await afterOutage(t, ['data'])
+    const { nodes } = cluster
+    await cluster.start(FIRST)
+    await nodes.settled(FIRST)
+    await cluster.append(FIRST, 'second', 1)
+    await Promise.all(OTHERS.map(name => cluster.start(name)))
+    for (const name of [FIRST, SECOND]) await cluster.untilStatus(name, /Split cluster/)
+    t.equal((await nodes.run(SECOND, 'status')).exitCode, 2)
+    await t.rejects(cluster.append(FIRST, 'refused', 1), /founded a second cluster/)
+    await nodes.settled(SECOND)
+    await cluster.append(SECOND, 'later', 1)
+
+    await nodes.kill(FIRST)
+    t.equal((await nodes.run(SECOND, 'unregister-node', '-n', FIRST)).exitCode, 0)
+    await until(
+      'the first cluster has let it go',
+      async () => (await nodes.run(SECOND, 'cluster')).errors === ''
+    )
+    await cluster.start(FIRST)
+    await t.rejects(cluster.append(FIRST, 'refused', 1), /founded a second cluster/, 'also after a restart')
+    const id = /continue-alone=([\w-]+)/.exec((await nodes.run(FIRST, 'cluster')).errors)![1]!
+    await nodes.kill(FIRST)
+    await cluster.start(FIRST, { 'myelin.cluster.continue-alone': id })
+    await nodes.settled(FIRST)
+    await cluster.append(FIRST, 'accepted', 1)
+    t.strictSame([await cluster.lastToken(FIRST), await cluster.lastToken(SECOND)], [1, 3])
+  }
+)
+
+/** Three nodes with three events. All are down, and the first has lost these directories. */
+async function afterOutage(test: Test, lost: readonly string[]) {
+  const nodes = new ClusterProcesses()
+  test.teardown(() => nodes.remove())
+  const autocluster = {
+    'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports(FIRST)).internal}`,
+    'axoniq.axonserver.autocluster.contexts': '_admin,default'
+  }
+  const withClient = async <T>(name: string, use: (client: EventClient) => Promise<T>) => {
+    const client = new EventClient(nodes.server(name).address)
+    return use(client).finally(() => client.close())
+  }
+  const isComplete = async (name: string) => {
+    const contexts = await nodes.contexts(name)
+    return (
+      contexts.length === 2 &&
+      contexts.every(
+        ({ roles, changePending, leader }) => roles.length === 3 && !changePending && leader !== null
+      )
+    )
+  }
+  const cluster = {
+    nodes,
+    start: (name: string, properties = {}) =>
+      nodes.start(name, { properties: { ...autocluster, ...properties } }),
+    append: (name: string, aggregate: string, count: number) =>
+      withClient(name, client => client.append(aggregate, 0, count)),
+    lastToken: (name: string) => withClient(name, client => client.lastToken()),
+    untilStatus: (name: string, text: RegExp) =>
+      until(`${name} says ${text}`, async () => text.test((await nodes.run(name, 'cluster')).errors)),
+    untilRejoined: async () => {
+      await until('the first node is a member again', () => isComplete(FIRST))
+      test.equal(await cluster.lastToken(FIRST), 2)
+      await until('all is well', async () => (await nodes.run(FIRST, 'status')).exitCode === 0)
+    }
+  }
+  await Promise.all([FIRST, ...OTHERS].map(name => cluster.start(name)))
+  for (const name of [FIRST, ...OTHERS]) await until(`${name} sees the whole cluster`, () => isComplete(name))
+  await cluster.append(FIRST, 'first', 3)
+  await Promise.all([FIRST, ...OTHERS].map(name => nodes.kill(name)))
+  for (const directory of lost) rmSync(join(nodes.server(FIRST).directory, directory), { recursive: true })
+  return cluster
+}
