@@ -18,7 +18,7 @@ const DEFAULT_CONTEXT = 'default'
 
 export interface FormationOptions {
   readonly settings: Settings
-  readonly guard: Pick<FoundingGuard, 'findCluster' | 'founded' | 'onDiscarded'>
+  readonly guard: Pick<FoundingGuard, 'findCluster' | 'foundProvisionally' | 'onDiscarded'>
   readonly clock: Clock
   readonly log: Logger
   readonly own: NodeDescription

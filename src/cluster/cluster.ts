@@ -183,8 +183,10 @@ export class Cluster {
     )
       return
     const hasLeader = this.options.consensus.status(ADMIN_GROUP)?.leader !== undefined
-    // A member that was removed while it was disconnected, or before it had received the metadata, is not told, so it has to ask.
-    if (!hasLeader && (isJoining || metadata.nodes.length > 1)) {
+    // The leader disconnects a node as soon as the metadata forgets it, which may be before the group can tell it of its removal.
+    if (metadata.hasRemoved(this.router.node, ownId)) void this.#leave()
+    // A member that was removed while it was disconnected, or before it had received the metadata, has to ask.
+    else if (!hasLeader && (isJoining || metadata.nodes.length > 1)) {
       void removals.has(ADMIN_GROUP, ownId, this.connected()).then(isGone => {
         if (isGone && this.admin.ownId === ownId) void this.#leave()
       })

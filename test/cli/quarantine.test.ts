@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { QuarantineStatus } from '../../src/cluster/index.js'
@@ -21,10 +21,13 @@ t.test('an operator lists, restores and purges what an unregistered node has kep
   for (const context of ['default', 'orders']) {
     const client = new EventClient(first.address, context)
     await client.append('a', 0, 3).finally(() => client.close())
-    // Other events in the files of node-1 keep it from vouching for those of node-2.
+    // Corruption in the files of node-1 keeps it from vouching for those of node-2.
     const file = join(first.directory, 'data', context, '00000000000000000000.events')
-    await until('the events are in their file', () => readFileSync(file).length > 100)
-    writeFileSync(file, readFileSync(file).fill(0, 80, 90), { flag: 'r+' })
+    await until('the events are in their file', () => existsSync(file) && readFileSync(file).includes('a/2'))
+    writeFileSync(file, readFileSync(file, 'latin1').replace('a/1', 'b/1'), {
+      flag: 'r+',
+      encoding: 'latin1'
+    })
   }
   await run('node-1', 'unregister-node -n node-2')
 

@@ -22,7 +22,7 @@ t.test('the first node forms its cluster as soon as its disk has free space', as
     own,
     contexts: ['default'],
     administration,
-    guard: { findCluster: async () => undefined, founded: async () => {} },
+    guard: { findCluster: async () => undefined, foundProvisionally: found => found() },
     rules: { peers: [], mayTakeOver: false },
     clock,
     log: silentLogger,

@@ -20,7 +20,7 @@ export interface AutoclusterOptions {
     initialise(contexts: readonly string[], dcbContexts?: readonly string[]): Promise<void>
     join(request: JoinRequest): Promise<void>
   }
-  readonly guard: Pick<FoundingGuard, 'findCluster' | 'founded'>
+  readonly guard: Pick<FoundingGuard, 'findCluster' | 'foundProvisionally'>
   readonly rules: FoundingRules
   readonly clock: Clock
   readonly log: Logger
@@ -58,8 +58,9 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
       return
     }
     const names = contexts.filter(name => name !== ADMIN_CONTEXT)
-    await (options.found?.() ?? administration.initialise(names, options.dcbContexts))
-    await guard.founded()
+    await guard.foundProvisionally(
+      options.found ?? (() => administration.initialise(names, options.dcbContexts))
+    )
   })
 }
 

@@ -93,12 +93,14 @@ export class FoundingGuard {
     return undefined
   }
 
-  /** Records that this node has just founded its cluster without a command. */
-  async founded(): Promise<void> {
-    const { admin, markers } = this.options
-    const { metadata } = admin
-    await markers.set('provisional', fingerprintOf(metadata))
-    await markers.set('founded', metadata.cluster!)
+  /** Runs `found`, and records that the cluster was founded without a command. After a crash in between, `open` records it. */
+  async foundProvisionally(found: () => Promise<void>): Promise<void> {
+    await this.options.markers.set('founding', '')
+    try {
+      await found()
+    } finally {
+      await this.#recordFounding()
+    }
     await this.check()
   }
 
@@ -121,9 +123,20 @@ export class FoundingGuard {
 
   /** Suspends appends again if an earlier run of this node has. Must run before clients are served. */
   async open(): Promise<void> {
+    if (await this.options.markers.has('founding', '')) await this.#recordFounding()
     const { cluster, nodes } = this.options.admin.metadata
     if (cluster !== undefined && nodes.length <= 1 && (await this.options.markers.has('split', cluster)))
       this.#suspend(cluster)
+  }
+
+  async #recordFounding(): Promise<void> {
+    const { admin, markers } = this.options
+    const { cluster } = admin.metadata
+    if (cluster !== undefined && !(await markers.has('founded', cluster))) {
+      await markers.set('provisional', fingerprintOf(admin.metadata))
+      await markers.set('founded', cluster)
+    }
+    await markers.remove('founding', '')
   }
 
   async #yield(cluster: string): Promise<void> {

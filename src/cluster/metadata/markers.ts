@@ -6,6 +6,8 @@ type Marker =
   | 'continuing'
   /** Another node has continued it without this one. */
   | 'superseded'
+  /** This node is about to found a cluster without a command. The cluster has no id yet, so this marker has none either. */
+  | 'founding'
   /** This node has founded it without a command. */
   | 'founded'
   /** Is named after a fingerprint of the metadata right after that founding, instead of the cluster. */

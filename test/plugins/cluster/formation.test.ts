@@ -14,7 +14,11 @@ t.test('a node that forms its cluster by itself says so before its first attempt
   const address = { host: 'node-1', grpcPort: 8124, httpPort: 8024 }
   await startFormation(administration, {
     settings: loadConfiguration({ argv, env: {}, cwd: '/nowhere' }).settings,
-    guard: { findCluster: async () => undefined, founded: async () => {}, onDiscarded: () => {} },
+    guard: {
+      findCluster: async () => undefined,
+      foundProvisionally: found => found(),
+      onDiscarded: () => {}
+    },
     clock,
     log: silentLogger,
     own: { ...address, name: 'node-1', internalHost: 'node-1', internalPort: 8224, tags: {}, disk: 1 },
