@@ -1,0 +1,36 @@
+import t from 'tap'
+import { FoundingGuard } from '../../src/cluster/membership/founding-guard.js'
+import type { Greeting } from '../../src/peers/index.js'
+import { MemoryNode } from './memory/memory-node.js'
+import { nodesOf, until } from './memory/memory-nodes.js'
+
+const listeners = new WeakMap<MemoryNode, ((greeting: Greeting) => void)[]>()
+MemoryNode.prototype.onGreeting = function (listener) {
+  listeners.set(this, [...(listeners.get(this) ?? []), listener])
+}
+
+function callFromOldCluster(node: MemoryNode): void {
+  for (const listener of listeners.get(node)!)
+    listener({ node: 'b', address: { host: 'b', port: 8224 }, cluster: 'old', target: node.name })
+}
+
+t.test('a node that crashes while it gives up its founding is as new', async t => {
+  const nodes = nodesOf(t)
+  const [a] = (await nodes.form('a')) as [MemoryNode]
+  await until('the context is idle', () => a.eventStore.get('default').state.rules >= 3)
+  await a.cluster.founding.founded()
+  a.eventStore.quarantineContext = () => new Promise(() => {})
+  callFromOldCluster(a)
+  await until('a is leaving', () => a.cluster.admin.membershipState?.kind === 'leaving')
+  const { cluster } = await nodes.restart('a')
+  t.equal(cluster.admin.membershipState, undefined, 'autocluster does nothing on a node that has left')
+})
+
+t.test('a resolver that is out of order does not prove that the peers are absent', async t => {
+  const a = await nodesOf(t).start('a')
+  const guard = new FoundingGuard({
+    ...(a.cluster.founding as unknown as { options: ConstructorParameters<typeof FoundingGuard>[0] }).options,
+    resolve: () => Promise.reject(Object.assign(new Error('getaddrinfo EAI_AGAIN'), { code: 'EAI_AGAIN' }))
+  })
+  await t.rejects(guard.findCluster({ peers: [{ host: 'b', port: 8224 }], mayTakeOver: false }))
+})

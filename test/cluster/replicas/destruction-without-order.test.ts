@@ -1,0 +1,147 @@
+import t from 'tap'
+import { ADMIN_GROUP } from '../../../src/cluster/metadata/names.js'
+import { StorageFullError, writeSynced } from '../../../src/storage/index.js'
+import type { MemoryDisk, MemoryNode } from '../memory/memory-node.js'
+import { checkpointed, join, nodesOf, until } from '../memory/memory-nodes.js'
+import { CONTEXT, eventually, TieredNodes } from '../retention/tiered-nodes.js'
+
+t.jobs = 3
+
+const eventFiles = ({ fs }: MemoryDisk, below = '/events/') =>
+  fs.paths.filter(path => path.startsWith(below) && path.endsWith('.events'))
+const groupOf = ({ cluster }: MemoryNode, name: string) => cluster.admin.metadata.find(name)!.group
+
+t.test('deleting a context spares another one that had its id before the journal was lost', async t => {
+  const nodes = nodesOf(t)
+  let [a] = (await nodes.form('a')) as [MemoryNode]
+  await checkpointed(a, ADMIN_GROUP)
+  await a.eventStore.checkpointer.stop()
+  await a.administration.createContext({ context: 'orders' })
+  await nodes.append('orders')
+  const { segments } = a.eventStore.get('orders').state
+  await segments.sync(segments.checkpointPosition())
+  const disk = nodes.crash('a')
+  for (const path of disk.fs.paths.filter(path => path.startsWith('/log/'))) await disk.fs.remove(path)
+
+  a = await nodes.start('a', disk)
+  await a.administration.createContext({ context: 'scratch' })
+  await a.administration.deleteContext('scratch')
+  await checkpointed(a, ADMIN_GROUP)
+  t.equal(eventFiles(disk, '/events/orders/').length, 1, 'before the restart')
+  await nodes.restart('a')
+  t.equal(eventFiles(disk).filter(path => path.includes('orders')).length, 1, 'nobody has deleted orders')
+})
+
+t.test('files of another cluster that a deletion has spared are spared after a crash too', async t => {
+  const nodes = nodesOf(t)
+  const [a, other] = [await nodes.start('a'), await nodes.start('other')]
+  for (const [node, count] of [
+    [other, 3],
+    [a, 1]
+  ] as const) {
+    await node.administration.initialise(['orders'])
+    for (let i = 0; i < count; i++) await nodes.append('orders')
+    await checkpointed(node, ADMIN_GROUP, groupOf(node, 'orders'))
+    nodes.crash(node.name)
+  }
+  const { disk } = a
+  for (const path of other.disk.fs.paths.filter(path => path.startsWith('/events/orders/'))) {
+    await disk.fs.remove(path)
+    await writeSynced(disk.fs, path, [other.disk.fs.contentOf(path)])
+  }
+  await disk.fs.syncDirectory('/events/orders')
+
+  const { eventStore, administration } = await nodes.start('a', disk)
+  t.ok(eventStore.refused.has('orders'), 'the wrong volume is noticed')
+  // The crash comes before the next checkpoint.
+  await eventStore.checkpointer.stop()
+  await eventStore.erasure.stop()
+  await administration.deleteContext('orders')
+  t.equal(eventFiles(disk).length, 1, 'before the crash')
+  await nodes.restart('a')
+  t.equal(eventFiles(disk).length, 1, 'after the crash')
+})
+
+t.test('the order to preserve a member protects its quarantine entry from the deletion', async t => {
+  const tiered = await filled(t)
+  const disk = tiered.nodes.crash('b')
+  await tiered.admin.removeMember(CONTEXT, 'b', { preserveEventStore: true })
+  await tiered.admin.removeNode('b')
+  await until('b is unregistered', () => tiered.nodes.node('a').cluster.admin.metadata.nodes.length === 1)
+  await until('b has left _admin', () => tiered.nodes.node('a').cluster.membersOf(ADMIN_GROUP)?.length === 1)
+  const b = await tiered.nodes.start('b', disk)
+  await until('b keeps its files on that order', async () =>
+    (await b.cluster.quarantine.list()).some(({ keptBecause }) => /be preserved/.test(keptBecause))
+  )
+  await eventually(() => join(b, tiered.nodes.node('a'), []))
+  await until('b knows the context', () => b.cluster.admin.metadata.find(CONTEXT) !== undefined)
+  await tiered.admin.deleteContext(CONTEXT)
+  await until('b knows of the deletion', () => b.cluster.admin.metadata.find(CONTEXT) === undefined)
+  await b.cluster.admin.carriedOut()
+  t.equal(eventFiles(disk).length, 3)
+})
+
+t.test('removing a member frees its event volume when that is full', async t => {
+  const tiered = await filled(t)
+  const b = tiered.nodes.node('b')
+  b.disk.fs.injectFault((operation, path) =>
+    operation === 'write' && path.startsWith('/events/') ? new StorageFullError('full') : undefined
+  )
+  await tiered.admin.removeMember(CONTEXT, 'b')
+  const failing = () => b.cluster.reports.failingOn('b')
+  await until('b has tried', () => eventFiles(b.disk).length === 0 || failing().length > 0)
+  t.strictSame(failing(), [])
+})
+
+t.test('deleting a context erases what was quarantined before a quorum-loss recovery', async t => {
+  const tiered = await filled(t)
+  const { nodes } = tiered
+  const { disk, cluster } = nodes.node('a')
+  const { fs } = disk
+  const [first] = eventFiles(disk) as [string]
+  const { contextId } = cluster.admin.metadata.find(CONTEXT)!
+  const lost = cluster.admin.metadata.cluster!
+  await writeSynced(fs, first.replace(`/events/${CONTEXT}`, '/spare'), [fs.contentOf(first)])
+  await fs.syncDirectory('/spare')
+  await nodes
+    .node('a')
+    .eventStore.quarantine.admit(
+      'old',
+      { reason: 'superseded', context: CONTEXT, cluster: lost, contextId, member: 9 },
+      eventFiles(disk, '/spare/')
+    )
+  await checkpointed(nodes.node('a'), ADMIN_GROUP)
+  nodes.crash('b')
+  const a = await nodes.start('a', nodes.crash('a'), lost)
+  t.not(a.cluster.admin.metadata.cluster, lost, 'the cluster has a new id')
+  t.equal(eventFiles(disk, '/events/_quarantine/').length, 1, 'the entry is there')
+  await a.administration.deleteContext(CONTEXT)
+  await until('the erasure is finished', () => a.eventStore.erasure.pendingCount === 0)
+  await until('the entry was looked at', async () =>
+    (await a.cluster.quarantine.list()).every(({ keptBecause }) => !/not been asked/.test(keptBecause))
+  )
+  t.strictSame(eventFiles(disk), [])
+})
+
+t.test('a wiped node that has rejoined erases the files that release 0.3.0 had left', async t => {
+  const tiered = await filled(t)
+  const { nodes } = tiered
+  const old = nodes.crash('b')
+  await old.fs.remove(`/events/${CONTEXT}/replica.json`)
+  for (const path of old.fs.paths.filter(path => path.startsWith('/log/'))) await old.fs.remove(path)
+  const disk = Object.assign(new (old.constructor as typeof MemoryDisk)(), { fs: old.fs })
+  const b = await nodes.start('b', disk)
+  await eventually(() => join(b, nodes.node('a'), []))
+  await tiered.untilEvent(24, 'b')
+  await tiered.admin.deleteContext(CONTEXT)
+  await until('b has finished', () => !tiered.has('b') && b.eventStore.erasure.pendingCount === 0)
+  t.strictSame(eventFiles(disk), [])
+})
+
+async function filled(test: Parameters<typeof TieredNodes.form>[0]): Promise<TieredNodes> {
+  const tiered = await TieredNodes.form(test, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+  await tiered.fill(25)
+  await tiered.untilEvent(24, 'a', 'b')
+  for (const name of ['a', 'b']) await checkpointed(tiered.nodes.node(name), ADMIN_GROUP, tiered.group)
+  return tiered
+}
