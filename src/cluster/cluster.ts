@@ -209,6 +209,7 @@ export class Cluster {
       await this.admin.leave(() => local.removeAll(), { asNew })
       fence.forget()
       this.#publish()
+      if (this.admin.membershipState === undefined) this.founding.onDiscarded()
     } catch (error) {
       if (!isRetry) log.error({ error }, 'this node could not give up all its replicas yet, and keeps trying')
     } finally {

@@ -71,7 +71,8 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     followers: status => replication.followers(status),
     withDropped: () => retention.withDropped(),
     held: () => returning.held,
-    failing: () => [...local.failures, ...eventStore.erasure.overdue].slice(0, FAILING_MAX),
+    failing: () =>
+      [...local.failures, ...eventStore.erasure.overdue, ...quarantine.unerased].slice(0, FAILING_MAX),
     isFull: () => eventStore.writesRefused !== undefined,
     send: (other, report) => calls.report(other, report)
   })
@@ -123,7 +124,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     ask: (other, call) => (other === node ? stores.store(call) : calls.store(other, call))
   })
   const attester = new Attester(common)
-  const quarantine = new QuarantineKeeper({
+  const quarantine: QuarantineKeeper = new QuarantineKeeper({
     ...common,
     attest: (other, call) => (other === node ? attester.attest(call) : calls.attest(other, call))
   })

@@ -8,7 +8,8 @@ import {
   REPLACE_ADVICE,
   ReadCache,
   type SegmentSummary,
-  StorageDamagedError
+  StorageDamagedError,
+  StorageFullError
 } from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
 import { PinnedState } from './backup/pinned-state.js'
@@ -176,7 +177,7 @@ export class EventStore {
   }
 
   /**
-   * Carries out an operator's order to delete a context: destroys its files, its quarantine entries, its log and its keys, and then erases
+   * Carries out an operator's order to delete a context: destroys its files, its log and its keys, and then erases
    * their remains in the background. Event files stay if it is not certain that they are the context's, and a preserved store always does.
    * Like the other removals, this can be repeated after a failure or a crash.
    */
@@ -199,7 +200,10 @@ export class EventStore {
   async quarantineContext(definition: ContextDefinition, removal: QuarantinedRemoval): Promise<void> {
     const isCertain = await this.#ownsFiles(definition)
     await this.#halt(definition)
-    await this.#writeOutLog(definition)
+    await this.#writeOutLog(definition).catch((error: unknown) => {
+      // Unless the replica is superseded, its group has every committed entry.
+      if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error
+    })
     await this.#remove(definition, await this.#files.prepareQuarantine(definition, { ...removal, isCertain }))
   }
 
@@ -389,15 +393,13 @@ export class EventStore {
     return this.#refused.get(name)?.group === group
   }
 
-  /** Whether the event files in the directory of a context are certainly its own: it has run on them, or their label says so. */
+  /** Whether the event files in the directory of a context are certainly its own: it is running on them, or their label says so. */
   async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
     if (this.#running(definition) !== undefined) return true
     const { group, contextId, cluster } = definition
     const label = await readLabel(await this.#files.locate(definition))
     const isLabelled = label?.contextId === contextId && label.cluster === cluster
-    const hasState = this.#hasState(group)
-    if (this.#isRefused(definition)) return isLabelled && hasState
-    return isLabelled || (hasState && (label === undefined || label.contextId === contextId))
+    return isLabelled && (this.#hasState(group) || !this.#isRefused(definition))
   }
 
   #hasState(group: number): boolean {

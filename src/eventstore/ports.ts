@@ -16,6 +16,8 @@ export interface FoundLog {
    * has lost.
    */
   isAlone(position: GroupPosition): boolean
+  /** Lets a group have a log again if one with its number was removed. `Sequencer.start` does this too. */
+  reuse?(group: number): Promise<void>
   /** Appends entries that the log has lost, and marks them as committed. Indexes that `entries` leaves out get empty entries. */
   restore(group: number, entries: readonly CommittedEntry[]): Promise<void>
 }

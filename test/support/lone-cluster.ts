@@ -6,6 +6,9 @@ import type { NodeCalls, PeerLink } from '../../src/peers/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { ServerError } from '../../src/wire/index.js'
 
+/** Shared by all nodes of a test, because two clusters never have the same id. */
+let ids = 0
+
 export interface LoneClusterOptions {
   readonly node: string
   readonly eventStore: EventStore
@@ -38,7 +41,6 @@ export function loneCluster({
   clock,
   closeContext = () => {}
 }: LoneClusterOptions) {
-  let ids = 0
   const randomId = () => `cluster-${ids++}`
   const describe = (): NodeDescription => ({
     name: node,

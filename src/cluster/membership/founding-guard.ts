@@ -149,7 +149,6 @@ export class FoundingGuard {
         'this node has founded a cluster by mistake, and gives it up before it has stored anything'
       )
       await discard()
-      this.onDiscarded()
     } else {
       await markers.set('split', cluster)
       log.error(
@@ -197,14 +196,14 @@ export class FoundingGuard {
     )
   }
 
-  /** A name that does not resolve counts as absent, so that the pods of a StatefulSet can start one after the other. */
+  /** A name that does not exist counts as absent, so that the pods of a StatefulSet can start one after the other. A failing resolver proves nothing. */
   async #ask(peer: PeerAddress): Promise<'member' | 'empty' | 'unknown'> {
     const { resolve, calls, node } = this.options
-    const exists = await resolve(peer.host).then(
-      () => true,
-      () => false
-    )
-    if (!exists) return 'empty'
+    try {
+      await resolve(peer.host)
+    } catch (error) {
+      return (error as NodeJS.ErrnoException).code === 'ENOTFOUND' ? 'empty' : 'unknown'
+    }
     const { self } = await calls.fate(peer, { cluster: '' }).catch(() => ({ self: undefined }))
     return self === undefined ? 'unknown' : self.cluster === null || self.node === node ? 'empty' : 'member'
   }

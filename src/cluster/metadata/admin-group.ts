@@ -26,7 +26,7 @@ export type MembershipState =
       readonly nodes: Readonly<Record<string, PeerAddress>>
     }
   /** The node was removed from the cluster, and is giving up its replicas. */
-  | { readonly kind: 'leaving'; readonly cluster: string | undefined }
+  | { readonly kind: 'leaving'; readonly cluster: string | undefined; readonly asNew?: boolean }
   | { readonly kind: 'left'; readonly cluster: string | undefined }
 
 type Payload = Partial<MetadataState> & {
@@ -191,7 +191,7 @@ export class AdminGroup {
     const { sequencer } = this.options
     const cluster = this.#metadata.cluster ?? this.#membershipState?.cluster
     if (this.#membershipState?.kind !== 'leaving') {
-      const here: MembershipState = { kind: 'leaving', cluster }
+      const here: MembershipState = { kind: 'leaving', cluster, ...(asNew && { asNew }) }
       await this.#write(sequencer.applied(ADMIN_GROUP), { ...this.#metadata.snapshot(), here })
     }
     this.#isRunning = false
@@ -200,7 +200,8 @@ export class AdminGroup {
     this.#metadata = new ClusterMetadata()
     this.#isJournalLost = false
     this.#damagedAt = undefined
-    await this.#write(START, asNew ? {} : { here: { kind: 'left', cluster } })
+    const isAsNew = this.#membershipState?.kind === 'leaving' && this.#membershipState.asNew
+    await this.#write(START, isAsNew ? {} : { here: { kind: 'left', cluster } })
   }
 
   /** Resolves with the log index of the change. Rejects with the error of the change. */

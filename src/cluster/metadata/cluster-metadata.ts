@@ -113,6 +113,16 @@ export class ClusterMetadata {
     return isPreserved ? 'preserve' : 'erase'
   }
 
+  /**
+   * Tells whether a context has ever had this name, and this directory if one is given. A node whose metadata is older than its event files,
+   * after the loss of its journal, gives their context id out again. So the id on a label or a note is not enough to find its tombstone.
+   */
+  hasHad(name: string, directory?: string): boolean {
+    const generations = Object.hasOwn(this.#state.generations, name) ? this.#state.generations[name]! : 0
+    const generation = Number(/\.(\d+)$/.exec(directory ?? '')?.[1] ?? 1)
+    return generation <= generations
+  }
+
   groupOf({ replicationGroup }: Pick<ContextRecord, 'replicationGroup'>): GroupRecord {
     return findByName(this.#state.groups, replicationGroup) ?? NO_GROUP
   }

@@ -118,7 +118,11 @@ export class LocalReplicas {
     const labels = await eventStore.labels(new Set(records.map(({ directory }) => directory)))
     const clusters = [metadata().cluster, ...metadata().recoveries.map(({ lostCluster }) => lostCluster)]
     const own = new Map(
-      labels.filter(({ cluster }) => clusters.includes(cluster)).map(label => [label.contextId, label])
+      labels
+        .filter(
+          ({ cluster, name, directory }) => clusters.includes(cluster) && metadata().hasHad(name, directory)
+        )
+        .map(label => [label.contextId, label])
     )
     for (const group of groups) {
       const label = own.get(group)
@@ -195,11 +199,23 @@ export class LocalReplicas {
   }
 
   #claimDirectories(): void {
-    const { cluster } = this.options.metadata()
-    for (const context of this.#unclaimed)
-      if (context.cluster === cluster && !this.#replicas.has(context.contextId))
-        this.#replicas.set(context.contextId, { context, phase: 'files', member: context.member })
-    this.#unclaimed = this.#unclaimed.filter(context => context.cluster !== cluster)
+    const metadata = this.options.metadata()
+    const due = this.#unclaimed.filter(
+      ({ cluster, name, directory }) => cluster === metadata.cluster && metadata.hasHad(name, directory)
+    )
+    if (due.length === 0) return
+    this.#unclaimed = this.#unclaimed.filter(context => !due.includes(context))
+    const tracked = [...this.#replicas.values()].flatMap(({ context }) => context ?? [])
+    const known = [...metadata.contexts, ...tracked]
+    for (const context of due) {
+      const { contextId, directory, member } = context
+      // A label that pairs them differently is from before a loss of metadata, and nothing is done on its word.
+      const isConsistent = known.every(
+        other => (other.contextId === contextId) === (other.directory === directory)
+      )
+      if (isConsistent && !this.#replicas.has(contextId))
+        this.#replicas.set(contextId, { context, phase: 'files', member })
+    }
   }
 
   #plan(id: number): ReplicaAction {

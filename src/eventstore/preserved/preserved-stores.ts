@@ -62,6 +62,7 @@ export class PreservedStores {
   async beginWith(directory: string, definition: ContextDefinition, position: GroupPosition): Promise<void> {
     const { store, checkpointer, sequencer } = this.options
     const folder = new PreservedFolder(await this.#moveTo(definition, directory))
+    await sequencer.found?.reuse?.(definition.group)
     for await (const items of folder.read('keys')) await importKeys(store, definition.contextId, items)
     await checkpointer.put(definition.group, { position, payload: (await folder.manifest()).checkpoint }, [])
     sequencer.checkpointed(definition.group, position)

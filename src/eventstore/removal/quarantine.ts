@@ -4,7 +4,7 @@ import type { Clock, Logger } from '../../kernel/index.js'
 import { type Evidence, type FileSystem, parseSegmentFileName, removeSegments } from '../../storage/index.js'
 import { PreservedFolder } from '../preserved/preserved-folder.js'
 import { readJsonFile, writeJsonFile } from './json-file.js'
-import { readLabel } from './replica-label.js'
+import { LABEL_FILE, readLabel, readMovedLabel } from './replica-label.js'
 
 /** Below the event storage. The name of a context begins with a letter, so none can have this directory. */
 export const QUARANTINE_DIRECTORY = '_quarantine'
@@ -12,6 +12,8 @@ export const QUARANTINE_DIRECTORY = '_quarantine'
 const NOTE = 'note.json'
 /** The name of the note until all files of the entry have arrived. */
 const UNFINISHED_NOTE = 'note.unfinished.json'
+/** Begins the name of an entry that lies beside the quarantine directory, because the disk was full. Its id ends with the reason. */
+const BESIDE = `${QUARANTINE_DIRECTORY}.`
 /** What release 0.3.0 and earlier called a directory that they had set aside. */
 const SET_ASIDE = /^(?:context\.)*([^.]+).*\.superseded-\d+$/
 
@@ -43,7 +45,7 @@ export interface QuarantineEntry extends QuarantineNote {
   /** Name of its directory. */
   readonly id: string
   readonly directory: string
-  /** When the files were moved, in milliseconds since the epoch; 0 if the note is lost. */
+  /** When the files were moved, in milliseconds since the epoch; 0 if that is not known. */
   readonly atMs: number
   /** False while files are still being moved in, and if the note is lost. */
   readonly isComplete: boolean
@@ -69,11 +71,13 @@ export class Quarantine {
     this.#root = join(options.directory, QUARANTINE_DIRECTORY)
   }
 
-  /** Lists the entries, sorted by id. */
+  /** Lists the entries. */
   async list(): Promise<QuarantineEntry[]> {
     const entries: QuarantineEntry[] = []
     for (const id of await this.options.fs.list(this.#root))
       if (await this.options.fs.isDirectory(join(this.#root, id))) entries.push(await this.#read(id))
+    for (const name of await this.options.fs.list(this.options.directory))
+      if (name.startsWith(BESIDE)) entries.push(await this.#readBeside(name))
     return entries
   }
 
@@ -120,7 +124,10 @@ export class Quarantine {
       if (begun !== undefined && begun.cluster !== note.cluster) continue
       if (begun === undefined) {
         await fs.createDirectory(directory)
-        await writeJsonFile(fs, path, { ...note, atMs: clock.now() })
+        await writeJsonFile(fs, path, { ...note, atMs: clock.now() }).catch(async (error: unknown) => {
+          await this.removeNote(directory)
+          throw error
+        })
       }
       return directory
     }
@@ -129,8 +136,7 @@ export class Quarantine {
   /** Moves event files of one directory into an entry. Durable when it resolves, and can be repeated after a crash. */
   async admit(stem: string, note: QuarantineNote, files: readonly string[]): Promise<void> {
     const { fs, log } = this.options
-    const isBegun = await fs.exists(join(this.#root, stem, UNFINISHED_NOTE))
-    if (files.length === 0 && !isBegun) return
+    if (files.length === 0 && !(await this.#isBegun(stem))) return
     const directory = await this.begin(stem, note, files)
     for (const file of files) await fs.rename(file, join(directory, basename(file)))
     await fs.syncDirectory(directory)
@@ -142,6 +148,21 @@ export class Quarantine {
       { context, reason, directory },
       'event files were moved to quarantine: see "myelin quarantine list"'
     )
+  }
+
+  /**
+   * Makes the labelled directory of a replica an entry by renaming it, which works on a disk without room for a note. Returns false, and
+   * changes nothing, if the directory holds other files too.
+   */
+  async admitDirectory(directory: string, id: string): Promise<boolean> {
+    const { fs, log } = this.options
+    const target = join(this.options.directory, BESIDE + id)
+    const isPlain = (await fs.list(directory)).length === (await this.eventFiles(directory)).length + 1
+    if (!isPlain || (await fs.exists(target))) return false
+    await fs.rename(directory, target)
+    await fs.syncDirectory(this.options.directory)
+    log.info({ directory: target }, 'event files were moved to quarantine: see "myelin quarantine list"')
+    return true
   }
 
   /** Turns the directories that earlier releases have set aside into entries. */
@@ -158,18 +179,42 @@ export class Quarantine {
   /** Destroys an entry. The note goes last, so that an interrupted purge can be repeated on the same evidence. */
   async purge({ directory }: QuarantineEntry, evidence: Evidence): Promise<void> {
     const { fs, suffix } = this.options
-    assert(dirname(directory) === this.#root, 'only quarantine entries are purged')
+    assert(
+      dirname(directory) === this.#root || basename(directory).startsWith(BESIDE),
+      'only quarantine entries are purged'
+    )
     await new PreservedFolder({ fs, directory }).remove()
     await removeSegments({ fs, directory, suffix }, evidence)
     await this.removeNote(directory)
-    await fs.syncDirectory(this.#root)
+    await fs.syncDirectory(dirname(directory))
   }
 
   /** Removes the note from the directory of an entry, wherever that is now, and the directory if nothing else is in it. */
   async removeNote(directory: string): Promise<void> {
     const { fs } = this.options
-    for (const name of [NOTE, UNFINISHED_NOTE]) await fs.remove(join(directory, name))
+    for (const name of [NOTE, UNFINISHED_NOTE, LABEL_FILE]) await fs.remove(join(directory, name))
     await fs.removeIfEmpty(directory)
+  }
+
+  async #isBegun(stem: string): Promise<boolean> {
+    const { fs } = this.options
+    for (const id of await fs.list(this.#root))
+      if (`${id}.`.startsWith(`${stem}.`) && (await fs.exists(join(this.#root, id, UNFINISHED_NOTE))))
+        return true
+    return false
+  }
+
+  async #readBeside(name: string): Promise<QuarantineEntry> {
+    const directory = join(this.options.directory, name)
+    const id = name.slice(BESIDE.length)
+    const {
+      cluster,
+      contextId,
+      member,
+      name: context = id.split('.')[0]!
+    } = (await readMovedLabel({ ...this.options, directory })) ?? {}
+    const reason = id.split('.').at(-1) as QuarantineReason
+    return { reason, context, cluster, contextId, member, id, directory, atMs: 0, isComplete: true }
   }
 
   async #read(id: string): Promise<QuarantineEntry> {

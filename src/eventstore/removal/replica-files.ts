@@ -16,7 +16,7 @@ import type { PreservedStores } from '../preserved/preserved-stores.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { removeIncoming } from '../transfer/segment-install.js'
 import type { Quarantine, QuarantineNote, ReplicaDirectory } from './quarantine.js'
-import { removeLabel, writeLabel } from './replica-label.js'
+import { readLabel, removeLabel, writeLabel } from './replica-label.js'
 
 /** Below the directory of a context. Operators copy event files of a backup there, to replace offloaded ones that are lost. */
 export const RESTORED = 'restored'
@@ -61,10 +61,7 @@ export class ReplicaFiles {
 
   /** `isCertain`: the event files in the directory are those of this context. */
   async erase(definition: ContextDefinition, isCertain: boolean): Promise<void> {
-    const { quarantine, directories, log } = this.options
-    for (const entry of await quarantine.entriesOf(definition))
-      if (entry.cluster !== undefined && entry.cluster === definition.cluster)
-        await quarantine.purge(entry, { kind: 'ordered' })
+    const { directories, log } = this.options
     const replica = await this.locate(definition)
     const { directory } = replica
     if (await new PreservedFolder(replica).isComplete()) return
@@ -73,7 +70,11 @@ export class ReplicaFiles {
       await removeSegments({ ...replica, directory: join(directory, RESTORED) }, { kind: 'ordered' })
       await removeSegments(replica, { kind: 'ordered' })
       await this.#clear(replica)
-    } else if (await directories.holdsEvents(directory))
+      return
+    }
+    // Otherwise the next start might take the label for a reason to erase them.
+    if ((await readLabel(replica))?.cluster === definition.cluster) await removeLabel(replica)
+    if (await directories.holdsEvents(directory))
       log.warn(
         { context: definition.name, directory },
         'the context is removed, but the event files in its directory stay, because it is not certain that they belong to it: they may be the last copy of other events, so find that out before you delete them by hand'
@@ -106,31 +107,46 @@ export class ReplicaFiles {
     const note = isCertain ? { ...removal, context, cluster, contextId } : { reason: removal.reason, context }
     const files = await quarantine.eventFiles(replica.directory)
     // Without events, only a superseded replica can have something that the others lack, such as a scheduled event.
-    if (isCertain && (files.length > 0 || removal.reason === 'superseded')) {
-      const target = await quarantine.begin(stem, note, files)
-      await preserve(definition, { ...this.options, ...replica }, target).catch(async (error: unknown) => {
+    const isWorthState = isCertain && (files.length > 0 || removal.reason === 'superseded')
+    if (isWorthState && !this.options.checkpointer.isBeingRemoved(definition.group)) {
+      let target: string | undefined
+      try {
+        target = await quarantine.begin(stem, note, files)
+        await preserve(definition, { ...this.options, ...replica }, target)
+      } catch (error) {
         // The group has this state too, and the removal of a member is how operators free a disk, or replace a corrupt replica.
         if (!(error instanceof StorageFullError || error instanceof StorageDamagedError)) throw error
-        await new PreservedFolder({ ...replica, directory: target }).remove()
+        if (target !== undefined) await new PreservedFolder({ ...replica, directory: target }).remove()
         log.warn(
           { context, reason: error.message },
           'only the event files of a replica go to quarantine, without its state'
         )
-      })
+      }
     }
     return async () => {
       await new ReturnedSegments(replica).release()
-      await quarantine.admit(stem, note, await quarantine.eventFiles(replica.directory))
-      await this.#clear(replica)
+      await this.#removeDerived(replica)
+      await quarantine
+        .admit(stem, note, await quarantine.eventFiles(replica.directory))
+        .catch(async (error: unknown) => {
+          if (!(error instanceof StorageFullError) || !isCertain) throw error
+          if (!(await quarantine.admitDirectory(replica.directory, `${stem}.${removal.reason}`))) throw error
+        })
+      await removeLabel(replica)
     }
   }
 
-  /** Removes what can be derived from event files. The label goes last, and the directory if no one else has put files there. */
+  /** The label goes last, and then the directory if no one else has put files there. */
   async #clear(replica: ReplicaDirectory): Promise<void> {
+    await this.#removeDerived(replica)
+    await removeLabel(replica)
+  }
+
+  /** Removes indexes and unfinished files. */
+  async #removeDerived(replica: ReplicaDirectory): Promise<void> {
     await removeIncoming(replica)
     for (const part of PARTS) await part.removeFiles?.(replica)
     if (await replica.fs.isDirectory(replica.directory))
       await replica.fs.remove(join(replica.directory, REPLACEMENT_FILE))
-    await removeLabel(replica)
   }
 }

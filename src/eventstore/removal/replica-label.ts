@@ -27,13 +27,18 @@ interface Location {
  * Returns the label of a directory. A label can lead to erasure, so it counts only if its checksum is right and the directory still has the
  * name for which it was written: a copy that an operator has made under another name is nobody's replica.
  */
-export async function readLabel({ fs, directory }: Location): Promise<ReplicaLabel | undefined> {
-  const { checksum, ...label } = ((await readJsonFile(fs, join(directory, LABEL_FILE))) ??
-    {}) as ReplicaLabel & {
-    readonly checksum?: number
-  }
-  const isInPlace = [label.directory, `context.${label.directory}`].includes(basename(directory))
-  return isInPlace && checksum === checksumOf(label) ? label : undefined
+export async function readLabel(location: Location): Promise<ReplicaLabel | undefined> {
+  const label = await readMovedLabel(location)
+  return label && [label.directory, `context.${label.directory}`].includes(basename(location.directory))
+    ? label
+    : undefined
+}
+
+/** Returns the label of a directory that the node itself has renamed. */
+export async function readMovedLabel({ fs, directory }: Location): Promise<ReplicaLabel | undefined> {
+  const stored = (await readJsonFile(fs, join(directory, LABEL_FILE))) ?? {}
+  const { checksum, ...label } = stored as ReplicaLabel & { readonly checksum?: number }
+  return checksum === checksumOf(label) ? label : undefined
 }
 
 /** Writes the label durably, unless the directory has the same one. */

@@ -78,6 +78,7 @@ t.test('the order to preserve a member protects its quarantine entry from the de
   await tiered.admin.deleteContext(CONTEXT)
   await until('b knows of the deletion', () => b.cluster.admin.metadata.find(CONTEXT) === undefined)
   await b.cluster.admin.carriedOut()
+  t.match(await b.cluster.quarantine.list(), [{ keptBecause: /be preserved/ }])
   t.equal(eventFiles(disk).length, 3)
 })
 
@@ -89,41 +90,12 @@ t.test('removing a member frees its event volume when that is full', async t => 
   )
   await tiered.admin.removeMember(CONTEXT, 'b')
   const failing = () => b.cluster.reports.failingOn('b')
-  await until('b has tried', () => eventFiles(b.disk).length === 0 || failing().length > 0)
+  await until('b has tried', () => eventFiles(b.disk, '/events/orders/').length === 0 || failing().length > 0)
   t.strictSame(failing(), [])
+  await until('the files are purged', () => b.disk.fs.paths.every(path => !path.startsWith('/events/')))
 })
 
-t.test('deleting a context erases what was quarantined before a quorum-loss recovery', async t => {
-  const tiered = await filled(t)
-  const { nodes } = tiered
-  const { disk, cluster } = nodes.node('a')
-  const { fs } = disk
-  const [first] = eventFiles(disk) as [string]
-  const { contextId } = cluster.admin.metadata.find(CONTEXT)!
-  const lost = cluster.admin.metadata.cluster!
-  await writeSynced(fs, first.replace(`/events/${CONTEXT}`, '/spare'), [fs.contentOf(first)])
-  await fs.syncDirectory('/spare')
-  await nodes
-    .node('a')
-    .eventStore.quarantine.admit(
-      'old',
-      { reason: 'superseded', context: CONTEXT, cluster: lost, contextId, member: 9 },
-      eventFiles(disk, '/spare/')
-    )
-  await checkpointed(nodes.node('a'), ADMIN_GROUP)
-  nodes.crash('b')
-  const a = await nodes.start('a', nodes.crash('a'), lost)
-  t.not(a.cluster.admin.metadata.cluster, lost, 'the cluster has a new id')
-  t.equal(eventFiles(disk, '/events/_quarantine/').length, 1, 'the entry is there')
-  await a.administration.deleteContext(CONTEXT)
-  await until('the erasure is finished', () => a.eventStore.erasure.pendingCount === 0)
-  await until('the entry was looked at', async () =>
-    (await a.cluster.quarantine.list()).every(({ keptBecause }) => !/not been asked/.test(keptBecause))
-  )
-  t.strictSame(eventFiles(disk), [])
-})
-
-t.test('a wiped node that has rejoined erases the files that release 0.3.0 had left', async t => {
+t.test('the status names unlabelled files in quarantine that may be those of a deleted context', async t => {
   const tiered = await filled(t)
   const { nodes } = tiered
   const old = nodes.crash('b')
@@ -134,7 +106,12 @@ t.test('a wiped node that has rejoined erases the files that release 0.3.0 had l
   await eventually(() => join(b, nodes.node('a'), []))
   await tiered.untilEvent(24, 'b')
   await tiered.admin.deleteContext(CONTEXT)
-  await until('b has finished', () => !tiered.has('b') && b.eventStore.erasure.pendingCount === 0)
+  const findings = () => tiered.admin.health().findings
+  await until('the status names them', () =>
+    findings().some(({ meaning }) => /entry orders\.unclaimed may hold/.test(meaning))
+  )
+  await b.cluster.quarantine.purge('orders.unclaimed')
+  await until('all is well', () => findings().length === 0)
   t.strictSame(eventFiles(disk), [])
 })
 

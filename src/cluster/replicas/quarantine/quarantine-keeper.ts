@@ -12,7 +12,7 @@ import { type Evidence, StorageDamagedError } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
 import { checkName } from '../../metadata/names.js'
-import type { AttestAnswer, AttestCall } from '../../rpc/protocol.js'
+import type { AttestAnswer, AttestCall, FailingChange } from '../../rpc/protocol.js'
 import { archivingMembers } from './attester.js'
 
 export interface QuarantineKeeperOptions {
@@ -85,6 +85,22 @@ export class QuarantineKeeper {
       entries: this.#entries.size,
       bytes: [...this.#entries.values()].reduce((sum, { bytes }) => sum + bytes, 0)
     }
+  }
+
+  /** The entries that may hold events of a deleted context, and that no tombstone reaches, because their origin is not certain. */
+  get unerased(): FailingChange[] {
+    const metadata = this.options.metadata()
+    const origins = [undefined, ...metadata.recoveries.map(({ lostCluster }) => lostCluster)]
+    return [...this.#entries.values()]
+      .map(({ entry }) => entry)
+      .filter(
+        ({ cluster, context }) =>
+          origins.includes(cluster) && metadata.hasHad(context) && !metadata.find(context)
+      )
+      .map(({ context, id }) => ({
+        context,
+        reason: `it no longer exists, but the quarantine entry ${id} may hold its events. Purge or restore that entry with "myelin quarantine"`
+      }))
   }
 
   start(): void {
@@ -174,7 +190,8 @@ export class QuarantineKeeper {
     try {
       await this.#refresh()
       for (const progress of [...this.#entries.values()]) {
-        if (this.#isStopped || progress.isLocked || clock.monotonicMs() < progress.dueMs) continue
+        const isDue = clock.monotonicMs() >= progress.dueMs || this.#orderFor(progress.entry) === 'erase'
+        if (this.#isStopped || progress.isLocked || !isDue) continue
         progress.keptBecause = (await this.#expire(progress).catch(reasonOf)) ?? ''
         progress.dueMs = clock.monotonicMs() + Math.min(POLL_MS * 2 ** progress.attempts++, BACKOFF_MS_MAX)
       }
@@ -212,11 +229,10 @@ export class QuarantineKeeper {
   async #expire(progress: Progress): Promise<string | undefined> {
     const { entry } = progress
     const { contextId, member } = entry
-    const metadata = this.options.metadata()
     if (!entry.isComplete) return 'its files are still being moved, or its note is lost'
     if (entry.cluster === undefined || contextId === undefined)
       return 'it is not known which context the files belonged to'
-    const order = entry.cluster === metadata.cluster ? metadata.orderFor(contextId, member) : undefined
+    const order = this.#orderFor(entry)
     if (order !== undefined) return order === 'erase' ? this.#purge(progress, { kind: 'ordered' }) : PRESERVED
     if (entry.reason === 'superseded')
       return 'it may hold data that was lost when another replica continued alone'
@@ -249,6 +265,12 @@ export class QuarantineKeeper {
     if (attested.some(({ revision }) => revision !== first.revision))
       return 'the members of the context are changing'
     return this.#purge(progress, { kind: 'attested', nodes: first.nodes, required: first.required })
+  }
+
+  #orderFor({ cluster, contextId, context, member }: QuarantineEntry): 'erase' | 'preserve' | undefined {
+    const metadata = this.options.metadata()
+    const isOurs = cluster !== undefined && cluster === metadata.cluster && metadata.hasHad(context)
+    return isOurs && contextId !== undefined ? metadata.orderFor(contextId, member) : undefined
   }
 
   /** The nodes that can attest an entry, and the id that their cluster has now. Quorum-loss recovery changes it, and keeps the contexts. */

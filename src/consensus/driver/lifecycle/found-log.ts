@@ -65,6 +65,11 @@ export class FoundLog {
     return isShared && term > 0 && (this.log.hardState(group)?.term ?? 0) === 0
   }
 
+  /** Lets a group have a log again if this process has removed one with its number, as it does when the node changes clusters. */
+  reuse(group: number): Promise<void> {
+    return this.log.beginGroup(group)
+  }
+
   /** Begins a lost log again, after the state at this position. Only for a member with a new id, which has never voted. */
   resumeAt(group: number, { index, term }: GroupPosition): Promise<void> {
     return this.log.append([{ group, entries: [], hardState: { term, vote: 0, commit: index } }])
