@@ -5,6 +5,8 @@ import { RetentionEntry, RetentionState, type SavedRetention } from './retention
 
 /** From this version of the rules on, every member can open a store with stubs, or without its first files. */
 const RETENTION_RULES = 3
+/** From this feature version on, every member knows the entry `seal`. */
+const SEAL_RULES = 4
 
 /** The steps of retention that go through the log. `src/cluster/retention` decides when to take them. */
 export class RetentionCalls {
@@ -18,6 +20,19 @@ export class RetentionCalls {
   /** Deletes the events before this token on all members, for good. A segment of this node must begin at the token. */
   deleteBefore(token: number): Promise<void> {
     return this.#propose(RetentionEntry.deleteBefore, token)
+  }
+
+  /** Seals the active segment on every replica, unless it is empty. Resolves with a token at which a segment begins on all of them. */
+  async sealSegment(): Promise<number> {
+    const { state, options } = this.store
+    if (state.rules < SEAL_RULES)
+      throw new Error(
+        'Not all members have confirmed that they run this version: upgrade and start all of them'
+      )
+    return (await options.sequencer.propose(
+      options.group,
+      encodeEntry(this.store.header(RetentionEntry.seal))
+    )) as number
   }
 
   async #propose(kind: number, token: number): Promise<void> {
@@ -35,7 +50,7 @@ export class RetentionCalls {
 
 export const retentionPart: Part<RetentionState, RetentionCalls, SavedRetention | undefined> = {
   entryKinds: RetentionEntry,
-  rulesMax: RETENTION_RULES,
+  rulesMax: SEAL_RULES,
   open: (context, saved) => new RetentionState(context, saved),
   serve: store => new RetentionCalls(store)
 }

@@ -4,8 +4,14 @@ import { type EntryHeader, entryBody } from '../../entry.js'
 import type { SavedParts } from '../all-parts.js'
 import type { PartState } from '../part.js'
 
-/** The body of both is `u64 token`. */
-export const RetentionEntry = { expireBefore: 20, deleteBefore: 21 } as const
+export const RetentionEntry = {
+  /** Body: `u64 token`. */
+  expireBefore: 20,
+  /** Body: `u64 token`. */
+  deleteBefore: 21,
+  /** No body. Seals the active segment on every replica, unless it is empty. */
+  seal: 22
+} as const
 
 /** Both tokens only rise. */
 export interface SavedRetention {
@@ -37,7 +43,12 @@ export class RetentionState implements PartState<SavedRetention | undefined> {
     return undefined
   }
 
-  apply({ kind }: EntryHeader, entry: CommittedEntry): void {
+  apply({ kind }: EntryHeader, entry: CommittedEntry): number | undefined {
+    if (kind === RetentionEntry.seal) {
+      const { activeSegment, nextToken } = this.context.segments
+      if (nextToken > activeSegment) this.context.sealSegment()
+      return nextToken
+    }
     const token = Number(entryBody(entry.data).readBigUInt64BE(0))
     const saved = this.saved ?? UNUSED
     if (kind === RetentionEntry.expireBefore) {
@@ -47,6 +58,7 @@ export class RetentionState implements PartState<SavedRetention | undefined> {
       this.context.segments.old.deleteBefore(token)
       this.context.parts.dcb.indexes.forgetDeleted()
     }
+    return undefined
   }
 
   save(): SavedRetention | undefined {
