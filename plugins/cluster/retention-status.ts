@@ -22,9 +22,15 @@ export function retentionMetrics({ retention }: Cluster): MetricsSource {
   const prefix = 'myelin.retention'
   return {
     *measurements() {
-      for (const { context, firstToken, droppedBytes, problem } of retention.status()) {
+      for (const { context, firstToken, droppedBytes, tombstones, problem } of retention.status()) {
         const tags = { context }
         yield gauge(`${prefix}.deleted`, 'Events that were deleted for good', firstToken, tags)
+        yield counter(
+          `${prefix}.tombstones`,
+          'Tombstones written for the tags and names of deleted events',
+          tombstones,
+          tags
+        )
         yield gauge(
           `${prefix}.dropped`,
           'Segments that are read from other nodes',

@@ -23,7 +23,10 @@ export interface PageRequest {
 export async function readPage(store: ContextStore, request: PageRequest): Promise<EventPage> {
   const { aggregate, count } = request
   if (aggregate !== undefined && store.isDcb) return readTaggedPage(store, aggregate, request)
-  const firstPosition = aggregate === undefined ? store.firstToken() : 0
+  const firstPosition =
+    aggregate === undefined
+      ? store.firstToken()
+      : await store.parts.aggregates.firstRemainingSequence(aggregate)
   const lastPosition = await (aggregate === undefined
     ? store.currentLastToken()
     : store.parts.aggregates.highestSequence(aggregate))

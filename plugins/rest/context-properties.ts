@@ -1,4 +1,4 @@
-import { DELETES_LAST_COPY, RETENTION_TIME } from '../../src/cluster/index.js'
+import { DELETED_EVENTS, DELETES_LAST_COPY, RETENTION_TIME } from '../../src/cluster/index.js'
 
 const NO_EFFECT = 'This version keeps the value, and does not act on it.'
 
@@ -22,7 +22,13 @@ export const CONTEXT_PROPERTIES = [
   },
   {
     key: DELETES_LAST_COPY,
-    description: `true: while the context has no SECONDARY, events older than ${RETENTION_TIME} are deleted on all nodes, for good.`,
+    description: `true: while the context has no SECONDARY, events older than ${RETENTION_TIME} are deleted on all nodes, for good. That time then needs a unit.`,
+    updatable: true
+  },
+  {
+    key: DELETED_EVENTS,
+    description:
+      'fail (default): a DCB read or condition that reaches deleted events fails. ignore: they count as if they had never existed.',
     updatable: true
   },
   {

@@ -1,6 +1,7 @@
 import {
   type Administration,
   type CreateContext,
+  DELETED_EVENTS,
   DELETES_LAST_COPY,
   RETENTION_TIME,
   unreadProperties
@@ -110,7 +111,7 @@ function unread(properties: Readonly<Record<string, string>> = {}): string {
   const keys = unreadProperties(properties)
   return keys.length === 0
     ? ''
-    : `. These properties are kept, but nothing reads them yet: ${keys.join(', ')}. Only ${RETENTION_TIME} and ${DELETES_LAST_COPY} have an effect`
+    : `. These properties are kept, but nothing reads them yet: ${keys.join(', ')}. Only ${RETENTION_TIME}, ${DELETES_LAST_COPY} and ${DELETED_EVENTS} have an effect`
 }
 
 interface CreateBody {

@@ -54,7 +54,7 @@ async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newe
 }
 
 async function* ofAggregate(store: ContextStore, aggregateId: string): Source {
-  for (let next = 0; ; ) {
+  for (let next = await store.parts.aggregates.firstRemainingSequence(aggregateId); ; ) {
     const seenToken = store.lastToken()
     const request = { aggregateId, initialSequence: next, maxSequence: 0, allowSnapshots: false }
     for await (const events of store.parts.aggregates.events(request)) {

@@ -254,7 +254,11 @@ export class ClusterAdministration implements Administration {
   async #ask(change: MetadataChange): Promise<void> {
     this.#requireAdminNode()
     // Not a rule of the metadata, because its log may have any values from earlier versions.
-    if ('metaData' in change) checkProperties(change.metaData)
+    if ('metaData' in change) {
+      const stored =
+        change.kind === 'updateContext' ? this.options.cluster.admin.metadata.find(change.name) : undefined
+      checkProperties(change.metaData, stored?.metaData)
+    }
     await this.#change(change)
     const context = change.kind.endsWith('Context') && 'name' in change ? change.name : undefined
     const failure = this.options.cluster.reports

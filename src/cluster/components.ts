@@ -69,7 +69,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     rulesMax: admin.featureVersionMax,
     waitsFor: group => reconciler.waitsFor(group),
     followers: status => replication.followers(status),
-    withDropped: () => retention.withDropped(),
+    retention: () => retention.reports(),
     held: () => returning.held,
     failing: () => [...local.failures, ...eventStore.erasure.overdue].slice(0, FAILING_MAX),
     isFull: () => eventStore.writesRefused !== undefined,

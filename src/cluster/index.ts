@@ -19,7 +19,12 @@ export { ClusterWait } from './membership/cluster-wait.js'
 export type { FoundingGuard } from './membership/founding-guard.js'
 export type { JoinRequest } from './membership/joiner.js'
 export { RecoveryFile } from './membership/recovery-file.js'
-export { DELETES_LAST_COPY, RETENTION_TIME, unreadProperties } from './metadata/context-properties.js'
+export {
+  DELETED_EVENTS,
+  DELETES_LAST_COPY,
+  RETENTION_TIME,
+  unreadProperties
+} from './metadata/context-properties.js'
 export { Markers } from './metadata/markers.js'
 export { ADMIN_CONTEXT, ADMIN_GROUP, checkName } from './metadata/names.js'
 export type { NodeInfo } from './metadata/node-info.js'

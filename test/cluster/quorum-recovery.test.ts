@@ -5,7 +5,7 @@ import type { RecoveryScope } from '../../src/cluster/recovery/quorum-recovery.j
 import { until } from '../support/cluster-processes.js'
 import type { MemoryNode } from './memory/memory-node.js'
 import { checkpointed, join, type MemoryNodes, nodesOf, rolesOf } from './memory/memory-nodes.js'
-import { DELETING, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
+import { DELETING_AT_ONCE, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
 
 const ORDERS = { context: 'orders' }
 
@@ -159,7 +159,7 @@ for (const survivor of ['a', 's'])
       const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', s: 'SECONDARY' })
       const { nodes } = tiered
       await tiered.fill(25)
-      await tiered.admin.updateContext('orders', DELETING)
+      await tiered.admin.updateContext('orders', DELETING_AT_ONCE)
       await tiered.untilFiles({ a: '--E', s: 'EEE' })
       await has(nodes.node(survivor), 'orders', 24)
       nodes.crash('b')
@@ -280,7 +280,7 @@ function interrupt(node: MemoryNode, group: number, scope: RecoveryScope): Promi
 t.test('a SECONDARY that is added again takes back the old events that it has set aside', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', s: 'SECONDARY' })
   await tiered.fill(25)
-  await tiered.admin.updateContext('orders', DELETING)
+  await tiered.admin.updateContext('orders', DELETING_AT_ONCE)
   await tiered.untilFiles({ a: '--E', s: 'EEE' })
   await has(tiered.nodes.node('a'), 'orders', 24)
   tiered.nodes.crash('b')

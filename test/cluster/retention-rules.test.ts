@@ -18,8 +18,27 @@ t.test('only both properties together delete a last copy', async t => {
     [keptMs('1s', ''), keptMs('1s', 'false'), keptMs('', 'true'), keptMs('soon', 'true')],
     [EVER, EVER, EVER, EVER]
   )
-  t.same([keptMs('1s', 'true'), keptMs('PT1S,5', 'true')], [1000, 1005])
+  t.same([keptMs('1s', 'true'), keptMs('PT1S,5ms', 'true')], [1000, 1005])
   t.same([keptMs('', '', true), keptMs('1s', '', true), keptMs('soon', '', true)], [7, 1000, EVER])
+})
+
+t.test('a time that deletes last copies needs a unit in every item', async t => {
+  for (const time of ['90', '+90', '0', '30d,60', '1,5d']) {
+    const properties = { [RETENTION_TIME]: time, [DELETES_LAST_COPY]: 'yes' }
+    t.throws(() => checkProperties(properties), /with a unit/, time)
+    t.match(retentionPolicy(properties, false, 7), { keptMs: EVER, deletes: false, fault: /with a unit/ })
+    t.doesNotThrow(() => checkProperties({ [RETENTION_TIME]: time }), 'the time alone only offloads')
+    t.doesNotThrow(() => checkProperties({ team: 'x' }, properties), 'a stored one blocks no other change')
+    t.doesNotThrow(() => checkProperties({ [DELETES_LAST_COPY]: 'false' }, properties))
+  }
+  for (const time of ['90d', '90ms', 'P90D', '7d, 83d', ''])
+    checkProperties({ [RETENTION_TIME]: time, [DELETES_LAST_COPY]: 'true' })
+  t.same(retentionPolicy({ [RETENTION_TIME]: '90', [DELETES_LAST_COPY]: 'true' }, true, 7), {
+    keptMs: 90,
+    deletes: false,
+    ignoresDeleted: false
+  })
+  t.throws(() => checkProperties({ 'event.deleted-events': 'skip' }), /fail or ignore/)
 })
 
 t.test('known properties must be readable, and others are named as unread', async t => {

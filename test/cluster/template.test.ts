@@ -67,6 +67,7 @@ t.test('a mistake is named with its line and key', async t => {
     ['b, role: PRIMARY', 'b, role: ACTIVE_BACKUP', /line 7, .*needs a PRIMARY/],
     ['PASSIVE_BACKUP', 'BOSS', /line 8, .*\[1\]\.roles\[0\]\.role: .*no role BOSS/],
     ['30d', 'soon', /line 11, .*event.retention-time must be a duration/],
+    ['30d', '90, event.retention-deletes-last-copy: true', /line 11, .*must be a duration with a unit/],
     ['name: orders', 'name: ../x', /line 11, .*is no name/],
     ['-that-is-long-enough', '', /line 15, .*token: .*at least 16/],
     ['a-token-that-is-long-enough', `\${TOKEN_OF_THE_TILL}`, /line 15, .*token: placeholders are not/],

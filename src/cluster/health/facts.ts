@@ -37,6 +37,8 @@ export interface ContextFacts {
   readonly backupsNeeded: number
   /** Every copy that answers lacks events that retention has dropped. */
   readonly lacksOldEvents?: boolean
+  /** Why the leader does not delete expired events, and what to do. */
+  readonly deletionSuspended?: string | undefined
   /** The wanted members, and those that are still to leave. */
   readonly members: readonly MemberFacts[]
 }

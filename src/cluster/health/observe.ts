@@ -60,6 +60,7 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
     primaries: known?.primaries || wanted.filter(({ role }) => role === 'PRIMARY').length,
     backupsNeeded: leading?.backupsNeeded ?? 0,
     lacksOldEvents: leading?.hasDropped === true && !hasWholeCopy(record.group, knowledge),
+    deletionSuspended: leading?.deletionSuspended,
     members: [...wanted, ...leavers].map(member => ({
       node: member.node,
       role: member.role,

@@ -31,8 +31,15 @@ export function problemsOf({ node, notJoined, split, nodes, contexts }: ClusterF
     ),
     ...missing.map(({ name, isEmpty }) => degraded(isEmpty ? 'nodeEmpty' : 'nodeSilent', name)),
     ...contexts.flatMap(problemsIn),
-    ...contexts.flatMap(missingOldEvents)
+    ...contexts.flatMap(missingOldEvents),
+    ...contexts.flatMap(suspendedDeletion)
   ]
+}
+
+function suspendedDeletion({ context, leader, deletionSuspended }: ContextFacts): Problem[] {
+  return deletionSuspended !== undefined && leader !== null
+    ? [{ ...degraded('deletionSuspended', leader), context }]
+    : []
 }
 
 /** While a SECONDARY is only away, the finding about that node says what to do. */

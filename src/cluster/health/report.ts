@@ -34,6 +34,8 @@ export type FindingKind =
   | 'splitCluster'
   /** The configuration of the node leaves a way around a protection that it asks for. */
   | 'insecureConfiguration'
+  /** A context is to delete old events, and cannot. */
+  | 'deletionSuspended'
 
 /** Something that operators should know, with its texts. */
 export interface Finding {

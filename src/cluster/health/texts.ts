@@ -166,6 +166,13 @@ function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, fact
         remedy:
           'Bring back a node that has them, or their files from a backup: see "Retention" in docs/operations.md'
       }
+    case 'deletionSuspended':
+      return {
+        title: `Deletion by age is suspended in ${formatList(contexts)}`,
+        meaning: `Expired events are kept, and the disks fill up. ${suspensions(contexts, facts)}`,
+        remedy:
+          'Remove the cause, and deletion resumes by itself: see "Deletion by age" in docs/operations.md'
+      }
     case 'nodeEmpty':
       return {
         title: `${node} runs without its data, and is in no cluster`,
@@ -203,6 +210,16 @@ function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, fact
         remedy: `Start ${node} again${isWorse ? '' : `. If it is gone for good, remove it: myelin unregister-node -n ${node}`}`
       }
   }
+}
+
+/** Each reason once, with the contexts that it applies to. */
+function suspensions(contexts: readonly string[], facts: ClusterFacts): string {
+  const suspended = facts.contexts.filter(({ context }) => contexts.includes(context))
+  const withReason = (reason: string | undefined) =>
+    suspended.filter(one => one.deletionSuspended === reason).map(({ context }) => context)
+  return [...new Set(suspended.map(({ deletionSuspended }) => deletionSuspended))]
+    .map(reason => `In ${formatList(withReason(reason))}, ${reason}`)
+    .join('. ')
 }
 
 function isSecondary(node: string, context: string, facts: ClusterFacts): boolean {

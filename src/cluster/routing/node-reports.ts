@@ -23,8 +23,8 @@ export interface NodeReportsOptions {
   readonly followers: (status: GroupStatus) => readonly FollowerLag[]
   /** This node stores nothing more, because its disk is full or nearly full. */
   readonly isFull: () => boolean
-  /** The groups of which this node has dropped old events. */
-  readonly withDropped: () => ReadonlySet<number>
+  /** What retention has to report, by group. */
+  readonly retention: () => ReadonlyMap<number, Pick<GroupReport, 'hasDropped' | 'deletionSuspended'>>
   readonly held: () => readonly HeldStore[]
   readonly failing: () => readonly FailingChange[]
   readonly connected: () => readonly string[]
@@ -217,10 +217,10 @@ export class NodeReports {
   }
 
   #own(): GroupReport[] {
-    const withDropped = this.options.withDropped()
+    const retention = this.options.retention()
     return this.options.consensus.groups().map(group => {
       const report = reportOf(group, this.options)
-      return withDropped.has(group) ? { ...report, hasDropped: true } : report
+      return retention.has(group) ? { ...report, ...retention.get(group) } : report
     })
   }
 

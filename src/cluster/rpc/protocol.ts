@@ -168,6 +168,8 @@ export interface GroupReport {
   readonly isStuck?: true | undefined
   /** This node reads some old events from other members. */
   readonly hasDropped?: true
+  /** Why expired events are not deleted, and what to do. */
+  readonly deletionSuspended?: string | undefined
   /** What a change of the members waits for. */
   readonly waitsFor?: string | undefined
   /** Primaries among the members that are in force. */

@@ -1,6 +1,7 @@
 import type { GroupRole, Member, Membership } from '../../consensus/index.js'
 import type { ContextStore } from '../../eventstore/index.js'
 import type { SegmentSummary } from '../../storage/index.js'
+import { ADMIN_GROUP } from '../metadata/names.js'
 import type { ContextRecord, GroupRecord } from '../metadata/records.js'
 import type { Holding } from './needed-members.js'
 import type { RetentionOptions } from './retention-options.js'
@@ -60,6 +61,12 @@ export class LocalReplica {
     return this.options.metadata().nodes.some(({ name, member }) => name === node && member > id)
   }
 
+  /** A node that is behind in `_admin` may still see a SECONDARY or a property that an operator has taken back. */
+  async hasNewestConfiguration(): Promise<boolean> {
+    await this.options.sequencer.readBarrier?.(ADMIN_GROUP)
+    return this.isCurrent
+  }
+
   /** Takes a checkpoint of all that is applied. A start never cuts the segments before it. */
   async checkpoint() {
     const { eventStore, sequencer } = this.options
@@ -88,8 +95,7 @@ export class LocalReplica {
       ranges.at(-1)![1] = Math.min(summary.nextToken, nextToken)
     }
     const { revision } = this.wanted
-    const { newest, version } = parts.transformations.saved
-    const transformations = newest?.state === 'APPLYING' ? newest.version : version
+    const transformations = parts.transformations.effective
     const { firstToken } = segments
     return { member: this.membership.self, revision, firstToken, expiredBefore, transformations, ranges }
   }

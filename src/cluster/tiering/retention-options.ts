@@ -5,6 +5,8 @@ import type { NodeCalls } from '../../peers/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 
 export interface RetentionOptions {
+  /** Name of this node. */
+  readonly node: string
   readonly metadata: () => ClusterMetadata
   readonly eventStore: EventStore
   readonly sequencer: Sequencer

@@ -1,7 +1,6 @@
 import { reasonOf } from '../../kernel/index.js'
 import { type SegmentSummary, StorageDamagedError } from '../../storage/index.js'
-import { retentionPolicy } from '../metadata/context-properties.js'
-import { ADMIN_GROUP } from '../metadata/names.js'
+import type { RetentionPolicy } from '../metadata/context-properties.js'
 import type { LocalReplica } from './local-replica.js'
 import type { ReplicaCalls } from './replica-calls.js'
 import type { RetentionOptions } from './retention-options.js'
@@ -19,17 +18,13 @@ export class RetentionRound {
   ) {}
 
   /** Rejects with what holds it up, as a text for operators. */
-  async run(): Promise<void> {
+  async run({ keptMs, deletes }: RetentionPolicy): Promise<void> {
     const { copy } = this
-    const { clock, consensus, retentionMs = Number.POSITIVE_INFINITY } = this.options
-    const { keptMs, deletes } = retentionPolicy(
-      copy.record.metaData,
-      copy.secondaries.length > 0,
-      retentionMs
-    )
-    const oldBefore = Number.isFinite(keptMs) ? await this.#old.endOfFullAt(clock.now() - keptMs) : 0
-    if (oldBefore > 0 && consensus.status(copy.record.group)?.role === 'leader')
-      await (deletes ? this.#delete(oldBefore) : this.#expire(oldBefore))
+    const { clock, consensus } = this.options
+    // One clock is enough here: a wrong one only moves events to the secondaries at the wrong time.
+    const oldBefore =
+      Number.isFinite(keptMs) && !deletes ? await this.#old.endOfFullAt(clock.now() - keptMs) : 0
+    if (oldBefore > 0 && consensus.status(copy.record.group)?.role === 'leader') await this.#expire(oldBefore)
     if (this.#old.hasDeleted && !this.#old.isHeld)
       await this.#old.removeBefore((await copy.checkpoint()).firstToken)
     if (copy.wantedRole === undefined) return
@@ -58,13 +53,6 @@ export class RetentionRound {
     if (token > state.parts.retention.expiredBefore) await store.parts.retention.expireBefore(token)
   }
 
-  async #delete(token: number): Promise<void> {
-    const { state, store } = this.copy
-    if (token <= state.segments.firstToken || !(await this.#hasNewestConfiguration())) return
-    await store.parts.retention.deleteBefore(token)
-    this.options.log.info({ context: store.name, firstToken: token }, 'old events deleted for good')
-  }
-
   async #drop(token: number): Promise<void> {
     const { copy } = this
     for (const summary of this.#old.storedBefore(token).slice(0, SEGMENTS_MAX)) {
@@ -73,7 +61,7 @@ export class RetentionRound {
       const nodes = await Promise.all(copy.secondaries.map(({ node }) => this.#confirm(node, summary)))
       const evidence = { kind: 'attested', nodes, required: copy.secondaries.length } as const
       if (
-        !(await this.#hasNewestConfiguration()) ||
+        !(await copy.hasNewestConfiguration()) ||
         !(await this.#old.drop(summary, evidence, () => copy.isCurrent))
       )
         return
@@ -132,12 +120,6 @@ export class RetentionRound {
         this.options.log.debug({ reason: error.message }, 'a file is not the dropped segment of its name')
       }
     }
-  }
-
-  /** A node that is behind in `_admin` may still see a SECONDARY or a property that an operator has taken back. */
-  async #hasNewestConfiguration(): Promise<boolean> {
-    await this.options.sequencer.readBarrier?.(ADMIN_GROUP)
-    return this.copy.isCurrent
   }
 
   #log({ segment, nextToken, fileLength }: SegmentSummary, message: string): void {

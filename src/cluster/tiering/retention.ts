@@ -1,6 +1,10 @@
 import { reasonOf, type Timer } from '../../kernel/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
+import { asksForDeletion, retentionPolicy } from '../metadata/context-properties.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
+import type { GroupReport } from '../rpc/protocol.js'
+import { ClusterClock } from './cluster-clock.js'
+import { DeletionRound, DeletionSuspendedError } from './deletion-round.js'
 import { LeaveGuard } from './leave-guard.js'
 import { LocalReplica } from './local-replica.js'
 import { RemoteReads } from './remote-reads.js'
@@ -16,6 +20,8 @@ export interface RetentionStatus {
   /** Segments that this node reads from other members. */
   readonly droppedSegments: number
   readonly droppedBytes: number
+  /** Tombstones that deletions have written. */
+  readonly tombstones: number
   readonly problem: string | undefined
 }
 
@@ -25,6 +31,10 @@ interface Progress {
   /** Rounds that have failed in a row. */
   failures: number
   problem?: string | undefined
+  /** Why deletion by age is suspended. */
+  suspension?: string | undefined
+  /** The retention time after which events are deleted, and since when this node has seen it (monotonic). */
+  deletion?: { readonly keptMs: number; readonly sinceMs: number } | undefined
 }
 
 const POLL_MS = 1000
@@ -39,6 +49,7 @@ export class Retention {
   readonly guard: LeaveGuard
   readonly methods: readonly GrpcMethod[]
   readonly #calls: ReplicaCalls
+  readonly #clusterClock: ClusterClock
   /** By store. */
   readonly #progress = new WeakMap<object, Progress>()
   readonly #timer: Timer
@@ -49,7 +60,8 @@ export class Retention {
     this.#calls = new ReplicaCalls(options)
     this.reads = new RemoteReads(options, this.#calls)
     this.guard = new LeaveGuard(options, this.#calls)
-    this.methods = replicaMethods(options)
+    this.#clusterClock = new ClusterClock(options)
+    this.methods = [...replicaMethods(options), this.#clusterClock.method]
     options.eventStore.readDropped = (context, read) => this.reads.read(context, read)
     options.eventStore.findCopies = (context, segment) => this.reads.findCopies(context, segment)
     this.#timer = pollContexts(
@@ -65,7 +77,7 @@ export class Retention {
     this.#waiting = []
   }
 
-  /** The contexts that have, or had, a full segment. */
+  /** The contexts that have or had a full segment, or are to delete old events. */
   status(): RetentionStatus[] {
     return this.#copies().map(copy => {
       const { firstToken, old } = copy.state.segments
@@ -75,16 +87,23 @@ export class Retention {
         firstToken,
         droppedSegments: dropped.length,
         droppedBytes: dropped.reduce((sum, { fileLength }) => sum + fileLength, 0),
+        tombstones: copy.state.parts.retention.tombstonesWritten,
         problem:
           this.#progressOf(copy).problem ?? (dropped.length > 0 ? this.#missingSecondaries(copy) : undefined)
       }
     })
   }
 
-  /** The groups of which this node has dropped old events. */
-  withDropped(): Set<number> {
-    const copies = this.#copies().filter(({ state }) => state.segments.old.hasDropped)
-    return new Set(copies.map(({ record }) => record.group))
+  /** What this node reports to the others, for the groups where there is something to report. */
+  reports(): Map<number, Pick<GroupReport, 'hasDropped' | 'deletionSuspended'>> {
+    const reports = new Map<number, Pick<GroupReport, 'hasDropped' | 'deletionSuspended'>>()
+    for (const copy of this.#copies()) {
+      const { hasDropped } = copy.state.segments.old
+      const { suspension } = this.#progressOf(copy)
+      if (hasDropped || suspension !== undefined)
+        reports.set(copy.record.group, { ...(hasDropped && { hasDropped }), deletionSuspended: suspension })
+    }
+    return reports
   }
 
   #missingSecondaries({ secondaries, wantedRole }: LocalReplica): string | undefined {
@@ -96,7 +115,10 @@ export class Retention {
   #copies(): LocalReplica[] {
     const { metadata, eventStore } = this.options
     return metadata()
-      .contexts.filter(record => (eventStore.find(record)?.state.segments.activeSegment ?? 0) > 0)
+      .contexts.filter(
+        record =>
+          (eventStore.find(record)?.state.segments.activeSegment ?? 0) > 0 || asksForDeletion(record.metaData)
+      )
       .flatMap(record => LocalReplica.of(this.options, record) ?? [])
   }
 
@@ -114,20 +136,42 @@ export class Retention {
   }
 
   async #run(copy: LocalReplica): Promise<void> {
-    const { clock, log } = this.options
+    const { clock, retentionMs = Number.POSITIVE_INFINITY } = this.options
     const progress = this.#progressOf(copy)
     progress.dueMs = Number.POSITIVE_INFINITY
-    try {
-      await new RetentionRound(this.options, this.#calls, copy).run()
-      progress.failures = 0
-      progress.problem = undefined
-    } catch (error) {
-      if (++progress.failures >= FAILURES_TO_REPORT && progress.problem !== reasonOf(error)) {
-        progress.problem = reasonOf(error)
-        log.warn({ context: copy.record.name, reason: progress.problem }, 'retention waits, and tries again')
-      }
-    }
+    const policy = retentionPolicy(copy.record.metaData, copy.secondaries.length > 0, retentionMs)
+    const nowMs = clock.monotonicMs()
+    if (!policy.deletes) progress.deletion = undefined
+    else if (progress.deletion?.keptMs !== policy.keptMs)
+      progress.deletion = { keptMs: policy.keptMs, sinceMs: nowMs }
+    const policyAgeMs = nowMs - (progress.deletion?.sinceMs ?? nowMs)
+    // Neither holds up the other: files are removed and fetched while deletion is suspended.
+    const errors: unknown[] = []
+    const failed = (error: unknown) => void errors.push(error)
+    await new DeletionRound(this.options, { copy, policy, policyAgeMs, clusterClock: this.#clusterClock })
+      .run()
+      .catch(failed)
+    await new RetentionRound(this.options, this.#calls, copy).run(policy).catch(failed)
+    progress.failures = errors.length === 0 ? 0 : progress.failures + 1
+    if (progress.failures === 0 || progress.failures >= FAILURES_TO_REPORT) this.#report(copy, errors[0])
     progress.dueMs = clock.monotonicMs() + Math.min((progress.failures - 1) * POLL_MS, RETRY_MS_MAX)
+  }
+
+  /** `error`: undefined when the round has succeeded. */
+  #report(copy: LocalReplica, error: unknown): void {
+    const { log } = this.options
+    const progress = this.#progressOf(copy)
+    const problem = error === undefined ? undefined : reasonOf(error)
+    if (problem === progress.problem) return
+    const context = copy.record.name
+    const suspension = error instanceof DeletionSuspendedError ? error.reason : undefined
+    if (suspension !== undefined) log.warn({ context, reason: suspension }, 'deletion by age is suspended')
+    else if (progress.suspension !== undefined)
+      log.info({ context }, 'deletion by age is no longer suspended')
+    if (suspension === undefined && problem !== undefined)
+      log.warn({ context, reason: problem }, 'retention waits, and tries again')
+    progress.problem = problem
+    progress.suspension = suspension
   }
 
   #progressOf({ store }: LocalReplica): Progress {

@@ -19,7 +19,7 @@ export interface PreservedStoresOptions extends EventStorePorts {
 }
 
 export interface StoreEnd {
-  /** Of the last event; -1 in an empty store. */
+  /** Of the last event; -1 in a store that is empty, or whose events are all deleted. */
   readonly token: number
   /** Its transaction, if the files still have it. */
   readonly last: TransactionStamp | undefined
@@ -55,7 +55,8 @@ export class PreservedStores {
     const files = new ClosedSegments(this.#place(directory))
     await this.#folder(directory).verify()
     await files.verify(segments, checkpoint.segments)
-    return { token: segments.at(-1)!.nextToken - 1, last: await files.lastStamp(segments) }
+    const token = (segments.findLast(({ dataLength }) => dataLength > 0)?.nextToken ?? 0) - 1
+    return { token, last: await files.lastStamp(segments) }
   }
 
   /** Makes a verified store the first state of a context, at this position. The context must be opened next. */

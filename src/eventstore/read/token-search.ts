@@ -4,12 +4,12 @@ import type { ContextState } from '../context-state.js'
 const EVENTS_PER_STEP = 1024
 const BYTES_PER_STEP = 1024 * 1024
 
-/** Token of the first event whose timestamp is at least `instantMs`; the next token when all are older; −1 without events. */
+/** Token of the first event whose timestamp is at least `instantMs`; the next token when all are older or deleted; −1 if there never was one. */
 export async function searchToken(
   { segments, index, times, parts }: ContextState,
   instantMs: number
 ): Promise<number> {
-  if (segments.nextToken === segments.firstToken) return -1
+  if (segments.nextToken === 0) return -1
   let start = times.searchFrom(instantMs, [...index.pending, index.active]) ?? segments.nextToken
   // The index has the timestamps with which the events were appended.
   const { postdated } = parts.transformations.saved.extent

@@ -32,8 +32,9 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'A file with events could not be read.',
-    remedy: 'Check the disk and the server log; restore the file from another node if it is damaged.'
+    sentence: 'A file with events could not be read, or the read reaches events that retention has deleted.',
+    remedy:
+      'Check the disk and the server log; restore the file from another node if it is damaged. If the events are deleted, read from a snapshot, or from the position that the message names.'
   },
   'AXONIQ-9001': {
     name: 'INDEX_READ_ERROR',

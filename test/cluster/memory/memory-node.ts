@@ -53,7 +53,7 @@ export class MemoryNode implements PeerLink {
     log: Logger = silentLogger,
     continueAlone?: string
   ) {
-    const clock = systemClock
+    const clock = nodes.clocks.of(name)
     const onFatal = (error: unknown) => {
       // Errors after a crash are ignored: a real process would have ended.
       if (!this.isCrashed) nodes.fatal(name, error)
@@ -73,7 +73,7 @@ export class MemoryNode implements PeerLink {
     this.consensus = new Consensus({
       node: name,
       log: this.journal,
-      clock,
+      clock: systemClock,
       runtime: { defer: task => void setImmediate(task) },
       random: Math.random,
       logger: log,

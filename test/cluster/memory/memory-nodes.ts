@@ -6,6 +6,7 @@ import { MemoryNetwork } from '../../consensus/driver/memory-network.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { LinkedNodes } from '../../support/linked-nodes.js'
 import { MemoryDisk, MemoryNode } from './memory-node.js'
+import { SkewedClocks } from './skewed-clocks.js'
 
 const DEADLINE_MS = 60_000
 
@@ -13,6 +14,7 @@ const DEADLINE_MS = 60_000
 export class MemoryNodes {
   readonly network = new MemoryNetwork()
   readonly links = new LinkedNodes([])
+  readonly clocks = new SkewedClocks()
   readonly fatals: string[] = []
   /** Nodes that play another version of the server from their next start on. */
   readonly schemas = new Map<string, ChangeSchema>()

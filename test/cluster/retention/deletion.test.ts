@@ -1,9 +1,17 @@
 import t from 'tap'
-import { RETENTION_TIME } from '../../../src/cluster/index.js'
+import { DELETED_EVENTS, RETENTION_TIME } from '../../../src/cluster/index.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { until } from '../../support/cluster-processes.js'
-import { CONTEXT, DELETING, eventually, range, TieredNodes } from './tiered-nodes.js'
+import {
+  CONTEXT,
+  DELETING,
+  DELETING_AT_ONCE,
+  eventually,
+  HOUR_MS,
+  range,
+  TieredNodes
+} from './tiered-nodes.js'
 
 // The cases spend their time waiting for timers.
 t.jobs = 4
@@ -15,7 +23,7 @@ t.test('deleted events leave all members, and sequence numbers still count them'
   await tiered.restart('p')
   const disk = tiered.nodes.crash('p')
   await tiered.fill(35)
-  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await tiered.deleteFullSegments()
   await tiered.untilFiles({ a: 'E' })
   await tiered.restart('a')
   await t.rejects(tiered.store('a').parts.aggregates.append([event('long', 0)]), { code: 'AXONIQ-2000' })
@@ -28,20 +36,24 @@ t.test('deleted events leave all members, and sequence numbers still count them'
   for (const name of ['a', 'b', 'p']) {
     t.same(await eventually(() => tiered.read(name, 30)), range(30, 36))
     t.equal(tiered.store(name).firstToken(), 30)
-    await tiered.untilFiles({ [name]: 'E' })
+    await tiered.untilFiles({ [name]: 'EE' })
   }
 })
 
-t.test('nothing is deleted before all members know retention, and a backup keeps its files', async t => {
+t.test('nothing is deleted before all members know how, and a backup keeps its files', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const { eventStore } = tiered.nodes.node('a')
   const store = tiered.store('a')
   const { rules } = store.state
   await tiered.fill(35)
   await t.rejects(tiered.admin.updateContext(CONTEXT, { ...DELETING, [RETENTION_TIME]: '6M' }), /such as 30d/)
-  store.state.rules = 2
+  await tiered.ageFullSegments()
+  store.state.rules = 3
   await tiered.admin.updateContext(CONTEXT, DELETING)
-  await tiered.untilProblem('a', /update and start all/)
+  await tiered.untilProblem('a', /suspended.*earlier release.*Upgrade and start all/)
+  tiered.nodes.clocks.pass(HOUR_MS)
+  await tiered.untilRounds(2)
+  t.same([store.firstToken(), store.state.segments.activeSegment], [0, 30])
   const pinned = await eventStore.checkpointer.between(() => eventStore.pin([store.options]))
   store.state.rules = rules
   await until('the events are deleted', () => eventStore.durableRange(tiered.group).firstToken === 30)
@@ -51,25 +63,30 @@ t.test('nothing is deleted before all members know retention, and a backup keeps
 })
 
 t.test(
-  'a deleted event breaks no condition on any member, whether its file is still there or not',
+  'a deleted event breaks conditions and fails reads on every member, whether its file is still there or not',
   async t => {
     const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP' }, { dcb: true })
     await tiered.fill(35)
     await tiered.untilFiles({ p: 'EEEE' })
     tiered.store('p').state.segments.old.hold()
-    await tiered.admin.updateContext(CONTEXT, DELETING)
+    await tiered.deleteFullSegments()
     await tiered.untilFiles({ a: 'E' })
     const unless = (tag: string) =>
       append(tiered.store('a'), [{ id: 'new', name: 'Counted', tags: [tag] }], {
         from: 0,
         criteria: [{ tags: [tag] }]
       })
-    t.same([await unless('n=30'), await unless('n=29')], ['conflict', 35])
+    t.same([await unless('n=30'), await unless('n=29'), await unless('n=99')], ['conflict', 'conflict', 35])
     await tiered.restart('a')
     await tiered.untilEvent(35, 'a', 'p')
-    const selection = { from: 0, criteria: [{ tags: ['n=29'] }, { tags: ['n=30'] }] }
-    for (const name of ['a', 'p'])
-      t.same(await eventually(() => source(tiered.store(name), selection)), ['30', 'new'])
+    const read = (name: string, tag: string) =>
+      source(tiered.store(name), { from: 0, criteria: [{ tags: [tag] }, { tags: ['n=30'] }] })
+    for (const name of ['a', 'p']) {
+      t.same(await eventually(() => read(name, 'n=99')), ['30', 'new'])
+      await t.rejects(read(name, 'n=29'), /deleted events of context orders.*read from position 30/)
+    }
+    await tiered.admin.updateContext(CONTEXT, { [DELETED_EVENTS]: 'ignore' })
+    for (const name of ['a', 'p']) t.same(await eventually(() => read(name, 'n=29')), ['30'])
   }
 )
 
@@ -79,7 +96,7 @@ t.test('after a conversion to DCB, an aggregate whose events are all deleted goe
   await tiered.fill(10)
   await aggregates.append([event('other', 0, 0, 'x'.repeat(10_000))])
   await tiered.admin.convertContext(CONTEXT)
-  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await tiered.deleteFullSegments()
   await until(
     'the events are deleted',
     () => tiered.store('a').isDcb && tiered.store('a').firstToken() === 10
@@ -88,3 +105,40 @@ t.test('after a conversion to DCB, an aggregate whose events are all deleted goe
   await t.rejects(aggregates.append([event('long', 0)]), { code: 'AXONIQ-2000' })
   await t.resolves(aggregates.append([event('long', 10)]))
 })
+
+t.test(
+  'a context whose events are all deleted restarts, gains a member, and returns from a preserved store',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP', b: '' }, { dcb: true })
+    await tiered.fill(3)
+    await tiered.admin.updateContext(CONTEXT, DELETING_AT_ONCE)
+    await tiered.untilFiles({ a: '' })
+    await tiered.admin.updateContext(CONTEXT, { [RETENTION_TIME]: '' })
+    await tiered.restart('a')
+    await tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PASSIVE_BACKUP' })
+    const check = async () => {
+      await tiered.nodes.settled()
+      for (const name of ['a', 'p', 'b']) {
+        await until(
+          `${name} has the deletion`,
+          () => tiered.has(name) && tiered.store(name).firstToken() === 3
+        )
+        t.equal(tiered.store(name).lastToken(), 2)
+        await until(`${name} refuses the read`, () =>
+          source(tiered.store(name), { from: 0, criteria: [{ tags: ['n=1'] }] }).then(
+            () => false,
+            ({ code }) => code === 'AXONIQ-9000'
+          )
+        )
+      }
+    }
+    await check()
+    await tiered.untilFiles({ p: '', b: '' })
+    const { roles } = tiered.admin.contexts().find(({ context }) => context === CONTEXT)!
+    await tiered.admin.deleteContext(CONTEXT, { preserveEventStore: true })
+    await eventually(() => tiered.admin.createContext({ context: CONTEXT, roles, dcbContext: true }))
+    await check()
+    await tiered.fill(4)
+    await tiered.untilEvent(3, 'a', 'p', 'b')
+  }
+)

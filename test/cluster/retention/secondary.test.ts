@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap'
+import { DELETED_EVENTS } from '../../../src/cluster/index.js'
 import { writeSynced } from '../../../src/storage/segments/segment-stub.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -6,7 +7,15 @@ import { connectTo } from '../../eventstore/streams/stream-fixture.js'
 import { until } from '../../support/cluster-processes.js'
 import { streamProperties } from '../../support/stream-client.js'
 import { withoutJournal } from '../memory/memory-nodes.js'
-import { AT_ONCE, CONTEXT, DELETING, eventually, range, TieredNodes } from './tiered-nodes.js'
+import {
+  AT_ONCE,
+  CONTEXT,
+  DELETING,
+  DELETING_AT_ONCE,
+  eventually,
+  range,
+  TieredNodes
+} from './tiered-nodes.js'
 
 // The cases spend their time waiting for timers.
 t.jobs = 4
@@ -53,7 +62,7 @@ t.test('a segment stays while the copy of any SECONDARY is damaged', async t => 
   await tiered.fill(35)
   await tiered.untilFiles({ t: 'EEEE' })
   tiered.nodes.node('t').disk.fs.flipBit('/events/orders/00000000000000000010.events', 30_000, 1)
-  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await tiered.admin.updateContext(CONTEXT, DELETING_AT_ONCE)
   await tiered.untilProblem('a', /SECONDARY t .*damaged/)
   t.same(
     [tiered.files('a'), tiered.files('s')],
@@ -192,9 +201,17 @@ t.test('conditions see dropped events, also on a leader that never had them', as
 
 t.test('the events of a lost SECONDARY can be given up', async t => {
   const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
+  await tiered.ageFullSegments()
   tiered.nodes.crash('s')
   await tiered.admin.removeNode('s')
   await tiered.admin.updateContext(CONTEXT, DELETING)
+  const { retention } = tiered.nodes.node('a').cluster
+  await tiered.passHoursUntil('the status names the way out', () =>
+    /cannot be read.*-prop event.deleted-events=ignore/.test(retention.status()[0]?.problem ?? '')
+  )
+  t.equal(tiered.store('a').firstToken(), 0)
+  await tiered.admin.updateContext(CONTEXT, { [DELETED_EVENTS]: 'ignore' })
+  await tiered.untilDeleted(30)
   await until('the removal is in force', () => tiered.nodes.isSettled)
   await tiered.untilFiles({ a: 'E' })
   t.same(await tiered.read('a', 30), range(30, 35))
@@ -239,8 +256,10 @@ t.test('a persistent stream gets dropped events, and begins after deleted ones',
   }
   for (const id of ['early', 'late']) await store.parts.streams.create(id, streamProperties({ segments: 1 }))
   t.same(await tokensOf('early'), ALL)
+  await tiered.ageFullSegments()
   await tiered.admin.updateContext(CONTEXT, DELETING)
   await tiered.admin.removeMember(CONTEXT, 's')
+  await tiered.untilDeleted(30)
   await tiered.untilFiles({ a: 'E' })
   t.same(await tokensOf('late'), range(30, 35))
 })

@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
 import { DELETES_LAST_COPY, RETENTION_TIME } from '../../../src/cluster/index.js'
 import type { ContextStore } from '../../../src/eventstore/index.js'
+import { type Logger, silentLogger } from '../../../src/kernel/index.js'
 import { scanEvent } from '../../../src/wire/index.js'
 import { append } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -9,16 +10,23 @@ import { checkpointed, join, type MemoryNodes, nodesOf } from '../memory/memory-
 
 export const CONTEXT = 'orders'
 export const AT_ONCE = { [RETENTION_TIME]: '1ms' }
-export const DELETING = { ...AT_ONCE, [DELETES_LAST_COPY]: 'true' }
+export const DELETING = { [RETENTION_TIME]: '30d', [DELETES_LAST_COPY]: 'true' }
+/** With a SECONDARY, the primaries offload at once. Without, all events are deleted at once. */
+export const DELETING_AT_ONCE = { ...DELETING, ...AT_ONCE }
+export const HOUR_MS = 3_600_000
+export const DAY_MS = 24 * HOUR_MS
 /** Ten events fill a segment. */
 const PAYLOAD_BYTES = 6000
+
+type LogLine = readonly [fields: object, message: string]
 
 /** A context on nodes in memory. Node `a` is the only member of `_admin`, so changes never meet an election. */
 export class TieredNodes {
   private constructor(
     readonly nodes: MemoryNodes,
     private readonly names: readonly string[],
-    private readonly isDcb: boolean
+    private readonly isDcb: boolean,
+    private readonly lines: readonly LogLine[]
   ) {}
 
   /** `roles` by node; an empty one means no member. */
@@ -27,17 +35,20 @@ export class TieredNodes {
     roles: Record<string, string>,
     { dcb = false, secondaryTimeoutMs = 60_000 } = {}
   ) {
-    const nodes = nodesOf(t)
+    const lines: LogLine[] = []
+    const keep = (...line: unknown[]) => void lines.push(line as unknown as LogLine)
+    const log: Logger = { ...silentLogger, info: keep, warn: keep, child: () => log }
+    const nodes = nodesOf(t, log)
     nodes.secondaryTimeoutMs = secondaryTimeoutMs
     // A table of tags has four events then, so that some reach over the end of a segment.
     if (dcb) nodes.partBytes = 20_000
-    const tiered = new TieredNodes(nodes, Object.keys(roles), dcb)
+    const tiered = new TieredNodes(nodes, Object.keys(roles), dcb, lines)
     await (await nodes.start('a')).administration.initialise([])
     for (const name of tiered.names.slice(1)) await tiered.joinEmpty(name)
     const members = Object.entries(roles).flatMap(([node, role]) => (role === '' ? [] : [{ node, role }]))
     await tiered.admin.createContext({ context: CONTEXT, roles: members, dcbContext: dcb })
     await until('all members run the context by the newest rules', () =>
-      members.every(({ node }) => tiered.has(node) && tiered.store(node).state.rules >= 3)
+      members.every(({ node }) => tiered.has(node) && tiered.store(node).parts.retention.isSupported)
     )
     return tiered
   }
@@ -78,6 +89,56 @@ export class TieredNodes {
         else await store.parts.aggregates.append([event('long', n, 1000 + n, 'x'.repeat(PAYLOAD_BYTES))])
       }
     })
+  }
+
+  /** Lets hours pass until the events before this token have a time mark. */
+  untilMarked(token: number): Promise<void> {
+    return this.passHoursUntil(
+      `the events before ${token} are dated`,
+      () => this.store('a').state.parts.retention.markedBefore >= token
+    )
+  }
+
+  /** Makes the full segments of node `a` older than the time of `DELETING`. */
+  async ageFullSegments(): Promise<void> {
+    await this.untilMarked(this.store('a').state.segments.activeSegment)
+    this.nodes.clocks.pass(31 * DAY_MS)
+  }
+
+  /** Deletes the full segments of node `a`. The policy also seals its active one, which then stays for 30 days. */
+  async deleteFullSegments(): Promise<void> {
+    const { activeSegment, nextToken } = this.store('a').state.segments
+    await this.ageFullSegments()
+    await this.admin.updateContext(CONTEXT, DELETING)
+    await this.untilDeleted(activeSegment)
+    await this.untilMarked(nextToken)
+  }
+
+  untilDeleted(token: number): Promise<void> {
+    return this.passHoursUntil(
+      `the events before ${token} are deleted`,
+      () => this.store('a').firstToken() >= token
+    )
+  }
+
+  /** An hour passes each second, which is how often retention has a round. */
+  async passHoursUntil(what: string, condition: () => boolean): Promise<void> {
+    const timer = setInterval(() => this.nodes.clocks.pass(HOUR_MS), 1000)
+    await until(what, condition).finally(() => clearInterval(timer))
+  }
+
+  /** Waits until retention has begun so many rounds on node `a`. Each asks once whether the members support it. */
+  async untilRounds(count: number): Promise<void> {
+    const { retention } = this.store('a').parts
+    let rounds = 0
+    const get = () => ++rounds > 0 && Reflect.get(Object.getPrototypeOf(retention), 'isSupported', retention)
+    Object.defineProperty(retention, 'isSupported', { get, configurable: true })
+    await until(`retention has had ${count} rounds`, () => rounds >= count)
+  }
+
+  /** The fields of the log lines of all nodes with this message. */
+  logged(message: string): object[] {
+    return this.lines.filter(line => line[1] === message).map(([fields]) => fields)
   }
 
   /** The event files on the node's disk in order: `-` for a stub, `E` for events. */

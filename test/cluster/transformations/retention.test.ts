@@ -7,7 +7,7 @@ import {
   isFinished
 } from '../../eventstore/transformations/transformation-fixture.js'
 import { until } from '../../support/cluster-processes.js'
-import { AT_ONCE, CONTEXT, DELETING, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
+import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 
 // The cases spend their time waiting for timers. Node `a` is the only primary, so there are no elections.
 t.jobs = 3
@@ -79,7 +79,7 @@ t.test('changes of events that retention deletes meanwhile are left out', async 
   await tiered.fill(COUNT)
   const store = tiered.store('a')
   const id = await collect(store, ALL_NEW)
-  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await tiered.deleteFullSegments()
   await tiered.untilFiles({ a: 'E' })
   const late = { id, sequence: COUNT, token: 0, replacement: undefined }
   await t.rejects(store.parts.transformations.change([late]), /no event with token 0/)

@@ -5,7 +5,7 @@ export const updateContext: AdminCommand = {
   group: 'Context',
   summary: 'change properties of a context',
   description:
-    'Properties that are not given stay as they are. Only event.retention-time and event.retention-deletes-last-copy have an effect: see "Retention" in docs/operations.md.',
+    'Properties that are not given stay as they are. Only event.retention-time, event.retention-deletes-last-copy and event.deleted-events have an effect: see "Retention" in docs/operations.md.',
   options: [
     { flags: '-c, --context <name>', description: 'its name', isRequired: true },
     { flags: '-prop, --property <key=value...>', description: 'the properties to set', isRequired: true }

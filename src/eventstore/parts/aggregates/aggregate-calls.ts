@@ -4,7 +4,11 @@ import type { TransactionScan } from '../../append/transaction-scan.js'
 import type { ContextStore } from '../../context-store.js'
 import { throwIfRefused } from '../../storage-error.js'
 import { type Caller, Pace } from '../dcb/pace.js'
-import { type AggregateEventsRequest, readAggregateEvents } from './aggregate-reader.js'
+import {
+  type AggregateEventsRequest,
+  firstRemainingSequence,
+  readAggregateEvents
+} from './aggregate-reader.js'
 import { CONVERTED } from './aggregate-state.js'
 import { AggregateEntry, encodeAppendEntry } from './append-entry.js'
 import { PositionedAppend } from './positioned-append.js'
@@ -86,6 +90,11 @@ export class AggregateCalls {
       next = found.at(-1)!.token + 1
       yield found
     }
+  }
+
+  /** The sequence number that follows the deleted events of an aggregate of a classic context; 0 when none is deleted. */
+  async firstRemainingSequence(aggregateId: string): Promise<number> {
+    return mayExist(aggregateId) ? this.store.read(state => firstRemainingSequence(state, aggregateId)) : 0
   }
 
   /** EventStore.ReadHighestSequenceNr: −1 for an unknown aggregate. */

@@ -44,8 +44,10 @@ export async function* readAggregateEvents(
     const end = Math.min(last - run.firstSequence + 1, run.positions.length)
     let i = Math.max(0, from - run.firstSequence)
     if (i >= end) continue
-    if (run.part < state.segments.firstToken)
-      throw beginningDeleted(aggregateId, runs, state.segments.firstToken)
+    if (run.part < state.segments.firstToken) {
+      const remaining = await firstRemainingSequence(state, aggregateId)
+      if (run.firstSequence + i < remaining) throw beginningDeleted(aggregateId, remaining)
+    }
     expected = assertContiguous(aggregateId, expected, run, i)
     const read = { from: i, to: end, atMs: state.options.clock.monotonicMs() }
     while (i < end) {
@@ -68,16 +70,34 @@ export async function* readAggregateEvents(
   }
 }
 
+/** The sequence number that follows the deleted classic events of an aggregate; 0 when none is deleted. */
+export async function firstRemainingSequence(
+  { index, segments }: ContextState,
+  aggregateId: string
+): Promise<number> {
+  if (segments.firstToken === 0) return 0
+  const runs = await index.runs(aggregateId, 0)
+  const { firstToken } = segments
+  const segment = segments.segmentOf(firstToken).firstToken
+  // A deletion may end within a segment: between two of its steps, and where the leader has another segment size.
+  const found: number[] = []
+  if (runs.some(({ part }) => segment <= part && part < firstToken))
+    await segments.cursor(firstToken).next(1, 0, found)
+  const [firstPosition = Number.POSITIVE_INFINITY] = found
+  let remaining = 0
+  for (const { part, firstSequence, positions } of runs) {
+    if (part >= firstToken) break
+    const deleted = part < segment ? positions : positions.filter(position => position < firstPosition)
+    if (deleted.length > 0) remaining = firstSequence + deleted.length
+  }
+  return remaining
+}
+
 /** The remaining events alone would give the application a wrong state, without any sign of it. */
-function beginningDeleted(
-  aggregateId: string,
-  runs: readonly AggregateRun[],
-  firstToken: number
-): ServerError {
-  const { firstSequence, positions } = runs.findLast(({ part }) => part < firstToken)!
+function beginningDeleted(aggregateId: string, remaining: number): ServerError {
   return new ServerError(
     'AXONIQ-9000',
-    `Retention has deleted the events of aggregate ${aggregateId} before sequence number ${firstSequence + positions.length}: read it from there, or from a snapshot`
+    `Retention has deleted the events of aggregate ${aggregateId} before sequence number ${remaining}: read it from there, or from a snapshot`
   )
 }
 

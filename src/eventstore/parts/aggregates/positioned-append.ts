@@ -105,7 +105,7 @@ async function checkSequence(
     invalidSequence({ aggregateId: id.toString(), expected: highest + 1, actual: first })
   // A number beyond the head would pass twice. But Axon Framework 5.0.0 begins with 1, also in an empty context (AxonFramework#4437).
   if (first > Math.max(1, head)) return { refusal: refusal(await aggregate.highestSequence()) }
-  const token = await aggregate.search(types).last(Math.max(first, start), head)
+  const token = await aggregate.lastToken(types, first)
   if (token !== undefined) return { refusal: refusal(token), broken: { token, marker: first } }
   const highest = first < start ? await aggregate.highestClassic() : -1
   return first > highest ? undefined : { refusal: refusal(highest) }
@@ -118,8 +118,7 @@ async function checkType(
   first: number
 ): Promise<Refused | undefined> {
   const { start, head, id } = aggregate
-  if ((await aggregate.search(types).first(start, head)) !== undefined || !(await aggregate.has(first - 1)))
-    return undefined
+  if ((await aggregate.hasTagged(types, start, head)) || !(await aggregate.has(first - 1))) return undefined
   const [key] = await aggregate.types()
   // Retention has deleted the events that the client has read.
   if (key === undefined) return undefined

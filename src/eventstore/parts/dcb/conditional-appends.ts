@@ -104,11 +104,18 @@ export class ConditionalAppends {
   }
 
   #search(condition: Condition, pace: Pace, since?: Checked): Promise<Checked | Conflict> {
-    return this.store.read(async ({ parts: { dcb } }) => {
+    return this.store.read(async ({ parts: { dcb, retention } }) => {
       let checked = since ?? { head: 0, tagChanges: dcb.now.tagChanges }
       for (let round = 1; ; round++) {
         const { now } = dcb
-        const conflict = await dcb.findConflict(condition, checked, pace)
+        // The tombstones come second, so that they cover the events that were deleted during the search.
+        const conflict =
+          (await dcb.findConflict(condition, checked, pace)) ??
+          (await retention.tombstones.lastMatch(
+            condition.criteria,
+            Math.max(condition.from, checked.head),
+            pace
+          ))
         if (conflict !== undefined) return { conflict }
         checked = now
         const left = dcb.now.head - now.head + dcb.now.tagChanges - now.tagChanges

@@ -4,6 +4,7 @@ import { requireDcb } from '../../context-kind.js'
 import type { ContextStore } from '../../context-store.js'
 import type { EventReader } from '../../read/readers-ahead.js'
 import { searchToken } from '../../read/token-search.js'
+import { readReachesDeleted } from '../retention/tombstones.js'
 import { readSelection, type Selection } from './criteria.js'
 import { eventAt, type FoundEvent } from './match-reader.js'
 import { type Caller, Pace, type SearchTurns } from './pace.js'
@@ -64,21 +65,17 @@ export class DcbReads {
     })
   }
 
-  /** Source: the selected events below `head`, in pieces. An empty piece announces a large event. */
-  async *source({ from, criteria }: Selection, head: number, caller: Caller): AsyncGenerator<FoundEvent[]> {
-    const pace = new Pace(caller, this.turns)
-    let next = from
-    for await (const events of this.store.readPieces(state =>
-      new TagSearch(state.parts.dcb, criteria, pace).events(next, head)
-    )) {
-      if (events.length > 0) next = events.at(-1)!.token + 1
-      yield events
-    }
+  /**
+   * Source: the selected events below `head`, in pieces. An empty piece announces a large event. Fails with AXONIQ-9000 if retention has
+   * deleted one of them.
+   */
+  source(selection: Selection, head: number, caller: Caller): AsyncGenerator<FoundEvent[]> {
+    return this.#select(selection, head, caller, 'fail')
   }
 
   /**
    * Stream: Source, again and again up to the newest event, so stored and new events have no seam between them. It goes on until `life` is
-   * aborted: by the caller, or with the error for the client when this node ends its streams.
+   * aborted: by the caller, or with the error for the client when this node ends its streams. It skips deleted events.
    */
   async *stream(
     { from, criteria }: Selection,
@@ -102,7 +99,7 @@ export class DcbReads {
       for (let next = from; !caller.cancelled; ) {
         const head = store.lastToken() + 1
         if (next < head) {
-          yield* this.source({ from: next, criteria }, head, caller)
+          yield* this.#select({ from: next, criteria }, head, caller, 'skip')
           next = head
           continue
         }
@@ -116,6 +113,27 @@ export class DcbReads {
     } finally {
       store.options.tail.forget(wake)
       this.#streams.delete(life)
+    }
+  }
+
+  async *#select(
+    { from, criteria }: Selection,
+    head: number,
+    caller: Caller,
+    deleted: 'fail' | 'skip'
+  ): AsyncGenerator<FoundEvent[]> {
+    const pace = new Pace(caller, this.turns)
+    let next = from
+    for await (const events of this.store.readPieces(({ parts }) =>
+      new TagSearch(parts.dcb, criteria, pace).events(next, head, async at => {
+        const token =
+          deleted === 'fail' ? await parts.retention.tombstones.lastMatch(criteria, at, pace) : undefined
+        if (token !== undefined)
+          throw readReachesDeleted(`context ${this.store.name} that match these criteria`, token)
+      })
+    )) {
+      if (events.length > 0) next = events.at(-1)!.token + 1
+      yield events
     }
   }
 

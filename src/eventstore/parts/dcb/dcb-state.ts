@@ -72,11 +72,12 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
     pace: Pace
   ): Promise<number | undefined> {
     const { head, tagChanges } = this.now
+    // The changed tags of an event outlive its deletion.
+    const oldest = this.context.parts.retention.tombstones.areInForce ? 0 : this.segments.firstToken
     try {
       for (let change = checked.tagChanges; change < tagChanges; change++) {
         const token = await this.changes.tokenOf(change)
-        const now =
-          token >= Math.max(from, this.segments.firstToken) ? await this.changes.current(token) : undefined
+        const now = token >= Math.max(from, oldest) ? await this.changes.current(token) : undefined
         if (now !== undefined && this.#mayMatch(criteria, token, now)) return token
         if (pace.spend(Cost.key)) await pace.pause()
       }

@@ -59,12 +59,20 @@ export class TagSearch {
     return token
   }
 
-  /** All matches, in pieces. An empty piece announces a large event, so that the caller can wait for memory. */
-  async *events(from: number, to: number): AsyncGenerator<FoundEvent[]> {
+  /**
+   * All matches, in pieces. An empty piece announces a large event, so that the caller can wait for memory. `onDeleted` is awaited when
+   * events from a token on are deleted, or were deleted during the search, before any later match is delivered.
+   */
+  async *events(
+    from: number,
+    to: number,
+    onDeleted?: (from: number) => Promise<void>
+  ): AsyncGenerator<FoundEvent[]> {
     const { segments } = this.searched
     let delivered = 0
-    for (let at = Math.max(from, segments.firstToken); at < to; ) {
+    for (let at = from; at < to; ) {
       const { found, next } = await this.#page({ from: at, to, limit: MATCHES_PER_PAGE })
+      if (at < segments.firstToken) await onDeleted?.(at)
       for (let read = 0; read < found.length; ) {
         if (isLarge(found[read]!)) yield []
         const events = await readMatches(segments, found, read)

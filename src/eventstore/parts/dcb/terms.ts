@@ -54,7 +54,11 @@ export function keyPiece(term: Term): string {
 
 /** Undefined when the term has only the hash of the key. */
 export function keyOf(tag: Term): Buffer | undefined {
-  const piece = keyPiece(tag)
+  return decodeKeyPiece(keyPiece(tag))
+}
+
+/** The key in a result of `keyPiece`; undefined when it has only the hash. */
+export function decodeKeyPiece(piece: string): Buffer | undefined {
   return piece.charCodeAt(0) === HASHED ? undefined : Buffer.from(piece.slice(1), 'latin1')
 }
 

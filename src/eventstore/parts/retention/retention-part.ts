@@ -1,56 +1,85 @@
 import type { ContextStore } from '../../context-store.js'
 import { encodeEntry } from '../../entry.js'
+import { encodeOrdered } from '../../state/keys.js'
+import { Pace } from '../dcb/pace.js'
 import type { Part } from '../part.js'
-import { RetentionEntry, RetentionState, type SavedRetention } from './retention-state.js'
+import { prepareDeletion } from './prepare-deletion.js'
+import {
+  DELETION_RULES,
+  type Deletion,
+  encodeDeletion,
+  encodeTimeMark,
+  RetentionEntry,
+  type TimeMark
+} from './retention-entries.js'
+import { RetentionKey, RetentionState, type SavedRetention } from './retention-state.js'
 
-/** From this version of the rules on, every member can open a store with stubs, or without its first files. */
+/** From this feature version on, every member can open a store with stubs, or without its first files. */
 const RETENTION_RULES = 3
-/** From this feature version on, every member knows the entry `seal`. */
-const SEAL_RULES = 4
 
-/** The steps of retention that go through the log. `src/cluster/retention` decides when to take them. */
+/**
+ * The steps of retention that go through the log. `src/cluster/tiering` decides when to take them. Each rejects while a member runs a
+ * release that does not know it.
+ */
 export class RetentionCalls {
   constructor(private readonly store: ContextStore) {}
 
-  /** Allows primaries to drop the segments before this token that the secondaries have. */
-  expireBefore(token: number): Promise<void> {
-    return this.#propose(RetentionEntry.expireBefore, token)
+  /** True when all members know every step. */
+  get isSupported(): boolean {
+    return this.store.state.rules >= DELETION_RULES
   }
 
-  /** Deletes the events before this token on all members, for good. A segment of this node must begin at the token. */
-  deleteBefore(token: number): Promise<void> {
-    return this.#propose(RetentionEntry.deleteBefore, token)
+  /** Allows primaries to drop the segments before this token that the secondaries have. */
+  async expireBefore(token: number): Promise<void> {
+    await this.#propose(RetentionEntry.expireBefore, encodeOrdered(token), RETENTION_RULES)
   }
 
   /** Seals the active segment on every replica, unless it is empty. Resolves with a token at which a segment begins on all of them. */
   async sealSegment(): Promise<number> {
-    const { state, options } = this.store
-    if (state.rules < SEAL_RULES)
-      throw new Error(
-        'Not all members have confirmed that they run this version: upgrade and start all of them'
-      )
-    return (await options.sequencer.propose(
-      options.group,
-      encodeEntry(this.store.header(RetentionEntry.seal))
-    )) as number
+    return (await this.#propose(RetentionEntry.seal, Buffer.alloc(0))) as number
   }
 
-  async #propose(kind: number, token: number): Promise<void> {
+  /** The clocks must have been read after the events before the mark were stored. `isSeal`: the token is a result of `sealSegment`. */
+  async markTime(mark: TimeMark, isSeal: boolean): Promise<void> {
+    await this.#propose(RetentionEntry.timeMark, encodeTimeMark(mark, isSeal))
+  }
+
+  /** A bounded step towards deleting the events before this token. Changes nothing. Rejects if the events cannot be read. */
+  prepareDeletion(before: number): Promise<Deletion> {
+    const { streamsEnded, parts } = this.store
+    const caller = {
+      get cancelled() {
+        return streamsEnded.aborted
+      }
+    }
+    return this.store.read(state => prepareDeletion(state, before, new Pace(caller, parts.dcb.turns)))
+  }
+
+  /** Deletes events on all members, for good. False: they have changed since `prepareDeletion`, and nothing was deleted. */
+  async delete(deletion: Deletion): Promise<boolean> {
+    return (await this.#propose(RetentionEntry.delete, encodeDeletion(deletion))) === true
+  }
+
+  /** True: reads and conditions treat deleted events as if they had never existed, and deletions leave no tombstones. */
+  async ignoreDeleted(ignores: boolean): Promise<void> {
+    await this.#propose(RetentionEntry.ignoreDeleted, Buffer.of(Number(ignores)))
+  }
+
+  async #propose(kind: number, body: Buffer, rules = DELETION_RULES): Promise<unknown> {
     const { state, options } = this.store
-    if (state.rules < RETENTION_RULES)
+    if (state.rules < rules)
       throw new Error(
         'Old events are kept, because not all members have confirmed that their version has retention: update and start all of them'
       )
-    const body = Buffer.allocUnsafe(8)
-    body.writeBigUInt64BE(BigInt(token))
     // `store.propose` refuses when the disk is nearly full, which is when these entries are needed most.
-    await options.sequencer.propose(options.group, encodeEntry(this.store.header(kind), body))
+    return options.sequencer.propose(options.group, encodeEntry(this.store.header(kind), body))
   }
 }
 
 export const retentionPart: Part<RetentionState, RetentionCalls, SavedRetention | undefined> = {
   entryKinds: RetentionEntry,
-  rulesMax: SEAL_RULES,
+  keyKinds: RetentionKey,
+  rulesMax: DELETION_RULES,
   open: (context, saved) => new RetentionState(context, saved),
   serve: store => new RetentionCalls(store)
 }

@@ -60,6 +60,12 @@ export class TransformationState implements PartState<SavedTransformations | und
     for (const each of unfinished.toReversed()) this.backlog.update(each)
   }
 
+  /** How many transformations readers see: those that are applied or being applied. */
+  get effective(): number {
+    const { newest, version } = this.saved
+    return newest?.state === 'APPLYING' ? newest.version : version
+  }
+
   /** `Compact` was accepted, and old content may still be on the disks of this member. */
   get isCompacting(): boolean {
     return this.erased < this.saved.compactions

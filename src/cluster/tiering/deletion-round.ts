@@ -1,0 +1,131 @@
+import { reasonOf } from '../../kernel/index.js'
+import { DELETED_EVENTS, type RetentionPolicy } from '../metadata/context-properties.js'
+import type { ClusterClock } from './cluster-clock.js'
+import { type DeletionStep, holdMs, planDeletion } from './deletion-plan.js'
+import type { LocalReplica } from './local-replica.js'
+import type { RetentionOptions } from './retention-options.js'
+
+/** A round takes at most this many steps, so that other contexts get their turn. */
+const STEPS_MAX = 64
+
+/** The context is to delete old events, and cannot. */
+export class DeletionSuspendedError extends Error {
+  constructor(
+    readonly reason: string,
+    options?: ErrorOptions
+  ) {
+    super(`Deletion by age is suspended: ${reason}`, options)
+  }
+}
+
+export interface DeletionInput {
+  readonly copy: LocalReplica
+  readonly policy: RetentionPolicy
+  /** For how long this node has seen the policy, by its monotonic clock. */
+  readonly policyAgeMs: number
+  readonly clusterClock: ClusterClock
+}
+
+/**
+ * Carries out `planDeletion` on the leader. Followers only plan, so that they can report a suspension, and need not begin to watch the
+ * clocks when they are elected. Contexts that delete nothing date their full segments too, for a policy that is set later.
+ */
+export class DeletionRound {
+  readonly #keptMs: number
+  #hasMarked = false
+
+  constructor(
+    private readonly options: RetentionOptions,
+    private readonly input: DeletionInput
+  ) {
+    this.#keptMs = input.policy.deletes ? input.policy.keptMs : Number.POSITIVE_INFINITY
+  }
+
+  /** Rejects only with DeletionSuspendedError. */
+  async run(): Promise<void> {
+    const { policy, copy } = this.input
+    try {
+      await this.#takeSteps()
+    } catch (cause) {
+      if (policy.deletes) throw new DeletionSuspendedError(reasonOf(cause), { cause })
+      this.options.log.debug(
+        { context: copy.record.name, reason: reasonOf(cause) },
+        'full segments are not dated yet'
+      )
+    }
+    if (policy.fault !== undefined) throw new DeletionSuspendedError(policy.fault)
+  }
+
+  get #calls() {
+    return this.input.copy.store.parts.retention
+  }
+
+  get #isLeader(): boolean {
+    return this.options.consensus.status(this.input.copy.record.group)?.role === 'leader'
+  }
+
+  async #takeSteps(): Promise<void> {
+    const { copy, policy } = this.input
+    const { segments, parts } = copy.state
+    if (!this.#calls.isSupported) {
+      if (!policy.deletes) return
+      throw new Error(
+        'a member of the context runs an earlier release, or has not reported its version. Upgrade and start all members'
+      )
+    }
+    if (policy.ignoresDeleted !== parts.retention.ignoresDeleted && this.#isLeader) {
+      if (!(await copy.hasNewestConfiguration())) return
+      await this.#calls.ignoreDeleted(policy.ignoresDeleted)
+    }
+    if (!policy.deletes && !(segments.activeSegment > parts.retention.markedBefore && this.#isLeader)) return
+    for (let steps = 0; steps < STEPS_MAX; steps++) {
+      const step = await this.#plan()
+      if (step.kind === 'suspend') throw new Error(step.reason)
+      if (step.kind === 'wait' || !this.#isLeader) return
+      if (!(await (step.kind === 'delete' ? this.#delete(step.before) : this.#mark(step)))) return
+    }
+  }
+
+  async #plan(): Promise<DeletionStep> {
+    const { copy, clusterClock, policyAgeMs } = this.input
+    const { segments, parts } = copy.state
+    const oldestMark = await parts.retention.oldestMark()
+    const time = await clusterClock.recent()
+    return planDeletion({
+      keptMs: this.#keptMs,
+      policyAgeMs,
+      time,
+      hasMarked: this.#hasMarked,
+      nextToken: segments.nextToken,
+      activeSegment: segments.activeSegment,
+      markedBefore: parts.retention.markedBefore,
+      lastSeal: parts.retention.lastSeal,
+      oldestMark
+    })
+  }
+
+  /** False: the round ends. */
+  async #mark(step: Extract<DeletionStep, { kind: 'seal' | 'mark' }>): Promise<boolean> {
+    this.#hasMarked = true
+    const token = step.kind === 'mark' ? step.token : await this.#calls.sealSegment()
+    const time = await this.input.clusterClock.fresh()
+    if ('disagreement' in time || time.steadyMs < holdMs(this.#keptMs)) return false
+    await this.#calls.markTime({ token, atMs: time.latestMs }, step.kind === 'seal')
+    return true
+  }
+
+  /** False: the round ends. */
+  async #delete(before: number): Promise<boolean> {
+    const { copy } = this.input
+    const deletion = await this.#calls.prepareDeletion(before).catch((cause: unknown) => {
+      throw new Error(
+        `the expired events cannot be read, which is needed to record their tags: ${reasonOf(cause)}. If they are lost for good, delete them unread: myelin update-context -c ${copy.record.name} -prop ${DELETED_EVENTS}=ignore`,
+        { cause }
+      )
+    })
+    if (!(await copy.hasNewestConfiguration()) || !(await this.#calls.delete(deletion))) return false
+    if (deletion.to === before)
+      this.options.log.info({ context: copy.record.name, firstToken: before }, 'old events deleted for good')
+    return true
+  }
+}
