@@ -1,6 +1,7 @@
 import { runMyelin } from '../support/cluster-processes.js'
 import type { ServerProcess } from '../support/server-process.js'
 import { call, createContext, EVENT_API, rest } from './content/feature.js'
+import { expireOnlyEvent } from './content/retention.js'
 
 /**
  * An operation that earlier versions cannot apply. While a node of an earlier release is in the cluster, it must be refused with the
@@ -77,5 +78,12 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
       ),
     accepted: /^accepted$/,
     refused: /Transformations cannot be used.*older version/
+  },
+  {
+    name: 'deleting the events of a quiet context',
+    since: '0.4.0',
+    attempt: server => expireOnlyEvent(server, 'quiet'),
+    accepted: /^deleted$/,
+    refused: /quiet.problem[^,]*suspended: a member of the context runs an earlier release/
   }
 ]

@@ -12,13 +12,17 @@ export const deletionByAge: Feature = {
   since: '0.3.0',
   async write(server) {
     await createContext(server, 'expiring')
-    await fill(server, 'expiring', 0, 4)
+    await fill(server, 'expiring', 0, 3)
     const update = 'update-context -c expiring -prop'
     await myelin(server, `${update} event.retention-time=1ms event.retention-deletes-last-copy=true`)
+    await becomes('deletion has begun', async () => (await firstToken(server, 'expiring')) >= 2, true)
+    // Release 0.3.0 never deletes the active segment, so it needs a further event. Later ones would delete that too.
+    const count = (await firstToken(server, 'expiring')) === 3 ? 3 : 4
+    await fill(server, 'expiring', 3, count)
     await becomes('the sealed segments are deleted', () => firstToken(server, 'expiring'), 3)
     // The remaining events must still be there whenever the data is opened.
     await myelin(server, `${update} event.retention-time=36500d`)
-    await fill(server, 'expiring', 4, 6)
+    await fill(server, 'expiring', count, 6)
   },
   async check(server) {
     await becomes('the first token', () => firstToken(server, 'expiring'), 3)
@@ -50,6 +54,16 @@ export const secondary: Feature = {
   },
   check: server => becomes('old and new events', () => sequences(server, 'tiered', 0), [0, 1, 2, 3]),
   resume: server => fill(server, 'tiered', 4, 5)
+}
+
+/** Asks for the deletion of a context's only event. Resolves with `deleted`, or else with the health of retention. */
+export async function expireOnlyEvent(server: ServerProcess, context: string): Promise<string> {
+  const metaData = { 'event.retention-time': '1ms', 'event.retention-deletes-last-copy': 'true' }
+  await createContext(server, context, { metaData })
+  if ((await withEvents(server, context, client => client.lastToken())) < 0) await fill(server, context, 0, 1)
+  return (await firstToken(server, context)) === 1
+    ? 'deleted'
+    : rest(server, 'GET', '/actuator/health/retention')
 }
 
 function fill(server: ServerProcess, context: string, from: number, to: number): Promise<void> {
