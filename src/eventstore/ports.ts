@@ -43,7 +43,10 @@ export interface Sequencer {
   applied(group: number): GroupPosition
   /** True while the first entries of a new group count as applied, and are not on disk yet. */
   isUnwritten?(group: number): boolean
-  /** Resolves when this node has applied everything that any node confirmed before the call. Absent where there are no other nodes. */
+  /**
+   * Resolves when this node has applied everything that any node confirmed before the call. Rejects, on every role, unless a quorum has
+   * confirmed the read index. Absent where there are no other nodes.
+   */
   readBarrier?(group: number): Promise<void>
   /** Name of the node that leads the group, as far as this node knows. */
   leaderOf?(group: number): string | undefined

@@ -212,7 +212,7 @@ t.test('without a leader, a read fails in time and says so', async t => {
   t.match(await read, { code: 'AXONIQ-2100' })
 })
 
-t.test('a backup without a leader waits for the next one, and then reads its own copy', async t => {
+t.test('a backup without a leader waits for the next one, and then refuses the barrier', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY', 'PRIMARY', 'PASSIVE_BACKUP'] })
   const backup = cluster.nodes[3]!
   await cluster.advance(400)
@@ -222,7 +222,7 @@ t.test('a backup without a leader waits for the next one, and then reads its own
   await cluster.advance(2300)
   t.equal(backup.consensus.isLeftAlone(GROUP), false, 'there may be a new leader soon')
   await cluster.advance(300)
-  t.equal(await read, undefined, 'the read has waited for a leader, and continues without one')
+  t.match(await read, { code: 'AXONIQ-2100' }, 'no quorum has confirmed the read')
   t.match(await append, { code: 'AXONIQ-1100' }, 'its leader was known then')
   t.equal(backup.status.leader, undefined)
   t.equal(backup.consensus.isLeftAlone(GROUP), true)

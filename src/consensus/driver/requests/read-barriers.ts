@@ -124,11 +124,6 @@ export class ReadBarriers {
     for (const { reject } of this.#takeWaiting(beforeMs)) reject(error())
   }
 
-  /** Like `expireWaiting`, but lets these reads continue with this node's copy. */
-  releaseWaiting(beforeMs: number): void {
-    for (const { resolve } of this.#takeWaiting(beforeMs)) resolve()
-  }
-
   rejectAll(error: unknown): void {
     const waiters = [...this.#waiting, ...(this.#asked?.waiters ?? [])]
     for (const confirmed of this.#confirmed) waiters.push(...confirmed.waiters)

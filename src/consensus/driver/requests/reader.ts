@@ -15,7 +15,7 @@ export interface ReaderNeeds {
   readonly now: () => number
 }
 
-/** Decides what becomes of the waiting reads of one group: the leader is asked, they use this node's copy, or they are refused. */
+/** Decides what becomes of the waiting reads of one group: the leader is asked, or they are refused. */
 export class Reader {
   constructor(private readonly needs: ReaderNeeds) {}
 
@@ -51,9 +51,10 @@ export class Reader {
     reads.expire(nowMs - readTimeoutMs)
     if (!replica.isLeader && reads.askAgain(nowMs - minElectionMs)) replica.wake()
     if (replica.hasLeader) return
-    // A backup without a leader answers reads from its own copy.
-    if (isBackup(replica.membership)) reads.releaseWaiting(nowMs - waitForLeaderMs)
-    else reads.expireWaiting(nowMs - waitForLeaderMs, () => peers.notLeader())
+    const notLeader = () => peers.notLeader()
+    if (!isBackup(replica.membership)) reads.expireWaiting(nowMs - waitForLeaderMs, notLeader)
+    // Not earlier: a caller that accepts stale data checks `isLeftAlone` when its barrier fails.
+    else if (this.isLeftAlone) reads.expireWaiting(nowMs, notLeader)
   }
 }
 
