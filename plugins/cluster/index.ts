@@ -30,7 +30,7 @@ import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService, PeerLink } from '../../src/peers/index.js'
 import { FileSystem, LogStorage } from '../../src/storage/index.js'
 import { ContextGate, ContextPlaces, GrpcService, waitForLeaderMs } from '../../src/wire/grpc/index.js'
-import { HttpRoutes } from '../../src/wire/index.js'
+import { HttpRoutes, tlsDemand } from '../../src/wire/index.js'
 import { clusterHealth } from './cluster-health.js'
 import { clusterMetrics } from './cluster-metrics.js'
 import { configurationFindings } from './configuration-findings.js'
@@ -84,7 +84,11 @@ export default definePlugin({
           randomId: randomUUID,
           clock: bound.get(Clock),
           wait: bound.get(ClusterWait),
-          warnings: configurationFindings(settings, bound.get(Clock).now())
+          warnings: configurationFindings(settings, bound.get(Clock).now()),
+          http: {
+            scheme: tlsDemand(settings, 'http') === undefined ? 'http' : 'https',
+            contextPath: (settings.string('server.servlet.context-path') ?? '').replace(/\/+$/, '')
+          }
         })
     )
     services.bind(AccessAdministration, bound => new ClusterAccess(bound.get(ClusterToken), new Passwords()))

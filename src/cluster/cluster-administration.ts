@@ -10,7 +10,7 @@ import type {
 } from './administration.js'
 import type { Cluster } from './cluster.js'
 import { HealthEvaluator } from './health/evaluator.js'
-import type { ClusterFacts } from './health/facts.js'
+import type { ClusterFacts, HttpEndpoint } from './health/facts.js'
 import { observe } from './health/observe.js'
 import type { ReplicaStatus } from './health/replication-monitor.js'
 import type { HealthReport } from './health/report.js'
@@ -30,6 +30,8 @@ export interface ClusterAdministrationOptions {
   readonly wait?: Readonly<ClusterWait>
   /** Warnings about the configuration of this node, which every verdict includes. */
   readonly warnings?: HealthReport['findings']
+  /** For the commands in remedies. Absent: plain HTTP. */
+  readonly http?: HttpEndpoint
 }
 
 /** Carries out what operators ask for, over any interface. */
@@ -230,11 +232,12 @@ export class ClusterAdministration implements Administration {
   }
 
   #facts(): ClusterFacts {
-    const { cluster, wait } = this.options
+    const { cluster, wait, http } = this.options
     return observe({
       node: cluster.record?.name ?? this.node,
       notJoined: wait?.reason ?? cluster.rejoiner.reason,
       split: cluster.split,
+      http,
       nodes: this.nodes(),
       contexts: this.#shownContexts(),
       metadata: cluster.admin.metadata,

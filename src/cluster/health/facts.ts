@@ -10,6 +10,16 @@ export interface ClusterFacts {
   readonly split?: SplitFacts | undefined
   readonly nodes: readonly NodeFacts[]
   readonly contexts: readonly ContextFacts[]
+  /** `_admin`, which a node outside it does not have among `contexts`. It decides which remedies can work. */
+  readonly admin?: ContextFacts | undefined
+  readonly http?: HttpEndpoint | undefined
+}
+
+/** How operators reach this node, apart from host and port. Remedies assume the same of all nodes. */
+export interface HttpEndpoint {
+  readonly scheme: 'http' | 'https'
+  /** Empty, or a path with a leading slash. */
+  readonly contextPath: string
 }
 
 export interface SplitFacts {

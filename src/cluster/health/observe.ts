@@ -4,13 +4,14 @@ import type { NodeInfo } from '../metadata/node-info.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from '../routing/node-reports.js'
 import type { GroupReport } from '../rpc/protocol.js'
-import type { ClusterFacts, ContextFacts, MemberState, SplitFacts } from './facts.js'
+import type { ClusterFacts, ContextFacts, HttpEndpoint, MemberState, SplitFacts } from './facts.js'
 
 export interface Observation {
   /** Name of this node in the metadata. */
   readonly node: string
   readonly notJoined: string | undefined
   readonly split: SplitFacts | undefined
+  readonly http: HttpEndpoint | undefined
   readonly nodes: readonly NodeInfo[]
   readonly contexts: readonly ContextRecord[]
   readonly metadata: ClusterMetadata
@@ -21,7 +22,7 @@ export interface Observation {
 
 /** Gathers the facts for the verdict. It waits for nothing: the nodes report to each other all the time. */
 export function observe(observation: Observation): ClusterFacts {
-  const { node, notJoined, split, nodes, contexts, reports } = observation
+  const { node, notJoined, split, http, nodes, contexts, metadata, reports } = observation
   const connected = new Set(nodes.filter(({ connected }) => connected).map(({ name }) => name))
   const own = reports.ownReport()
   const groupsOf = (name: string) => (name === node ? own : reports.reportOf(name))
@@ -30,6 +31,8 @@ export function observe(observation: Observation): ClusterFacts {
     node,
     notJoined,
     split,
+    http,
+    admin: contexts.length > 0 ? factsOf(metadata.admin, knowledge) : undefined,
     nodes: nodes.map(info => ({
       ...info,
       isEmpty: reports.isEmpty(info.name),

@@ -1,6 +1,7 @@
 import { formatAddress, formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
-import type { ClusterFacts } from './facts.js'
+import type { NodeInfo } from '../metadata/node-info.js'
+import type { ClusterFacts, ContextFacts } from './facts.js'
 import { hasLostMajority } from './problems.js'
 import type { Finding } from './report.js'
 
@@ -111,13 +112,27 @@ function lostCopies({ contexts, nodes }: Subject, facts: ClusterFacts) {
 /** The command for a majority that is lost for good, addressed to a node that still has a copy. It must end the remedy. */
 function quorumRecovery(contexts: readonly string[], facts: ClusterFacts): string {
   // A single context can be continued only while `_admin` has its majority.
-  const isAdminLost = facts.contexts.some(one => one.context === ADMIN_CONTEXT && hasLostMajority(one))
-  const name = isAdminLost ? ADMIN_CONTEXT : contexts[0]
-  const members = facts.contexts.find(({ context }) => context === name)?.members ?? []
-  const holder = members.find(({ role, state }) => role !== 'MESSAGING_ONLY' && state === 'works')
-  const node = facts.nodes.find(other => other.name === holder?.node)
-  const server = node === undefined ? '' : ` -S http://${formatAddress(node.hostName, node.httpPort)}`
-  return `(${LOST_MAJORITY}): myelin continue-alone${name === ADMIN_CONTEXT ? '' : ` -c ${name}`}${server}`
+  const admin = facts.admin ?? facts.contexts.find(({ context }) => context === ADMIN_CONTEXT)
+  const isAdminLost = admin !== undefined && hasLostMajority(admin)
+  const continued = facts.contexts.filter(({ context }) => isAdminLost || context === contexts[0])
+  const node = bestSurvivor(continued, facts)
+  const server = node === undefined ? '' : ` -S ${urlOf(node, facts)}`
+  return `(${LOST_MAJORITY}): myelin continue-alone${isAdminLost ? '' : ` -c ${contexts[0]}`}${server}`
+}
+
+/** The node with the most working replicas of these contexts. Every node has the metadata, so `_admin` only breaks a tie. */
+function bestSurvivor(contexts: readonly ContextFacts[], facts: ClusterFacts): NodeInfo | undefined {
+  const scores = new Map<string, number>()
+  for (const { context, members } of contexts)
+    for (const { node, role, state } of members)
+      if (role !== 'MESSAGING_ONLY' && state === 'works')
+        scores.set(node, (scores.get(node) ?? 0) + (context === ADMIN_CONTEXT ? 1 : 2))
+  const [best] = [...scores].sort(([, a], [, b]) => b - a)
+  return facts.nodes.find(({ name }) => name === best?.[0])
+}
+
+function urlOf({ hostName, httpPort }: NodeInfo, { http }: ClusterFacts): string {
+  return `${http?.scheme ?? 'http'}://${formatAddress(hostName, httpPort)}${http?.contextPath ?? ''}`
 }
 
 function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {
@@ -224,10 +239,11 @@ function stopped(contexts: readonly string[]): string {
 }
 
 /** The command that lets a node join the cluster again. */
-function registration(name: string, { node: self, nodes }: ClusterFacts): string {
+function registration(name: string, facts: ClusterFacts): string {
+  const { node: self, nodes } = facts
   const newcomer = nodes.find(node => node.name === name)
   const member = nodes.find(node => node.name === self)
   const port = member?.grpcInternalPort ?? INTERNAL_PORT
   const host = `${member?.internalHostName ?? self}${port === INTERNAL_PORT ? '' : ` -p ${port}`}`
-  return `myelin register-node -S http://${newcomer ? formatAddress(newcomer.hostName, newcomer.httpPort) : name} -h ${host}`
+  return `myelin register-node -S ${newcomer ? urlOf(newcomer, facts) : `http://${name}`} -h ${host}`
 }

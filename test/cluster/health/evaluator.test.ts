@@ -96,6 +96,20 @@ t.test('it offers to continue a single context only while _admin has its majorit
   t.match(remedy(context('_admin', null, p('a'), p('b', 'silent'), p('c', 'silent'))), /continue-alone -S/)
 })
 
+t.test(
+  'the command works from outside _admin and with HTTPS, and names a node that has the events',
+  async t => {
+    const lost = context('x', null, p('a', 'silent'), backup('b'))
+    const admin = context('_admin', null, p('a', 'silent'), p('c'))
+    const http = { scheme: 'https', contextPath: '/myelin' } as const
+    for (const contexts of [[lost], [admin, lost]]) {
+      const facts = { ...cluster(admin, lost), contexts, admin, http }
+      for (const { remedy } of new HealthEvaluator().evaluate(facts, 0).findings)
+        t.match(remedy, /continue-alone -S https:\/\/b:8024\/myelin$/)
+    }
+  }
+)
+
 t.test('nodes that have no copy cannot bring a majority back, also if all are connected', async t => {
   const two = { ...context('x', null, p('a'), p('b', 'empty'), p('c', 'incomplete')), primaries: 2 }
   t.match(verdict(two).findings[0], {

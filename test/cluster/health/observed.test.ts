@@ -40,6 +40,21 @@ t.test('with the majority lost, the survivor names the nodes to start', async t 
   await found(nodes, 'a', 'nodeSilent b _admin,default')
 })
 
+t.test('a surviving backup node outside _admin names the command for the whole cluster', async t => {
+  const nodes = nodesOf(t)
+  const [a] = await nodes.form('a')
+  const b = await nodes.start('b')
+  await join(b, a!, [])
+  await a!.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
+  await nodes.settled()
+  nodes.crash('a')
+  await found(nodes, 'b', 'noMajority a default')
+  await until('the remedy names no context', () =>
+    /continue-alone -S/.test(b.administration.health().findings[0]!.remedy)
+  )
+  await t.resolves(b.cluster.quorumRecovery.preview({}))
+})
+
 t.test('every node knows that a missing active backup stops the appends', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a', 'b')
