@@ -1,4 +1,4 @@
-import { join, sep } from 'node:path'
+import { basename, join, sep } from 'node:path'
 import { type FileSystem, parseSegmentFileName } from '../storage/index.js'
 import { PRESERVED, PreservedFolder } from './preserved/preserved-folder.js'
 import { LABEL_FILE, type ReplicaLabel, readLabel } from './removal/replica-label.js'
@@ -15,6 +15,11 @@ export interface ContextDirectoriesOptions {
 
 /** The name of the context, and its generation. */
 const DIRECTORY_NAME = /^(?:context\.)*?([^.]+)(?:\.(\d+))?$/
+
+/** How many contexts of its name there had been when this directory was created, including its own. */
+export function generationOf(directory: string): number {
+  return Number(DIRECTORY_NAME.exec(basename(directory))?.[2] ?? 1)
+}
 
 /**
  * Chooses the directory for the events of a context: `<event storage>/<its directory>`. If this path is used for something else, it is
@@ -49,10 +54,9 @@ export class ContextDirectories {
   async allOf(context: string): Promise<string[]> {
     const { fs, directory } = this.options
     return (await fs.list(directory))
-      .map(name => ({ name, parts: DIRECTORY_NAME.exec(name) ?? [] }))
-      .filter(({ parts }) => parts[1] === context)
-      .sort((a, b) => Number(b.parts[2] ?? 1) - Number(a.parts[2] ?? 1))
-      .map(({ name }) => join(directory, name))
+      .filter(name => name.includes(context) && DIRECTORY_NAME.exec(name)?.[1] === context)
+      .sort((a, b) => generationOf(b) - generationOf(a))
+      .map(name => join(directory, name))
   }
 
   /** Reads the labels of all directories but those with these names. `isPreserved`: the directory holds a preserved store. */

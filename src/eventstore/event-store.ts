@@ -26,6 +26,7 @@ import { PreservedStores } from './preserved/preserved-stores.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
 import { pairWithLog } from './recovery/log-pairing.js'
 import { replayOnly } from './recovery/replay-only.js'
+import { claimUnknownDirectory } from './recovery/unknown-directory.js'
 import { Quarantine, type QuarantineEntry, quarantineFiles } from './removal/quarantine.js'
 import {
   findQuarantinedEvents,
@@ -145,6 +146,7 @@ export class EventStore {
     assert(!this.#open.has(definition.name), 'an earlier context of the same name is closed first')
     if (damage !== undefined) return this.#refuse(definition, damage)
     try {
+      await this.#claimUnknownDirectory(definition)
       const context = await this.#openContext(definition)
       this.#open.set(definition.name, context)
       await this.#files.label(definition, context.state.options.directory)
@@ -352,6 +354,16 @@ export class EventStore {
     } catch (error) {
       if (!(error instanceof StorageDamagedError)) throw error
     }
+  }
+
+  /** A member of a larger group takes its events from the leader, never from a directory that it has found. */
+  async #claimUnknownDirectory(definition: ContextDefinition): Promise<void> {
+    const { fs, sequencer } = this.ports
+    const { group } = definition
+    const isNew = this.checkpointer.newest(group) === undefined && sequencer.found?.lastIndex(group) === 0
+    if (!isNew || !sequencer.found?.isAlone({ index: 0, term: 0 })) return
+    const { takeOverUnknown = false } = this.options
+    await claimUnknownDirectory(definition, { fs, directories: this.#directories, takeOverUnknown })
   }
 
   async #openContext(definition: ContextDefinition, ports = this.ports): Promise<RunningContext> {

@@ -5,7 +5,9 @@ import {
   findLaterTransactions,
   type KeyValueStore,
   type LaterTransactions,
+  parseSegmentFileName,
   REPLACE_ADVICE,
+  type SegmentCheckpoint,
   StorageDamagedError,
   segmentFileName,
   type TransactionRecord
@@ -15,6 +17,7 @@ import type { ContextCheckpoint } from '../context-state.js'
 import { decodeEntryHeader, encodeEntry } from '../entry.js'
 import type { ContextDefinition, OtherDirectories } from '../event-store-options.js'
 import { appendOf } from '../parts/aggregates/append-entry.js'
+import { deletedBefore } from '../parts/retention/retention-state.js'
 import type { FoundLog, Sequencer } from '../ports.js'
 import { firstKeySpace } from '../state/keys.js'
 import { StateOverlay } from '../state/state-overlay.js'
@@ -51,10 +54,19 @@ export async function takeOverEvents(
   return found === undefined ? restored : new TakeOver(options, found, restored).run()
 }
 
+/** The refusal of a single node to use or ignore events whose context it does not know. */
+export function unknownEvents(directory: string, context: string): StorageDamagedError {
+  return new StorageDamagedError(
+    `${directory} holds events that neither the state store nor the journal knows. Stop this node and restore axoniq.axonserver.controldb-path and myelin.journal.directory from a backup taken together with the events. Or start it with myelin.event.take-over-unknown=true, and ${context} continues with these events, without their snapshots. Or move the directory away to start without the events`
+  )
+}
+
 class TakeOver {
   readonly #position: GroupPosition
   readonly #payload: ContextCheckpoint | undefined
   readonly #lastIndex: number
+  /** Where the search in the event files begins. */
+  #from: SegmentCheckpoint | undefined
 
   constructor(
     private readonly options: TakeOverOptions,
@@ -67,6 +79,7 @@ class TakeOver {
   }
 
   async run(): Promise<GroupCheckpoint | undefined> {
+    this.#from = this.#isUnknown ? await this.#firstSegment() : this.#payload?.segments
     const records = new LaterRecords(this.#position.index, this.#lastIndex)
     const later = await this.#find(record => records.add(record))
     if (later === undefined) return this.restored
@@ -83,12 +96,26 @@ class TakeOver {
     return this.options.definition.group
   }
 
+  /** Neither the state nor the log knows the context. */
+  get #isUnknown(): boolean {
+    return this.restored === undefined && this.#lastIndex === 0
+  }
+
   get #keySpace(): number {
     return this.#payload?.keySpace ?? firstKeySpace(this.options.definition.contextId)
   }
 
   #find(visit: (record: TransactionRecord) => void): Promise<LaterTransactions | undefined> {
-    return findLaterTransactions(this.options.place, this.#payload?.segments, visit)
+    return findLaterTransactions(this.options.place, this.#from, visit)
+  }
+
+  /** Retention may have deleted the first files. Only the lost state knew that. */
+  async #firstSegment(): Promise<SegmentCheckpoint> {
+    const { fs, directory, suffix } = this.options.place
+    const [segment = 0] = (await fs.list(directory))
+      .flatMap(name => parseSegmentFileName(name, suffix) ?? [])
+      .sort((a, b) => a - b)
+    return { segment, length: 0, nextToken: segment }
   }
 
   /** Refuses event files that do not match the state or the log. */
@@ -106,23 +133,34 @@ class TakeOver {
     return false
   }
 
-  #checkCertain({ gap, newest }: LaterTransactions, records: LaterRecords): void {
-    const { definition, place, takeOverUnknown } = this.options
-    const isUnknown = this.restored === undefined && this.#lastIndex === 0
-    if (isUnknown && !takeOverUnknown)
-      throw new StorageDamagedError(
-        `${place.directory} holds events that neither the state store nor the journal knows. Stop this node and restore axoniq.axonserver.controldb-path and myelin.journal.directory from a backup taken together with the events. Or start it with myelin.event.take-over-unknown=true, and ${definition.name} continues with these events, without their snapshots. Or move the directory away to start without the events`
-      )
-    if (isUnknown) this.#checkKind(records)
+  #checkCertain({ gap, end, newest }: LaterTransactions, records: LaterRecords): void {
+    if (this.#isUnknown) this.#checkUnknown(records)
     const lost = `the journal in ${this.#journal} ends at entry ${this.#lastIndex}, but the events end at entry ${newest.logIndex}: the journal was lost, or is an older copy`
     if (!this.found.isAlone(this.#position))
       throw this.#refusal(`${lost}. Votes and promises of this node to other members may be lost too`)
+    if (gap?.isStub)
+      throw this.#refusal(
+        `retention has offloaded the events of ${gap.path} to a SECONDARY`,
+        'Stop this node, and replace that file and every other stub by the file of the same name from the SECONDARY or from a backup. Or continue with the files of the SECONDARY, which has all events'
+      )
     if (gap !== undefined)
       throw this.#refusal(
-        `${lost}. And ${gap.path} is damaged at byte ${gap.position}, with valid events behind the damage; only the journal has the events in between`
+        `${lost}. And ${gap.path} is damaged at byte ${gap.position}, with valid events behind the damage; only the journal has the events in between`,
+        `Stop this node, and restore the journal that belongs to these events, or that file, from a backup. Or give up all events from token ${end.nextToken} on: keep a copy of the directory, truncate that file to ${gap.position} bytes, and move the later event files away`
       )
     if (records.isTooMuch)
       throw this.#refusal(`${lost}. It lacks too many events to restore them from the event files`)
+  }
+
+  #checkUnknown(records: LaterRecords): void {
+    const { definition, place, takeOverUnknown } = this.options
+    if (!this.found.isAlone(this.#position))
+      throw this.#refusal(
+        'it holds events that neither the state store nor the journal knows, and a member of a cluster takes its events only from the leader',
+        'Stop this node, move the directory away, and start the node: the context goes on without these events. Keep them: a single node can take them over (docs/recovery.md)'
+      )
+    if (!takeOverUnknown) throw unknownEvents(place.directory, definition.name)
+    this.#checkKind(records)
   }
 
   /**
@@ -137,11 +175,14 @@ class TakeOver {
     )
   }
 
-  #refusal(what: string): StorageDamagedError {
-    const { definition, place } = this.options
-    const remedy = this.found.isAlone(this.#position)
+  get #journalRemedy(): string {
+    return this.found.isAlone(this.#position)
       ? `Restore the journal that belongs to these events from a backup. Or stop this node, move ${this.#journal} away and start it: it continues with the events in the files, without snapshots and scheduled events that were only in the journal`
       : `Restore this node from a backup of all its directories. ${REPLACE_ADVICE}`
+  }
+
+  #refusal(what: string, remedy = this.#journalRemedy): StorageDamagedError {
+    const { definition, place } = this.options
     return new StorageDamagedError(
       `Context ${definition.name} in ${place.directory} is not opened, and nothing of it was changed: ${what}. ${remedy}`
     )
@@ -172,7 +213,9 @@ class TakeOver {
     const { saved, changes } = await parts.finish()
     const from = this.#payload?.segments.segment ?? 0
     const forgotten = end.segment === from ? [] : await forgetPartsFrom(store, this.#keySpace, from)
-    const payload: ContextCheckpoint = { segments: end, ...saved, keySpace: this.#keySpace }
+    const firstToken = this.#isUnknown ? this.#from!.segment : 0
+    const retention = firstToken > 0 && { retention: deletedBefore(firstToken) }
+    const payload: ContextCheckpoint = { segments: end, ...saved, ...retention, keySpace: this.#keySpace }
     const { membership } = this.#position
     const position = {
       index: newest.logIndex,
@@ -183,6 +226,11 @@ class TakeOver {
     await checkpointer.put(this.#group, { position, payload }, [...changes, ...forgotten])
     sequencer.checkpointed(this.#group, position)
     this.#warn(transactions, events)
+    if (firstToken > 0)
+      this.options.log.warn(
+        { context: this.options.definition.name, firstToken },
+        'the event files do not begin with token 0: the earlier events count as deleted by retention from now on'
+      )
     return { position, payload }
   }
 

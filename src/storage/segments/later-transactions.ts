@@ -12,6 +12,7 @@ import {
 import { scanRecords } from './record-scan.js'
 import { parseSegmentFileName, segmentFileName } from './segment.js'
 import { decodeTrailer, TRAILER_BYTES } from './segment-footer.js'
+import { decodeStub } from './segment-stub.js'
 import type { SegmentCheckpoint, TransactionRecord } from './types.js'
 
 export interface LaterTransactions {
@@ -23,8 +24,8 @@ export interface LaterTransactions {
   readonly segments: readonly number[]
   /** The newest record in the files, even if it comes after damage. */
   readonly newest: Pick<RecordHeader, 'logIndex' | 'logTerm' | 'storedAtMs'>
-  /** Set when valid records follow after damage: the place where the damage begins. `end` does not go beyond it. */
-  readonly gap?: { readonly path: string; readonly position: number }
+  /** Set when valid records follow after damage: the place where the damage begins. `end` does not go beyond it. `isStub`: the file is not corrupt, but was offloaded. */
+  readonly gap?: { readonly path: string; readonly position: number; readonly isStub: boolean }
 }
 
 export interface SegmentDirectory {
@@ -59,6 +60,7 @@ class LaterSearch {
   #isChainKnown = true
   /** The file ends at `#end`, as that of every idle context does, so it need not be read. */
   #isAtFileEnd = false
+  #isAtStub = false
 
   constructor(
     private readonly place: SegmentDirectory,
@@ -95,7 +97,9 @@ class LaterSearch {
     return this.#withFile(segment, async (file, size) => {
       this.#isAtFileEnd = size === this.#end.length
       if (this.#isAtFileEnd) return false
-      const trailer = decodeTrailer(await readAt(file, Math.max(0, size - TRAILER_BYTES), size), size)
+      const tail = await readAt(file, Math.max(0, size - TRAILER_BYTES), size)
+      this.#isAtStub = decodeStub(tail) !== undefined
+      const trailer = decodeTrailer(tail, size)
       const length = trailer?.firstToken === segment ? trailer.dataLength : size
       if (!(await this.#readRecords(file, length)) || length === size) return false
       const { nextToken } = this.#end
@@ -154,7 +158,7 @@ class LaterSearch {
       const { logIndex, logTerm, storedAtMs } = newest
       this.#newest = { logIndex, logTerm, storedAtMs }
     }
-    return isFound ? { path: this.#path(segment), position: length } : undefined
+    return isFound ? { path: this.#path(segment), position: length, isStub: this.#isAtStub } : undefined
   }
 
   async #withFile<T>(segment: number, use: (file: OpenFile, size: number) => Promise<T>): Promise<T> {

@@ -91,7 +91,7 @@ function assertContiguous(aggregateId: string, expected: number, run: AggregateR
   if (actual !== expected) {
     throw new ServerError(
       'AXONIQ-9001',
-      `The index of aggregate ${aggregateId} jumps from ${expected - 1} to ${actual}: restore this context's state from a backup`
+      `The index of aggregate ${aggregateId} jumps from ${expected - 1} to ${actual}. If retention has deleted the events in between, read it from there or from a snapshot. Otherwise restore this context's state from a backup`
     )
   }
   return expected

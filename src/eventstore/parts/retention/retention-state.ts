@@ -22,6 +22,11 @@ export function firstTokenOf(saved: SavedParts | undefined): number {
   return ((saved?.retention as SavedRetention | undefined) ?? UNUSED).deletedBefore
 }
 
+/** The saved value of a context whose events begin with this token. */
+export function deletedBefore(token: number): SavedRetention {
+  return { expiredBefore: token, deletedBefore: token }
+}
+
 /** How far events are old. A deletion takes effect at its entry, so that conditions see the same events on every member. */
 export class RetentionState implements PartState<SavedRetention | undefined> {
   constructor(

@@ -1,0 +1,173 @@
+import { dirname } from 'node:path'
+import t, { type Test } from 'tap'
+import { MemoryKeyValueStore, writeSynced } from '../../../src/storage/index.js'
+import { FaultyFileSystem } from '../../../src/storage/testing.js'
+import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
+import { event, StoreFixture } from '../../eventstore/store-fixture.js'
+import { streamOf } from '../../eventstore/transfer-fixture.js'
+import { transform } from '../../eventstore/transformations/transformation-fixture.js'
+import { until } from '../../support/cluster-processes.js'
+import { checkpointed } from '../memory/memory-nodes.js'
+import { AT_ONCE, CONTEXT, DELETING, TieredNodes } from './tiered-nodes.js'
+
+// "The state is lost or wrong" in docs/recovery.md, and the remedies that its messages name, with every feature that shapes event files.
+t.jobs = 6
+
+const file = (token: number, directory = 'orders') =>
+  `/events/${directory}/${String(token).padStart(20, '0')}.events`
+
+/** Leaves nothing of a node but its event storage. */
+async function loseState(tiered: TieredNodes, name = 'a'): Promise<FaultyFileSystem> {
+  const node = tiered.nodes.node(name)
+  await checkpointed(node, ...node.consensus.groups())
+  const { fs } = node.disk
+  const files = fs.paths
+    .filter(path => path.startsWith('/events/'))
+    .map(path => [path, fs.contentOf(path)] as const)
+  tiered.nodes.crash(name)
+  const left = new FaultyFileSystem({ seed: 1 })
+  for (const [path, content] of files) {
+    await writeSynced(left, path, [content])
+    await left.syncDirectory(dirname(path))
+  }
+  return left
+}
+
+/** Starts a single node without state and journal, and creates the context again. */
+async function takeOver(t: Test, fs: FaultyFileSystem, { takeOverUnknown = true, dcb = false } = {}) {
+  for (const path of fs.paths.filter(path => path.startsWith('/log/'))) await fs.remove(path)
+  const options = { fs, store: new MemoryKeyValueStore(), directory: '', event: { takeOverUnknown } }
+  let node = await StoreFixture.open(options)
+  // A DCB context waits for the newest feature version, which a timer proposes.
+  const ticking = setInterval(() => node.clock.advance(100), 5)
+  t.teardown(() => clearInterval(ticking))
+  await node.contexts.createContext({ context: CONTEXT, dcbContext: dcb })
+  const refusal = node.eventStore.refused.get(CONTEXT)
+  await node.eventStore.close()
+  if (refusal !== undefined) throw new Error(refusal)
+  node = await StoreFixture.open({ ...options, event: {} })
+  t.teardown(() => node.eventStore.close())
+  return node.eventStore.get(CONTEXT)
+}
+
+async function recreate(tiered: TieredNodes, preserveEventStore: boolean): Promise<void> {
+  await tiered.admin.deleteContext(CONTEXT, { preserveEventStore })
+  await tiered.admin.createContext({ context: CONTEXT })
+  await until('the context is open', () => tiered.has('a'))
+}
+
+for (const preserved of [true, false])
+  t.test(`a context that was ${preserved ? 'preserved' : 'deleted'} and created again is found`, async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+    await tiered.fill(12)
+    await recreate(tiered, preserved)
+    await recreate(tiered, preserved)
+    await tiered.fill(15)
+    const events = await streamOf(tiered.store('a'))
+    const fs = await loseState(tiered)
+    await t.rejects(takeOver(t, fs, { takeOverUnknown: false }), /orders\.3 holds events that neither/)
+
+    await writeSynced(fs, file(0), [fs.contentOf(file(0, 'orders.3'))])
+    await t.rejects(takeOver(t, fs), /Both \/events\/orders and \/events\/orders\.3 have files/)
+    await fs.remove(file(0))
+    t.same(await streamOf(await takeOver(t, fs)), events)
+  })
+
+t.test('transformed events go on, from the first one that retention has left', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  await tiered.fill(35)
+  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await tiered.untilFiles({ a: 'E' })
+  await tiered.admin.updateContext(CONTEXT, { 'event.retention-time': '1d' })
+  await transform(
+    tiered.store('a'),
+    new Map([
+      [31, event('long', 31, 1031, 'new')],
+      [32, undefined]
+    ])
+  )
+  const events = await streamOf(tiered.store('a'), 30)
+  const store = await takeOver(t, await loseState(tiered))
+  t.same([store.firstToken(), await streamOf(store, 30)], [30, events])
+  await t.rejects(store.parts.aggregates.append([event('long', 34)]), { code: 'AXONIQ-2000' })
+  await store.parts.aggregates.append([event('long', 35)])
+  const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
+  await t.rejects(store.parts.aggregates.events(request).next(), /to 30. If retention has deleted/)
+})
+
+t.test('a DCB context goes on after a deletion, with its tags', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' }, { dcb: true })
+  await tiered.fill(35)
+  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await tiered.untilFiles({ a: 'E' })
+  const store = await takeOver(t, await loseState(tiered), { dcb: true })
+  t.same(await source(store, { from: 30, criteria: [{ tags: ['n=33'] }] }), ['33'])
+  const unless = { from: 30, criteria: [{ tags: ['n=34'] }] }
+  t.equal(await append(store, [{ id: 'again', name: 'Counted', tags: [] }], unless), 'conflict')
+})
+
+t.test('a converted context goes on as a DCB context', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  await tiered.fill(15)
+  await tiered.admin.convertContext(CONTEXT)
+  await until('it is converted', () => tiered.store('a').isDcb)
+  await append(tiered.store('a'), [{ id: 'tagged', name: 'Tagged', tags: ['seat=1'] }])
+  const fs = await loseState(tiered)
+  await t.rejects(takeOver(t, fs), /create the context with --dcb/)
+  const store = await takeOver(t, fs, { dcb: true })
+  await until('its tags are indexed', () => store.isDcb)
+  t.same(await source(store, { from: 0, criteria: [{ tags: ['seat=1'] }] }), ['tagged'])
+  await t.rejects(store.parts.aggregates.append([event('long', 14)]), { code: 'AXONIQ-2000' })
+})
+
+t.test('a primary with stubs goes on with the files of the SECONDARY, and so does the SECONDARY', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
+  await tiered.fill(35)
+  const events = await streamOf(tiered.store('a'))
+  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+  await tiered.untilFiles({ a: '---E', s: 'EEEE' })
+  await tiered.untilEvent(34, 's')
+  const secondary = await loseState(tiered, 's')
+  const primary = await loseState(tiered, 'a')
+  await t.rejects(
+    takeOver(t, primary),
+    /offloaded the events of .*0\.events to a SECONDARY.*replace that file/
+  )
+  for (const token of [0, 10, 20]) await writeSynced(primary, file(token), [secondary.contentOf(file(token))])
+  for (const fs of [primary, secondary]) t.same(await streamOf(await takeOver(t, fs)), events)
+})
+
+t.test('with a corrupt file, the events before the corruption go on as the message says', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  await tiered.fill(25)
+  const events = await streamOf(tiered.store('a'))
+  const fs = await loseState(tiered)
+  fs.flipBit(file(10), 20_000, 1)
+  const refusal = await takeOver(t, fs).then(String, String)
+  const [, token, bytes] = /from token (\d+) on.*truncate that file to (\d+) bytes/.exec(refusal)!
+  await (await fs.open(file(10), 'write')).truncate(Number(bytes))
+  await fs.remove(file(20))
+  t.equal(token, '13')
+  t.same(await streamOf(await takeOver(t, fs)), events.slice(0, 13))
+})
+
+t.test('a founder with peers is not told to take unknown events over, because it cannot', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP' })
+  const { nodes } = tiered
+  await tiered.fill(15)
+  await tiered.untilEvent(14, 'p')
+  await checkpointed(nodes.node('p'), tiered.group)
+  const { disk, eventStore } = nodes.node('p')
+  await writeSynced(disk.fs, file(0, 'other'), [disk.fs.contentOf(file(0))])
+  await disk.fs.syncDirectory('/events/other')
+  await tiered.admin.createContext({ context: 'other', replicationGroup: CONTEXT })
+  await until('it refuses the context', () => eventStore.refused.has('other'))
+  t.match(eventStore.refused.get('other'), /move the directory away, and start the node/)
+  t.notMatch(eventStore.refused.get('other'), /take-over-unknown/)
+
+  nodes.crash('p')
+  await disk.fs.rename('/events/other', '/aside')
+  const restarted = (await nodes.start('p', disk)).eventStore
+  await nodes.append('other')
+  await until('it follows the leader', () => restarted.knownHead('other') === 1)
+})
