@@ -23,6 +23,16 @@ t.test('time and randomness come in through ports', t => {
   t.end()
 })
 
+t.test('backups reach disk, time and randomness through ports, except at their edges', t => {
+  const inner = /^plugins\/backup\/(?!index\.ts|commands\/)/
+  const banned =
+    /node:(fs|timers|perf_hooks)|\b(NodeFileSystem|Date\.now|set(Timeout|Immediate)|randomUUID)\b/
+  for (const { file, text } of code) {
+    if (inner.test(file) && banned.test(text)) t.fail(`${file}: ${banned.exec(text)?.[0]}`)
+  }
+  t.end()
+})
+
 t.test('plugins ask the kernel to end the process', t => {
   // The probe is the text of a program that runs in a process of its own.
   const plugins = code.filter(

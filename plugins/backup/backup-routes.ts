@@ -1,8 +1,10 @@
 import type { HttpRoute } from '../../src/wire/index.js'
-import type { Backups } from './backups.js'
+import type { BackupRequest, Backups } from './backups.js'
+import { GAP_CAUSES } from './gaps.js'
 
 const TEXT = { type: 'string' }
 const INTEGER = { type: 'integer' }
+const BOOLEAN = { type: 'boolean' }
 const TEXTS = { type: 'array', items: TEXT }
 const PROGRESS = { folder: TEXT, writtenBytes: INTEGER, reusedBytes: INTEGER }
 const objectOf = (properties: object) => ({ type: 'object', properties })
@@ -20,9 +22,17 @@ export function backupRoutes(backups: Backups): HttpRoute[] {
         details: 'The node writes to its own disk. `GET /v1/backups` tells when it has finished.',
         body: {
           description:
-            '`folder` is below `axoniq.axonserver.controldb-backup-location`. With `keep`, only so many backups stay after success.',
+            '`folder` is below `axoniq.axonserver.controldb-backup-location`. With `keep`, so many backups stay, and older ones that hold data which no other does; with `pruneExpired`, events that retention has deleted do not count. With `storedOnly`, the backup is current without the contexts that the node does not store.',
           required: true,
-          schema: { ...objectOf({ folder: TEXT, keep: { ...INTEGER, minimum: 1 } }), required: ['folder'] },
+          schema: {
+            ...objectOf({
+              folder: TEXT,
+              keep: { ...INTEGER, minimum: 1 },
+              pruneExpired: BOOLEAN,
+              storedOnly: BOOLEAN
+            }),
+            required: ['folder']
+          },
           example: { folder: 'backups/monday', keep: 7 }
         },
         answers: {
@@ -37,8 +47,9 @@ export function backupRoutes(backups: Backups): HttpRoute[] {
         errors: ['AXONIQ-7000']
       },
       handle: async ({ json }) => {
-        const { folder, keep } = json() as { folder: string; keep?: number | null }
-        const { progress } = await backups.begin(folder, keep ?? undefined)
+        const request = json() as unknown as BackupRequest
+        // JSON may have null.
+        const { progress } = await backups.begin({ ...request, keep: request.keep ?? undefined })
         return { status: 202, json: { folder: progress.folder } }
       }
     },
@@ -52,15 +63,22 @@ export function backupRoutes(backups: Backups): HttpRoute[] {
         answers: {
           200: {
             description:
-              '`last` is the last success, and `failed` an attempt after it. What does not exist is left out.',
+              '`last` is the last backup that was written, and `failed` an attempt after it. Unless `last.current` is true, `last.gaps` says which acknowledged data it may lack. What does not exist is left out.',
             example: { running: { folder: '/data/backups/monday', writtenBytes: 1024, reusedBytes: 0 } },
             schema: objectOf({
               running: objectOf(PROGRESS),
               last: objectOf({
                 ...PROGRESS,
                 takenAtMs: INTEGER,
+                current: BOOLEAN,
+                gaps: {
+                  type: 'array',
+                  items: objectOf({ context: TEXT, cause: { ...TEXT, enum: GAP_CAUSES }, detail: TEXT })
+                },
+                lastCurrentAtMs: INTEGER,
                 contexts: { type: 'array', items: objectOf({ name: TEXT, lastToken: INTEGER }) },
                 removed: TEXTS,
+                kept: { type: 'array', items: objectOf({ folder: TEXT, reasons: TEXTS }) },
                 warnings: TEXTS
               }),
               failed: objectOf({ folder: TEXT, reason: TEXT })

@@ -1,35 +1,46 @@
-import { readFile } from 'node:fs/promises'
-import type { EventStore, Sequencer } from '../../src/eventstore/index.js'
-import { type Clock, type Logger, reasonOf } from '../../src/kernel/index.js'
+import { type Logger, reasonOf } from '../../src/kernel/index.js'
+import type { FileSystem } from '../../src/storage/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import type { BackupProgress, BackupReport, BackupStatus } from './backup-status.js'
 import { BackupWriter } from './create/backup-writer.js'
-import { earlierBackups, removeBackup } from './create/earlier-backups.js'
-import { pinNodeState } from './create/node-state.js'
-import { pace } from './create/pace.js'
+import type { Backup } from './create/earlier-backups.js'
+import { type NodeStateOptions, pinNodeState } from './create/node-state.js'
+import { type Pruned, prune } from './create/prune.js'
 import { targetFolder } from './create/target-folder.js'
-import { writeAnew } from './files.js'
+import { type ThrottleOptions, throttle } from './create/throttle.js'
+import { type Pause, readFile, replaceFile } from './files.js'
+import { gapsOf } from './gaps.js'
 import type { NodeDirectories } from './node-directories.js'
 
-export interface BackupsOptions {
+export interface BackupsOptions extends NodeStateOptions, ThrottleOptions {
   readonly node: string
   /** axoniq.axonserver.controldb-backup-location */
   readonly location: string
   readonly directories: NodeDirectories
-  /** myelin.backup.time-percent */
-  readonly timePercent: number
   readonly freeBytesMin: number
-  readonly eventStore: EventStore
-  readonly sequencer: Sequencer
-  readonly clock: Clock
+  readonly fs: FileSystem
   readonly log: Logger
+}
+
+/** The body of `POST /v1/backups`. */
+export interface BackupRequest {
+  /** Relative to the backup location, or an absolute path below it. */
+  readonly folder: string
+  /** Afterwards so many backups stay, including this one, and any that hold something unique. Absent: all stay. */
+  readonly keep?: number | undefined
+  /** Events that retention has deleted are no reason to keep an older backup. */
+  readonly pruneExpired?: boolean | undefined
+  /** The backup counts as current without the contexts that this node does not store. */
+  readonly storedOnly?: boolean | undefined
 }
 
 export interface BackupRun {
   readonly progress: BackupProgress
-  /** Rejects with AXONIQ-7000. Nobody has to wait for it. */
+  /** Rejects with AXONIQ-7000 if no backup was written. Nobody has to wait for it. */
   readonly done: Promise<BackupReport>
 }
+
+const NOTHING_PRUNED: Pruned = { removed: [], kept: [], warnings: [] }
 
 /** Makes the backups of a running node, one at a time, and remembers the last one. */
 export class Backups {
@@ -46,19 +57,20 @@ export class Backups {
 
   /** Without a readable record, the node reports that it has no backup. */
   async open(): Promise<void> {
-    this.#last = await readFile(this.options.directories.lastBackupFile, 'utf8')
-      .then(JSON.parse)
+    this.#last = await readFile(this.options.fs, this.options.directories.lastBackupFile)
+      .then(parseReport)
       .catch(() => undefined)
   }
 
   /**
-   * Begins a backup, or returns the one that runs in this folder. After its success `keep` backups stay, including this one; all if
-   * undefined. Throws a BadRequest for a folder that cannot be used, and AXONIQ-7000 while another backup runs.
+   * Begins a backup, or returns the one that runs in this folder. Throws a BadRequest for a folder that cannot be used, and AXONIQ-7000
+   * while another backup runs.
    */
-  async begin(name: string, keep: number | undefined): Promise<BackupRun> {
+  async begin(request: BackupRequest): Promise<BackupRun> {
+    const { fs, location, directories } = this.options
     // A backup that ends while the folder is checked must not be written a second time.
     const before = this.#running
-    const folder = await targetFolder(name, this.options.location, this.options.directories)
+    const folder = await targetFolder(fs, request.folder, location, directories)
     const running = before ?? this.#running
     if (running?.progress.folder === folder) return running
     if (running !== undefined)
@@ -67,7 +79,7 @@ export class Backups {
         `The node is writing the backup ${running.progress.folder}: repeat this when that has ended`
       )
     const progress = { folder, writtenBytes: 0, reusedBytes: 0 }
-    this.#running = { progress, done: this.#run(progress, keep) }
+    this.#running = { progress, done: this.#run(progress, request) }
     this.#running.done.catch(() => {})
     return this.#running
   }
@@ -78,17 +90,19 @@ export class Backups {
     await this.#running?.done.catch(() => {})
   }
 
-  async #run(progress: BackupProgress, keep: number | undefined): Promise<BackupReport> {
-    const { log, directories } = this.options
+  async #run(progress: BackupProgress, request: BackupRequest): Promise<BackupReport> {
+    const { fs, log, directories } = this.options
     const { folder } = progress
     try {
-      const report = await this.#create(progress, keep)
-      await writeAnew(directories.lastBackupFile, [JSON.stringify(report)]).catch((error: unknown) =>
+      const report = await this.#create(progress, request)
+      await replaceFile(fs, directories.lastBackupFile, JSON.stringify(report)).catch((error: unknown) =>
         log.warn({ reason: reasonOf(error) }, 'after a restart, this node will not know its last backup')
       )
       this.#last = report
       this.#failed = undefined
-      log.info({ ...progress, removed: report.removed }, 'the backup is complete')
+      const fields = { ...progress, removed: report.removed }
+      if (report.current) log.info(fields, 'the backup is complete')
+      else log.warn(fields, 'the backup was written, but is not current')
       for (const warning of report.warnings) log.warn({ folder }, warning)
       return report
     } catch (error) {
@@ -101,33 +115,49 @@ export class Backups {
     }
   }
 
-  async #create(progress: BackupProgress, keep: number | undefined): Promise<BackupReport> {
-    const { eventStore, sequencer, clock, timePercent } = this.options
+  async #create(progress: BackupProgress, request: BackupRequest): Promise<BackupReport> {
+    const { options } = this
     const { folder } = progress
-    const takenAtMs = clock.now()
-    const state = await pinNodeState(eventStore, sequencer)
-    const pause = pace(timePercent, this.#stopped.signal)
-    const writer = new BackupWriter({ ...this.options, folder, state, takenAtMs, pause, progress })
+    const { storedOnly = false } = request
+    const takenAtMs = options.clock.now()
+    const state = await pinNodeState(options, this.#stopped.signal)
+    const pause = throttle(options, this.#stopped.signal)
+    const writer = new BackupWriter({ ...options, folder, state, takenAtMs, storedOnly, pause, progress })
     const manifest = await writer.write().finally(() => state.pinned.close())
-    const contexts = manifest.contexts.map(({ name, checkpoint }) => ({
-      name,
-      lastToken: checkpoint.segments.nextToken - 1
-    }))
-    const report = {
+    const { removed, kept, warnings } = await this.#prune({ folder, manifest }, request, pause)
+    const gaps = gapsOf(manifest)
+    const current = gaps.length === 0
+    const lastCurrentAtMs = current ? takenAtMs : this.#last?.lastCurrentAtMs
+    return {
       ...progress,
       takenAtMs,
-      contexts,
-      removed: [] as string[],
-      warnings: [...state.warnings]
+      current,
+      gaps,
+      ...(lastCurrentAtMs !== undefined && { lastCurrentAtMs }),
+      contexts: manifest.contexts.map(({ name, checkpoint }) => ({
+        name,
+        lastToken: checkpoint.segments.nextToken - 1
+      })),
+      removed,
+      kept,
+      warnings: [...manifest.warnings, ...warnings]
     }
-    if (keep === undefined) return report
-    const { complete, interrupted } = await earlierBackups(folder, state.owner)
-    for (const older of [...complete.slice(keep - 1), ...interrupted])
-      await removeBackup(older, state.owner).then(
-        () => report.removed.push(older),
-        (error: unknown) =>
-          report.warnings.push(`The older backup ${older} could not be removed: ${reasonOf(error)}`)
-      )
-    return report
   }
+
+  /** Never rejects: the new backup is complete, whatever becomes of the older ones. */
+  async #prune(created: Backup, { keep, pruneExpired }: BackupRequest, pause: Pause): Promise<Pruned> {
+    if (keep === undefined) return NOTHING_PRUNED
+    return prune(this.options.fs, created, { keep, pruneExpired }, pause).catch((error: unknown) => ({
+      ...NOTHING_PRUNED,
+      warnings: [`No older backup was removed: ${reasonOf(error)}`]
+    }))
+  }
+}
+
+/** Adds the fields that versions up to 0.3.0 did not write. */
+function parseReport(json: Buffer): BackupReport {
+  const stored = JSON.parse(json.toString('utf8')) as Omit<BackupReport, 'kept'>
+  const gaps = gapsOf(stored)
+  const current = gaps.length === 0
+  return { kept: [], ...stored, current, gaps, ...(current && { lastCurrentAtMs: stored.takenAtMs }) }
 }

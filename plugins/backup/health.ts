@@ -1,19 +1,25 @@
 import { type Clock, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
 import type { Backups } from './backups.js'
+import { describeGaps } from './gaps.js'
 
-/** Component `backup` of /actuator/health. A node without a backup is UP, because another node may make the backups. */
+/**
+ * Component `backup` of /actuator/health: WARN if the last backup has failed or is not current. A node without a backup is UP, because
+ * another node may make the backups.
+ */
 export function backupHealth(backups: Backups, clock: Clock): HealthCheck {
   return {
     name: 'backup',
     check: () => {
       const { last, running, failed } = backups.status
+      const isStale = last?.current === false
       const details = {
-        lastBackup: last === undefined ? 'never' : new Date(last.takenAtMs).toISOString(),
-        ...(last && { ageSeconds: Math.floor((clock.now() - last.takenAtMs) / 1000) }),
+        lastBackup: instant(last?.takenAtMs),
+        ...(last && { ageSeconds: Math.floor((clock.now() - last.takenAtMs) / 1000), current: last.current }),
+        ...(isStale && { gaps: describeGaps(last.gaps), lastCurrentBackup: instant(last.lastCurrentAtMs) }),
         running: running !== undefined,
         ...(failed && { failure: failed.reason })
       }
-      return { status: failed === undefined ? 'UP' : 'WARN', details }
+      return { status: failed !== undefined || isStale ? 'WARN' : 'UP', details }
     }
   }
 }
@@ -24,14 +30,29 @@ export function backupMetrics(backups: Backups, clock: Clock): MetricsSource {
       const { last, running, failed } = backups.status
       yield gauge('myelin.backup.running', '1 while this node writes a backup', running ? 1 : 0)
       yield gauge('myelin.backup.failed', '1 if the last backup of this node has failed', failed ? 1 : 0)
-      if (last !== undefined)
+      yield gauge(
+        'myelin.backup.stale',
+        '1 if the last backup of this node is not current',
+        last?.current === false ? 1 : 0
+      )
+      yield gauge(
+        'myelin.backup.kept',
+        'Older backups that the last backup did not prune, because they hold data that no other does',
+        last?.kept.length ?? 0
+      )
+      // A stale backup must not reset the age, or it would silence the alert on it.
+      if (last?.lastCurrentAtMs !== undefined)
         yield gauge(
           'myelin.backup.age',
-          'Age of the last complete backup of this node',
-          (clock.now() - last.takenAtMs) / 1000,
+          'Age of the last current backup of this node',
+          (clock.now() - last.lastCurrentAtMs) / 1000,
           {},
           'seconds'
         )
     }
   }
+}
+
+function instant(atMs: number | undefined): string {
+  return atMs === undefined ? 'never' : new Date(atMs).toISOString()
 }

@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs'
-import { Administration } from '../../src/cluster/index.js'
+import { performance } from 'node:perf_hooks'
+import { ADMIN_CONTEXT, Administration } from '../../src/cluster/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
 import { Clock, definePlugin, HealthCheck, MetricsSource, token } from '../../src/kernel/index.js'
+import { FileSystem } from '../../src/storage/index.js'
 import { HttpRoutes } from '../../src/wire/index.js'
 import { backupRoutes } from './backup-routes.js'
 import { Backups } from './backups.js'
@@ -18,7 +20,7 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '*',
   provides: [BackupsToken],
-  requires: [Administration, EventStoreToken, Sequencer, Clock],
+  requires: [Administration, EventStoreToken, Sequencer, FileSystem, Clock],
   extends: [HttpRoutes, HealthCheck, MetricsSource],
   register: ({ services, settings, log }) => {
     const directories = nodeDirectories(settings)
@@ -39,13 +41,21 @@ export default definePlugin({
           freeBytesMin: 2 * settings.number('myelin.storage.free-bytes-min'),
           eventStore: bound.get(EventStoreToken),
           sequencer: bound.get(Sequencer),
+          fs: bound.get(FileSystem),
           clock: bound.get(Clock),
+          measureUtilization,
           log
         })
     )
     services.add(HttpRoutes, bound => {
       const backups = bound.get(BackupsToken)
-      const forScripts = new ScriptBackups(backups, bound.get(EventStoreToken), bound.get(Clock))
+      const forScripts = new ScriptBackups({
+        backups,
+        stores: context =>
+          bound.get(EventStoreToken).has(context) || isMember(bound.get(Administration), context),
+        fs: bound.get(FileSystem),
+        clock: bound.get(Clock)
+      })
       return { routes: [...backupRoutes(backups), ...scriptRoutes(forScripts)] }
     })
     services.add(HealthCheck, bound => backupHealth(bound.get(BackupsToken), bound.get(Clock)))
@@ -54,3 +64,17 @@ export default definePlugin({
   start: ({ services }) => services.get(BackupsToken).open(),
   stop: ({ services }) => services.get(BackupsToken).stop()
 })
+
+/** Whether the node is to have a replica. Undefined for an unknown context; a node outside `_admin` lists only its own. */
+function isMember(administration: Administration, name: string): boolean | undefined {
+  if (name === ADMIN_CONTEXT) return false
+  return administration
+    .contexts()
+    .find(({ context }) => context === name)
+    ?.roles.some(({ node, role }) => node === administration.node && role !== 'MESSAGING_ONLY')
+}
+
+function measureUtilization(): () => number {
+  const before = performance.eventLoopUtilization()
+  return () => performance.eventLoopUtilization(before).utilization
+}

@@ -1,8 +1,6 @@
 import { checkName, SavedCluster } from '../../src/cluster/index.js'
 import { FROM_BACKUP, PreservedFolder } from '../../src/eventstore/index.js'
 import { removeSegments } from '../../src/storage/index.js'
-import { disk } from './files.js'
-import { nodeDirectories } from './node-directories.js'
 import { RestoredFiles, type RestoreOptions } from './restored-files.js'
 
 /**
@@ -12,18 +10,18 @@ import { RestoredFiles, type RestoreOptions } from './restored-files.js'
 export async function restoreIntoCluster(
   options: RestoreOptions
 ): Promise<{ readonly name: string; readonly dcb: boolean }[]> {
-  const { manifest, names, settings } = options
+  const { manifest, names, fs, target } = options
   const files = new RestoredFiles(options)
   const { contexts } = new SavedCluster(manifest.admin).state
   const stores = files.contexts.map(saved => {
     const name = names.get(saved.name)!
     checkName(name)
-    const place = { fs: disk, directory: files.places.restored(name), suffix: files.suffix }
+    const place = { fs, directory: files.places.restored(name), suffix: files.suffix }
     const dcb = contexts.find(({ group }) => group === saved.group)?.dcb === true
     return { name, dcb, saved, place, folder: new PreservedFolder(place) }
   })
-  const { events } = nodeDirectories(settings)
-  if (!(await disk.exists(events)))
+  const { events } = target.directories
+  if (!(await fs.exists(events)))
     throw new Error(
       `There is no ${events}. Nothing was written. Run this in the directory of the node, with the properties of its start`
     )
@@ -33,8 +31,8 @@ export async function restoreIntoCluster(
         `${place.directory} holds a restored context already. Nothing was written. Create that context, or move the directory away`
       )
   await files.refuseDamage()
-  const free = await disk.freeBytes(events)
-  if (free - files.bytes < 2 * settings.number('myelin.storage.free-bytes-min'))
+  const free = await fs.freeBytes(events)
+  if (free - files.bytes < target.freeBytesMin)
     throw new Error(
       `The disk of ${events} has ${free} bytes free, and the restore needs ${files.bytes}, which leaves the node too little. Nothing was written: free some space`
     )

@@ -1,5 +1,3 @@
-import { randomUUID } from 'node:crypto'
-import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import {
   ADMIN_GROUP,
@@ -8,13 +6,18 @@ import {
   SavedCluster
 } from '../../src/cluster/index.js'
 import { type GroupCheckpoint, StateImport } from '../../src/eventstore/index.js'
-import { nodeIdentity, type Settings } from '../../src/kernel/index.js'
 import type { KeyValueStore } from '../../src/storage/index.js'
-import { disk, writeAnew } from './files.js'
-import { type NodeDirectories, nodeDirectories } from './node-directories.js'
+import { writeFile } from './files.js'
+import type { NodeDirectories } from './node-directories.js'
 import { RestoredFiles, type RestoreOptions } from './restored-files.js'
 
-const PREFIX = 'axoniq.axonserver'
+export interface NewClusterOptions extends RestoreOptions {
+  /** The state store of the node, not open yet. */
+  readonly store: KeyValueStore
+  /** Its first start adds tags and journal. Name and address must be right before, because other nodes may join during that start. */
+  readonly node: NodeDescription
+  readonly randomId: () => string
+}
 
 /** Writes a backup into the empty directories of a node, which becomes the only node of a new cluster. */
 export class Restore {
@@ -22,26 +25,24 @@ export class Restore {
   readonly #files: RestoredFiles
   readonly #import: StateImport
 
-  /** `store`: the state store of the node, not open yet. */
-  constructor(private readonly options: RestoreOptions & { readonly store: KeyValueStore }) {
-    this.#directories = nodeDirectories(options.settings)
+  constructor(private readonly options: NewClusterOptions) {
+    this.#directories = options.target.directories
     this.#files = new RestoredFiles(options)
     this.#import = new StateImport(options.store)
   }
 
   /** Refuses existing data and damaged files before it writes anything. */
   async run(): Promise<void> {
-    const { manifest, names, settings, store } = this.options
+    const { manifest, names, fs, store, node, randomId } = this.options
     const { restoringFile } = this.#directories
-    const node = describeNode(settings)
-    const configuration = new SavedCluster(manifest.admin).refounded({ cluster: randomUUID(), node, names })
+    const configuration = new SavedCluster(manifest.admin).refounded({ cluster: randomId(), node, names })
     await this.#refuseExistingData()
     await this.#files.refuseDamage()
     try {
       await this.#import.open()
-      await disk.createDirectory(dirname(restoringFile))
-      await writeAnew(restoringFile, [])
-      await disk.syncDirectory(dirname(restoringFile))
+      await fs.createDirectory(dirname(restoringFile))
+      await writeFile(fs, restoringFile, [])
+      await fs.syncDirectory(dirname(restoringFile))
       const groups = new Map<number, GroupCheckpoint>()
       groups.set(ADMIN_GROUP, {
         position: refoundedPosition(manifest.admin.position, node.name),
@@ -60,15 +61,15 @@ export class Restore {
     } finally {
       await store.close()
     }
-    await disk.remove(restoringFile)
-    await disk.syncDirectory(dirname(restoringFile))
+    await fs.remove(restoringFile)
+    await fs.syncDirectory(dirname(restoringFile))
   }
 
   async #refuseExistingData(): Promise<void> {
     const { events, state, journal } = this.#directories
     // A new volume has this directory, which only root may read.
     const list = async (directory: string) =>
-      (await disk.list(directory)).filter(name => name !== 'lost+found')
+      (await this.options.fs.list(directory)).filter(name => name !== 'lost+found')
     const used: string[] = []
     for (const directory of [state, journal]) if ((await list(directory)).length > 0) used.push(directory)
     for (const name of await list(events))
@@ -77,20 +78,5 @@ export class Restore {
       throw new Error(
         `This node has data already, in ${used.join(', ')}. Nothing was written. Restore in a new directory, or stop the node and move its data aside. To add a context to its cluster, use --into-cluster`
       )
-  }
-}
-
-/** The first start adds tags and journal. Name and address must be right before, because other nodes may join during that start. */
-function describeNode(settings: Settings): NodeDescription {
-  const { name, advertisedHost, internalAdvertisedHost } = nodeIdentity(settings, hostname())
-  return {
-    name,
-    host: advertisedHost,
-    grpcPort: settings.number(`${PREFIX}.port`),
-    httpPort: settings.number('server.port'),
-    internalHost: internalAdvertisedHost,
-    internalPort: settings.number(`${PREFIX}.internal-port`),
-    tags: {},
-    disk: 0
   }
 }

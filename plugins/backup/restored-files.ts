@@ -1,11 +1,9 @@
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ContextDirectories } from '../../src/eventstore/index.js'
-import type { Settings } from '../../src/kernel/index.js'
-import { segmentFileName } from '../../src/storage/index.js'
-import { disk, piecesOf, sha256Of, writeAnew } from './files.js'
+import { type FileSystem, segmentFileName } from '../../src/storage/index.js'
+import { readChunks, readFile, sha256Of, writeFile } from './files.js'
 import { type BackupFile, filesOf, type Manifest, type SavedContext } from './manifest.js'
-import { nodeDirectories } from './node-directories.js'
+import type { NodeDirectories } from './node-directories.js'
 import { contextProblems } from './verify.js'
 
 export interface RestoreOptions {
@@ -13,8 +11,19 @@ export interface RestoreOptions {
   readonly manifest: Manifest
   /** The contexts to restore: their new names by those in the backup. */
   readonly names: ReadonlyMap<string, string>
-  /** Of the node that gets the data. */
-  readonly settings: Settings
+  readonly fs: FileSystem
+  readonly target: RestoreTarget
+}
+
+/** The settings of the node that gets the data. */
+export interface RestoreTarget {
+  readonly directories: NodeDirectories
+  /** axoniq.axonserver.event.events-suffix */
+  readonly suffix: string
+  /** Absolute paths that its properties name, which no context may use. */
+  readonly usedPaths: readonly string[]
+  /** A restore into a running cluster leaves at least this much free space. */
+  readonly freeBytesMin: number
 }
 
 /** The files of the chosen contexts of a backup, and their places on the node. */
@@ -24,11 +33,11 @@ export class RestoredFiles {
   readonly suffix: string
 
   constructor(private readonly options: RestoreOptions) {
-    const { settings, manifest, names } = options
-    const { events: directory, state, journal } = nodeDirectories(settings)
-    this.suffix = settings.string('axoniq.axonserver.event.events-suffix')!
-    const usedPaths = [...settings.paths(), state, journal]
-    this.places = new ContextDirectories({ fs: disk, directory, suffix: this.suffix, usedPaths })
+    const { fs, target, manifest, names } = options
+    const { events: directory, state, journal } = target.directories
+    this.suffix = target.suffix
+    const usedPaths = [...target.usedPaths, state, journal]
+    this.places = new ContextDirectories({ fs, directory, suffix: this.suffix, usedPaths })
     this.contexts = manifest.contexts.filter(({ name }) => names.has(name))
   }
 
@@ -37,28 +46,26 @@ export class RestoredFiles {
   }
 
   async refuseDamage(): Promise<void> {
-    const { folder } = this.options
+    const { fs, folder } = this.options
     for (const context of this.contexts) {
-      const [problem] = await contextProblems(folder, context)
+      const [problem] = await contextProblems(fs, folder, context)
       if (problem !== undefined) throw damagedBackup(folder, problem)
     }
   }
 
   async copyEvents({ segments }: SavedContext, directory: string): Promise<void> {
-    await disk.createDirectory(directory)
+    const { fs, folder } = this.options
+    await fs.createDirectory(directory)
     for (const file of segments) {
       const target = join(directory, segmentFileName(file.summary.segment, this.suffix))
-      checkUnchanged(
-        file,
-        await writeAnew(target, piecesOf(join(this.options.folder, file.path), file.bytes))
-      )
+      checkUnchanged(file, await writeFile(fs, target, readChunks(fs, join(folder, file.path), file.bytes)))
     }
-    await disk.syncDirectory(directory)
+    await fs.syncDirectory(directory)
   }
 
   async *keys({ keys }: SavedContext): AsyncGenerator<Buffer> {
     for (const file of keys) {
-      const items = await readFile(join(this.options.folder, file.path))
+      const items = await readFile(this.options.fs, join(this.options.folder, file.path))
       checkUnchanged(file, sha256Of(items))
       yield items
     }

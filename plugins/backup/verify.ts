@@ -1,10 +1,10 @@
-import { stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import semver from 'semver'
 import { SavedCluster } from '../../src/cluster/index.js'
 import { readProduct, reasonOf } from '../../src/kernel/index.js'
-import { disk, type Pause, piecesOf, sha256OfPieces } from './files.js'
+import type { FileSystem } from '../../src/storage/index.js'
+import { type Pause, readChunks, sha256OfChunks, sizeOf, throttled } from './files.js'
 import {
   type BackupFile,
   FORMAT,
@@ -23,19 +23,22 @@ export interface OpenedBackup {
 }
 
 /** Reads the manifest. Throws if this version can use nothing in the folder. */
-export async function openBackup(folder: string): Promise<OpenedBackup> {
-  if (!(await disk.exists(folder)))
+export async function openBackup(fs: FileSystem, folder: string): Promise<OpenedBackup> {
+  if (!(await fs.exists(folder)))
     throw new Error(
       `There is no folder ${resolve(folder)} on this machine. Give the whole path, as myelin backup create has printed it`
     )
-  if (await disk.exists(join(folder, INCOMPLETE_FILE)))
+  if (await fs.exists(join(folder, INCOMPLETE_FILE)))
     throw new Error(
       `The backup in ${folder} is not complete. Repeat myelin backup create to continue it, or use another one`
     )
   const intact: Manifest[] = []
   const problems: string[] = []
   for (const name of MANIFEST_FILES) {
-    const read = (await readManifest(join(folder, name)).catch(unreadable)) ?? 'does not match its checksum'
+    const path = join(folder, name)
+    const read =
+      (await readManifest(fs, path).catch(error => unreadable(fs, path, error))) ??
+      'does not match its checksum'
     if (typeof read === 'string') problems.push(`${name} ${read}`)
     else intact.push(read)
   }
@@ -73,10 +76,15 @@ function unsafeNames({ admin, contexts }: Manifest): string[] {
 }
 
 /** Reads all files of a context. Returns a sentence for each one that is not as it was written. */
-export async function contextProblems(folder: string, context: SavedContext): Promise<string[]> {
+export async function contextProblems(
+  fs: FileSystem,
+  folder: string,
+  context: SavedContext,
+  pause?: Pause
+): Promise<string[]> {
   const problems: string[] = []
   for (const file of filesOf(context)) {
-    const problem = await fileProblem(folder, file)
+    const problem = await fileProblem(fs, folder, file, pause)
     if (problem !== undefined) problems.push(`${file.path} ${problem}`)
   }
   return problems
@@ -84,23 +92,22 @@ export async function contextProblems(folder: string, context: SavedContext): Pr
 
 /** Undefined: the file is as it was written. */
 export async function fileProblem(
+  fs: FileSystem,
   folder: string,
   file: BackupFile,
   pause?: Pause
 ): Promise<string | undefined> {
   const path = join(folder, file.path)
   try {
-    const { size } = await stat(path)
+    const size = await sizeOf(fs, path)
     if (size !== file.bytes) return `has ${size} bytes instead of ${file.bytes}`
-    const sha256 = await sha256OfPieces(piecesOf(path, size, pause))
+    const sha256 = await sha256OfChunks(throttled(readChunks(fs, path, size), pause))
     return sha256 === file.sha256 ? undefined : 'does not match its checksum: it was changed or exchanged'
   } catch (error) {
-    return unreadable(error)
+    return unreadable(fs, path, error)
   }
 }
 
-function unreadable(error: unknown): string {
-  return (error as NodeJS.ErrnoException).code === 'ENOENT'
-    ? 'is missing'
-    : `cannot be read (${reasonOf(error)})`
+async function unreadable(fs: FileSystem, path: string, error: unknown): Promise<string> {
+  return (await fs.exists(path).catch(() => true)) ? `cannot be read (${reasonOf(error)})` : 'is missing'
 }

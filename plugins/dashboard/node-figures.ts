@@ -71,7 +71,8 @@ export function nodeFigures({
         isAdminNode: administration.isAdminNode,
         backup: backup && {
           ageSeconds: backup.details?.ageSeconds as number | undefined,
-          hasFailed: backup.status !== 'UP'
+          hasFailed: backup.details?.failure !== undefined,
+          isStale: backup.details?.current === false
         },
         plugins: info.plugins.map(({ name }) => name)
       },

@@ -47,7 +47,9 @@ export interface NodeProcess {
   readonly isAdminNode: boolean
   readonly plugins: readonly string[]
   /** Undefined: the node makes no backups. Without an age, it has none yet. */
-  readonly backup?: { readonly ageSeconds: number | undefined; readonly hasFailed: boolean } | undefined
+  readonly backup?:
+    | { readonly ageSeconds: number | undefined; readonly hasFailed: boolean; readonly isStale?: boolean }
+    | undefined
 }
 
 export interface Member {

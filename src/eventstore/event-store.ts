@@ -259,15 +259,24 @@ export class EventStore {
     return this.get(name).state.segments.digest(upToToken)
   }
 
-  /** Keeps the newest checkpoint of these contexts readable. Must run between two checkpoints. Throws unless all of them work here. */
-  pin(definitions: readonly ContextDefinition[]): PinnedState {
-    const contexts = definitions.map(definition => {
-      const open = this.#running(definition)
-      if (open !== undefined) return open.transfer.pin()
-      throw new ServerError(
-        'AXONIQ-7000',
-        `Context ${definition.name} is damaged on this node, or is being added or removed: see /actuator/health, or use another node`
-      )
+  /**
+   * Keeps the newest checkpoint of these contexts readable. Must run between two checkpoints. A context that is closed, corrupt or not
+   * ready here is left out, and reported to `onSkipped`.
+   */
+  pin(
+    definitions: readonly ContextDefinition[],
+    onSkipped?: (definition: ContextDefinition, reason: string) => void
+  ): PinnedState {
+    const contexts = definitions.flatMap(definition => {
+      try {
+        const open = this.#running(definition)
+        if (open !== undefined) return open.transfer.pin()
+        onSkipped?.(definition, this.#refused.get(definition.name)?.words ?? 'The replica is not open')
+      } catch (error) {
+        if (!(error instanceof ServerError)) throw error
+        onSkipped?.(definition, error.message)
+      }
+      return []
     })
     const pinned: PinnedState = new PinnedState(this.ports.store, contexts, () => this.#pinned.delete(pinned))
     this.#pinned.add(pinned)

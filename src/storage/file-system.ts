@@ -20,6 +20,10 @@ export interface FileSystem {
   syncDirectory(path: string): Promise<boolean>
   /** Bytes that an ordinary user may still write on the file system of `path`. */
   freeBytes(path: string): Promise<number>
+  /** Creates the hard link `to`, which must not exist. Rejects, or is absent, where the file system has no hard links. */
+  link?(from: string, to: string): Promise<void>
+  /** Resolves all symbolic links in a path; undefined if it leads to nothing. Absent where there are no symbolic links. */
+  realPath?(path: string): Promise<string | undefined>
 }
 
 export interface OpenFile {

@@ -1,5 +1,17 @@
 import { fdatasyncSync, fstatSync, readSync, writevSync } from 'node:fs'
-import { type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat, statfs } from 'node:fs/promises'
+import {
+  type FileHandle,
+  link,
+  mkdir,
+  open,
+  readdir,
+  realpath,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  statfs
+} from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { FileSystem, OpenFile } from './file-system.js'
 import { StorageFullError } from './log-storage.js'
@@ -102,6 +114,19 @@ export class NodeFileSystem implements FileSystem {
   async freeBytes(path: string): Promise<number> {
     const { bavail, bsize } = await inWords(path, 'read the free space of', () => statfs(path))
     return bavail * bsize
+  }
+
+  link(from: string, to: string): Promise<void> {
+    return inWords(to, 'create', () => link(from, to))
+  }
+
+  async realPath(path: string): Promise<string | undefined> {
+    try {
+      return await realpath(path)
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return undefined
+      throw translate(path, 'resolve', error)
+    }
   }
 }
 

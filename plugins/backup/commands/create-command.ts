@@ -1,6 +1,7 @@
 import { setTimeout } from 'node:timers/promises'
 import type { NamedCommand } from '../../../src/cli/index.js'
 import type { BackupProgress, BackupReport, BackupStatus } from '../backup-status.js'
+import { gapsOf, isMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { describeContext, lines } from './texts.js'
 
 const POLL_MS = 250
@@ -12,7 +13,12 @@ const ADVICE = 'The same command continues the backup'
 /** Begins a backup on the node, and waits for its end. */
 export const createCommand: NamedCommand['run'] = async (given, server, warn) => {
   const keep = given.text('keep')
-  const request = { folder: given.operands[0], ...(keep !== undefined && { keep: Number(keep) }) }
+  const request = {
+    folder: given.operands[0],
+    ...(keep !== undefined && { keep: Number(keep) }),
+    ...(given.has('prune-expired') && { pruneExpired: true }),
+    ...(given.has('stored-only') && { storedOnly: true })
+  }
   const { folder } = JSON.parse(await server.change('POST', '/v1/backups', request)) as { folder: string }
   for (let polls = 1; ; polls++) {
     await setTimeout(POLL_MS)
@@ -28,14 +34,23 @@ export const createCommand: NamedCommand['run'] = async (given, server, warn) =>
     if (failed?.folder === folder) throw new Error(`${failed.reason}. ${ADVICE}`)
     if (last?.folder !== folder) throw new Error(`The node does not work on ${folder} any more. ${ADVICE}`)
     for (const warning of last.warnings) warn(warning)
-    return lines(server.isJson ? [JSON.stringify(last)] : describeReport(last))
+    const text = lines(server.isJson ? [JSON.stringify(last)] : describeReport(last))
+    return { text, exitCode: gapsOf(last).length > 0 ? NOT_CURRENT_EXIT_CODE : 0 }
   }
 }
 
 function describeReport(report: BackupReport): string[] {
+  const gaps = gapsOf(report)
   return [
-    `The backup in ${report.folder} is complete: ${describeBytes(report)}`,
-    ...report.contexts.map(({ name, lastToken }) => describeContext(name, lastToken)),
+    `The backup in ${report.folder} ${gaps.length === 0 ? 'is complete' : 'was written, but is NOT CURRENT'}: ${describeBytes(report)}`,
+    ...report.contexts.map(({ name, lastToken }) =>
+      describeContext(
+        name,
+        lastToken,
+        gaps.some(({ context }) => context === name)
+      )
+    ),
+    ...gaps.filter(isMissing).map(({ context }) => `  ${context}: missing`),
     ...report.removed.map(folder => `Removed the older backup ${folder}`)
   ]
 }

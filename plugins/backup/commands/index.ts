@@ -10,7 +10,8 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       name: 'backup create',
       group,
       summary: 'back up a running node',
-      description: 'The node writes to its own disk. The same command continues an interrupted backup.',
+      description:
+        'The node writes to its own disk. The same command continues an interrupted backup. The exit code is 3 if the backup was written, but is not current.',
       operands: {
         ...operands,
         description: 'a new folder below axoniq.axonserver.controldb-backup-location'
@@ -18,7 +19,16 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       options: [
         {
           flags: '--keep <count>',
-          description: 'after success, keep only so many backups of the node in that place'
+          description:
+            'afterwards, keep so many backups of the node in that place, and those with data that no other has'
+        },
+        {
+          flags: '--prune-expired',
+          description: 'with --keep: keep no backup for events that retention has deleted'
+        },
+        {
+          flags: '--stored-only',
+          description: 'count the backup as current without the contexts that the node does not store'
         }
       ],
       run: async (...args) => (await import('./create-command.js')).createCommand(...args)
@@ -27,7 +37,8 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       name: 'backup verify',
       group,
       summary: 'check every file of a backup',
-      description: 'It needs no node. The exit code is 1 if anything is wrong.',
+      description:
+        'It needs no node. The exit code is 1 if a file is corrupt or missing, and 3 if the backup is intact but not current.',
       operands,
       isLocal: true,
       run: async given => (await import('./verify-command.js')).verifyCommand(given.operands[0]!)

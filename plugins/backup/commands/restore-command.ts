@@ -1,18 +1,23 @@
+import { randomUUID } from 'node:crypto'
+import { hostname } from 'node:os'
 import type { GivenOptions } from '../../../src/cli/index.js'
-import { DELETES_LAST_COPY, SavedCluster } from '../../../src/cluster/index.js'
+import { DELETES_LAST_COPY, type NodeDescription, SavedCluster } from '../../../src/cluster/index.js'
 import { firstTokenOf } from '../../../src/eventstore/index.js'
-import type { Kernel } from '../../../src/kernel/index.js'
-import { KeyValueStore } from '../../../src/storage/index.js'
+import { type Kernel, nodeIdentity, type Settings } from '../../../src/kernel/index.js'
+import { KeyValueStore, NodeFileSystem } from '../../../src/storage/index.js'
+import { gapsOf } from '../gaps.js'
 import type { Manifest } from '../manifest.js'
+import { nodeDirectories } from '../node-directories.js'
 import { Restore } from '../restore.js'
 import { restoreIntoCluster } from '../restore-into-cluster.js'
-import { damagedBackup } from '../restored-files.js'
+import { damagedBackup, type RestoreTarget } from '../restored-files.js'
 import { openBackup } from '../verify.js'
-import { describeBackup, describeContext, lines } from './texts.js'
+import { describeBackup, describeContext, describeCurrency, lines } from './texts.js'
 
 /** Reads the configuration of the node in the working directory, with these properties, and loads its plugins without starting them. */
 export type PrepareKernel = (properties: readonly string[]) => Promise<Kernel>
 
+const PREFIX = 'axoniq.axonserver'
 const PROPERTY = /^(--|-D)[^=]+\./
 
 export async function restoreCommand(given: GivenOptions, prepareKernel: PrepareKernel): Promise<string> {
@@ -21,14 +26,16 @@ export async function restoreCommand(given: GivenOptions, prepareKernel: Prepare
     throw new Error(
       `${stray ?? 'A property'} is not expected here: name one folder, and write properties as --name=value`
     )
-  const { manifest, problems } = await openBackup(folder)
+  const fs = new NodeFileSystem()
+  const { manifest, problems } = await openBackup(fs, folder)
   if (problems.length > 0 && given.list('context').length === 0) throw damagedBackup(folder, problems[0]!)
   const names = chooseContexts(manifest, given)
   if (!given.has('yes')) refuseWithoutBeginning(manifest, names)
   const kernel = await prepareKernel(given.operands.filter(operand => PROPERTY.test(operand)))
   try {
+    const options = { fs, folder, manifest, names, target: targetOf(kernel.settings) }
     if (given.has('into-cluster')) {
-      const stores = await restoreIntoCluster({ folder, manifest, names, settings: kernel.settings })
+      const stores = await restoreIntoCluster(options)
       return lines([
         ...describeRestored(manifest, names),
         'The files are in place. Send this to the same node:',
@@ -37,16 +44,38 @@ export async function restoreCommand(given: GivenOptions, prepareKernel: Prepare
     }
     kernel.register()
     await new Restore({
-      folder,
-      manifest,
-      names,
-      settings: kernel.settings,
+      ...options,
+      node: describeNode(kernel.settings),
+      randomId: randomUUID,
       store: kernel.services.get(KeyValueStore)
     }).run()
   } finally {
     await kernel.stop()
   }
   return lines([...describeRestored(manifest, names), ...nextSteps(manifest)])
+}
+
+function targetOf(settings: Settings): RestoreTarget {
+  return {
+    directories: nodeDirectories(settings),
+    suffix: settings.string(`${PREFIX}.event.events-suffix`)!,
+    usedPaths: settings.paths(),
+    freeBytesMin: 2 * settings.number('myelin.storage.free-bytes-min')
+  }
+}
+
+function describeNode(settings: Settings): NodeDescription {
+  const { name, advertisedHost, internalAdvertisedHost } = nodeIdentity(settings, hostname())
+  return {
+    name,
+    host: advertisedHost,
+    grpcPort: settings.number(`${PREFIX}.port`),
+    httpPort: settings.number('server.port'),
+    internalHost: internalAdvertisedHost,
+    internalPort: settings.number(`${PREFIX}.internal-port`),
+    tags: {},
+    disk: 0
+  }
 }
 
 /** New names by the names in the backup. */
@@ -73,15 +102,20 @@ function refuseWithoutBeginning({ contexts }: Manifest, names: ReadonlyMap<strin
 }
 
 function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>): string[] {
+  const gaps = gapsOf(manifest)
   return [
     describeBackup(manifest),
     ...manifest.contexts
       .filter(({ name }) => names.has(name))
       .flatMap(({ name, checkpoint, readers }) => [
-        describeContext(names.get(name)!, checkpoint.segments.nextToken - 1),
+        describeContext(
+          names.get(name)!,
+          checkpoint.segments.nextToken - 1,
+          gaps.some(({ context }) => context === name)
+        ),
         ...readers.map(reader => `    was being read by ${reader}`)
       ]),
-    ...manifest.warnings,
+    ...describeCurrency(manifest),
     ...new SavedCluster(manifest.admin).state.contexts
       .filter(({ name, metaData }) => names.has(name) && DELETES_LAST_COPY in metaData)
       .map(

@@ -1,9 +1,8 @@
-import { link, open, realpath, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setImmediate } from 'node:timers/promises'
-import type { PinnedContext, PinnedSegment } from '../../../src/eventstore/index.js'
-import { readProduct, reasonOf } from '../../../src/kernel/index.js'
+import { firstTokenOf, type PinnedContext, type PinnedSegment } from '../../../src/eventstore/index.js'
+import { type Clock, readProduct, reasonOf } from '../../../src/kernel/index.js'
 import {
+  type FileSystem,
   type SegmentSummary,
   StorageDamagedError,
   sameSegment,
@@ -11,16 +10,19 @@ import {
   verifySegment
 } from '../../../src/storage/index.js'
 import {
-  disk,
+  hasSymbolicLink,
   type Pause,
-  paced,
-  piecesOf,
+  readChunks,
   removeSymbolicLinks,
-  sha256OfPieces,
-  writeAnew
+  removeTree,
+  sha256OfChunks,
+  throttled,
+  writeFile
 } from '../files.js'
+import { describeGaps, type Gap } from '../gaps.js'
 import {
   type BackupFile,
+  CONTEXTS_DIRECTORY,
   FORMAT,
   filesOf,
   INCOMPLETE_FILE,
@@ -29,15 +31,20 @@ import {
   type SegmentFile,
   writeManifest
 } from '../manifest.js'
-import { fileProblem, openBackup } from '../verify.js'
+import { fileProblem } from '../verify.js'
 import { earlierBackups, markIncomplete, writerOf } from './earlier-backups.js'
 import type { NodeState } from './node-state.js'
 
 export interface BackupWriterOptions {
+  readonly fs: FileSystem
+  readonly clock: Clock
+  /** A real path. */
   readonly folder: string
   readonly state: NodeState
   readonly node: string
   readonly takenAtMs: number
+  /** Contexts that the node does not store are no gaps. */
+  readonly storedOnly: boolean
   readonly pause: Pause
   /** The backup fails rather than leave less free space than this. */
   readonly freeBytesMin: number
@@ -45,62 +52,83 @@ export interface BackupWriterOptions {
   readonly progress: { writtenBytes: number; reusedBytes: number }
 }
 
+/** The node cannot supply a segment. That costs the backup one context, whereas an error in its own folder ends it. */
+class UnreadableSegmentError extends Error {}
+
 /** Writes one state of a node into a folder. */
 export class BackupWriter {
-  /** The event files of the newest earlier backup, by their path in it. */
+  /** The event files of earlier backups, by their path in them: of each the newest. */
   readonly #earlier = new Map<string, { readonly folder: string; readonly file: SegmentFile }>()
 
   constructor(private readonly options: BackupWriterOptions) {}
 
+  /** The backup is durable when this resolves. Until then, the folder is marked as incomplete. */
   async write(): Promise<Manifest> {
-    const { folder, state, node, takenAtMs } = this.options
-    const { owner, admin, warnings } = state
+    const { fs, folder, state } = this.options
     await this.#begin()
     await this.#findEarlier()
     // Keys come first, because the state store keeps old data on disk until they are read.
     const keys = await this.#writeKeys()
     const contexts: SavedContext[] = []
-    for (const context of state.pinned.contexts)
-      contexts.push(await this.#writeContext(context, keys.get(context.group)!))
+    const gaps = new Map(state.gaps.map(gap => [gap.context, gap]))
+    for (const pinned of state.pinned.contexts) {
+      try {
+        contexts.push(await this.#writeContext(pinned, keys.get(pinned.group)!))
+      } catch (error) {
+        if (!(error instanceof UnreadableSegmentError)) throw error
+        const context = state.contexts.get(pinned.group)!.name
+        gaps.set(context, { context, cause: 'unreadable', detail: error.message })
+      }
+    }
     await this.#keepOnly(
-      'contexts',
+      CONTEXTS_DIRECTORY,
       contexts.map(({ group }) => this.#directoryOf(group))
     )
-    const manifest = {
-      format: FORMAT,
-      version: readProduct().version,
-      node,
-      owner,
-      takenAtMs,
-      warnings,
-      admin,
-      contexts
-    }
-    await writeManifest(folder, manifest)
-    await disk.syncDirectory(folder)
-    await disk.remove(join(folder, INCOMPLETE_FILE))
-    await disk.syncDirectory(folder)
+    const manifest = this.#manifestOf(contexts, [...gaps.values()])
+    await writeManifest(fs, folder, manifest)
+    await fs.syncDirectory(folder)
+    await fs.remove(join(folder, INCOMPLETE_FILE))
+    await fs.syncDirectory(folder)
     return manifest
   }
 
-  async #begin(): Promise<void> {
-    const { folder, state } = this.options
-    if (!['', state.owner].includes(await writerOf(folder)))
-      throw new Error(`Another node has begun a backup in ${folder}: name a new folder`)
-    await disk.createDirectory(folder)
-    await removeSymbolicLinks(folder)
-    await markIncomplete(folder, state.owner)
-    await disk.createDirectory(join(folder, 'contexts'))
-    for (const group of state.contexts.keys())
-      await disk.createDirectory(join(folder, this.#directoryOf(group)))
+  #manifestOf(contexts: readonly SavedContext[], found: readonly Gap[]): Manifest {
+    const { state, node, takenAtMs, storedOnly } = this.options
+    const excluded = found.filter(({ cause }) => storedOnly && cause === 'notStored')
+    const gaps = found.filter(gap => !excluded.includes(gap))
+    const warnings = describeGaps(gaps)
+    if (excluded.length > 0)
+      warnings.push(
+        `The node does not store ${excluded.map(({ context }) => context).join(', ')}: these contexts need the backup of another node.`
+      )
+    for (const { name, checkpoint } of contexts)
+      if (firstTokenOf(checkpoint) > 0)
+        warnings.push(
+          `The first event of ${name} is ${firstTokenOf(checkpoint)}: retention has deleted the earlier ones.`
+        )
+    const { owner, admin } = state
+    const { version } = readProduct()
+    return { format: FORMAT, version, node, owner, takenAtMs, gaps, warnings, admin, contexts }
   }
 
+  async #begin(): Promise<void> {
+    const { fs, folder, state } = this.options
+    if (!['', state.owner].includes(await writerOf(fs, folder)))
+      throw new Error(`Another node has begun a backup in ${folder}: name a new folder`)
+    await fs.createDirectory(folder)
+    await removeSymbolicLinks(fs, folder)
+    await markIncomplete(fs, folder, state.owner)
+    await fs.createDirectory(join(folder, CONTEXTS_DIRECTORY))
+    for (const group of state.contexts.keys())
+      await fs.createDirectory(join(folder, this.#directoryOf(group)))
+  }
+
+  /** Looks beyond the newest backup, because that may lack a context. */
   async #findEarlier(): Promise<void> {
-    const [folder] = (await earlierBackups(this.options.folder, this.options.state.owner)).complete
-    if (folder === undefined) return
-    const { manifest } = await openBackup(folder)
-    for (const file of manifest.contexts.flatMap(({ segments }) => segments))
-      this.#earlier.set(file.path, { folder, file })
+    const { complete } = await earlierBackups(this.options.fs, this.options.folder, this.options.state.owner)
+    for (const { folder, manifest } of complete.toReversed())
+      for (const file of manifest.contexts.flatMap(({ segments }) => segments))
+        this.#earlier.set(file.path, { folder, file })
   }
 
   async #writeKeys(): Promise<ReadonlyMap<number, BackupFile[]>> {
@@ -138,16 +166,16 @@ export class BackupWriter {
     return saved
   }
 
-  /** Links the file of the earlier backup, and returns its SHA-256. It is read first: otherwise its damage would pass to all later backups. */
+  /** Links the file of an earlier backup, and returns its SHA-256. It is read first: otherwise corruption would pass to all later backups. */
   async #share(path: string, summary: SegmentSummary): Promise<string | undefined> {
-    const { folder, pause } = this.options
+    const { fs, folder, pause } = this.options
     const earlier = this.#earlier.get(path)
     if (earlier === undefined || !sameSegment(earlier.file.summary, summary)) return undefined
-    if ((await fileProblem(earlier.folder, earlier.file, pause)) !== undefined) return undefined
+    if ((await fileProblem(fs, earlier.folder, earlier.file, pause)) !== undefined) return undefined
     const source = join(earlier.folder, path)
-    if ((await realpath(source)) !== source) return undefined
+    if (await hasSymbolicLink(fs, source)) return undefined
     // Fails where the file system has no hard links, or an interrupted run has left the file.
-    return link(source, join(folder, path)).then(
+    return fs.link?.(source, join(folder, path)).then(
       () => earlier.file.sha256,
       () => undefined
     )
@@ -155,33 +183,40 @@ export class BackupWriter {
 
   /** Keeps the file of an interrupted run if it is the wanted one, and returns its SHA-256. */
   async #resume(path: string, summary: SegmentSummary): Promise<string | undefined> {
-    const target = join(this.options.folder, path)
-    if (!(await disk.exists(target)) || (await this.#damageOf(path, summary)) !== undefined) return undefined
-    const file = await open(target, 'r+')
-    await file.datasync().finally(() => file.close())
-    return sha256OfPieces(piecesOf(target, summary.fileLength, this.options.pause))
+    const { fs, folder, pause } = this.options
+    const target = join(folder, path)
+    if (!(await fs.exists(target)) || (await this.#damageOf(path, summary)) !== undefined) return undefined
+    const file = await fs.open(target, 'write')
+    await file.sync().finally(() => file.close())
+    return sha256OfChunks(throttled(readChunks(fs, target, summary.fileLength), pause))
   }
 
-  /** Verifies every event of the copy, so that damage on the node never becomes a backup that looks intact. */
-  async #copy({ path: source, summary, fetch }: PinnedSegment, path: string): Promise<string> {
-    const { pause } = this.options
-    const sha256 = await this.#writeFile(
-      path,
-      summary.fileLength,
-      fetch === undefined ? piecesOf(source, summary.fileLength, pause) : paced(fetch(0), pause)
-    )
+  /** Verifies every event of the copy, so that corruption on the node never becomes a backup that looks intact. */
+  async #copy(source: PinnedSegment, path: string): Promise<string> {
+    const { summary } = source
+    const chunks = throttled(this.#read(source), this.options.pause)
+    const sha256 = await this.#writeFile(path, summary.fileLength, chunks)
     const damage = await this.#damageOf(path, summary)
     if (damage === undefined) return sha256
-    throw new Error(
-      `${source} is probably damaged: keep the earlier backups, and back up another node. Its copy shows this: ${damage}`
+    throw new UnreadableSegmentError(
+      `${source.path} is probably damaged: keep the earlier backups, and back up another node. Its copy shows this: ${damage}`
     )
+  }
+
+  async *#read({ path, summary, fetch }: PinnedSegment): AsyncGenerator<Buffer> {
+    try {
+      yield* fetch?.(0) ?? readChunks(this.options.fs, path, summary.fileLength)
+    } catch (error) {
+      throw new UnreadableSegmentError(reasonOf(error), { cause: error })
+    }
   }
 
   async #damageOf(path: string, summary: SegmentSummary): Promise<string | undefined> {
-    // The scan reads ahead. It checks the previous piece before the pause, so that this counts as work of the backup.
-    const beforeRead = () => setImmediate().then(this.options.pause)
+    const { fs, clock, folder, pause } = this.options
+    // The scan reads ahead. It checks the previous chunk before the pause, so that this counts as work of the backup.
+    const beforeRead = () => new Promise<void>(resolve => clock.after(0, resolve)).then(pause)
     try {
-      await verifySegment(disk, join(this.options.folder, path), { ...summary, beforeRead })
+      await verifySegment(fs, join(folder, path), { ...summary, beforeRead })
       return undefined
     } catch (error) {
       if (error instanceof StorageDamagedError) return reasonOf(error)
@@ -189,29 +224,30 @@ export class BackupWriter {
     }
   }
 
-  async #writeFile(path: string, bytes: number, pieces: AsyncIterable<Buffer> | Buffer[]): Promise<string> {
-    const { folder, freeBytesMin, progress, pause } = this.options
+  async #writeFile(path: string, bytes: number, chunks: AsyncIterable<Buffer> | Buffer[]): Promise<string> {
+    const { fs, folder, freeBytesMin, progress, pause } = this.options
     await pause()
-    const free = await disk.freeBytes(folder)
+    const free = await fs.freeBytes(folder)
     if (free - bytes < freeBytesMin)
       throw new Error(
         `The disk of ${folder} has ${free} bytes free, the next file needs ${bytes}, and ${freeBytesMin} must stay free: free some space`
       )
-    const sha256 = await writeAnew(join(folder, path), pieces)
+    const sha256 = await writeFile(fs, join(folder, path), chunks)
     progress.writtenBytes += bytes
     return sha256
   }
 
   /** Removes what only an interrupted run needed, and syncs the directory. */
   async #keepOnly(directory: string, paths: readonly string[]): Promise<void> {
-    const place = join(this.options.folder, directory)
+    const { fs, folder } = this.options
+    const absolute = join(folder, directory)
     const wanted = new Set(paths)
-    for (const name of await disk.list(place))
-      if (!wanted.has(`${directory}/${name}`)) await rm(join(place, name), { recursive: true })
-    await disk.syncDirectory(place)
+    for (const name of await fs.list(absolute))
+      if (!wanted.has(`${directory}/${name}`)) await removeTree(fs, join(absolute, name))
+    await fs.syncDirectory(absolute)
   }
 
   #directoryOf(group: number): string {
-    return `contexts/${this.options.state.contexts.get(group)!.directory}`
+    return `${CONTEXTS_DIRECTORY}/${this.options.state.contexts.get(group)!.directory}`
   }
 }

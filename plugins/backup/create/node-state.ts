@@ -1,92 +1,110 @@
 import { ADMIN_CONTEXT, ADMIN_GROUP, SavedCluster } from '../../../src/cluster/index.js'
-import {
-  type EventStore,
-  firstTokenOf,
-  type GroupCheckpoint,
-  type PinnedState,
-  type Sequencer
-} from '../../../src/eventstore/index.js'
+import type { EventStore, GroupCheckpoint, PinnedState, Sequencer } from '../../../src/eventstore/index.js'
+import type { Clock } from '../../../src/kernel/index.js'
 import { ServerError } from '../../../src/wire/index.js'
+import type { Gap } from '../gaps.js'
+import { sleep } from './throttle.js'
 
-/** Configuration and contexts of a node at one checkpoint. */
+/** Cluster metadata and contexts of a node at one checkpoint. */
 export interface NodeState {
   readonly owner: string
   readonly admin: GroupCheckpoint
   /** The caller closes it. */
   readonly pinned: PinnedState
-  /** By group. */
+  /** The pinned contexts, by group. */
   readonly contexts: ReadonlyMap<
     number,
     { readonly name: string; readonly directory: string; readonly readers: readonly string[] }
   >
-  /** What the state lacks, or may lack. */
-  readonly warnings: readonly string[]
+  /** At most one for each context of the cluster, and for `_admin`. */
+  readonly gaps: readonly Gap[]
 }
+
+export interface NodeStateOptions {
+  readonly eventStore: EventStore
+  readonly sequencer: Sequencer
+  readonly clock: Clock
+}
+
+/** By group, the index that was applied when its read barrier passed; undefined if the barrier failed. */
+type ReadIndexes = Map<number, number | undefined>
 
 const READERS_MAX = 100
+const ATTEMPTS_MAX = 6
+const RETRY_MS = 400
+/** A running checkpoint may have begun before the barriers passed. */
+const CHECKPOINTS_MAX = 2
 
-/** Takes a checkpoint with everything that any node has confirmed by now, and keeps it readable. Throws AXONIQ-7000 if that is not possible. */
-export async function pinNodeState(eventStore: EventStore, sequencer: Sequencer): Promise<NodeState> {
-  const { checkpointer } = eventStore
-  const unsure = await catchUp(sequencer, [{ name: ADMIN_CONTEXT, group: ADMIN_GROUP }])
-  const open = eventStore.stores().map(({ options }) => options)
-  unsure.push(...(await catchUp(sequencer, open)))
-  const applied = [ADMIN_GROUP, ...open.map(({ group }) => group)].map(
-    group => [group, sequencer.applied(group).index] as const
-  )
-  for (const [group, index] of applied) {
-    await checkpointer.reach(group, index)
-    if ((checkpointer.newest(group)?.position.index ?? 0) < index)
-      throw new ServerError(
-        'AXONIQ-7000',
-        'The node cannot write a checkpoint now: its disk is full, or contexts are being changed'
-      )
+/**
+ * Takes a checkpoint and keeps it readable. A group is current only if the checkpoint contains a read index that a quorum confirmed after
+ * this call (Raft dissertation §6.4). Any other group is a gap, but is saved if it can be: a cluster in trouble needs its backup most.
+ * Throws AXONIQ-7000 on a node that is in no cluster.
+ */
+export async function pinNodeState(options: NodeStateOptions, signal: AbortSignal): Promise<NodeState> {
+  const { eventStore, clock } = options
+  const readIndexes: ReadIndexes = new Map()
+  for (let attempt = 1; ; attempt++) {
+    await awaitBarriers(options, readIndexes)
+    await writeCheckpoint(eventStore, readIndexes)
+    const { state, mayImprove } = await eventStore.checkpointer.between(() =>
+      pinNewest(eventStore, readIndexes)
+    )
+    if (!mayImprove || attempt === ATTEMPTS_MAX) return state
+    await state.pinned.close()
+    await sleep(clock, RETRY_MS, signal)
   }
-  return checkpointer.between(() => pinNewest(eventStore, unsure))
 }
 
-/** Returns the names of the groups whose leader did not answer. They are saved anyway: a cluster in trouble needs its backup most. */
-async function catchUp(
-  sequencer: Sequencer,
-  groups: readonly { name: string; group: number }[]
-): Promise<string[]> {
-  const results = await Promise.allSettled(groups.map(async ({ group }) => sequencer.readBarrier?.(group)))
-  return groups.filter((_, i) => results[i]!.status === 'rejected').map(({ name }) => name)
+/** Runs a barrier in each open group that has had none yet. */
+async function awaitBarriers({ eventStore, sequencer }: NodeStateOptions, indexes: ReadIndexes) {
+  const groups = [ADMIN_GROUP, ...eventStore.stores().map(({ options }) => options.group)]
+  const barriers = groups
+    .filter(group => !indexes.has(group))
+    .map(async group => {
+      indexes.set(group, undefined)
+      await sequencer.readBarrier?.(group)
+      indexes.set(group, sequencer.applied(group).index)
+    })
+  await Promise.allSettled(barriers)
 }
 
-function pinNewest(eventStore: EventStore, unsure: readonly string[]): NodeState {
+/** Writes at least one checkpoint, so that a group without a read index is saved with all that it has applied. */
+async function writeCheckpoint({ checkpointer }: EventStore, indexes: ReadIndexes): Promise<void> {
+  const isReached = ([group, index = Number.POSITIVE_INFINITY]: [number, number | undefined]) =>
+    (checkpointer.newest(group)?.position.index ?? 0) >= index
+  for (let i = 0; i < CHECKPOINTS_MAX && ![...indexes].every(isReached); i++) await checkpointer.run()
+}
+
+/** `mayImprove`: a gap may be gone in a moment, because a context is just being opened or a checkpoint is held up. */
+function pinNewest(eventStore: EventStore, indexes: ReadIndexes): { state: NodeState; mayImprove: boolean } {
   const admin = eventStore.checkpointer.newest(ADMIN_GROUP)
   const saved = admin && new SavedCluster(admin)
   if (admin === undefined || saved?.state.cluster === undefined)
     throw new ServerError('AXONIQ-7000', 'This node is in no cluster, so it has nothing to back up')
-  const stored = saved.storedContexts
-  const absent = saved.state.contexts.filter(context => !stored.includes(context)).map(({ name }) => name)
-  const warnings: string[] = []
-  if (absent.length > 0)
-    warnings.push(
-      `The node does not store ${absent.join(', ')}: these contexts need the backup of another node.`
-    )
-  if (unsure.length > 0)
-    warnings.push(
-      `The node could not catch up with a leader of ${unsure.join(', ')}: other nodes may have had newer data.`
-    )
-  const readersOf = (name: string) =>
-    [...new Set(eventStore.get(name).readers.map(({ reader }) => reader))].slice(0, READERS_MAX)
-  const pinned = eventStore.pin(stored)
-  for (const [i, { checkpoint }] of pinned.contexts.entries()) {
-    const firstToken = firstTokenOf(checkpoint)
-    if (firstToken > 0)
-      warnings.push(
-        `The first event of ${stored[i]!.name} is ${firstToken}: retention has deleted the earlier ones.`
-      )
+  const stored = new Map(saved.storedContexts.map(context => [context.group, context]))
+  const gaps: Gap[] = saved.state.contexts
+    .filter(({ group }) => !stored.has(group))
+    .map(({ name }) => ({ context: name, cause: 'notStored' }))
+  const { refused } = eventStore
+  let mayImprove = false
+  const pinned = eventStore.pin([...stored.values()], ({ name }, detail) => {
+    gaps.push({ context: name, cause: 'unavailable', detail })
+    mayImprove ||= !refused.has(name)
+  })
+  for (const { group, position } of [{ group: ADMIN_GROUP, ...admin }, ...pinned.contexts]) {
+    const index = indexes.get(group)
+    if (index !== undefined && position.index >= index) continue
+    const context = stored.get(group)?.name ?? ADMIN_CONTEXT
+    gaps.push({ context, cause: index === undefined ? 'unconfirmed' : 'noCheckpoint' })
+    mayImprove ||= index !== undefined || !indexes.has(group)
   }
-  return {
-    owner: `${saved.state.cluster}/${saved.member}`,
-    admin,
-    pinned,
-    contexts: new Map(
-      stored.map(({ group, name, directory }) => [group, { name, directory, readers: readersOf(name) }])
-    ),
-    warnings
-  }
+  const contexts = new Map(
+    pinned.contexts.map(({ group }) => {
+      const { name, directory } = stored.get(group)!
+      const readers = new Set(eventStore.get(name).readers.map(({ reader }) => reader))
+      return [group, { name, directory, readers: [...readers].slice(0, READERS_MAX) }]
+    })
+  )
+  const owner = `${saved.state.cluster}/${saved.member}`
+  return { state: { owner, admin, pinned, contexts, gaps }, mayImprove }
 }

@@ -1,20 +1,25 @@
-import { realpath } from 'node:fs/promises'
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import { reasonOf } from '../../../src/kernel/index.js'
+import type { FileSystem } from '../../../src/storage/index.js'
 import { BadRequest } from '../../../src/wire/index.js'
-import { disk } from '../files.js'
+import { TEMPORARY } from '../files.js'
 import { INCOMPLETE_FILE, MANIFEST_FILES } from '../manifest.js'
 import type { NodeDirectories } from '../node-directories.js'
 
-const RESERVED: readonly string[] = [INCOMPLETE_FILE, ...MANIFEST_FILES]
+const RESERVED: readonly string[] = [INCOMPLETE_FILE, INCOMPLETE_FILE + TEMPORARY, ...MANIFEST_FILES]
 
 /**
  * The real path for a backup that a caller has named, relative to `location` or absolute. Throws a BadRequest unless it is below
  * `location`, and new, empty or an interrupted backup. Writes nothing.
  */
-export async function targetFolder(name: string, location: string, own: NodeDirectories): Promise<string> {
-  const root = await withoutLinks(location)
-  const folder = await withoutLinks(resolve(root, name))
+export async function targetFolder(
+  fs: FileSystem,
+  name: string,
+  location: string,
+  own: NodeDirectories
+): Promise<string> {
+  const root = await withoutLinks(fs, location)
+  const folder = await withoutLinks(fs, resolve(root, name))
   if (folder === root || !isWithin(folder, root))
     throw new BadRequest(
       `${name} is not below ${root}. Name a folder there, or change axoniq.axonserver.controldb-backup-location`
@@ -27,14 +32,16 @@ export async function targetFolder(name: string, location: string, own: NodeDire
     throw new BadRequest(
       `Backups have a file of their own named ${reserved}: choose another name than ${name}`
     )
-  for (const used of await Promise.all([own.events, own.state, own.journal].map(withoutLinks)))
+  for (const used of await Promise.all(
+    [own.events, own.state, own.journal].map(path => withoutLinks(fs, path))
+  ))
     if (isWithin(folder, used) && !isWithin(root, used))
       throw new BadRequest(`${name} is in ${used}, where the node keeps its own data: name another folder`)
   for (let parent = dirname(folder); parent !== root; parent = dirname(parent))
-    if ((await disk.list(parent)).some(file => file === INCOMPLETE_FILE || file === MANIFEST_FILES[0]))
+    if ((await fs.list(parent)).some(file => file === INCOMPLETE_FILE || file === MANIFEST_FILES[0]))
       throw new BadRequest(`${name} is inside the backup ${parent}: name a folder beside it`)
-  const files = await disk.list(folder)
-  const isFree = (await disk.isDirectory(folder)) ? files.length === 0 : !(await disk.exists(folder))
+  const files = (await fs.list(folder)).filter(file => file !== INCOMPLETE_FILE + TEMPORARY)
+  const isFree = (await fs.isDirectory(folder)) ? files.length === 0 : !(await fs.exists(folder))
   if (isFree || files.includes(INCOMPLETE_FILE)) return folder
   const content = files.includes(MANIFEST_FILES[0])
     ? 'a complete backup, which is never changed'
@@ -43,14 +50,13 @@ export async function targetFolder(name: string, location: string, own: NodeDire
 }
 
 /** Resolves the symbolic links in the part of the path that exists. */
-async function withoutLinks(path: string): Promise<string> {
-  try {
-    return await realpath(path)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT' && dirname(path) !== path)
-      return join(await withoutLinks(dirname(path)), basename(path))
+async function withoutLinks(fs: FileSystem, path: string): Promise<string> {
+  if (fs.realPath === undefined) return path
+  const real = await fs.realPath(path).catch((error: unknown) => {
     throw new BadRequest(`The folder cannot be used (${reasonOf(error)}): name another one`)
-  }
+  })
+  if (real !== undefined || dirname(path) === path) return real ?? path
+  return join(await withoutLinks(fs, dirname(path)), basename(path))
 }
 
 function isWithin(path: string, directory: string): boolean {

@@ -11,6 +11,7 @@ export type Operation =
   | 'sync'
   | 'truncate'
   | 'rename'
+  | 'link'
   | 'remove'
   | 'syncDirectory'
 
@@ -88,6 +89,10 @@ export class FaultyFileSystem implements FileSystem {
       rename: async (from, to) => {
         alive(from)
         return this.rename(from, to)
+      },
+      link: async (from, to) => {
+        alive(to)
+        return this.link(from, to)
       },
       remove: async path => {
         alive(path)
@@ -168,6 +173,12 @@ export class FaultyFileSystem implements FileSystem {
     this.#step('rename', from)
     if (!this.paths.some(path => path.startsWith(`${from}/`))) this.#existing(from)
     this.#change({ kind: 'rename', from, to })
+  }
+
+  async link(from: string, to: string): Promise<void> {
+    this.#step('link', to)
+    if (this.#files.has(to)) throw new Error(`Can not create ${to}: it exists`)
+    this.#change({ kind: 'create', path: to, file: this.#existing(from) })
   }
 
   async remove(path: string): Promise<void> {

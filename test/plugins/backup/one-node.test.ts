@@ -17,12 +17,14 @@ import type { BackupStatus } from '../../../plugins/backup/backup-status.js'
 import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { writeManifest } from '../../../plugins/backup/manifest.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
+import { NodeFileSystem } from '../../../src/storage/index.js'
 import { GetEventsRequest } from '../../../src/wire/generated/event.js'
 import { encodeMessage } from '../../../src/wire/index.js'
 import { runMyelin, until } from '../../support/cluster-processes.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
 
+const fs = new NodeFileSystem()
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
 const TOKEN = 'a-token-that-is-long-enough'
 const FIRST = 'contexts/default/00000000000000000000.events'
@@ -33,7 +35,7 @@ const PROPERTIES = {
 }
 
 t.test('backups of one node', async t => {
-  const root = t.testdir({ node: {}, restored: {} })
+  const root = t.testdir({ node: {}, restored: {}, partial: {} })
   const at = (...path: string[]) => join(root, 'node', ...path)
   const start = (directory = at(), properties = {}) =>
     ServerProcess.start({ directory, properties: { ...PROPERTIES, ...properties } })
@@ -86,7 +88,7 @@ t.test('backups of one node', async t => {
     server = await start()
     t.ok((await backUp('b/1')).last!.reusedBytes > 0)
     t.match(
-      await verifyCommand(at('b/1')),
+      (await verifyCommand(at('b/1'))).text,
       /default: events up to token 99\n {2}empty: no events\nAll files are intact/
     )
   })
@@ -122,28 +124,47 @@ t.test('backups of one node', async t => {
     t.equal(statSync(at('b/2', FIRST)).nlink, 2)
     flipBit(at('b/2', FIRST))
     mkdirSync(at('b/foreign'))
-    await writeManifest(at('b/foreign'), { ...(await openBackup(at('b/1'))).manifest, owner: 'another node' })
+    await writeManifest(fs, at('b/foreign'), {
+      ...(await openBackup(fs, at('b/1'))).manifest,
+      owner: 'another node'
+    })
     await backUp('b/3', 2)
     t.same(readdirSync(at('b')), ['2', '3', 'foreign'])
     await t.resolves(verifyCommand(at('b/3')), 'the damage is not passed on')
   })
 
-  await t.test('damage on the node fails the backup, and no older one is removed', async t => {
+  await t.test('corruption on the node makes a backup not current, and removes no older one', async t => {
     const own = at(FIRST.replace('contexts', 'data'))
     flipBit(own)
-    const outcome = await runMyelin(['backup', 'create', 'c/1', '--keep', '1', '-S', server.url], at())
-    t.match(outcome, { exitCode: 1, errors: /data.default.0+\.events is probably damaged/ })
+    t.match(await runMyelin(['backup', 'create', 'c/1', '--keep', '1', '-S', server.url], at()), {
+      exitCode: 3,
+      output: /was written, but is NOT CURRENT.*default: missing/s,
+      errors: /data.default.0+\.events is probably damaged/
+    })
+    t.match(await runMyelin(['backup', 'verify', 'c/1'], at()), { exitCode: 3, output: /NOT CURRENT/ })
+    t.match(await runMyelin(['backup', 'restore', at('c/1')], join(root, 'partial')), {
+      exitCode: 0,
+      output: /NOT CURRENT.*lacks default/s
+    })
+    t.equal((await ask('/v1/backup/createControlDbBackup', {})).status, 503)
+    t.equal((await ask('/v1/backup/filenames?allowStale=true')).status, 503)
+    t.equal((await ask('/v1/backup/filenames?context=empty')).status, 200)
+    t.equal((await ask('/v1/backup/log/filenames?allowStale=true')).status, 200)
     flipBit(at('b/3', FIRST))
-    t.ok((await backUp('b/4', 1)).failed)
+    t.match((await backUp('b/4', 1)).last, {
+      current: false,
+      gaps: [{ context: 'default', cause: 'unreadable' }]
+    })
     t.same(readdirSync(at('b')), ['2', '3', '4', 'foreign'])
-    t.match(await get('/actuator/health/backup'), { status: 'WARN', details: { ageSeconds: Number } })
+    t.match(await get('/actuator/health/backup'), { status: 'WARN', details: { current: false } })
+    t.match(await (await ask('/actuator/prometheus')).text(), /^myelin_backup_stale\S* 1/m)
     flipBit(own)
     await backUp('b/good', 1)
     t.same(readdirSync(at('b')), ['foreign', 'good'])
   })
 
   await t.test('verify finds every kind of damage, and says what can be used', async t => {
-    const other = at('b/good', (await openBackup(at('b/good'))).manifest.contexts[0]!.segments[1]!.path)
+    const other = at('b/good', (await openBackup(fs, at('b/good'))).manifest.contexts[0]!.segments[1]!.path)
     const damages = [
       flipBit,
       rmSync,
@@ -164,11 +185,11 @@ t.test('backups of one node', async t => {
 
   await t.test('a manifest cannot name paths outside the backup and the node', async t => {
     const copy = copyOf('b/good')
-    const json = JSON.stringify((await openBackup(copy)).manifest)
+    const json = JSON.stringify((await openBackup(fs, copy)).manifest)
     for (const key of ['path', 'directory', 'segment']) {
       const altered = JSON.parse(json, (name, value) => (name === key ? 'a/../../outside' : value))
-      await writeManifest(copy, altered)
-      await t.rejects(openBackup(copy), /was altered: "a.*outside"/, key)
+      await writeManifest(fs, copy, altered)
+      await t.rejects(openBackup(fs, copy), /was altered: "a.*outside"/, key)
     }
   })
 
@@ -187,6 +208,8 @@ t.test('backups of one node', async t => {
       await get(`/v1/backup/filenames?lastSegmentBackedUp=${events.lastClosedSegment}`),
       events.filenames.slice(-1)
     )
+    for (const path of ['eventstore?targetContext=nowhere', 'filenames?context=nowhere'])
+      t.equal((await ask(`/v1/backup/${path}`)).status, 404, path)
     for (const path of [...lists, '/v1/backup/eventstore', '/v1/backups'])
       t.equal((await ask(path, undefined, TOKEN)).status, 403, path)
     for (const path of ['/createControlDbBackup', '/v1/backup/createControlDbBackup', '/v1/backups'])
@@ -198,6 +221,7 @@ t.test('backups of one node', async t => {
     server = await start(at(), { 'myelin.storage.free-bytes-min': '1000TB' })
     t.match(await get('/actuator/health/backup'), { status: 'UP', details: { ageSeconds: Number } })
     t.match((await backUp('full')).failed?.reason, /must stay free/)
+    t.match(await get('/actuator/health/backup'), { status: 'WARN', details: { failure: /must stay free/ } })
     await server.stop()
   })
 
@@ -210,7 +234,7 @@ t.test('backups of one node', async t => {
     flipBit(join(copy, FIRST))
     t.match(await restore(copy), { exitCode: 1, errors: /is damaged/ })
     t.match(await restore(copy, '-c', 'empty', '--as', '../x'), { exitCode: 1, errors: /is no name/ })
-    await writeManifest(copy, { ...(await openBackup(copy)).manifest, version: '999.0.0' })
+    await writeManifest(fs, copy, { ...(await openBackup(fs, copy)).manifest, version: '999.0.0' })
     t.match(await restore(copy), { exitCode: 1, errors: /Myelin 999.0.0 wrote/ })
     t.same(readdirSync(join(root, 'restored')), [])
   })

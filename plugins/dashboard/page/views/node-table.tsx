@@ -56,9 +56,10 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
 
 function backupOf({ process }: NodeState) {
   if (process?.backup === undefined) return MISSING
-  const { ageSeconds, hasFailed } = process.backup
+  const { ageSeconds, hasFailed, isStale } = process.backup
   const age = ageSeconds === undefined ? 'None' : `${duration(ageSeconds * 1000)} ago`
-  return hasFailed ? <Status is="degraded">{age}; the last attempt failed</Status> : age
+  if (hasFailed) return <Status is="degraded">{age}; the last attempt failed</Status>
+  return isStale ? <Status is="degraded">{age}; not current</Status> : age
 }
 
 function stateOf({ connected, process }: NodeState) {

@@ -1,0 +1,138 @@
+import { firstTokenOf } from '../../../src/eventstore/index.js'
+import type { KeptBackup } from '../backup-status.js'
+import { gapsOf } from '../gaps.js'
+import type { SavedContext } from '../manifest.js'
+import type { Backup } from './earlier-backups.js'
+
+/** A context in a backup. */
+export interface SavedReplica {
+  readonly folder: string
+  readonly context: SavedContext
+}
+
+/** The facts that take reading files. They are asked for only where a decision depends on them. */
+export interface Evidence {
+  isIntact(replica: SavedReplica): Promise<boolean>
+  /** False if the two have different events for the same token, as after a recovery from quorum loss or a disk rollback. */
+  haveSameHistory(a: SavedReplica, b: SavedReplica): Promise<boolean>
+}
+
+export interface PrunePolicy {
+  /** The number of backups that stay in any case, including the new one. */
+  readonly keep: number
+  /** Events that retention has deleted are no reason to keep a backup. */
+  readonly pruneExpired?: boolean | undefined
+}
+
+export interface PrunePlan {
+  /** The oldest first. */
+  readonly remove: readonly Backup[]
+  readonly kept: readonly KeptBackup[]
+}
+
+/**
+ * Decides which backups beyond `keep` may go: only those whose content is intact in others that stay. `backups` begins with the new one,
+ * then the newest first. The oldest is judged first, so that of several with the same content the newest stays.
+ */
+export async function planPruning(
+  backups: readonly Backup[],
+  policy: PrunePolicy,
+  evidence: Evidence
+): Promise<PrunePlan> {
+  const remove: Backup[] = []
+  const kept: KeptBackup[] = []
+  for (const candidate of backups.slice(policy.keep).toReversed()) {
+    const others = backups.filter(other => other !== candidate && !remove.includes(other))
+    const reasons: string[] = []
+    for (const replica of replicasOf(candidate)) {
+      const { group } = replica.context
+      // A group number is never used twice, so a context that was created again under its old name does not count.
+      const witnesses = others.flatMap(other => replicaOf(other, group) ?? [])
+      const expiredBefore = policy.pruneExpired
+        ? firstTokenOf(replicaOf(backups[0]!, group)?.context.checkpoint)
+        : 0
+      const reason = await uniqueContent(replica, witnesses, expiredBefore, evidence)
+      if (reason !== undefined) reasons.push(reason)
+    }
+    if (isCurrent(candidate) && !(await hasCurrent(backups.slice(0, backups.indexOf(candidate)), evidence)))
+      reasons.push('it is the last backup that was current')
+    if (reasons.length === 0) remove.push(candidate)
+    else kept.push({ folder: candidate.folder, reasons })
+  }
+  return { remove, kept }
+}
+
+/** Says what only this replica holds; undefined if the witnesses have all its events, and a state that is at least as new. */
+async function uniqueContent(
+  replica: SavedReplica,
+  witnesses: readonly SavedReplica[],
+  expiredBefore: number,
+  evidence: Evidence
+): Promise<string | undefined> {
+  const { name, position } = replica.context
+  if (witnesses.length === 0)
+    return `it is the last backup of ${name}, which was deleted, replaced, or is missing from later backups`
+  const [first, end] = tokensOf(replica)
+  let uncovered = without([[first, end]], [0, expiredBefore])
+  let hasState = false
+  let objection = ''
+  for (const witness of witnesses) {
+    const rest = without(uncovered, tokensOf(witness))
+    const addsState: boolean = !hasState && witness.context.position.index >= position.index
+    if (!addsState && countOf(rest) === countOf(uncovered)) continue
+    if (!(await evidence.isIntact(witness))) objection ||= ` (it is corrupt in ${witness.folder})`
+    else if (!(await evidence.haveSameHistory(replica, witness)))
+      objection ||= ` (${witness.folder} has a different history)`
+    else {
+      uncovered = rest
+      hasState ||= addsState
+    }
+  }
+  if (uncovered.length > 0) {
+    const ranges = uncovered.map(([from, to]) => `${from} to ${to - 1}`).join(', ')
+    return `no other backup has the events ${ranges} of ${name}${objection}`
+  }
+  return hasState ? undefined : `it has the newest state of ${name}${objection}`
+}
+
+async function hasCurrent(backups: readonly Backup[], evidence: Evidence): Promise<boolean> {
+  for (const backup of backups.filter(isCurrent)) {
+    let isIntact = true
+    for (const replica of replicasOf(backup)) isIntact &&= await evidence.isIntact(replica)
+    if (isIntact) return true
+  }
+  return false
+}
+
+function isCurrent({ manifest }: Backup): boolean {
+  return gapsOf(manifest).length === 0
+}
+
+function replicasOf({ folder, manifest }: Backup): SavedReplica[] {
+  return manifest.contexts.map(context => ({ folder, context }))
+}
+
+function replicaOf({ folder, manifest }: Backup, group: number): SavedReplica | undefined {
+  const context = manifest.contexts.find(other => other.group === group)
+  return context && { folder, context }
+}
+
+/** Tokens from the first, inclusive, to the second, exclusive. */
+type Range = readonly [from: number, to: number]
+
+function tokensOf({ context: { checkpoint } }: SavedReplica): Range {
+  return [firstTokenOf(checkpoint), checkpoint.segments.nextToken]
+}
+
+function without(ranges: readonly Range[], [cutFrom, cutTo]: Range): Range[] {
+  return ranges
+    .flatMap(([from, to]): Range[] => [
+      [from, Math.min(to, cutFrom)],
+      [Math.max(from, cutTo), to]
+    ])
+    .filter(([from, to]) => from < to)
+}
+
+function countOf(ranges: readonly Range[]): number {
+  return ranges.reduce((sum, [from, to]) => sum + to - from, 0)
+}

@@ -1,0 +1,124 @@
+import { join } from 'node:path'
+import { firstTokenOf } from '../../../src/eventstore/index.js'
+import { reasonOf } from '../../../src/kernel/index.js'
+import type { FileSystem } from '../../../src/storage/index.js'
+import type { BackupReport, KeptBackup } from '../backup-status.js'
+import { type Pause, readChunks, sha256OfChunks, throttled } from '../files.js'
+import { CONTEXTS_DIRECTORY, type SavedContext, type SegmentFile } from '../manifest.js'
+import { contextProblems } from '../verify.js'
+import { type Backup, earlierBackups, removeBackup } from './earlier-backups.js'
+import { type Evidence, type PrunePolicy, planPruning, type SavedReplica } from './prune-plan.js'
+
+export type Pruned = Pick<BackupReport, 'removed' | 'kept' | 'warnings'>
+
+const REASONS_MAX = 5
+
+/** Removes the backups beside a new one that exceed `keep`, and interrupted ones, unless they hold something that no other does. */
+export async function prune(
+  fs: FileSystem,
+  created: Backup,
+  policy: PrunePolicy,
+  pause: Pause
+): Promise<Pruned> {
+  const { owner } = created.manifest
+  const { complete, interrupted } = await earlierBackups(fs, created.folder, owner)
+  const backups = [created, ...complete]
+  const plan = await planPruning(backups, policy, new FileEvidence(fs, created, pause))
+  const remaining = backups.filter(backup => !plan.remove.includes(backup))
+  const unfinished = await Promise.all(interrupted.map(folder => judgeInterrupted(fs, folder, remaining)))
+  const kept = [...plan.kept, ...unfinished.filter(({ reasons }) => reasons.length > 0)]
+  const warnings = kept.map(describeKept)
+  const removed: string[] = []
+  for (const { folder } of [...plan.remove, ...unfinished.filter(backup => !kept.includes(backup))]) {
+    try {
+      await removeBackup(fs, folder, owner)
+      removed.push(folder)
+    } catch (error) {
+      warnings.push(`The older backup ${folder} could not be removed: ${reasonOf(error)}`)
+    }
+  }
+  if (policy.pruneExpired) warnings.push(...describeExpired(plan.remove, remaining))
+  return { removed, kept, warnings }
+}
+
+/** An interrupted backup cannot be restored, but its event files may be all that is left of a context. */
+async function judgeInterrupted(
+  fs: FileSystem,
+  folder: string,
+  remaining: readonly Backup[]
+): Promise<KeptBackup> {
+  const saved = new Set(
+    remaining.flatMap(({ manifest }) =>
+      manifest.contexts.map(({ segments }) => segments[0]!.path.split('/')[1])
+    )
+  )
+  const reasons: string[] = []
+  for (const name of await fs.list(join(folder, CONTEXTS_DIRECTORY))) {
+    const files = saved.has(name) ? [] : await fs.list(join(folder, CONTEXTS_DIRECTORY, name))
+    if (files.some(file => file.endsWith('.events')))
+      reasons.push(`it has event files of ${name}, which no complete backup holds`)
+  }
+  return { folder, reasons }
+}
+
+function describeKept({ folder, reasons }: KeptBackup): string {
+  const more = reasons.length > REASONS_MAX ? [`${reasons.length - REASONS_MAX} more reasons`] : []
+  const because = [...reasons.slice(0, REASONS_MAX), ...more].join('; ')
+  return `The older backup ${folder} is kept, because ${because}. If you do not need it, delete that folder.`
+}
+
+function describeExpired(removed: readonly Backup[], remaining: readonly Backup[]): string[] {
+  const firstTokens = (backups: readonly Backup[]) => {
+    const byGroup = new Map<number, number>()
+    for (const { group, checkpoint } of backups.flatMap(({ manifest }) => manifest.contexts))
+      byGroup.set(group, Math.min(byGroup.get(group) ?? Number.POSITIVE_INFINITY, firstTokenOf(checkpoint)))
+    return byGroup
+  }
+  const [before, after] = [firstTokens(removed), firstTokens(remaining)]
+  return remaining[0]!.manifest.contexts.flatMap(({ name, group }) => {
+    const [from = Number.POSITIVE_INFINITY, to = 0] = [before.get(group), after.get(group)]
+    return from < to
+      ? `No backup has the events ${from} to ${to - 1} of ${name} any more: retention had deleted them.`
+      : []
+  })
+}
+
+class FileEvidence implements Evidence {
+  readonly #isIntact: Map<SavedContext, boolean>
+
+  /** The files of `created` have just been verified. */
+  constructor(
+    private readonly fs: FileSystem,
+    created: Backup,
+    private readonly pause: Pause
+  ) {
+    this.#isIntact = new Map(created.manifest.contexts.map(context => [context, true]))
+  }
+
+  async isIntact({ folder, context }: SavedReplica): Promise<boolean> {
+    if (!this.#isIntact.has(context))
+      this.#isIntact.set(context, (await contextProblems(this.fs, folder, context, this.pause)).length === 0)
+    return this.#isIntact.get(context)!
+  }
+
+  /** Compares the segments that begin with the same token. Those that a transformation has rewritten in between differ on purpose. */
+  async haveSameHistory(a: SavedReplica, b: SavedReplica): Promise<boolean> {
+    const counterparts = new Map(b.context.segments.map(file => [file.summary.segment, file]))
+    for (const file of a.context.segments) {
+      const other = counterparts.get(file.summary.segment)
+      if (other === undefined || other.summary.version !== file.summary.version) continue
+      const isSame = await (file.bytes <= other.bytes
+        ? this.#isPrefix(file, other, b.folder)
+        : this.#isPrefix(other, file, a.folder))
+      if (!isSame) return false
+    }
+    return true
+  }
+
+  /** A segment only grows, so an earlier state of it is a prefix of any later one. */
+  async #isPrefix(shorter: SegmentFile, longer: SegmentFile, folder: string): Promise<boolean> {
+    if (shorter.bytes === longer.bytes) return shorter.sha256 === longer.sha256
+    const chunks = throttled(readChunks(this.fs, join(folder, longer.path), shorter.bytes), this.pause)
+    return (await sha256OfChunks(chunks).catch(() => undefined)) === shorter.sha256
+  }
+}

@@ -1,0 +1,123 @@
+import { dirname } from 'node:path'
+import t from 'tap'
+import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
+import { writeFile } from '../../../plugins/backup/files.js'
+import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
+import { openBackup } from '../../../plugins/backup/verify.js'
+import { FaultyFileSystem } from '../../../src/storage/testing.js'
+import { MemoryDisk } from '../../cluster/memory/memory-node.js'
+import { nodesOf } from '../../cluster/memory/memory-nodes.js'
+import { CONTEXT, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
+import { event } from '../../eventstore/store-fixture.js'
+import { streamOf } from '../../eventstore/transfer-fixture.js'
+import { BackupVolume } from './memory-backups.js'
+
+const SEEDS = 3
+
+/** The same files, durable, on a disk that fails in its own way. */
+async function copyOf({ fs: original }: BackupVolume, seed: number): Promise<BackupVolume> {
+  const fs = new FaultyFileSystem({ seed })
+  for (const path of original.paths) {
+    await writeFile(fs, path, [original.contentOf(path)])
+    await fs.syncDirectory(dirname(path))
+  }
+  return new BackupVolume(fs)
+}
+
+/** The folders that claim to be backups. Rejects if one of them is not whole. */
+async function wholeBackups({ fs, folders }: BackupVolume): Promise<string[]> {
+  const whole: string[] = []
+  for (const name of await folders) {
+    if ((await openBackup(fs, `/backups/${name}`).catch(() => undefined)) === undefined) continue
+    await verifyCommand(`/backups/${name}`, fs)
+    whole.push(name)
+  }
+  return whole
+}
+
+t.test('power cuts', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  const node = tiered.nodes.node('a')
+  const template = new BackupVolume()
+  for (const [name, events] of Object.entries({ 1: 5, 2: 15 })) {
+    await tiered.fill(events)
+    await tiered.store('a').parts.snapshots.append(event('long', events - 1))
+    await template.create(node, name)
+  }
+  const saved = await streamOf(tiered.store('a'))
+  await tiered.fill(25)
+
+  await t.test(
+    'at every step of a backup leave earlier ones intact, and no half one that looks whole',
+    async t => {
+      const outcomes = new Set<string>()
+      for (let seed = 1; seed <= SEEDS; seed++)
+        for (let step = 1, hasEnded = false; !hasEnded; step++) {
+          const volume = await copyOf(template, seed * 1000 + step)
+          const lastStep = volume.fs.operations + step
+          volume.fs.stopAfter(step)
+          const report = await volume.create(node, '3', { keep: 2 }).catch(() => undefined)
+          hasEnded = volume.fs.operations < lastStep
+          volume.fs.crash()
+          const whole = await wholeBackups(volume)
+          outcomes.add(whole.join())
+          if (report !== undefined && !whole.includes('3')) t.fail(`step ${step}: a reported backup is lost`)
+          if ((await volume.backupsOf(node)).status.last === undefined) t.fail(`step ${step}: no last backup`)
+
+          const next = whole.includes('3') ? '4' : '3'
+          await volume.create(node, next, { keep: 1 })
+          volume.fs.crash()
+          const left = [await volume.folders, await wholeBackups(volume)].join(' ')
+          if (left !== `${next} ${next}`) t.fail(`seed ${seed}, step ${step}: the next backup leaves ${left}`)
+        }
+      t.same([...outcomes], ['1,2', '1,2,3', '2,3'])
+    }
+  )
+
+  await t.test('at every step of a restore leave nothing, a marked half, or everything', async t => {
+    const outcomes = new Set<string>()
+    for (let step = 1, hasEnded = false; !hasEnded; step++) {
+      const disk = new MemoryDisk()
+      disk.fs.stopAfter(step)
+      hasEnded = await template.restore('2', 'new', disk).then(
+        () => true,
+        () => false
+      )
+      disk.crash()
+      const isMarked = await disk.fs.exists('/control/_restoring')
+      const outcome = isMarked ? 'marked' : disk.fs.paths.length === 0 ? 'nothing' : 'everything'
+      outcomes.add(hasEnded ? `ended with ${outcome}` : outcome)
+      if (outcome !== 'everything') continue
+      const restored = await nodesOf(t).start('new', disk)
+      t.same(await streamOf(restored.eventStore.get(CONTEXT)), saved)
+    }
+    outcomes.delete('everything')
+    t.same([...outcomes], ['nothing', 'marked', 'ended with everything'])
+  })
+
+  await t.test(
+    'at every step of a restore into a cluster leave no half store, and it can be repeated',
+    async t => {
+      for (let step = 1, hasEnded = false; !hasEnded; step++) {
+        const disk = new MemoryDisk()
+        await writeFile(disk.fs, '/events/other', [])
+        await disk.fs.syncDirectory('/events')
+        const restore = async () => restoreIntoCluster(await template.restoreOptions('2', disk))
+        disk.fs.stopAfter(step)
+        hasEnded = await restore().then(
+          () => true,
+          () => false
+        )
+        disk.crash()
+        const nodes = nodesOf(t)
+        const { preserved } = (await nodes.start('new', disk)).eventStore
+        if ((await preserved.restored(CONTEXT)) === undefined) {
+          t.notOk(hasEnded)
+          await restore()
+        }
+        t.equal((await preserved.verify((await preserved.restored(CONTEXT))!)).token, 14)
+        await nodes.remove()
+      }
+    }
+  )
+})

@@ -1,0 +1,110 @@
+import type { BackupReport } from '../../../plugins/backup/backup-status.js'
+import { type BackupRequest, Backups } from '../../../plugins/backup/backups.js'
+import type { NodeDirectories } from '../../../plugins/backup/node-directories.js'
+import { Restore } from '../../../plugins/backup/restore.js'
+import type { RestoreOptions } from '../../../plugins/backup/restored-files.js'
+import { openBackup } from '../../../plugins/backup/verify.js'
+import { silentLogger, systemClock } from '../../../src/kernel/index.js'
+import type { FileSystem } from '../../../src/storage/index.js'
+import { FaultyFileSystem } from '../../../src/storage/testing.js'
+import { MemoryDisk, type MemoryNode } from '../../cluster/memory/memory-node.js'
+
+const LOCATION = '/backups'
+const DIRECTORIES: NodeDirectories = {
+  events: '/events',
+  state: '/state',
+  journal: '/log',
+  lastBackupFile: `${LOCATION}/_last-backup.json`,
+  restoringFile: '/control/_restoring'
+}
+/** Two backups never have the same time, however fast they are. */
+let nowMs = Date.UTC(2026, 0, 1)
+const clock = { ...systemClock, now: () => ++nowMs }
+
+/** A disk for backups, mounted at `/backups` on the nodes that use it. It can fail without them. */
+export class BackupVolume {
+  constructor(readonly fs = new FaultyFileSystem({ seed: 1 })) {}
+
+  get folders(): Promise<string[]> {
+    return this.fs.list(LOCATION).then(names => names.filter(name => !name.startsWith('_')))
+  }
+
+  /** The service as a start of the node creates it. */
+  async backupsOf(node: MemoryNode): Promise<Backups> {
+    const backups = new Backups({
+      node: node.name,
+      location: LOCATION,
+      directories: DIRECTORIES,
+      freeBytesMin: 0,
+      timePercent: 100,
+      measureUtilization: () => () => 0,
+      eventStore: node.eventStore,
+      sequencer: node.consensus,
+      fs: this.mountedOn(node.disk),
+      clock,
+      log: silentLogger
+    })
+    await backups.open()
+    return backups
+  }
+
+  async create(
+    node: MemoryNode,
+    folder: string,
+    request: Partial<BackupRequest> = {}
+  ): Promise<BackupReport> {
+    return (await (await this.backupsOf(node)).begin({ folder, ...request })).done
+  }
+
+  /** For all contexts of the backup, unless `names` says otherwise. */
+  async restoreOptions(
+    name: string,
+    disk: MemoryDisk,
+    names?: Record<string, string>
+  ): Promise<RestoreOptions> {
+    const folder = `${LOCATION}/${name}`
+    const { manifest } = await openBackup(this.fs, folder)
+    return {
+      folder,
+      manifest,
+      names: new Map(names ? Object.entries(names) : manifest.contexts.map(({ name }) => [name, name])),
+      fs: this.mountedOn(disk),
+      target: { directories: DIRECTORIES, suffix: '.events', usedPaths: [], freeBytesMin: 0 }
+    }
+  }
+
+  /** Fills the disk of a node that begins a new cluster. */
+  async restore(name: string, node: string, disk = new MemoryDisk()): Promise<MemoryDisk> {
+    const ports = { grpcPort: 8124, httpPort: 8024, internalPort: 8224 }
+    await new Restore({
+      ...(await this.restoreOptions(name, disk)),
+      store: disk.store.attach(),
+      node: { name: node, host: 'localhost', internalHost: node, ...ports, tags: {}, disk: 0 },
+      randomId: () => `restored-${node}`
+    }).run()
+    return disk
+  }
+
+  mountedOn(disk: MemoryDisk): FileSystem {
+    const [volume, root] = [this.fs.attach(), disk.fs.attach()]
+    const of = (path: string) => (path.startsWith(LOCATION) ? volume : root)
+    return {
+      open: (path, mode) => of(path).open(path, mode),
+      exists: path => of(path).exists(path),
+      isDirectory: path => of(path).isDirectory(path),
+      list: path => of(path).list(path),
+      createDirectory: path => of(path).createDirectory(path),
+      rename: (from, to) => of(to).rename(from, to),
+      link: (from, to) => of(to).link!(from, to),
+      remove: path => of(path).remove(path),
+      removeIfEmpty: path => of(path).removeIfEmpty(path),
+      syncDirectory: path => of(path).syncDirectory(path),
+      freeBytes: path => of(path).freeBytes(path)
+    }
+  }
+}
+
+/** Each gap as `context cause`. */
+export function gapsIn({ gaps }: BackupReport): string[] {
+  return gaps.map(({ context, cause }) => `${context} ${cause}`).sort()
+}

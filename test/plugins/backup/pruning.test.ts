@@ -1,0 +1,151 @@
+import t, { type Test } from 'tap'
+import type { BackupRequest } from '../../../plugins/backup/backups.js'
+import { readFile, writeFile } from '../../../plugins/backup/files.js'
+import { checkpointed, until } from '../../cluster/memory/memory-nodes.js'
+import { CONTEXT, DELETING, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
+import { event } from '../../eventstore/store-fixture.js'
+import { transform } from '../../eventstore/transformations/transformation-fixture.js'
+import { BackupVolume } from './memory-backups.js'
+
+// The cases spend their time waiting for timers.
+t.jobs = 6
+
+const FIRST = 'orders/00000000000000000000.events'
+
+/** A cluster with 15 events, and the backups `1` and `2` of its last node. */
+async function withBackups(t: Test, roles: Record<string, string> = { a: 'PRIMARY' }) {
+  const tiered = await TieredNodes.form(t, roles)
+  const volume = new BackupVolume()
+  const node = () => tiered.nodes.node(Object.keys(roles).at(-1)!)
+  const create = (folder: string, request: Partial<BackupRequest> = { keep: 1 }) =>
+    volume.create(node(), folder, request)
+  await tiered.fill(12)
+  await create('1', {})
+  await tiered.fill(15)
+  await create('2', {})
+  return { tiered, volume, node, create }
+}
+
+t.test('backups whose content is in later ones are removed, also after a transformation', async t => {
+  const { tiered, volume, create } = await withBackups(t)
+  await tiered.fill(25)
+  t.match(await create('3', { keep: 2 }), { removed: ['/backups/1'] })
+  await transform(tiered.store('a'), new Map([0, 24].map(n => [n, event('long', n, 1000 + n, 'new')])))
+  t.same((await create('4')).warnings, [])
+  t.same(await volume.folders, ['4'])
+})
+
+t.test('the last backup of a deleted context stays, and every run says so', async t => {
+  const { tiered, volume, create } = await withBackups(t)
+  await tiered.admin.deleteContext(CONTEXT)
+  for (const folder of ['3', '4']) {
+    t.match(await create(folder), {
+      current: true,
+      kept: [{ folder: '/backups/2' }],
+      warnings: [/backups\/2 is kept, because it is the last backup of orders.*delete that folder/]
+    })
+    t.same(await volume.folders, ['2', folder])
+  }
+})
+
+t.test('a new context of the same name does not replace it, however many events it has', async t => {
+  const { tiered, volume, create } = await withBackups(t)
+  await tiered.admin.deleteContext(CONTEXT)
+  await tiered.admin.createContext({ context: CONTEXT })
+  await tiered.fill(25)
+  await create('3')
+  t.same(await volume.folders, ['2', '3'])
+})
+
+t.test('the last backup of a context that has left the node stays', async t => {
+  const { tiered, volume, create } = await withBackups(t, { a: 'PRIMARY', x: 'PASSIVE_BACKUP' })
+  await tiered.admin.removeMember(CONTEXT, 'x')
+  await create('3', { keep: 1, storedOnly: true })
+  t.same(await volume.folders, ['2', '3'])
+})
+
+t.test('the last current backup stays until there is another', async t => {
+  const { tiered, volume, node, create } = await withBackups(t, { a: 'PRIMARY', x: 'PASSIVE_BACKUP' })
+  tiered.nodes.network.isolate('x')
+  await create('3')
+  t.match((await create('4')).kept, [{ folder: '/backups/2', reasons: [/last backup that was current/] }])
+  t.same(await volume.folders, ['2', '4'])
+  tiered.nodes.network.heal()
+  await until('x has its leaders', () => [0, tiered.group].every(group => node().consensus.leaderOf(group)))
+  await create('5')
+  t.same(await volume.folders, ['5'])
+})
+
+t.test(
+  'events that retention has deleted stay in as few backups as hold them, unless they may go',
+  async t => {
+    const { tiered, volume, node, create } = await withBackups(t)
+    await tiered.fill(35)
+    await create('3', {})
+    await tiered.admin.updateContext(CONTEXT, DELETING)
+    await until('events are deleted', () => node().eventStore.durableRange(tiered.group).firstToken === 30)
+    t.match((await create('4')).kept, [{ reasons: ['no other backup has the events 0 to 29 of orders'] }])
+    t.same(await volume.folders, ['3', '4'])
+    const { warnings } = await create('5', { keep: 1, pruneExpired: true })
+    t.match(warnings.at(-1), /No backup has the events 0 to 29 of orders any more/)
+    t.same(await volume.folders, ['5'])
+  }
+)
+
+t.test('the only intact backup of a context stays, beside the corrupt one that has more', async t => {
+  const { volume, node, create } = await withBackups(t)
+  node().disk.fs.flipBit('/events/orders/00000000000000000010.events', 100, 1)
+  volume.fs.flipBit('/backups/2/contexts/orders/00000000000000000010.events', 100, 1)
+  t.match((await create('3', { keep: 2 })).kept, [
+    {
+      folder: '/backups/1',
+      reasons: [/events 0 to 11 of orders \(it is corrupt in \/backups\/2\)/, /current/]
+    }
+  ])
+  t.same(await volume.folders, ['1', '2', '3'])
+})
+
+t.test('a backup with events that quorum-loss recovery has given up stays', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PASSIVE_BACKUP', x: 'PRIMARY' })
+  const { nodes } = tiered
+  const volume = new BackupVolume()
+  await tiered.fill(3)
+  await tiered.untilEvent(2, 'a')
+  nodes.network.filter = (_from, _to, { group }) => group !== tiered.group
+  for (let n = 0; n < 2; n++) await tiered.store('x').parts.aggregates.append([event('lost', n)])
+  await volume.create(nodes.node('x'), '1')
+  const disk = nodes.crash('x')
+  nodes.network.filter = () => true
+  await eventually(() =>
+    nodes.node('a').cluster.quorumRecovery.recover({
+      context: CONTEXT,
+      by: 'test',
+      node: 'a',
+      cluster: tiered.admin.cluster!
+    })
+  )
+  await tiered.fill(8)
+  await nodes.start('x', disk)
+  await eventually(() => tiered.admin.setMember(CONTEXT, { node: 'x', role: 'PASSIVE_BACKUP' }))
+  await tiered.untilEvent(7, 'x')
+  await nodes.settled()
+  t.match(await volume.create(nodes.node('x'), '2', { keep: 1 }), {
+    contexts: [{ lastToken: 7 }],
+    kept: [{ folder: '/backups/1', reasons: [/has a different history/] }]
+  })
+})
+
+t.test('an interrupted backup goes, unless it has the last event files of a context', async t => {
+  const { tiered, volume, node, create } = await withBackups(t)
+  const events = await readFile(volume.fs, `/backups/2/contexts/${FIRST}`)
+  volume.fs.injectFault((_, path) =>
+    path.endsWith('manifest') && /\/[34]\//.test(path) ? new Error('I/O error') : undefined
+  )
+  for (const folder of ['3', '4']) await t.rejects(create(folder), /I\/O error/)
+  t.same(await volume.folders, ['1', '2', '3', '4'], 'a backup that fails removes nothing')
+  volume.fs.injectFault(undefined)
+  await writeFile(volume.fs, `/backups/4/contexts/${FIRST.replace('orders', 'gone')}`, [events])
+  await checkpointed(node(), tiered.group)
+  t.match((await create('5')).kept, [{ folder: '/backups/4', reasons: [/event files of gone/] }])
+  t.same(await volume.folders, ['4', '5'])
+})
