@@ -44,6 +44,11 @@ export function firstTokenOf(saved: SavedParts | undefined): number {
   return ((saved?.retention as SavedRetention | undefined) ?? UNUSED).deletedBefore
 }
 
+/** The saved value of a context whose events begin with this token. */
+export function deletedBefore(token: number): SavedRetention {
+  return { expiredBefore: token, deletedBefore: token }
+}
+
 /** How old events are, and which are deleted. A deletion takes effect at its entry, and `apply` reads no event for it. */
 export class RetentionState implements PartState<SavedRetention | undefined> {
   readonly tombstones: Tombstones
