@@ -17,6 +17,7 @@ const clusterLayers = [
   'routing',
   'replicas',
   'tiering',
+  'repair',
   'membership',
   'recovery',
   'health'

@@ -48,6 +48,8 @@ import { raftHealth } from './raft-health.js'
 import { raftRoutes } from './raft-routes.js'
 import { recoveryRoutes } from './recovery-routes.js'
 import { retentionHealth, retentionMetrics } from './retention-status.js'
+import { scrubMetrics } from './scrub-metrics.js'
+import { scrubRoutes } from './scrub-routes.js'
 
 const PREFIX = 'axoniq.axonserver'
 const ClusterToken = token<Cluster>('cluster/Cluster@1')
@@ -92,6 +94,9 @@ export default definePlugin({
     services.bind(ContextPlaces, bound => bound.get(ClusterToken).router)
     services.add(NodeService, bound => bound.get(ClusterToken).service)
     services.add(NodeService, bound => bound.get(ClusterToken).retention)
+    services.add(NodeService, bound => bound.get(ClusterToken).repair)
+    services.add(HttpRoutes, bound => scrubRoutes(bound.get(ClusterToken).repair))
+    services.add(MetricsSource, bound => scrubMetrics(bound.get(ClusterToken).repair))
     services.add(HealthCheck, bound => retentionHealth(bound.get(ClusterToken)))
     services.add(MetricsSource, bound => retentionMetrics(bound.get(ClusterToken)))
     services.add(GrpcService, licenseService)

@@ -126,7 +126,12 @@ function optionsOf(settings: Settings): EventStoreOptions {
     freeBytesMin: settings.number('myelin.storage.free-bytes-min'),
     otherDirectories: { state: settings.string(`${PREFIX}.controldb-path`)!, journal },
     usedPaths: [...settings.paths(), ...otherStorage(settings, journal)],
-    takeOverUnknown: settings.boolean('myelin.event.take-over-unknown')
+    takeOverUnknown: settings.boolean('myelin.event.take-over-unknown'),
+    scrub: {
+      intervalMs: settings.number('myelin.scrub.interval'),
+      bytesPerSecondMax: settings.number('myelin.scrub.rate-max')
+    },
+    repairWaitMs: settings.number('myelin.event.secondary-timeout')
   }
 }
 

@@ -17,6 +17,7 @@ export class Cluster {
   readonly router: Components['router']
   readonly reports: Components['reports']
   readonly retention: Components['retention']
+  readonly repair: Components['repair']
   readonly joiner: Components['joiner']
   readonly rejoiner: Components['rejoiner']
   readonly founding: Components['founding']
@@ -48,6 +49,7 @@ export class Cluster {
     this.router = components.router
     this.reports = components.reports
     this.retention = components.retention
+    this.repair = components.repair
     this.joiner = components.joiner
     this.rejoiner = components.rejoiner
     this.founding = components.founding

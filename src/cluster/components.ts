@@ -16,6 +16,7 @@ import { continueReplica } from './recovery/continue-replica.js'
 import { Fence } from './recovery/fence.js'
 import { QuorumRecovery } from './recovery/quorum-recovery.js'
 import { localReplicaSummaries } from './recovery/replica-summaries.js'
+import { ClusterRepair } from './repair/cluster-repair.js'
 import { startFirstElection } from './replicas/first-election.js'
 import { LocalReplicas } from './replicas/local-replicas.js'
 import { OrphanedReplicas } from './replicas/orphaned-replicas.js'
@@ -69,6 +70,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     rulesMax: admin.featureVersionMax,
     waitsFor: group => reconciler.waitsFor(group),
     followers: status => replication.followers(status),
+    integrity: () => repair.report(),
     withDropped: () => retention.withDropped(),
     held: () => returning.held,
     failing: () => [...local.failures, ...eventStore.erasure.overdue].slice(0, FAILING_MAX),
@@ -132,6 +134,12 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   // Work on the groups.
   const replication = new ReplicationMonitor({ ...common, adminDamage: () => admin.damage })
   const retention: Retention = new Retention({ ...common, calls: options.calls })
+  const repair: ClusterRepair = new ClusterRepair({
+    ...common,
+    calls: options.calls,
+    findCopies: (...range) => retention.reads.findCopies(...range),
+    changed: () => reports.notify()
+  })
   const reconciler: MembershipReconciler = new MembershipReconciler({
     ...common,
     needed: (context, actual) => retention.guard.needed(context, actual),
@@ -149,7 +157,17 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const formsByItself = options.formsByItself ?? false
   const service = clusterService({ ...common, attester, stores, copies, changes, reports, formsByItself })
   /** Everything with a timer. */
-  const running = [rejoiner, reconciler, retention, local, returning, quarantine, reports, replication]
+  const running = [
+    rejoiner,
+    reconciler,
+    retention,
+    repair,
+    local,
+    returning,
+    quarantine,
+    reports,
+    replication
+  ]
   return {
     admin,
     calls,
@@ -164,6 +182,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     rejoiner,
     relocation,
     removals,
+    repair,
     replication,
     reports,
     retention,

@@ -29,6 +29,7 @@ export { refoundedPosition, SavedCluster } from './metadata/saved-cluster.js'
 export { type ReadTemplate, readTemplate } from './metadata/template/read-template.js'
 export type { RecoveryPreview } from './recovery/preview.js'
 export type { QuorumRecovery } from './recovery/quorum-recovery.js'
+export type { ClusterRepair, ScrubStatus } from './repair/cluster-repair.js'
 export type {
   QuarantineKeeper,
   QuarantineStatus,

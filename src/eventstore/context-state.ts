@@ -1,5 +1,5 @@
 import type { CommittedEntry } from '../consensus/index.js'
-import type { EventSegments, SegmentCheckpoint } from '../storage/index.js'
+import { type EventSegments, type SegmentCheckpoint, StorageFullError } from '../storage/index.js'
 import type { TransactionScan } from './append/transaction-scan.js'
 import { decodeEntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
@@ -7,9 +7,11 @@ import type { AggregateIndex } from './index/aggregate-index.js'
 import { addTransaction, type IndexedSegments } from './index/index-loading.js'
 import { openIndexed } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
+import { SegmentManifest } from './integrity/segment-manifest.js'
 import { PARTS, type PartName, type PartStates, type SavedParts, savedParts } from './parts/all-parts.js'
 import type { MemberServices, PartState } from './parts/part.js'
 import { firstTokenOf } from './parts/retention/retention-state.js'
+import { quarantineFiles } from './removal/quarantine.js'
 import { firstKeySpace } from './state/keys.js'
 import { SegmentFlush } from './state/segment-flush.js'
 import { StateOverlay } from './state/state-overlay.js'
@@ -57,7 +59,8 @@ export class ContextState {
   private constructor(
     readonly options: ContextOptions,
     readonly keySpace: number,
-    events: IndexedSegments
+    events: IndexedSegments,
+    readonly manifest: SegmentManifest
   ) {
     this.segments = events.segments
     this.index = events.index
@@ -71,16 +74,27 @@ export class ContextState {
     checkpoint: ContextCheckpoint | undefined
   ): Promise<ContextState> {
     const keySpace = checkpoint?.keySpace ?? firstKeySpace(options.contextId)
+    const manifest = await SegmentManifest.read(options, keySpace, checkpoint?.segments.segment ?? 0)
     const context = new ContextState(
       options,
       keySpace,
       await openIndexed(
-        { ...options, deletedBefore: firstTokenOf(checkpoint) },
+        {
+          ...options,
+          deletedBefore: firstTokenOf(checkpoint),
+          manifest: manifest.entries,
+          quarantineFile: path => quarantineFiles(options, 'unclaimed', [path])
+        },
         checkpoint?.segments,
         keySpace
-      )
+      ),
+      manifest
     )
     try {
+      await manifest.update(context.segments).catch((error: unknown) => {
+        // The next start, repair or transformation writes the entries.
+        if (!(error instanceof StorageFullError)) throw error
+      })
       await context.#openParts(savedParts(checkpoint))
     } catch (error) {
       await context.close()

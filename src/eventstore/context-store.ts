@@ -54,9 +54,12 @@ export class ContextStore {
     return this.options.limits
   }
 
-  /** Describes damaged data that a read has found. Only reads that need this data fail. */
+  /** Describes damaged data that a read or a scrub has found. Only reads that need this data fail. */
   get damage(): string | undefined {
-    return this.#damage
+    const [corrupt] = this.state.segments.integrity.corrupt
+    return corrupt === undefined
+      ? this.#damage
+      : `Event segment ${corrupt.path} is damaged: ${corrupt.reason}`
   }
 
   get trackers(): ReadonlySet<EventTracker> {
@@ -191,9 +194,9 @@ export class ContextStore {
     if (!this.#state.isBeingReplaced) tracker.release()
   }
 
-  /** Reports damaged data to the client, and in the health of the node until a restart. */
+  /** Reports damaged data to the client, and, unless a repair takes care of it, in the health of the node until a restart. */
   #readFailed(error: unknown): unknown {
-    if (error instanceof StorageDamagedError) this.#damage ??= error.message
+    if (error instanceof StorageDamagedError && this.damage === undefined) this.#damage = error.message
     return readError(error)
   }
 }

@@ -3,6 +3,7 @@ import type { Clock, Logger } from '../kernel/index.js'
 import type { FileSystem, KeyValueStore, ReadCache, ReadDropped } from '../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
+import type { ScrubOptions } from './integrity/scrubber.js'
 import type { DcbOptions } from './parts/dcb/dcb-options.js'
 import type { StreamOptions } from './parts/streams/stream-options.js'
 import type { Sequencer } from './ports.js'
@@ -37,6 +38,9 @@ export interface EventStoreOptions {
   readonly usedPaths?: readonly string[]
   /** myelin.event.take-over-unknown */
   readonly takeOverUnknown?: boolean
+  readonly scrub?: ScrubOptions
+  /** How long a read waits for the repair of corrupt events: myelin.event.secondary-timeout */
+  readonly repairWaitMs?: number
 }
 
 export interface OtherDirectories {

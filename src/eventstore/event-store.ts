@@ -7,8 +7,8 @@ import {
   protectEventFiles,
   REPLACE_ADVICE,
   ReadCache,
-  type SegmentSummary,
-  StorageDamagedError
+  StorageDamagedError,
+  UnreadableSegmentError
 } from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
 import { PinnedState } from './backup/pinned-state.js'
@@ -19,6 +19,7 @@ import type { ContextStore } from './context-store.js'
 import { DiskGuard } from './disk-guard.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
 import { IndexMemory } from './index/index-memory.js'
+import { Integrity } from './integrity/integrity.js'
 import { firstTokenOf } from './parts/retention/retention-state.js'
 import { preserve } from './preserved/preserve.js'
 import { PreservedStores } from './preserved/preserved-stores.js'
@@ -50,8 +51,7 @@ export class EventStore {
   /** Reads dropped segments from other nodes. The cluster sets it before it opens a context. */
   readDropped: ((context: ContextDefinition, read: DroppedRead) => Promise<void>) | undefined
   readonly preserved: PreservedStores
-  /** Asks other nodes which file they have of a segment. The cluster sets it too. */
-  findCopies: ((context: ContextDefinition, segment: number) => Promise<SegmentSummary[]>) | undefined
+  readonly integrity: Integrity
   readonly quarantine: Quarantine
   readonly erasure: ResidueEraser
   /** While this is set, all contexts refuse writes with it as the reason. */
@@ -112,6 +112,14 @@ export class EventStore {
       checkpointer,
       preserved
     })
+    this.integrity = new Integrity({
+      ...options,
+      ports,
+      checkpointer,
+      open: () => [...this.#open.values()].map(({ files }) => files),
+      spareDirectories: async context =>
+        (await this.quarantine.entriesOf(context)).map(entry => entry.directory)
+    })
     this.erasure = new ResidueEraser({ ...ports, checkpointer, isCopying: () => this.#isCopying })
   }
 
@@ -146,10 +154,19 @@ export class EventStore {
     try {
       const context = await this.#openContext(definition)
       this.#open.set(definition.name, context)
+      if (this.#isRefused(definition)) this.#refused.delete(definition.name)
+      if (context.files.corrupt.length > 0) this.integrity.changed()
       await this.#files.label(definition, context.state.options.directory)
     } catch (error) {
       if (!(error instanceof StorageDamagedError)) throw error
       this.#refuse(definition, error.message)
+      if (!(error instanceof UnreadableSegmentError)) return
+      const place = await this.#files.locate(definition)
+      await this.integrity.keepClosed(definition, {
+        place,
+        expected: error.expected,
+        reopen: () => this.openContext(definition)
+      })
     }
   }
 
@@ -239,6 +256,7 @@ export class EventStore {
 
   /** Closes a context and keeps its data, so that it can be opened again. `stopGroup` must end the applying of entries. */
   async closeContext(definition: ContextDefinition, stopGroup: () => Promise<void>): Promise<void> {
+    await this.integrity.release(definition.group)
     const open = this.#running(definition)
     open?.stop()
     await open?.transfer.close()
@@ -321,6 +339,7 @@ export class EventStore {
   async close(): Promise<void> {
     this.#guard.stop()
     await this.erasure.stop()
+    await this.integrity.stop()
     for (const context of this.#open.values()) context.stop()
     for (const { transfer } of this.#open.values()) await transfer.close()
     await this.checkpointer.stop()
@@ -360,7 +379,7 @@ export class EventStore {
       indexMemory: this.indexMemory,
       checkpointer: this.checkpointer,
       readDropped: this.readDropped?.bind(undefined, definition),
-      findCopies: async (segment: number) => this.findCopies?.(definition, segment) ?? [],
+      integrity: this.integrity,
       isCopying: () => this.#isCopying,
       refuseWrites: () => this.#guard.refusal ?? this.writesSuspended,
       purge: (keySpace: number) => this.#purge(keySpace),

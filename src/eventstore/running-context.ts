@@ -6,6 +6,8 @@ import { type ContextCheckpoint, ContextState } from './context-state.js'
 import { ContextStore } from './context-store.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
 import type { IndexMemory } from './index/index-memory.js'
+import type { Integrity } from './integrity/integrity.js'
+import { OpenFiles } from './integrity/open-files.js'
 import { PARTS, RULES_MAX } from './parts/all-parts.js'
 import type { LeaderWork, MemberServices } from './parts/part.js'
 import { PreservedFolder } from './preserved/preserved-folder.js'
@@ -16,7 +18,8 @@ import { otherKeySpace } from './state/keys.js'
 import { ContextTransfer } from './transfer/context-transfer.js'
 import { finishInstall, removeIncoming } from './transfer/segment-install.js'
 
-export interface RunningContextOptions extends Pick<MemberServices, 'isCopying' | 'findCopies'> {
+export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'> {
+  readonly integrity: Integrity
   readonly definition: ContextDefinition
   /** Directory of its event files. */
   readonly directory: string
@@ -43,6 +46,7 @@ export class RunningContext implements StateMachine {
   readonly rulesMax = RULES_MAX
   readonly store: ContextStore
   readonly transfer: ContextTransfer
+  readonly files: OpenFiles
   readonly #participant: ContextParticipant
   #phase: 'opening' | 'running' | 'stopped' = 'opening'
   #isLeader = false
@@ -60,6 +64,7 @@ export class RunningContext implements StateMachine {
     this.transfer = new ContextTransfer(this, { checkpointer, purge: options.purge, ...ports, ...store })
     this.#participant = new ContextParticipant(definition.group, state, ports.sequencer, restored)
     this.store = new ContextStore(state, () => this.#writeRefusal)
+    this.files = new OpenFiles(definition, this.store, checkpointer)
   }
 
   /** Opens the state of the last checkpoint and applies the log entries after it. */
@@ -167,6 +172,7 @@ export class RunningContext implements StateMachine {
       throw error
     }
     this.#beginWork()
+    this.options.integrity.changed()
     this.#purge(old.keySpace)
   }
 
@@ -194,8 +200,16 @@ export class RunningContext implements StateMachine {
   }
 
   #beginWork(): void {
-    const { checkpointer, isCopying, findCopies } = this.options
-    this.state.beginWork({ store: this.store, transfer: this.transfer, checkpointer, isCopying, findCopies })
+    const { checkpointer, isCopying, integrity, definition } = this.options
+    const repairSources = () => integrity.sourcesOf(definition)
+    this.state.segments.integrity.repairs = integrity.repairsOf(this.files)
+    this.state.beginWork({
+      store: this.store,
+      transfer: this.transfer,
+      checkpointer,
+      isCopying,
+      repairSources
+    })
     this.#renewLeaderWork()
   }
 

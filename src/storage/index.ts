@@ -57,19 +57,30 @@ export { findLaterTransactions, type LaterTransactions } from './segments/later-
 export { partKey, ReadCache } from './segments/read-cache.js'
 export { ReadSlots } from './segments/read-slots.js'
 export { RECORD_HEADER_BYTES } from './segments/record-header.js'
-export { parseSegmentFileName, REPLACEMENT_FILE, segmentFileName } from './segments/segment.js'
+export { LocalRecordSource } from './segments/record-source.js'
+export { parseSegmentFileName, REPAIR_FILE, segmentFileName, TEMPORARY_FILES } from './segments/segment.js'
+export { UnreadableSegmentError } from './segments/segment-damage.js'
 export { EventDeletedError } from './segments/segment-list.js'
 export { decodePart, encodePart, PART_BYTES, type SegmentPart } from './segments/segment-part.js'
 export { removeSegments } from './segments/segment-removal.js'
+export { installRebuilt, type RebuildOptions, rebuildSegment } from './segments/segment-repair.js'
 export { isStubFile, writeStub, writeSynced } from './segments/segment-stub.js'
-export { sameSegment, verifySegment } from './segments/segment-summary.js'
+export { sameSegment, scanFile, verifySegment } from './segments/segment-summary.js'
+export { surveySegment, type Throttle } from './segments/segment-survey.js'
 export type {
   Corrections,
+  Corruption,
+  CorruptSegment,
   DroppedRead,
   EventRun,
+  LostFrames,
   ReadDropped,
   RecordLocation,
+  RecordSource,
+  Repairs,
   SegmentCheckpoint,
   SegmentSummary,
+  TokenRange,
   TransactionRecord
 } from './segments/types.js'
+export { RECORDS_BYTES_MAX } from './segments/types.js'

@@ -31,6 +31,8 @@ t.test('an idle context has no timer, and does not read the state store', async 
   await pass(3)
   await contexts.createContext({ context: 'tagged', dcbContext: true })
   await pass(30)
+  // The scrub reads the store once for the whole node.
+  await eventStore.integrity.scrubber.stop()
   const iterations = t.capture(store, 'iterate', store.iterate)
   await pass(70)
   t.ok(clock.pending < CONTEXTS / 2, `${clock.pending} timers`)

@@ -273,13 +273,17 @@ for (const isCopy of [false, true]) {
   )
 }
 
-t.test('a context whose oldest event files are gone is refused', async t => {
+t.test('a context whose oldest event file is gone opens, and refuses reads of these events', async t => {
   const options = { ...newNode(t), event: { segmentBytesMax: 3000 } }
   const node = await StoreFixture.open(options)
   await append(node, 0, 9, 'x'.repeat(1000))
   await node.eventStore.close()
   rmSync(join(eventsOf(options), readdirSync(eventsOf(options))[0]!))
-  await refuses(t, options, /begin with event \d+, and event 0 was stored/)
+  const again = await StoreFixture.open(options)
+  t.equal(again.store.firstToken(), 0)
+  t.match(again.store.damage, /the file is missing/)
+  await t.rejects(again.readAggregate('a'), { code: 'AXONIQ-9000' } as never)
+  await again.eventStore.close()
 })
 
 t.test(

@@ -123,7 +123,7 @@ t.test(
   }
 )
 
-t.test('a transfer fails with a clear message when a segment of the sender is deleted meanwhile', async t => {
+t.test('a transfer fails with a clear message when a segment of the sender is lost meanwhile', async t => {
   const { leader, options } = await pair()
   await work(leader, 200)
   const joined = await Member.open(options)
@@ -133,7 +133,7 @@ t.test('a transfer fails with a clear message when a segment of the sender is de
     move(leader, joined, { onPiece: async piece => (piece === 1 ? fs.remove(doomed) : undefined) }),
     {
       code: 'AXONIQ-9000',
-      message: /was deleted while it was being sent/
+      message: /is damaged, and is not sent to a peer until it is repaired/
     }
   )
   t.equal(joined.store.lastToken(), -1)

@@ -12,6 +12,7 @@ export const SLOW_FILES = [
   'test/cluster/preserved-stores.test.ts',
   'test/cluster/quorum-recovery.test.ts',
   'test/cluster/processes/',
+  'test/cluster/repair/',
   'test/cluster/replicas/quarantine.test.ts',
   'test/cluster/retention/',
   'test/cluster/secured/',

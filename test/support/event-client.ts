@@ -88,21 +88,30 @@ export class EventClient {
   }
 
   /** Sequence numbers of an aggregate's snapshots, the newest first. */
-  snapshots(aggregateId: string): Promise<number[]> {
-    const sequences: number[] = []
+  async snapshots(aggregateId: string): Promise<number[]> {
     const request = { aggregateId, initialSequence: 0, maxSequence: 0, maxResults: 0 }
+    const snapshots = await this.serverStream(
+      'ListAggregateSnapshots',
+      encodeMessage(GetAggregateSnapshotsRequest, request)
+    )
+    return snapshots.map(snapshot => decodeMessage(Event, snapshot).aggregateSequenceNumber)
+  }
+
+  /** All answers of a method of the event store. */
+  serverStream(method: string, request: Buffer): Promise<Buffer[]> {
+    const answers: Buffer[] = []
     return new Promise((resolve, reject) => {
       const call = this.#client.makeServerStreamRequest<Buffer, Buffer>(
-        `${SERVICE}/ListAggregateSnapshots`,
+        `${SERVICE}/${method}`,
         bytes,
         bytes,
-        encodeMessage(GetAggregateSnapshotsRequest, request),
+        request,
         this.#metadata(),
         { deadline: Date.now() + 30_000 }
       )
       call.on('error', reject)
-      call.on('data', (event: Buffer) => sequences.push(decodeMessage(Event, event).aggregateSequenceNumber))
-      call.on('end', () => resolve(sequences))
+      call.on('data', (answer: Buffer) => answers.push(answer))
+      call.on('end', () => resolve(answers))
     })
   }
 

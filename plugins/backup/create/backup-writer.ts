@@ -163,7 +163,19 @@ export class BackupWriter {
   }
 
   /** Verifies every event of the copy, so that damage on the node never becomes a backup that looks intact. */
-  async #copy({ path: source, summary, fetch }: PinnedSegment, path: string): Promise<string> {
+  async #copy(segment: PinnedSegment, path: string): Promise<string> {
+    if (segment.fetch !== undefined) return this.#copyOnce(segment, path)
+    if (!segment.isIntact() && (await segment.verify()) === 'corrupt')
+      throw new Error(
+        `${segment.path} is damaged, and cannot be repaired: keep the earlier backups, and see "myelin status"`
+      )
+    return this.#copyOnce(segment, path).catch(async (error: unknown) => {
+      if ((await segment.verify()) !== 'repaired') throw error
+      return this.#copyOnce(segment, path)
+    })
+  }
+
+  async #copyOnce({ path: source, summary, fetch }: PinnedSegment, path: string): Promise<string> {
     const { pause } = this.options
     const sha256 = await this.#writeFile(
       path,

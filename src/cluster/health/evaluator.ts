@@ -1,5 +1,5 @@
 import type { ClusterFacts } from './facts.js'
-import { type Problem, problemsOf } from './problems.js'
+import { isCorruption, type Problem, problemsOf } from './problems.js'
 import type { HealthReport } from './report.js'
 import { type Subject, textsOf } from './texts.js'
 
@@ -35,7 +35,12 @@ function reportOn(
 ): HealthReport {
   const byCause = new Map<string, Problem[]>()
   for (const problem of problems) {
-    const cause = JSON.stringify([problem.kind, problem.severity, problem.nodes])
+    const cause = JSON.stringify([
+      problem.kind,
+      problem.severity,
+      problem.nodes,
+      isCorruption(problem.kind) && problem.context
+    ])
     const known = byCause.get(cause)
     if (known === undefined) byCause.set(cause, [problem])
     else known.push(problem)
@@ -49,10 +54,11 @@ function reportOn(
   })
   const broken = findings.filter(({ severity }) => severity === 'broken')
   // What is broken names the missing nodes already.
-  const named = new Set(broken.flatMap(({ nodes }) => nodes))
+  const named = new Set(broken.flatMap(({ kind, nodes }) => (isCorruption(kind) ? [] : nodes)))
   const degraded = findings.filter(
     ({ kind, severity, nodes }) =>
-      severity === 'degraded' && (kind === 'changeFailing' || !nodes.every(node => named.has(node)))
+      severity === 'degraded' &&
+      (kind === 'changeFailing' || isCorruption(kind) || !nodes.every(node => named.has(node)))
   )
   const severity = broken.length > 0 ? 'broken' : degraded.length > 0 ? 'degraded' : 'works'
   return { severity, findings: [...broken, ...degraded] }

@@ -1,5 +1,5 @@
 import type { NodeInfo } from '../metadata/node-info.js'
-import type { FailingChange, HeldStore } from '../rpc/protocol.js'
+import type { CorruptionReport, FailingChange, HeldStore } from '../rpc/protocol.js'
 
 /** What a node knows of its cluster. The verdict depends on nothing else. */
 export interface ClusterFacts {
@@ -25,6 +25,8 @@ export interface NodeFacts extends NodeInfo {
   /** The node runs, and is in no cluster: it has lost its data. */
   readonly isEmpty: boolean
   readonly failing?: readonly FailingChange[]
+  /** Why its scrub does not vouch for its data. */
+  readonly scrubProblem?: string | undefined
 }
 
 export interface ContextFacts {
@@ -46,6 +48,9 @@ export interface MemberFacts {
   readonly role: string
   readonly state: MemberState
   readonly held?: HeldStore | undefined
+  readonly corrupt?: CorruptionReport | undefined
+  /** The member may have left the events before this token to a SECONDARY. */
+  readonly offloadedBefore?: number | undefined
 }
 
 export type MemberState =

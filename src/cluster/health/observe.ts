@@ -3,7 +3,7 @@ import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from '../routing/node-reports.js'
-import type { GroupReport } from '../rpc/protocol.js'
+import type { GroupReport, IntegrityReport } from '../rpc/protocol.js'
 import type { ClusterFacts, ContextFacts, MemberState, SplitFacts } from './facts.js'
 
 export interface Observation {
@@ -25,7 +25,8 @@ export function observe(observation: Observation): ClusterFacts {
   const connected = new Set(nodes.filter(({ connected }) => connected).map(({ name }) => name))
   const own = reports.ownReport()
   const groupsOf = (name: string) => (name === node ? own : reports.reportOf(name))
-  const knowledge = { connected, groupsOf, ...observation }
+  const integrity = new Map(nodes.map(({ name }) => [name, reports.integrityOf(name)]))
+  const knowledge = { connected, groupsOf, integrity, ...observation }
   return {
     node,
     notJoined,
@@ -33,7 +34,8 @@ export function observe(observation: Observation): ClusterFacts {
     nodes: nodes.map(info => ({
       ...info,
       isEmpty: reports.isEmpty(info.name),
-      failing: reports.failingOn(info.name)
+      failing: reports.failingOn(info.name),
+      scrubProblem: integrity.get(info.name)?.scrubProblem
     })),
     contexts: contexts.map(context => factsOf(context, knowledge))
   }
@@ -41,6 +43,7 @@ export function observe(observation: Observation): ClusterFacts {
 
 interface Knowledge extends Observation {
   readonly connected: ReadonlySet<string>
+  readonly integrity: ReadonlyMap<string, IntegrityReport | undefined>
   readonly groupsOf: (node: string) => ReadonlyMap<number, GroupReport> | undefined
 }
 
@@ -64,9 +67,16 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
       node: member.node,
       role: member.role,
       held: reports.heldStore(member.node, record.group),
+      corrupt: knowledge.integrity.get(member.node)?.corrupt.find(({ group }) => group === record.group),
+      offloadedBefore: offloadedBefore(groupsOf(member.node)?.get(record.group)),
       state: stateOf(member, record, leading, knowledge)
     }))
   }
+}
+
+/** Release 0.3.0 does not say how much it has dropped. */
+function offloadedBefore(report: GroupReport | undefined): number | undefined {
+  return report?.hasDropped ? (report.droppedBefore ?? Number.MAX_SAFE_INTEGER) : undefined
 }
 
 /** Members that are to leave count too. A node that has not reported yet is taken to have everything. */

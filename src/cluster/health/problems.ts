@@ -1,3 +1,4 @@
+import { countIntact } from './corruption.js'
 import type { ClusterFacts, ContextFacts, MemberFacts, MemberState } from './facts.js'
 import type { Finding, FindingKind } from './report.js'
 
@@ -30,9 +31,30 @@ export function problemsOf({ node, notJoined, split, nodes, contexts }: ClusterF
       failing.map(({ context }) => ({ ...degraded('changeFailing', name), context }))
     ),
     ...missing.map(({ name, isEmpty }) => degraded(isEmpty ? 'nodeEmpty' : 'nodeSilent', name)),
+    ...contexts.flatMap(corruptionIn),
     ...contexts.flatMap(problemsIn),
+    ...nodes.filter(({ scrubProblem }) => scrubProblem).map(({ name }) => degraded('scrubFailing', name)),
     ...contexts.flatMap(missingOldEvents)
   ]
+}
+
+function corruptionIn(facts: ContextFacts): Problem[] {
+  const { context } = facts
+  const count = countIntact(facts)
+  if (count === undefined) return []
+  const { nodes, intact } = count
+  if (intact === 0) return [{ kind: 'eventsUnreadable', severity: 'broken', context, nodes }]
+  return [
+    { kind: 'corruptEvents', severity: isClosedByCorruption(facts) ? 'broken' : 'degraded', context, nodes }
+  ]
+}
+
+/** The context would have a majority if the corrupt replicas were open. They open by themselves, so no node should continue alone. */
+function isClosedByCorruption(facts: ContextFacts): boolean {
+  const repaired = facts.members.map(
+    (member): MemberFacts => (member.corrupt?.isClosed ? { ...member, state: 'works' } : member)
+  )
+  return hasLostMajority(facts) && !hasLostMajority({ ...facts, members: repaired })
 }
 
 /** While a SECONDARY is only away, the finding about that node says what to do. */
@@ -43,6 +65,11 @@ function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextF
     : []
 }
 
+/** Findings of these kinds name tokens, so each is about one context, and no other finding makes it redundant. */
+export function isCorruption(kind: FindingKind): boolean {
+  return kind === 'corruptEvents' || kind === 'eventsUnreadable'
+}
+
 export function hasLostMajority(facts: ContextFacts): boolean {
   const kind = stoppageOf(facts)?.kind
   return kind === 'noMajority' || kind === 'copiesLost'
@@ -50,6 +77,7 @@ export function hasLostMajority(facts: ContextFacts): boolean {
 
 function problemsIn(facts: ContextFacts): Problem[] {
   const { context, members, primaries } = facts
+  if (isClosedByCorruption(facts)) return []
   const stoppage = stoppageOf(facts)
   if (stoppage !== undefined) return [{ severity: 'broken', context, ...stoppage }]
   const spare = members.filter(isRunningPrimary).length - majorityOf(primaries)
@@ -57,6 +85,7 @@ function problemsIn(facts: ContextFacts): Problem[] {
   const isShort = spare < wanted - majorityOf(wanted)
   return members.flatMap(member => {
     const { node, role, state } = member
+    if (member.corrupt?.isClosed) return []
     if (member.held !== undefined) return [{ ...degraded('storeHeld', node), context }]
     const kind = state === 'incomplete' && !(isShort && isPrimary(member)) ? undefined : KINDS[state]
     const isAtRisk = (isPrimary(member) && spare <= 0) || role === 'ACTIVE_BACKUP'

@@ -34,6 +34,12 @@ export type FindingKind =
   | 'splitCluster'
   /** The configuration of the node leaves a way around a protection that it asks for. */
   | 'insecureConfiguration'
+  /** Events are corrupt on some replicas, and intact on others. */
+  | 'corruptEvents'
+  /** Events are corrupt, and no replica that answers has them intact. */
+  | 'eventsUnreadable'
+  /** The scrub of the node fails, or is overdue. */
+  | 'scrubFailing'
 
 /** Something that operators should know, with its texts. */
 export interface Finding {

@@ -1,7 +1,8 @@
 import { formatAddress, formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
+import { corruptionTexts } from './corruption.js'
 import type { ClusterFacts } from './facts.js'
-import { hasLostMajority } from './problems.js'
+import { hasLostMajority, isCorruption } from './problems.js'
 import type { Finding } from './report.js'
 
 const LOST_NODES = 'see "When nodes are lost" in docs/operations.md'
@@ -28,6 +29,15 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
   }
   if (subject.kind === 'splitCluster') return splitTexts(facts)
   if (subject.kind === 'changeFailing') return failingChangeTexts(subject, facts)
+  if (isCorruption(subject.kind)) return corruptionTexts(subject.contexts[0]!, facts)
+  if (subject.kind === 'scrubFailing') {
+    const { name, scrubProblem } = facts.nodes.find(({ name }) => name === subject.nodes[0])!
+    return {
+      title: `The scrub of ${name} does not get through its data`,
+      meaning: `Corruption may go unnoticed there: ${scrubProblem}`,
+      remedy: `Check the disks of ${name}, and see "Corruption" in docs/operations.md`
+    }
+  }
   if (subject.kind === 'storeHeld') return heldStoreTexts(subject, facts)
   return subject.severity === 'broken' ? brokenTexts(subject, facts) : degradedTexts(subject, facts)
 }

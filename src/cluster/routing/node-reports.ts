@@ -1,7 +1,14 @@
 import type { Consensus, GroupStatus } from '../../consensus/index.js'
 import type { Clock, Timer } from '../../kernel/index.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
-import type { FailingChange, GroupReport, HeldStore, NodeReport, ReportAnswer } from '../rpc/protocol.js'
+import type {
+  FailingChange,
+  GroupReport,
+  HeldStore,
+  IntegrityReport,
+  NodeReport,
+  ReportAnswer
+} from '../rpc/protocol.js'
 
 /** How a follower keeps up, as its leader sees it. */
 interface FollowerLag {
@@ -23,8 +30,9 @@ export interface NodeReportsOptions {
   readonly followers: (status: GroupStatus) => readonly FollowerLag[]
   /** This node stores nothing more, because its disk is full or nearly full. */
   readonly isFull: () => boolean
-  /** The groups of which this node has dropped old events. */
-  readonly withDropped: () => ReadonlySet<number>
+  /** The groups of which this node has dropped old events, each with the token after the last of these. */
+  readonly withDropped: () => ReadonlyMap<number, number>
+  readonly integrity: () => IntegrityReport | undefined
   readonly held: () => readonly HeldStore[]
   readonly failing: () => readonly FailingChange[]
   readonly connected: () => readonly string[]
@@ -49,6 +57,7 @@ export class NodeReports {
   readonly #older = new Set<string>()
   readonly #held = new Map<string, readonly HeldStore[]>()
   readonly #failing = new Map<string, readonly FailingChange[]>()
+  readonly #integrity = new Map<string, IntegrityReport | undefined>()
   readonly #full = new Set<string>()
   /** Connected nodes that are in no cluster. */
   readonly #empty = new Set<string>()
@@ -114,6 +123,10 @@ export class NodeReports {
     return node === this.options.node ? this.options.failing() : (this.#failing.get(node) ?? [])
   }
 
+  integrityOf(node: string): IntegrityReport | undefined {
+    return node === this.options.node ? this.options.integrity() : this.#integrity.get(node)
+  }
+
   isFull(node: string): boolean {
     return node === this.options.node ? this.options.isFull() : this.#full.has(node)
   }
@@ -128,8 +141,12 @@ export class NodeReports {
     return this.#older.has(node)
   }
 
-  received(node: string, { groups, isFull, rulesMax = 1, held = [], failing = [] }: NodeReport): void {
+  received(
+    node: string,
+    { groups, isFull, rulesMax = 1, held = [], failing = [], integrity }: NodeReport
+  ): void {
     this.#failing.set(node, failing)
+    this.#integrity.set(node, integrity)
     this.#held.set(node, held)
     if (rulesMax < this.options.rulesMax) this.#older.add(node)
     else this.#older.delete(node)
@@ -146,6 +163,7 @@ export class NodeReports {
     this.#full.delete(node)
     this.#held.delete(node)
     this.#failing.delete(node)
+    this.#integrity.delete(node)
     this.#empty.delete(node)
     if (this.#reports.delete(node)) this.#wake()
   }
@@ -204,6 +222,7 @@ export class NodeReports {
       rulesMax,
       held: this.options.held(),
       failing: this.options.failing(),
+      integrity: this.options.integrity(),
       ...(isFull() && { isFull: true })
     }
     const text = JSON.stringify(report)
@@ -220,7 +239,8 @@ export class NodeReports {
     const withDropped = this.options.withDropped()
     return this.options.consensus.groups().map(group => {
       const report = reportOf(group, this.options)
-      return withDropped.has(group) ? { ...report, hasDropped: true } : report
+      const droppedBefore = withDropped.get(group)
+      return droppedBefore === undefined ? report : { ...report, hasDropped: true, droppedBefore }
     })
   }
 

@@ -168,6 +168,8 @@ export interface GroupReport {
   readonly isStuck?: true | undefined
   /** This node reads some old events from other members. */
   readonly hasDropped?: true
+  /** The token after the last of these. */
+  readonly droppedBefore?: number
   /** What a change of the members waits for. */
   readonly waitsFor?: string | undefined
   /** Primaries among the members that are in force. */
@@ -188,6 +190,24 @@ export interface NodeReport {
   readonly isFull?: true | undefined
   readonly held?: readonly HeldStore[]
   readonly failing?: readonly FailingChange[]
+  readonly integrity?: IntegrityReport | undefined
+}
+
+export interface IntegrityReport {
+  readonly corrupt: readonly CorruptionReport[]
+  /** Why the scrub of the node does not vouch for its data. */
+  readonly scrubProblem?: string | undefined
+}
+
+/** A replica with corrupt events. */
+export interface CorruptionReport {
+  readonly group: number
+  /** Ascending; each from its first token to the one after its last. */
+  readonly ranges: readonly (readonly [from: number, to: number])[]
+  /** The replica takes no part in its group until it is repaired. */
+  readonly isClosed: boolean
+  /** Why the last repair has failed. */
+  readonly problem?: string | undefined
 }
 
 export interface ReportAnswer {

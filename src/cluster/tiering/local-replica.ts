@@ -1,5 +1,5 @@
 import type { GroupRole, Member, Membership } from '../../consensus/index.js'
-import type { ContextStore } from '../../eventstore/index.js'
+import { type ContextStore, subtractRanges } from '../../eventstore/index.js'
 import type { SegmentSummary } from '../../storage/index.js'
 import type { ContextRecord, GroupRecord } from '../metadata/records.js'
 import type { Holding } from './needed-members.js'
@@ -91,7 +91,15 @@ export class LocalReplica {
     const { newest, version } = parts.transformations.saved
     const transformations = newest?.state === 'APPLYING' ? newest.version : version
     const { firstToken } = segments
-    return { member: this.membership.self, revision, firstToken, expiredBefore, transformations, ranges }
+    const corrupt = segments.integrity.corrupt.flatMap(({ ranges }) => ranges)
+    return {
+      member: this.membership.self,
+      revision,
+      firstToken,
+      expiredBefore,
+      transformations,
+      ranges: subtractRanges(ranges, corrupt)
+    }
   }
 }
 

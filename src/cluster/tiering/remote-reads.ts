@@ -33,13 +33,20 @@ export class RemoteReads {
     }
   }
 
-  /** The files that the answering members have of a segment. They differ while a transformation rewrites it. */
-  async findCopies({ name, group }: ContextName, segment: number): Promise<SegmentSummary[]> {
+  /** The files that the answering members have of a segment. They differ while a transformation rewrites it: the newest comes first. */
+  async findCopies(
+    { name, group }: ContextName,
+    segment: number,
+    nextToken: number
+  ): Promise<SegmentSummary[]> {
     const nodes = this.#candidates(group).filter(node => this.options.connected().includes(node))
     const answers = await Promise.all(
-      nodes.map(node => this.calls.summary(node, { name, group, segment }).catch(() => null))
+      nodes.map(node => this.calls.summary(node, { name, group, segment, nextToken }).catch(() => null))
     )
-    return answers.filter(summary => summary !== null)
+    return answers
+      .filter(summary => summary !== null)
+      .filter(summary => summary.nextToken === nextToken)
+      .sort((a, b) => (b.version ?? 0) - (a.version ?? 0))
   }
 
   async #readPiece(

@@ -21,6 +21,8 @@ interface ConfirmCall extends ContextName {
 
 interface SummaryCall extends ContextName {
   readonly segment: number
+  /** Absent in calls of release 0.3.0. */
+  readonly nextToken?: number
 }
 
 const ReplicaMethod = {
@@ -39,7 +41,7 @@ const CONFIRM_TIMEOUT_MS = 10 * 60_000
 export class ReplicaCalls {
   constructor(private readonly options: Pick<RetentionOptions, 'calls' | 'clock'>) {}
 
-  /** Bytes of a segment file. Rejects unless the node has exactly this file. */
+  /** Bytes of a segment file. Rejects unless the node has exactly its records, in whichever files. */
   read(node: string, call: ReadCall): Promise<Buffer> {
     return this.#call(node, ReplicaMethod.read, call)
   }
@@ -49,7 +51,7 @@ export class ReplicaCalls {
     await this.#call(node, ReplicaMethod.confirm, call)
   }
 
-  /** Null: the node has no file of a full segment that begins with this token. */
+  /** The file that the node has of these tokens, or would have if its segments ended there. Null: it does not have them. */
   async summary(node: string, call: SummaryCall): Promise<SegmentSummary | null> {
     return JSON.parse(String(await this.#call(node, ReplicaMethod.summary, call))) as SegmentSummary | null
   }
@@ -75,35 +77,54 @@ export class ReplicaCalls {
 export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
   return [
     method(ReplicaMethod.read, async (call: ReadCall) => {
-      const { old } = copyWith(options, call).state.segments
+      const { old, views } = runningCopy(options, call).state.segments
       const { summary, position, length } = call
       if (!(position >= 0 && length <= READ_BYTES_MAX && position + length <= summary.fileLength))
         throw new Error(`${length} bytes at ${position} cannot be read at once`)
-      return old.read(summary, position, length)
+      return (old.has(summary) ? old : views).read(summary, position, length)
     }),
     method(ReplicaMethod.confirm, async (call: ConfirmCall) => {
       const copy = copyWith(options, call)
       if (copy.wanted.revision !== call.revision || !copy.is('SECONDARY'))
         throw new Error('its role is changing')
       await copy.makeDurable(call.summary)
-      await copy.state.segments.old.verify(call.summary)
+      const { old, integrity } = copy.state.segments
+      await old.verify(call.summary).catch(async (error: unknown) => {
+        await integrity.check(call.summary.segment)
+        throw error
+      })
       if (!copy.isCurrent) throw new Error('its role is changing')
       return Buffer.alloc(0)
     }),
-    method(ReplicaMethod.summary, async (call: SummaryCall) => {
-      const stored = LocalReplica.of(options, call)?.state.segments.old.storedBefore(Number.POSITIVE_INFINITY)
-      return Buffer.from(JSON.stringify(stored?.find(({ segment }) => segment === call.segment) ?? null))
-    }),
+    method(ReplicaMethod.summary, async (call: SummaryCall) =>
+      Buffer.from(JSON.stringify((await summaryFor(LocalReplica.of(options, call), call)) ?? null))
+    ),
     method(ReplicaMethod.holding, async (call: ContextName) =>
       Buffer.from(JSON.stringify((await LocalReplica.of(options, call)?.holding()) ?? null))
     )
   ]
 }
 
-function copyWith(options: RetentionOptions, call: ReadCall | ConfirmCall): LocalReplica {
-  const { summary } = call
-  const copy = LocalReplica.of(options, call)
+async function summaryFor(copy: LocalReplica | undefined, { segment, nextToken }: SummaryCall) {
+  if (copy === undefined) return undefined
+  const { segments, parts } = copy.state
+  const own = segments.old.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)
+  if (nextToken === undefined || own?.nextToken === nextToken) return own
+  // While a transformation is under way, one of the files with these tokens may have its changes, and the next one not.
+  return parts.transformations.backlog.eventsLeft > 0
+    ? undefined
+    : segments.views.describe(segment, nextToken)
+}
+
+function runningCopy(options: RetentionOptions, context: ContextName): LocalReplica {
+  const copy = LocalReplica.of(options, context)
   if (copy === undefined) throw new Error('the context does not run there')
+  return copy
+}
+
+function copyWith(options: RetentionOptions, call: ConfirmCall): LocalReplica {
+  const { summary } = call
+  const copy = runningCopy(options, call)
   const { segments } = copy.state
   if (segments.old.has(summary)) return copy
   const isCutElsewhere =

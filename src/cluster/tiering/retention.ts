@@ -51,7 +51,6 @@ export class Retention {
     this.guard = new LeaveGuard(options, this.#calls)
     this.methods = replicaMethods(options)
     options.eventStore.readDropped = (context, read) => this.reads.read(context, read)
-    options.eventStore.findCopies = (context, segment) => this.reads.findCopies(context, segment)
     this.#timer = pollContexts(
       options.clock,
       POLL_MS,
@@ -81,10 +80,12 @@ export class Retention {
     })
   }
 
-  /** The groups of which this node has dropped old events. */
-  withDropped(): Set<number> {
+  /** The groups of which this node has dropped old events, each with the token after the last of these. */
+  withDropped(): Map<number, number> {
     const copies = this.#copies().filter(({ state }) => state.segments.old.hasDropped)
-    return new Set(copies.map(({ record }) => record.group))
+    return new Map(
+      copies.map(({ record, state }) => [record.group, state.segments.old.dropped.at(-1)!.nextToken])
+    )
   }
 
   #missingSecondaries({ secondaries, wantedRole }: LocalReplica): string | undefined {

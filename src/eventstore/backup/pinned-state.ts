@@ -25,6 +25,10 @@ export interface PinnedSegment {
   readonly summary: SegmentSummary
   /** Set if the file is a stub. Gives the bytes of the segment from another node, from this position on. */
   readonly fetch?: (from: number) => AsyncIterable<Buffer>
+  /** False while the file is known to be corrupt. */
+  readonly isIntact: () => boolean
+  /** Reads the whole file, and waits for its repair if it is corrupt. */
+  readonly verify: () => Promise<'intact' | 'repaired' | 'corrupt'>
 }
 
 /** Keys of one context with their values, encoded as in a transfer. */

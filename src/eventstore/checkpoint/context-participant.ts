@@ -48,6 +48,7 @@ export class ContextParticipant implements CheckpointParticipant {
     // Only parts of the active segment are stored: a full segment has this data in its footer.
     const parts = new Map(segments.activeParts().map(part => [part.firstToken, part]))
     const payload = state.save()
+    const manifest = state.manifest.cut(segments, payload.segments.segment)
     overlay.freeze()
     return {
       position,
@@ -55,6 +56,7 @@ export class ContextParticipant implements CheckpointParticipant {
       sync: () => segments.sync(payload.segments),
       *changes() {
         yield* overlay.frozenChanges()
+        if (manifest !== undefined) yield manifest.write
         for (const complete of pending) {
           yield* indexChanges(keySpace, complete)
           const known = parts.get(complete.part)
@@ -64,6 +66,7 @@ export class ContextParticipant implements CheckpointParticipant {
       done: () => {
         this.#lastIndex = position.index
         overlay.forgetFrozen()
+        manifest?.done()
         for (const { part, timestampMaxMs, timePoints } of pending) {
           times.addStored({ part, timestampMaxMs, timePoints })
         }

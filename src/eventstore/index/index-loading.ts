@@ -4,7 +4,9 @@ import {
   type KeyValueStore,
   RECORD_HEADER_BYTES,
   type RecordLocation,
-  type SegmentPart
+  type SegmentPart,
+  StorageDamagedError,
+  UnreadableSegmentError
 } from '../../storage/index.js'
 import { scanFrames, type TransactionScan } from '../append/transaction-scan.js'
 import { contextBucket, decodeOrdered, encodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
@@ -37,7 +39,13 @@ export async function rebuildMissing(
   const indexed = times.lastPart ?? -1
   for (const { segment } of segments.sealed()) {
     if (segment <= indexed) continue
-    const parts = await indexSegment(segments, segment, times.timestampMaxMs)
+    const parts = await indexSegment(segments, segment, times.timestampMaxMs).catch((error: unknown) => {
+      const expected = segments.summaries().find(summary => summary.segment === segment)
+      const isRepairable = expected !== undefined && !segments.old.isDropped(segment)
+      throw error instanceof StorageDamagedError && isRepairable
+        ? new UnreadableSegmentError(expected, error)
+        : error
+    })
     await writeIndexes(store, keySpace, parts)
     index.storeHasOlder()
     for (const { part, timestampMaxMs, timePoints } of parts)

@@ -80,7 +80,10 @@ async function open(
   )
   await refuseWithoutBeginning(segments, markers, options.deletedBefore)
   const indexed = { segments, index, times }
-  await rebuildMissing(indexed, options.store, keySpace)
+  await rebuildMissing(indexed, options.store, keySpace).catch(async (error: unknown) => {
+    await segments.close()
+    throw error
+  })
   return indexed
 }
 

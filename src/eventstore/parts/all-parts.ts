@@ -47,9 +47,11 @@ const ENTRY_KINDS = PARTS.flatMap(part => Object.values(part.entryKinds))
 assert(new Set(KEY_KINDS).size === KEY_KINDS.length, 'two parts use the same kind of key')
 assert(new Set(ENTRY_KINDS).size === ENTRY_KINDS.length, 'two parts use the same kind of entry')
 
-/** Every kind whose keys carry a key space, ascending. */
+const NODE_KEY_KINDS: readonly number[] = [KeyKind.checkpoint, KeyKind.log, KeyKind.scrub, KeyKind.manifest]
+
+/** Every kind whose keys carry a key space and belong to the replicated state, ascending. */
 export const CONTEXT_KEY_KINDS: readonly number[] = KEY_KINDS.filter(
-  kind => kind !== KeyKind.checkpoint && kind !== KeyKind.log
+  kind => !NODE_KEY_KINDS.includes(kind)
 ).sort((a, b) => a - b)
 
 /** The values of all parts in a checkpoint or a manifest, without its other fields. */

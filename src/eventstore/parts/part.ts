@@ -1,9 +1,10 @@
 import type { CommittedEntry } from '../../consensus/index.js'
-import type { RecordLocation, SegmentSummary, TransactionRecord } from '../../storage/index.js'
+import type { RecordLocation, TransactionRecord } from '../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint, ContextState } from '../context-state.js'
 import type { ContextStore } from '../context-store.js'
 import type { EntryHeader } from '../entry.js'
+import type { RepairSources } from '../integrity/replica-files.js'
 import type { StateOverlay } from '../state/state-overlay.js'
 import type { ContextTransfer } from '../transfer/context-transfer.js'
 import type { SegmentPlace } from '../transfer/segment-install.js'
@@ -57,8 +58,8 @@ export interface MemberServices {
   readonly transfer: ContextTransfer
   /** True while a backup or a transfer of any context uses files and keys of this node. */
   readonly isCopying: () => boolean
-  /** The files that other members have of the segment that begins with this token. */
-  readonly findCopies: (segment: number) => Promise<readonly SegmentSummary[]>
+  /** Where a corrupt or outdated segment can be rebuilt from. */
+  readonly repairSources: () => Promise<RepairSources>
 }
 
 export interface LeaderWork {

@@ -1,10 +1,10 @@
 import { basename, join } from 'node:path'
 import { reasonOf } from '../../kernel/index.js'
 import {
-  REPLACEMENT_FILE,
   removeSegments,
   StorageDamagedError,
-  StorageFullError
+  StorageFullError,
+  TEMPORARY_FILES
 } from '../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
@@ -130,7 +130,7 @@ export class ReplicaFiles {
     await removeIncoming(replica)
     for (const part of PARTS) await part.removeFiles?.(replica)
     if (await replica.fs.isDirectory(replica.directory))
-      await replica.fs.remove(join(replica.directory, REPLACEMENT_FILE))
+      for (const name of TEMPORARY_FILES) await replica.fs.remove(join(replica.directory, name))
     await removeLabel(replica)
   }
 }

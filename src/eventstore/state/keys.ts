@@ -14,6 +14,10 @@ export const KeyKind = {
   partMarker: 0x4d,
   /** suffix: first token of a part; value: what a start must know about it while its segment is not full */
   segmentPart: 0x51,
+  /** suffix: first token of a sealed segment; value: what its file should hold. Local to the node, so it is neither sent nor backed up */
+  manifest: 0x49,
+  /** the whole key; value: how far the scrub is */
+  scrub: 0x4a,
   checkpoint: 0x43,
   /** kind and context id; value: name of a deleted context whose remains are still to be erased */
   erasure: 0x45,

@@ -1,6 +1,6 @@
 import { type KeyValueStore, ReadSlots } from '../../storage/index.js'
 import { CONTEXT_KEY_KINDS } from '../parts/all-parts.js'
-import { contextBucket, prefixEnd } from './keys.js'
+import { contextBucket, KeyKind, prefixEnd } from './keys.js'
 
 const PURGE_BATCH = 1000
 const SEARCHES_AT_ONCE = 4
@@ -11,11 +11,10 @@ const SEARCHES_AT_ONCE = 4
  */
 export async function purgeKeySpaces(store: KeyValueStore, keySpaces: readonly number[]): Promise<void> {
   const sorted = keySpaces.toSorted((a, b) => a - b)
+  const kinds = [...CONTEXT_KEY_KINDS, KeyKind.manifest]
   const slots = new ReadSlots(SEARCHES_AT_ONCE)
-  const firsts = await Promise.all(
-    CONTEXT_KEY_KINDS.map(kind => slots.run(() => firstUsed(store, kind, sorted)))
-  )
-  for (const [i, kind] of CONTEXT_KEY_KINDS.entries()) {
+  const firsts = await Promise.all(kinds.map(kind => slots.run(() => firstUsed(store, kind, sorted))))
+  for (const [i, kind] of kinds.entries()) {
     for (let next = firsts[i]; next !== undefined; ) {
       const used = next
       const gte = contextBucket(kind, used)

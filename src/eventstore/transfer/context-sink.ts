@@ -21,6 +21,7 @@ export interface ContextSinkOptions {
   /** Segments of this node, after all their data was written to the files. */
   readonly ownSegments: () => Promise<readonly SegmentSummary[]>
   readonly isDropped: (segment: number) => boolean
+  readonly isCorrupt: (segment: number) => boolean
   /** The reason why the disk cannot take so many bytes; undefined when it can. */
   readonly refuse: (bytes: number) => Promise<string | undefined>
   readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
@@ -37,14 +38,16 @@ export class ContextSink implements StateSink {
   async begin(bytes: Buffer): Promise<Buffer> {
     this.#assertOpen()
     const manifest = decodeManifest(bytes)
-    const { contextId, staging, ownSegments, isDropped, refuse } = this.options
+    const { contextId, staging, ownSegments, isDropped, isCorrupt, refuse } = this.options
     if (manifest.contextId !== contextId) {
       const what = `A peer offers the state of context ${manifest.contextId} where ${contextId} is expected`
       throw new ServerError('AXONIQ-2200', what)
     }
     const all = await ownSegments()
     const own = all.filter(
-      mine => !isDropped(mine.segment) || manifest.segments.some(wanted => sameSegment(mine, wanted))
+      mine =>
+        !isCorrupt(mine.segment) &&
+        (!isDropped(mine.segment) || manifest.segments.some(wanted => sameSegment(mine, wanted)))
     )
     const stubs = stubsOf(manifest, all, isDropped)
     const missing = manifest.segments.reduce(

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import type { GroupPosition, StateSource } from '../../consensus/index.js'
+import type { Clock } from '../../kernel/index.js'
 import { type ReadCache, type SegmentSummary, segmentFileName } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { PinnedSegment } from '../backup/pinned-state.js'
@@ -16,10 +17,13 @@ export interface ContextSourceOptions extends SegmentPlace {
   /** Reads the keys of the state at that position. */
   readonly walk: StateWalk
   readonly slots: ReadCache['slots']
+  readonly clock: Clock
   readonly onRelease: () => void
 }
 
 const CHUNK_BYTES = 512 * 1024
+/** Well below the time after which a receiver gives a silent sender up. */
+const VERIFY_MS_MAX = 5000
 
 /**
  * The state of a context at its newest checkpoint, to be sent to a peer. Appends and later checkpoints do not change it: files only grow
@@ -64,6 +68,7 @@ export class ContextSource implements StateSource {
     if (from >= segment.fileLength) return
     const { fetch } = this.options.pinned[place]!
     if (fetch !== undefined) return yield* this.#relay(place, from, fetch(from))
+    await this.#awaitIntact(this.options.pinned[place]!)
     const file = await this.#open(segment)
     try {
       for (let offset = from; offset < segment.fileLength; ) {
@@ -77,6 +82,23 @@ export class ContextSource implements StateSource {
     } finally {
       await file.close()
     }
+  }
+
+  /** The receiver verifies each file too. So a slow check need not be awaited: if it finds corruption, the next attempt knows. */
+  async #awaitIntact({ verify, isIntact, path }: PinnedSegment): Promise<void> {
+    await new Promise<void>(resolve => {
+      const timer = this.options.clock.after(VERIFY_MS_MAX, resolve)
+      const end = () => {
+        timer.cancel()
+        resolve()
+      }
+      verify().then(end, end)
+    })
+    if (isIntact()) return
+    throw new ServerError(
+      'AXONIQ-9000',
+      `Event segment ${path} is damaged, and is not sent to a peer until it is repaired: see "myelin status"`
+    )
   }
 
   async *#relay(place: number, from: number, pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {

@@ -123,10 +123,16 @@ export class ContextTransfer implements StateTransfer {
       installed: _,
       ...checkpoint
     } = newest.payload as ContextCheckpoint
-    const { old } = state.segments
+    const { old, integrity } = state.segments
     const segments = this.#segmentsAt(checkpoint.segments, firstTokenOf(checkpoint)).map(summary => ({
       path: join(directory, segmentFileName(summary.segment, suffix)),
       summary,
+      isIntact: () => !integrity.isCorrupt(summary.segment),
+      verify: async () => {
+        await integrity.check(summary.segment)
+        if (!integrity.isCorrupt(summary.segment)) return 'intact' as const
+        return (await integrity.awaitRepair(summary.segment)) ? ('repaired' as const) : ('corrupt' as const)
+      },
       ...(old.isDropped(summary.segment) && { fetch: (from: number) => old.pieces(summary, from) })
     }))
     return { group, position: newest.position, checkpoint, keySpace, segments, hold: () => old.hold() }
@@ -148,6 +154,8 @@ export class ContextTransfer implements StateTransfer {
       ownSegments: async () => returned?.segments ?? this.#ownSegments(),
       isDropped: segment =>
         returned?.dropped.has(segment) ?? this.context.state.segments.old.isDropped(segment),
+      isCorrupt: segment =>
+        returned === undefined && this.context.state.segments.integrity.isCorrupt(segment),
       refuse: bytes => this.#refuse(bytes),
       install: (position, checkpoint) => this.#install(position, checkpoint),
       onEnd: installed => this.#ended(installed)

@@ -1,9 +1,10 @@
+import { setMaxListeners } from 'node:events'
 import type { BlockIndex } from './block-index.js'
 import { partKey, type ReadCache } from './read-cache.js'
 import { ReadSlots } from './read-slots.js'
 import type { Segment } from './segment.js'
 import { type BlockPlace, SegmentBlock } from './segment-block.js'
-import { damaged } from './segment-damage.js'
+import { damaged, isMediumError } from './segment-damage.js'
 import { decodeFooterIndex, decodeTrailer, footerBytesMax } from './segment-footer.js'
 import { summaryOf } from './segment-summary.js'
 import type { ReadDropped } from './types.js'
@@ -21,7 +22,10 @@ export class BlockReader {
   constructor(
     readonly cache: ReadCache,
     private readonly readDropped?: ReadDropped
-  ) {}
+  ) {
+    // Each read that waits for a repair listens.
+    setMaxListeners(0, this.closing.signal)
+  }
 
   /** A read from another node may wait for long, so it takes no slot from the readers of the disk. `readDropped` has its own limit. */
   slotsOf(segment: Segment): ReadSlots {
@@ -38,6 +42,11 @@ export class BlockReader {
   }
 
   block(segment: Segment, index: BlockIndex, block: number): SegmentBlock | Promise<SegmentBlock> {
+    // Not cached, because the next repair or check changes what is known about it.
+    if (segment.corruption !== undefined)
+      return this.slotsOf(segment).run(() =>
+        this.#loadBlock(segment, blockPlace(segment, index, block), blockEnd(segment, index, block), false)
+      )
     const key = partKey(segment.cacheId, block + 1)
     const known = this.cache.get<SegmentBlock>(key)
     if (known !== undefined) return known
@@ -52,7 +61,7 @@ export class BlockReader {
   /** Starts to read a block that a sequential reader will need soon, if this does not slow down other readers. */
   readAhead(segment: Segment, index: BlockIndex, block: number): void {
     const key = partKey(segment.cacheId, block + 1)
-    if (!this.cache.hasRoomAhead || this.cache.has(key)) return
+    if (segment.corruption !== undefined || !this.cache.hasRoomAhead || this.cache.has(key)) return
     const place = blockPlace(segment, index, block)
     this.cache.loadAhead(
       key,
@@ -67,18 +76,39 @@ export class BlockReader {
     if (count < target.length) throw shorter(segment, position + count)
   }
 
-  /** The same, blocking; false when the file is not open yet. */
+  /** The same, blocking; false when only `readFully` can tell, as when the file is not open yet. */
   readFullyNow(segment: Segment, target: Buffer, position: number): boolean {
-    const count = this.cache.files.readNow(segment, target, position)
+    if (segment.corruption !== undefined) return false
+    let count: number | undefined
+    try {
+      count = this.cache.files.readNow(segment, target, position)
+    } catch (error) {
+      if (!isMediumError(error)) throw error
+    }
     if (count === undefined) return false
     if (count < target.length) throw shorter(segment, position + count)
     return true
   }
 
-  async #loadBlock(segment: Segment, place: BlockPlace, end: number): Promise<SegmentBlock> {
+  async #loadBlock(
+    segment: Segment,
+    place: BlockPlace,
+    end: number,
+    isForCache = true
+  ): Promise<SegmentBlock> {
     const bytes = Buffer.allocUnsafeSlow(end - place.position)
     await this.readFully(segment, bytes, place.position)
-    return SegmentBlock.verify(place, bytes)
+    const holes = segment.corruption?.holes.filter(
+      ({ firstToken, nextToken }) => firstToken < place.nextToken && nextToken > place.firstToken
+    )
+    const block = SegmentBlock.verify(place, bytes, holes)
+    // A load for the cache may have begun before the holes were known.
+    if (holes?.length && isForCache)
+      throw damaged(
+        { path: segment.path, position: holes[0]!.position },
+        'an event does not match its checksum'
+      )
+    return block
   }
 
   async #loadIndex(segment: Segment): Promise<BlockIndex> {
@@ -101,10 +131,14 @@ export class BlockReader {
 
   async #read(segment: Segment, target: Buffer, position: number): Promise<number> {
     if (segment.isDropped) return this.#readElsewhere(segment, target, position)
+    const { corruption, path } = segment
+    if (corruption !== undefined && corruption.identity !== 'proven')
+      throw damaged({ path, position: 0 }, corruption.reason)
     try {
       return await this.cache.files.read(segment, target, position)
     } catch (error) {
       if (segment.isDropped) return this.#readElsewhere(segment, target, position)
+      if (isMediumError(error)) throw damaged({ path, position }, 'the disk cannot read it', error)
       if (segment.closed || (await segment.fs.exists(segment.path))) throw error
       throw damaged({ path: segment.path, position: 0 }, 'the file is not there', error)
     }

@@ -1,3 +1,4 @@
+import { FRAME_HEADER_BYTES, readU32 } from './event-frames.js'
 import { crc32OfEight } from './short-crc32.js'
 
 const CHAIN_SEED = 0x6c796500
@@ -26,4 +27,12 @@ export class ChecksumChain {
   get value(): number {
     return this.#crc >>> 0
   }
+}
+
+/** The checksum over the frame headers, as a record header has it. */
+export function framesCrcOf(frames: Buffer): number {
+  const heads = new ChecksumChain()
+  for (let at = 0; at + FRAME_HEADER_BYTES <= frames.length; at += FRAME_HEADER_BYTES + readU32(frames, at))
+    heads.add(frames, at)
+  return heads.value
 }

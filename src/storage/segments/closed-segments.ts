@@ -6,9 +6,9 @@ import { findLaterTransactions, type SegmentDirectory } from './later-transactio
 import { type RecordVisitor, scanRecords } from './record-scan.js'
 import { parseSegmentFileName, segmentFileName } from './segment.js'
 import { damaged } from './segment-damage.js'
-import { decodeTrailer, TRAILER_BYTES } from './segment-footer.js'
+import { TRAILER_BYTES } from './segment-footer.js'
 import { decodeStub } from './segment-stub.js'
-import { reader, verifySegment } from './segment-summary.js'
+import { reader, summaryInTrailer, verifySegment } from './segment-summary.js'
 import type { SegmentCheckpoint, SegmentSummary, TransactionRecord } from './types.js'
 
 /** Identifies a transaction by its log entry. Two stores with the same one have the same history up to it (Raft 5.3). */
@@ -124,9 +124,5 @@ async function fromFooter(file: OpenFile): Promise<ClosedSegment | undefined> {
   const bytes = Buffer.allocUnsafe(Math.min(TRAILER_BYTES, fileLength))
   await reader(file)(bytes, fileLength - bytes.length)
   const stub = decodeStub(bytes)
-  if (stub !== undefined) return { ...stub, isDropped: true }
-  const trailer = decodeTrailer(bytes, fileLength)
-  if (trailer === undefined) return undefined
-  const { firstToken: segment, nextToken, dataLength, recordsCrc, version } = trailer
-  return { segment, nextToken, dataLength, fileLength, recordsCrc, ...(version > 0 && { version }) }
+  return stub === undefined ? summaryInTrailer(bytes, fileLength) : { ...stub, isDropped: true }
 }

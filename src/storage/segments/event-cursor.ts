@@ -8,13 +8,15 @@ import type { SegmentBlock } from './segment-block.js'
 import type { SegmentList } from './segment-list.js'
 import { ShiftReader } from './shift-reader.js'
 import { Side } from './shift-table.js'
-import type { Corrections, EventRun } from './types.js'
+import type { Corrections, Corruption, EventRun } from './types.js'
 
 /** The sources of a cursor. */
 export interface EventSource {
   readonly segments: SegmentList
   readonly tail: EventTail
   readonly blocks: BlockReader
+  /** For a read that has failed: resolves when it is worth repeating, or throws its error. */
+  readonly recover: (segment: Segment, error: unknown, known: Corruption | undefined) => Promise<void>
   corrections?: Corrections
 }
 
@@ -106,6 +108,7 @@ export class EventCursor {
     waiting: SegmentBlock | Promise<BlockIndex | SegmentBlock>,
     ...[countMax, bytesMax, positions]: Bounds
   ): Promise<EventRun> {
+    const { corruption } = segment
     try {
       const loaded = await waiting
       const block = loaded instanceof BlockIndex ? await this.#block(segment, loaded) : loaded
@@ -117,7 +120,7 @@ export class EventCursor {
       )
       return this.#pass(run)
     } catch (error) {
-      await segment.awaitReplacement(error)
+      await this.source.recover(segment, error, corruption)
       return this.#stored(countMax, bytesMax, positions)
     }
   }

@@ -13,14 +13,17 @@ import type { ReadCache } from './read-cache.js'
 import { RECORD_HEADER_BYTES, RecordHeaderEncoder } from './record-header.js'
 import type { Segment } from './segment.js'
 import { encodeFooter } from './segment-footer.js'
+import { SegmentIntegrity } from './segment-integrity.js'
 import { SegmentList } from './segment-list.js'
 import type { SegmentPart } from './segment-part.js'
 import { newSegment, SegmentRecovery } from './segment-recovery.js'
 import { scanSealed } from './segment-scan.js'
 import { segmentsDigest, summaryOf } from './segment-summary.js'
 import { SegmentVersions } from './segment-versions.js'
+import { SegmentViews } from './segment-views.js'
 import { SegmentWriter } from './segment-writer.js'
 import type {
+  QuarantineFile,
   ReadDropped,
   RecordLocation,
   SealedSegment,
@@ -51,6 +54,9 @@ export interface EventSegmentsOptions {
   /** The events before this token are deleted, as the checkpoint says. */
   readonly deletedBefore?: number
   readonly readDropped?: ReadDropped | undefined
+  /** What the full segments should hold. Files without an entry are taken as their footers describe them. */
+  readonly manifest?: readonly SegmentSummary[]
+  readonly quarantineFile?: QuarantineFile
 }
 
 export interface EventSegmentsStats {
@@ -67,6 +73,8 @@ const LENGTH_MAX = 2 ** 31 - 1
 export class EventSegments {
   readonly old: OldSegments
   readonly versions: SegmentVersions
+  readonly integrity: SegmentIntegrity
+  readonly views: SegmentViews
   readonly #list: SegmentList
   readonly #tail: EventTail
   readonly #writer: SegmentWriter
@@ -93,16 +101,29 @@ export class EventSegments {
     })
     this.#countTail(this.#list.active)
     this.#blocks = new BlockReader(options.cache, options.readDropped)
-    this.#source = { segments: this.#list, tail, blocks: this.#blocks }
+    this.#source = {
+      segments: this.#list,
+      tail,
+      blocks: this.#blocks,
+      recover: (segment, error, known) => this.integrity.recover(segment, error, known)
+    }
     this.#points = new IndexedReader(this.#source)
-    this.versions = new SegmentVersions(options, this.#source)
+    this.versions = new SegmentVersions(options, this.#source, () => this.integrity.repairs?.changed())
     this.old = new OldSegments(options, this.#list, this.#blocks)
+    const { old, versions } = this
+    this.integrity = new SegmentIntegrity(options, {
+      ...this.#source,
+      old,
+      versions,
+      flush: () => this.flush()
+    })
+    this.views = new SegmentViews(this.#list, this.#blocks, this.integrity.source)
   }
 
   /**
    * Cuts everything above the checkpoint. Visits the records of the active segment below it, except those of the known parts. Without a
-   * checkpoint nothing in these files was ever confirmed, so they are removed. Throws, and changes nothing, when there is damage below the
-   * checkpoint or the known parts do not match the file.
+   * checkpoint nothing in these files was ever confirmed, so they are removed. Throws, and changes nothing, when the active segment is damaged
+   * below the checkpoint or the known parts do not match the file.
    */
   static async open(
     options: EventSegmentsOptions,
@@ -164,7 +185,9 @@ export class EventSegments {
   }
 
   /** The segment in which this token is or would be. */
-  segmentOf(token: number): Readonly<Pick<Segment, 'firstToken' | 'nextToken' | 'fileLength' | 'version'>> {
+  segmentOf(
+    token: number
+  ): Readonly<Pick<Segment, 'firstToken' | 'nextToken' | 'fileLength' | 'version' | 'sealed'>> {
     return this.#list.ofToken(token)
   }
 
@@ -278,6 +301,7 @@ export class EventSegments {
     if (this.#closed) return
     this.#closed = true
     this.beginClosing()
+    await this.integrity.idle()
     await this.old.idle()
     await this.flush().catch((error: unknown) =>
       this.options.log.warn(

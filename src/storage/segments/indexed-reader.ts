@@ -22,21 +22,28 @@ export class IndexedReader {
     bytesMax: number,
     wereJustRead = false
   ): Buffer[] | Promise<Buffer[]> {
-    const { segments, corrections } = this.source
-    const segment = segments.ofToken(token)
+    const segment = this.source.segments.ofToken(token)
+    const { corruption } = segment
     let found: Buffer[] | Promise<Buffer[]>
-    if (corrections?.covers(segment.firstToken, segment.nextToken))
-      found = this.#corrected(segment, positions, bytesMax)
-    else if (segment.version === 0) found = this.#points.eventsAt(segment, positions, bytesMax, wereJustRead)
-    else
-      found = this.#current(segment, positions).then(current =>
-        this.#points.eventsAt(segment, current, bytesMax, wereJustRead)
-      )
+    try {
+      found = this.#read(segment, positions, bytesMax, wereJustRead)
+    } catch (error) {
+      found = Promise.reject(error)
+    }
     if (!(found instanceof Promise)) return found
     return found.catch(async (error: unknown) => {
-      await segment.awaitReplacement(error)
+      await this.source.recover(segment, error, corruption)
       return this.eventsAt(token, positions, bytesMax)
     })
+  }
+
+  #read(segment: Segment, positions: readonly number[], bytesMax: number, wereJustRead: boolean) {
+    if (this.source.corrections?.covers(segment.firstToken, segment.nextToken))
+      return this.#corrected(segment, positions, bytesMax)
+    if (segment.version === 0) return this.#points.eventsAt(segment, positions, bytesMax, wereJustRead)
+    return this.#current(segment, positions).then(current =>
+      this.#points.eventsAt(segment, current, bytesMax, wereJustRead)
+    )
   }
 
   #current(segment: Segment, positions: readonly number[]): Promise<readonly number[]> {

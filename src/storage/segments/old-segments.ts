@@ -15,7 +15,7 @@ const PIECE_BYTES = 512 * 1024
 
 /**
  * What retention does with full segments. A *dropped* segment is a stub here, and is read from another node. A *deleted* one is gone.
- * The caller decides what is safe, and makes one change at a time.
+ * The caller decides what is safe. Changes run one after the other.
  */
 export class OldSegments {
   #holds = 0
@@ -63,12 +63,12 @@ export class OldSegments {
   /**
    * The end of the first segments that were all full at this instant (milliseconds since the epoch, by the clocks of the leaders). A segment
    * became full when the next one got its first record. A stub has no time, and may have been dropped under a shorter retention
-   * time. So it counts as old only if a later file is.
+   * time. So it counts as old only if a later file is, and so does a corrupt file.
    */
   async endOfFullAt(instantMs: number): Promise<number> {
     let end = 0
     for (const segment of this.list.all.slice(1)) {
-      if (segment.isDropped) continue
+      if (segment.isDropped || segment.corruption !== undefined) continue
       if ((segment.begunAtMs ?? (await this.#readBegunAtMs(segment))) > instantMs) break
       end = segment.firstToken
     }
@@ -83,6 +83,11 @@ export class OldSegments {
       if (isHeld) this.#holds--
       isHeld = false
     }
+  }
+
+  /** Runs the task once no file is being dropped, fetched or removed, and lets no such change begin meanwhile. */
+  withoutChanges(task: () => Promise<void>): Promise<void> {
+    return this.#change(task)
   }
 
   get isHeld(): boolean {
@@ -120,6 +125,8 @@ export class OldSegments {
       const segment = this.#require(summary)
       if (this.isHeld || !isStillSafe()) return false
       segment.isDropped = true
+      segment.corruption = undefined
+      await segment.patched
       // The disk gets its space back only when the file is closed.
       await cache.files.close(segment)
       const { path } = segment
@@ -160,6 +167,7 @@ export class OldSegments {
       const { fs, cache } = this.options
       for (const segment of this.isHeld ? [] : this.list.takeBefore(token)) {
         segment.closed = true
+        await segment.patched
         cache.forget(segment.cacheId)
         await cache.files.close(segment)
         await unlinkEventFile(fs, segment.path, {
@@ -178,9 +186,11 @@ export class OldSegments {
 
   async #change<T>(change: (replacement: string) => Promise<T>): Promise<T> {
     const { fs, directory } = this.options
-    this.blocks.closing.signal.throwIfAborted()
     const replacement = join(directory, REPLACEMENT_FILE)
-    const changing = change(replacement).finally(() => fs.remove(replacement))
+    const changing = this.#changing.then(() => {
+      this.blocks.closing.signal.throwIfAborted()
+      return change(replacement).finally(() => fs.remove(replacement))
+    })
     this.#changing = changing.catch(() => {})
     return changing
   }
@@ -193,6 +203,7 @@ export class OldSegments {
     // Another node may give up its copy as soon as this one counts as stored.
     await fs.syncDirectory(directory)
     segment.isDropped = false
+    segment.fileChanges++
   }
 
   async #readBegunAtMs(segment: Segment): Promise<number> {

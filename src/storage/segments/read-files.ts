@@ -1,6 +1,9 @@
 import assert from 'node:assert'
 import type { OpenFile } from '../file-system.js'
 import type { Segment } from './segment.js'
+import { damaged } from './segment-damage.js'
+import { TRAILER_BYTES } from './segment-footer.js'
+import { sameSegment, summaryInTrailer, summaryOf } from './segment-summary.js'
 
 interface Entry {
   readonly opening: Promise<OpenFile>
@@ -40,6 +43,11 @@ export class ReadFiles {
       segment.closed || segment.isDropped,
       'a segment is marked closed or dropped before its file is closed'
     )
+    await this.reopen(segment)
+  }
+
+  /** The next read opens the file again. Waits for running reads. */
+  async reopen(segment: Segment): Promise<void> {
     const entry = this.#entries.get(segment)
     if (entry === undefined) return
     this.#entries.delete(segment)
@@ -61,7 +69,7 @@ export class ReadFiles {
 
   #open(segment: Segment): Entry {
     const entry: Entry = {
-      opening: segment.fs.open(segment.path, 'read'),
+      opening: openOwnFile(segment),
       file: undefined,
       users: 0,
       onIdle: undefined
@@ -82,5 +90,22 @@ export class ReadFiles {
       this.#entries.delete(segment)
       await entry.file.close()
     }
+  }
+}
+
+/** The events of an older or foreign file have valid checksums, so only the trailer shows that the file was exchanged since the start. */
+async function openOwnFile(segment: Segment): Promise<OpenFile> {
+  const file = await segment.fs.open(segment.path, 'read')
+  const expected = segment.sealed && segment.written === segment.fileLength ? summaryOf(segment) : undefined
+  if (expected === undefined || segment.corruption !== undefined) return file
+  try {
+    const bytes = Buffer.alloc(TRAILER_BYTES)
+    await file.read(bytes, expected.fileLength - TRAILER_BYTES)
+    const found = summaryInTrailer(bytes, expected.fileLength)
+    if (found !== undefined && sameSegment(found, expected)) return file
+    throw damaged({ path: segment.path, position: expected.dataLength }, 'its footer is not the expected one')
+  } catch (error) {
+    await file.close()
+    throw error
   }
 }

@@ -2,7 +2,7 @@ import { ChecksumChain } from './checksum-chain.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from './event-frames.js'
 import { decodeRecordHeader, foreignFormat, RECORD_HEADER_BYTES, type RecordHeader } from './record-header.js'
 import { damaged } from './segment-damage.js'
-import type { EventRun } from './types.js'
+import type { EventRun, Hole } from './types.js'
 
 export interface BlockPlace {
   readonly path: string
@@ -14,6 +14,9 @@ export interface BlockPlace {
   readonly nextToken: number
 }
 
+/** In place of the offset of an event that is in a hole. */
+const CORRUPT = 0xffff_ffff
+
 /** A verified piece of a segment, shared by all its readers. Its bytes never change. */
 export class SegmentBlock {
   private constructor(
@@ -23,11 +26,11 @@ export class SegmentBlock {
     private readonly offsets: Uint32Array
   ) {}
 
-  /** Verifies every event, and every record that is completely in the block. Done once for all readers. */
-  static verify(place: BlockPlace, bytes: Buffer): SegmentBlock {
+  /** Verifies every event, and every record that is completely in the block. Done once for all readers. Skips the known `holes`. */
+  static verify(place: BlockPlace, bytes: Buffer, holes: readonly Hole[] = []): SegmentBlock {
     const offsets = new Uint32Array(place.nextToken - place.firstToken)
     const walk = new BlockWalk(place, bytes, offsets)
-    walk.run()
+    walk.run(holes)
     return new SegmentBlock(place, bytes, offsets)
   }
 
@@ -41,6 +44,9 @@ export class SegmentBlock {
     const end = Math.min(this.offsets.length, token - this.place.firstToken + countMax)
     let bytes = 0
     for (let i = token - this.place.firstToken; i < end; i++) {
+      if (this.offsets[i] === CORRUPT && events.length > 0) break
+      if (this.offsets[i] === CORRUPT)
+        throw damaged(this.place, `the event with token ${token} does not match its checksum`)
       const start = this.offsets[i]! + FRAME_HEADER_BYTES
       const length = readU32(this.bytes, this.offsets[i]!)
       bytes += length
@@ -68,13 +74,24 @@ class BlockWalk {
     this.#rest = place.rest
   }
 
-  run(): void {
-    while (this.#offset < this.bytes.length) {
-      if (this.#rest === 0) this.#enterRecord()
+  run(holes: readonly Hole[]): void {
+    for (let next = 0; this.#offset < this.bytes.length; ) {
+      if (next < holes.length && holes[next]!.firstToken <= this.place.firstToken + this.#count)
+        this.#skip(holes[next++]!)
+      else if (this.#rest === 0) this.#enterRecord()
       else this.#takeFrame()
     }
     if (this.#count !== this.offsets.length)
       this.#refuse(`there are ${this.#count} events here instead of ${this.offsets.length}`)
+  }
+
+  #skip({ nextToken, end, rest }: Hole): void {
+    const count = Math.min(nextToken, this.place.nextToken) - this.place.firstToken
+    this.offsets.fill(CORRUPT, this.#count, count)
+    this.#count = count
+    this.#offset = end - this.place.position
+    this.#rest = rest
+    this.#header = undefined
   }
 
   #enterRecord(): void {

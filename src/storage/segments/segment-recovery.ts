@@ -2,15 +2,18 @@ import { join } from 'node:path'
 import type { Logger } from '../../kernel/index.js'
 import type { FileSystem, OpenFile } from '../file-system.js'
 import { truncateEventFile, unlinkEventFile } from '../gate.js'
+import { StorageDamagedError } from '../log-storage.js'
 import { BlockIndex } from './block-index.js'
 import type { ReadCache } from './read-cache.js'
 import { scanRecords } from './record-scan.js'
-import { parseSegmentFileName, REPLACEMENT_FILE, Segment, segmentFileName } from './segment.js'
-import { damaged } from './segment-damage.js'
-import { decodeTrailer, type SegmentTrailer, TRAILER_BYTES } from './segment-footer.js'
+import { parseSegmentFileName, Segment, segmentFileName, TEMPORARY_FILES } from './segment.js'
+import { damaged, isMediumError, UnreadableSegmentError } from './segment-damage.js'
+import { TRAILER_BYTES } from './segment-footer.js'
 import { countFollowing, isSamePart, PART_BYTES, type SegmentPart } from './segment-part.js'
-import { decodeStub } from './segment-stub.js'
-import type { SegmentCheckpoint, TransactionVisitor } from './types.js'
+import { decodeStub, STUB_BYTES } from './segment-stub.js'
+import { sameSegment, summaryInTrailer } from './segment-summary.js'
+import { FOREIGN_FILE, openIfExists, readUnverified, whollyCorrupt } from './segment-survey.js'
+import type { QuarantineFile, SegmentCheckpoint, SegmentSummary, TransactionVisitor } from './types.js'
 
 export interface SegmentFilesOptions {
   readonly fs: FileSystem
@@ -22,10 +25,14 @@ export interface SegmentFilesOptions {
   readonly partBytes?: number
   /** The events before this token are deleted, as the checkpoint says. */
   readonly deletedBefore?: number
+  /** What the full segments should hold, in order. While a file is being exchanged, its segment has two entries. */
+  readonly manifest?: readonly SegmentSummary[]
+  readonly quarantineFile?: QuarantineFile
 }
 
 const START: SegmentCheckpoint = { segment: 0, length: 0, nextToken: 0 }
 const INSPECTIONS_AT_ONCE = 8
+const NO_FOOTER = 'it has no valid footer'
 
 export function newSegment(options: SegmentFilesOptions, firstToken: number): Segment {
   const { fs, directory, suffix, cache } = options
@@ -39,6 +46,7 @@ export function newSegment(options: SegmentFilesOptions, firstToken: number): Se
 /** Opens the files in the state of the checkpoint. Cuts what lies above it, but only when the rest is valid. */
 export class SegmentRecovery {
   readonly #checkpoint: SegmentCheckpoint
+  readonly #manifest = new Map<number, readonly SegmentSummary[]>()
 
   constructor(
     private readonly options: SegmentFilesOptions,
@@ -48,6 +56,8 @@ export class SegmentRecovery {
     private readonly visit: TransactionVisitor
   ) {
     this.#checkpoint = checkpoint ?? START
+    for (const entry of options.manifest ?? [])
+      this.#manifest.set(entry.segment, [...(this.#manifest.get(entry.segment) ?? []), entry])
   }
 
   /** Full segments in order, then the active one. */
@@ -55,10 +65,15 @@ export class SegmentRecovery {
     const found = await this.#list()
     if (found.length === 0) await this.options.fs.createDirectory(this.options.directory)
     const { deletedBefore = 0 } = this.options
-    const sealed = found.filter(token => token < this.#checkpoint.segment)
+    const sealed = this.#sealedTokens(found)
     const deleted = sealed.filter((_, i) => (sealed[i + 1] ?? this.#checkpoint.segment) <= deletedBefore)
     const segments = await this.#openSealed(sealed.slice(deleted.length))
-    const active = await this.#openActive()
+    const active = await this.#openActive().catch((error: unknown) => {
+      const { segment, nextToken, length, recordsCrc } = this.#checkpoint
+      if (!(error instanceof StorageDamagedError) || recordsCrc === undefined) throw error
+      const expected = { segment, nextToken, dataLength: length, fileLength: length, recordsCrc }
+      throw new UnreadableSegmentError(expected, error)
+    })
     try {
       await this.#removeAbove(found)
       const { fs, directory, suffix } = this.options
@@ -77,9 +92,24 @@ export class SegmentRecovery {
   async #list(): Promise<number[]> {
     const { fs, directory, suffix } = this.options
     const names = await fs.list(directory)
-    if (names.includes(REPLACEMENT_FILE)) await fs.remove(join(directory, REPLACEMENT_FILE))
+    for (const name of TEMPORARY_FILES) if (names.includes(name)) await fs.remove(join(directory, name))
     const tokens = names.map(name => parseSegmentFileName(name, suffix))
     return tokens.filter(token => token !== undefined).sort((a, b) => a - b)
+  }
+
+  /** Also those whose file is missing. A file that begins within a segment of the manifest is not of this replica, and is left alone. */
+  #sealedTokens(found: readonly number[]): number[] {
+    const { manifest = [], log, directory } = this.options
+    const unlisted = found.filter(token => {
+      if (this.#manifest.has(token)) return false
+      const isStray = manifest.some(({ segment, nextToken }) => segment < token && token < nextToken)
+      if (isStray)
+        log.warn({ directory, segment: token }, 'an event file does not belong here, and is ignored')
+      return !isStray
+    })
+    return [...this.#manifest.keys(), ...unlisted]
+      .filter(token => token < this.#checkpoint.segment)
+      .sort((a, b) => a - b)
   }
 
   async #openSealed(tokens: readonly number[]): Promise<Segment[]> {
@@ -94,47 +124,56 @@ export class SegmentRecovery {
     return segments
   }
 
-  /** With a damaged footer, reads of that segment fail, but the start does not: the rest of the context can be served. */
+  /** Corruption makes reads of that segment fail, but not the start: the rest of the context can be served. */
   async #inspect(firstToken: number, nextSegment: number): Promise<Segment> {
     const segment = newSegment(this.options, firstToken)
     segment.index = undefined
     segment.recentFrom = Number.POSITIVE_INFINITY
-    segment.sealed = true
-    segment.nextToken = nextSegment
-    const trailer = await this.#readTrailer(segment)
-    segment.written = segment.fileLength
-    segment.dataLength = trailer?.dataLength ?? segment.fileLength
-    segment.footerCrc = trailer?.recordsCrc
-    segment.version = trailer?.version ?? 0
-    if (trailer === undefined) {
-      this.options.log.error(
-        { file: segment.path },
-        'a full event segment has no valid footer: it cannot be read'
-      )
-    } else if (trailer.firstToken !== firstToken || trailer.nextToken !== nextSegment) {
-      const what = `it holds the events ${trailer.firstToken} to ${trailer.nextToken - 1}, the next segment begins with ${nextSegment}`
+    const { size, summary, isStub } = await this.#readEnd(segment.path)
+    const entries = this.#manifest.get(firstToken) ?? []
+    const isAccepted =
+      summary !== undefined && (entries.length === 0 || entries.some(entry => isSameOrNewer(summary, entry)))
+    const expected = isAccepted ? summary : entries[0]
+    if (expected === undefined) {
+      segment.adopt({
+        segment: firstToken,
+        nextToken: nextSegment,
+        dataLength: size,
+        fileLength: size,
+        recordsCrc: 0
+      })
+      segment.footerCrc = undefined
+      segment.corruption = whollyCorrupt({ segment: firstToken, nextToken: nextSegment }, 'proven', NO_FOOTER)
+      return segment
+    }
+    if (expected.segment !== firstToken || expected.nextToken !== nextSegment) {
+      const what = `it holds the events ${expected.segment} to ${expected.nextToken - 1}, the next segment begins with ${nextSegment}`
       throw damaged(
-        { path: segment.path, position: trailer.dataLength },
+        { path: segment.path, position: expected.dataLength },
         `${what}; a file is missing or misnamed`
       )
     }
+    segment.adopt(expected)
+    // A stub holds nothing that the manifest lacks, so the next scrub writes a corrupt one again.
+    segment.isDropped = isAccepted ? isStub : size === STUB_BYTES
+    if (isAccepted || segment.isDropped) return segment
+    segment.corruption =
+      summary === undefined
+        ? whollyCorrupt(expected, 'unproven', size === 0 ? 'the file is missing or empty' : NO_FOOTER)
+        : whollyCorrupt(expected, 'foreign', FOREIGN_FILE)
     return segment
   }
 
-  async #readTrailer(
-    segment: Segment
-  ): Promise<Omit<SegmentTrailer, 'blocks' | 'records' | 'indexCrc'> | undefined> {
-    const file = await this.options.fs.open(segment.path, 'read')
+  async #readEnd(
+    path: string
+  ): Promise<{ size: number; summary?: SegmentSummary | undefined; isStub: boolean }> {
+    const file = await openIfExists(this.options.fs, path)
+    if (file === undefined) return { size: 0, isStub: false }
     try {
-      segment.fileLength = await file.size()
-      const bytes = Buffer.allocUnsafe(Math.min(TRAILER_BYTES, segment.fileLength))
-      const count = await file.read(bytes, segment.fileLength - bytes.length)
-      if (count < bytes.length) return undefined
+      const size = await file.size()
+      const bytes = await readUnverified(file, Math.max(0, size - TRAILER_BYTES), TRAILER_BYTES)
       const stub = decodeStub(bytes)
-      if (stub === undefined) return decodeTrailer(bytes, segment.fileLength)
-      segment.isDropped = true
-      segment.fileLength = stub.fileLength
-      return { version: 0, ...stub, firstToken: stub.segment }
+      return { size, summary: stub ?? summaryInTrailer(bytes, size), isStub: stub !== undefined }
     } finally {
       await file.close()
     }
@@ -181,7 +220,11 @@ export class SegmentRecovery {
   async #visitAll(segment: Segment, file: OpenFile): Promise<void> {
     const { length } = this.#checkpoint
     const read = async (target: Buffer, position: number) => {
-      const count = await file.read(target, position)
+      const count = await file.read(target, position).catch((error: unknown) => {
+        throw isMediumError(error)
+          ? damaged({ path: segment.path, position }, 'the disk cannot read it', error)
+          : error
+      })
       if (count < target.length)
         throw damaged({ path: segment.path, position: position + count }, 'the file ends here')
     }
@@ -218,4 +261,10 @@ export class SegmentRecovery {
       await unlinkEventFile(fs, file, { kind: 'journaled', checkpoint: this.#checkpoint })
     }
   }
+}
+
+/** A transformation replaces the file first, and updates the manifest then. */
+function isSameOrNewer(file: SegmentSummary, entry: SegmentSummary): boolean {
+  const hasSameTokens = file.segment === entry.segment && file.nextToken === entry.nextToken
+  return sameSegment(file, entry) || (hasSameTokens && (file.version ?? 0) > (entry.version ?? 0))
 }

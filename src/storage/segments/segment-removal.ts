@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { FileSystem } from '../file-system.js'
 import { type Evidence, unlinkEventFile } from '../gate.js'
-import { parseSegmentFileName, REPLACEMENT_FILE } from './segment.js'
+import { parseSegmentFileName, TEMPORARY_FILES } from './segment.js'
 
 interface SegmentDirectory {
   readonly fs: FileSystem
@@ -19,11 +19,11 @@ export async function removeSegments(
 ): Promise<void> {
   const names = await fs.list(directory)
   const ours = names.filter(
-    name => name === REPLACEMENT_FILE || parseSegmentFileName(name, suffix) !== undefined
+    name => TEMPORARY_FILES.includes(name) || parseSegmentFileName(name, suffix) !== undefined
   )
   for (const name of ours) {
     const path = join(directory, name)
-    await (name === REPLACEMENT_FILE ? fs.remove(path) : unlinkEventFile(fs, path, evidence))
+    await (TEMPORARY_FILES.includes(name) ? fs.remove(path) : unlinkEventFile(fs, path, evidence))
   }
   if (names.length > 0) await fs.syncDirectory(directory)
   if (ours.length === names.length) await fs.removeIfEmpty(directory)

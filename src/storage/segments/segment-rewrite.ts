@@ -1,6 +1,6 @@
 import type { OpenFile } from '../file-system.js'
 import type { BlockReader } from './block-reader.js'
-import { ChecksumChain } from './checksum-chain.js'
+import { ChecksumChain, framesCrcOf } from './checksum-chain.js'
 import { encodeEventFrames, FRAME_HEADER_BYTES, readU32 } from './event-frames.js'
 import {
   RECORD_CHECKSUMS_AT,
@@ -115,7 +115,7 @@ export class SegmentRewrite {
   /** Returns header and frames of the new record. */
   #rewrite({ header, frames, position }: ReadRecord, replacements: ReadonlyMap<number, Buffer>): Buffer[] {
     const { firstToken, count, logIndex, logTerm, storedAtMs } = header
-    if (framesCrc(frames) !== header.framesCrc)
+    if (framesCrcOf(frames) !== header.framesCrc)
       throw damaged(
         { path: this.old.path, position },
         `the events of the record with token ${firstToken} are not those that were written`
@@ -137,15 +137,8 @@ export class SegmentRewrite {
     }
     const events = keptFrom === 0 ? frames : Buffer.concat([...pieces, frames.subarray(keptFrom)])
     const record = { logIndex, logTerm, firstToken, count, storedAtMs, events }
-    const encoded = this.#headers.encode(record, events === frames ? header.framesCrc : framesCrc(events))
+    const encoded = this.#headers.encode(record, events === frames ? header.framesCrc : framesCrcOf(events))
     this.next.add(record, encoded, 0)
     return [encoded, events]
   }
-}
-
-function framesCrc(frames: Buffer): number {
-  const heads = new ChecksumChain()
-  for (let at = 0; at + FRAME_HEADER_BYTES <= frames.length; at += FRAME_HEADER_BYTES + readU32(frames, at))
-    heads.add(frames, at)
-  return heads.value
 }

@@ -10,7 +10,7 @@ import type { SegmentSummary } from './types.js'
  * A stub stands in the place of a dropped segment, under the same name: `"dropped\n", u64 firstToken, u64 nextToken, u32 bytes of records,
  * u32 bytes of the file, u32 checksum over the record headers' checksums, u32 version, u32 checksum of the stub`. No segment is this short.
  */
-const STUB_BYTES = TRAILER_BYTES
+export const STUB_BYTES = TRAILER_BYTES
 const MARK = 'dropped\n'
 const CRC_AT = 40
 

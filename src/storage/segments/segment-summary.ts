@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { FileSystem, OpenFile } from '../file-system.js'
 import { ChecksumChain } from './checksum-chain.js'
 import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES } from './record-header.js'
-import { type ScanResult, scanRecords } from './record-scan.js'
+import { type RecordVisitor, type ScanResult, scanRecords } from './record-scan.js'
 import type { Segment } from './segment.js'
 import { damaged } from './segment-damage.js'
 import { decodeFooterIndex, decodeTrailer } from './segment-footer.js'
@@ -104,28 +104,41 @@ async function scanUpTo(
 }
 
 async function footerFits(file: OpenFile, expected: SegmentSummary): Promise<boolean> {
-  const { segment, nextToken, dataLength, fileLength, recordsCrc } = expected
-  const bytes = Buffer.allocUnsafe(fileLength - dataLength)
-  await reader(file)(bytes, dataLength)
-  const trailer = decodeTrailer(bytes, fileLength)
+  const bytes = Buffer.allocUnsafe(expected.fileLength - expected.dataLength)
+  await reader(file)(bytes, expected.dataLength)
+  return isFooterOf(bytes, expected)
+}
+
+/** True if these bytes, all that follow the records, are the intact footer of the segment. */
+export function isFooterOf(bytes: Buffer, expected: SegmentSummary): boolean {
+  const trailer = decodeTrailer(bytes, expected.fileLength)
   return (
     trailer !== undefined &&
-    trailer.firstToken === segment &&
-    trailer.nextToken === nextToken &&
-    trailer.dataLength === dataLength &&
-    trailer.recordsCrc === recordsCrc &&
-    trailer.version === (expected.version ?? 0) &&
+    sameSegment(summaryInTrailer(bytes, expected.fileLength)!, expected) &&
     (trailer.version === 0 || decodeShifts(bytes) !== undefined) &&
     decodeFooterIndex(bytes, trailer) !== undefined
   )
 }
 
-function scanFile(file: OpenFile, { segment, dataLength, beforeRead }: SegmentCheck): Promise<ScanResult> {
+/** What a file says about itself. `bytes` are its end. Undefined when it has no valid trailer. */
+export function summaryInTrailer(bytes: Buffer, fileLength: number): SegmentSummary | undefined {
+  const trailer = decodeTrailer(bytes, fileLength)
+  if (trailer === undefined) return undefined
+  const { firstToken: segment, nextToken, dataLength, recordsCrc, version } = trailer
+  return { segment, nextToken, dataLength, fileLength, recordsCrc, ...(version > 0 && { version }) }
+}
+
+/** Verifies and visits the records of a file, up to `dataLength`. */
+export function scanFile(
+  file: OpenFile,
+  { segment, dataLength, beforeRead }: SegmentCheck,
+  visit: RecordVisitor = () => {}
+): Promise<ScanResult> {
   const read = async (target: Buffer, position: number) => {
     await beforeRead?.()
     await reader(file)(target, position)
   }
-  return scanRecords({ path: file.path, firstToken: segment, length: dataLength, read }, () => {})
+  return scanRecords({ path: file.path, firstToken: segment, length: dataLength, read }, visit)
 }
 
 export function reader(file: OpenFile): (target: Buffer, position: number) => Promise<void> {

@@ -3,6 +3,7 @@ import { replaceEventFile } from '../gate.js'
 import type { EventSource } from './event-cursor.js'
 import type { Segment } from './segment.js'
 import { newSegment, type SegmentFilesOptions } from './segment-recovery.js'
+import { quarantineIfForeign, type RebuildOptions, rebuildSegment } from './segment-repair.js'
 import { type RewriteOptions, SegmentRewrite } from './segment-rewrite.js'
 import { writeStub } from './segment-stub.js'
 import type { Corrections, SegmentSummary } from './types.js'
@@ -14,7 +15,8 @@ import type { Corrections, SegmentSummary } from './types.js'
 export class SegmentVersions {
   constructor(
     private readonly options: SegmentFilesOptions,
-    private readonly source: EventSource
+    private readonly source: EventSource,
+    private readonly onCorruptReplaced: () => void
   ) {}
 
   /** From now on, cursors and reads by position give the corrected events. */
@@ -31,22 +33,37 @@ export class SegmentVersions {
     return () => this.#replace(old, next, options.path)
   }
 
+  /** Assembles a full segment from the records of several sources, in another file. `replace` puts that in place of the present one. */
+  async rebuild(options: RebuildOptions): Promise<{ summary: SegmentSummary; replace: () => Promise<void> }> {
+    const old = this.source.segments.ofToken(options.wanted.segment)
+    assert(old.sealed && old.writer === undefined, 'only a full, synced segment is rebuilt')
+    assert(old.nextToken === options.wanted.nextToken, 'a rebuilt segment has the same tokens')
+    const summary = await rebuildSegment(this.options.fs, {
+      ...options,
+      check: () => this.source.blocks.closing.signal.throwIfAborted()
+    })
+    const next = newSegment(this.options, summary.segment)
+    next.adopt(summary)
+    const replace = async () => {
+      await quarantineIfForeign(this.options, { from: options.path, path: old.path })
+      await this.#replace(old, next, options.path)
+    }
+    return { summary, replace }
+  }
+
   /** Lets a dropped segment stand for the version that another node has written. The new stub is first written to `path`. */
   async adopt(summary: SegmentSummary, path: string): Promise<void> {
     const old = this.source.segments.ofToken(summary.segment)
     assert(old.isDropped && old.nextToken === summary.nextToken, 'only a stub gives way to a stub')
     const next = newSegment(this.options, summary.segment)
     next.isDropped = true
-    next.nextToken = summary.nextToken
-    next.dataLength = summary.dataLength
-    next.footerCrc = summary.recordsCrc
-    next.version = summary.version ?? 0
-    next.seal(summary.fileLength - summary.dataLength)
+    next.adopt(summary)
     await writeStub(this.options.fs, path, summary)
     await this.#replace(old, next, path)
   }
 
   async #replace(old: Segment, next: Segment, path: string): Promise<void> {
+    if (old.closed) throw new Error(`${old.path} was replaced or deleted meanwhile`)
     next.written = next.fileLength
     next.index = undefined
     next.recentFrom = Number.POSITIVE_INFINITY
@@ -60,6 +77,7 @@ export class SegmentVersions {
     const { fs, cache } = this.options
     old.closed = true
     try {
+      await old.patched
       await cache.files.close(old)
       await replaceEventFile(fs, { from: path, path: next.path }, { kind: 'successor' })
     } catch (error) {
@@ -70,5 +88,6 @@ export class SegmentVersions {
     cache.forget(old.cacheId)
     this.source.segments.replace(old, next)
     this.source.tail.trim(0, next.nextToken)
+    if (old.corruption !== undefined) this.onCorruptReplaced()
   }
 }

@@ -5,13 +5,16 @@ import { BLOCK_ENTRY_BYTES, BlockIndex } from './block-index.js'
 import { ChecksumChain } from './checksum-chain.js'
 import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES } from './record-header.js'
 import { PART_BYTES, type SegmentPart } from './segment-part.js'
-import type { TransactionRecord } from './types.js'
+import type { Corruption, SegmentSummary, TransactionRecord } from './types.js'
 
 const NAME_DIGITS = 20
 /** So many reads of a dropped segment are repeated after damage. Later ones fail, but still pass the turn to the next member. */
 const DAMAGE_RETRIES_MAX = 16
 /** A stub or a fetched segment has this name until it is complete. */
 export const REPLACEMENT_FILE = 'segment.replacement'
+/** A repaired segment has this name until it is verified. */
+export const REPAIR_FILE = 'segment.repair'
+export const TEMPORARY_FILES: readonly string[] = [REPLACEMENT_FILE, REPAIR_FILE]
 
 /** The state of one segment and its file. */
 export class Segment {
@@ -35,6 +38,12 @@ export class Segment {
   version = 0
   /** Set when a newer version takes the place of this one. Resolves when the list of segments has it. */
   replacement: Promise<void> | undefined
+  /** Set while the file is known to be corrupt. */
+  corruption: Corruption | undefined
+  /** Rises when the file is patched, or takes the place of its stub. A check that began before is out of date. */
+  fileChanges = 0
+  /** Resolves when the last patch is over. */
+  patched: Promise<unknown> | undefined
   /** Where blocks begin; undefined when this is read from the synced footer. */
   index: BlockIndex | undefined
   /** This process wrote or scanned the file from this byte on, so the page cache probably has that part. */
@@ -90,6 +99,25 @@ export class Segment {
     this.fileLength = this.dataLength
     this.nextToken = record.firstToken + record.count
     this.records++
+  }
+
+  /** Takes the facts of a full segment that is on disk. */
+  adopt({ nextToken, dataLength, fileLength, recordsCrc, version = 0 }: SegmentSummary): void {
+    this.nextToken = nextToken
+    this.dataLength = dataLength
+    this.footerCrc = recordsCrc
+    this.version = version
+    this.seal(fileLength - dataLength)
+    this.written = fileLength
+  }
+
+  /** Runs a patch of the file, unless the file is not this segment's any more. */
+  async changeInPlace(patch: () => Promise<void>): Promise<void> {
+    if (this.closed || this.isDropped) throw new Error(`${this.path} was replaced during its repair`)
+    const patching = patch()
+    this.patched = patching.catch(() => {})
+    await patching
+    this.fileChanges++
   }
 
   /** No more records follow. */

@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib'
+import { withOneBitCorrected } from './bit-correction.js'
 import { readU32 } from './event-frames.js'
 
 /**
@@ -41,9 +42,19 @@ export function verifiedContent(bytes: Buffer): Buffer | undefined {
   return end > 0 && crc32(content, CRC_SEED) === readU32(bytes, end) ? content : undefined
 }
 
+/**
+ * Like `verifiedContent`, but undoes one flipped bit in a page or less, which takes up to 50 ms. The table cannot be derived from the records,
+ * and is so small that all replicas may be corrupt in the same page.
+ */
+export function correctedContent(bytes: Buffer): Buffer | undefined {
+  const content = verifiedContent(bytes)
+  if (content !== undefined || bytes.length > PAGE_BYTES) return content
+  return withOneBitCorrected(bytes, guess => verifiedContent(guess) !== undefined)?.subarray(0, -CRC_BYTES)
+}
+
 /** All shifts of the table with which these bytes begin; undefined when it is damaged. */
-export function decodeShifts(table: Buffer): Buffer | undefined {
-  const read = ({ offset, bytes }: TableRange) => verifiedContent(table.subarray(offset, offset + bytes))
+export function decodeShifts(table: Buffer, contentOf = verifiedContent): Buffer | undefined {
+  const read = ({ offset, bytes }: TableRange) => contentOf(table.subarray(offset, offset + bytes))
   const shifts = read(COUNT_RANGE)?.readUInt32BE()
   if (shifts === undefined || read(directoryRange(shifts)) === undefined) return undefined
   const length = Math.ceil(shifts / SHIFTS_PER_PAGE)
@@ -84,6 +95,16 @@ export class ShiftTableWriter {
     if (at === 0) this.#pages.push(Buffer.alloc(SHIFTS_PER_PAGE * SHIFT_BYTES))
     this.#pages.at(-1)!.writeUInt32BE(original, at + Side.original)
     this.#pages.at(-1)!.writeUInt32BE(current, at + Side.current)
+  }
+
+  /** Notes the shifts of another table for its bytes from `from` to `to`, which are at `position` here. */
+  addSlice(shifts: Buffer, from: number, to: number, position: number): void {
+    const original = position - this.#distance - (shifts.length > 0 ? shifted(shifts, from, Side.current) : 0)
+    for (let at = 0; at < shifts.length; at += SHIFT_BYTES) {
+      const current = readU32(shifts, at + Side.current)
+      if (current > from && current <= to)
+        this.add(original + readU32(shifts, at + Side.original), position + current - from)
+    }
   }
 
   encode(): Buffer {

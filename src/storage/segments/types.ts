@@ -90,3 +90,74 @@ export interface Corrections {
   /** The first events of the run as they should be, at least one. */
   correct(run: EventRun): Promise<Buffer[]>
 }
+
+/** The tokens with `from` ≤ token < `to`. */
+export type TokenRange = readonly [from: number, to: number]
+
+/** Consecutive events of a file that cannot be verified. */
+export interface Hole {
+  readonly firstToken: number
+  readonly nextToken: number
+  /** First byte of the file that belongs to it, and the first one after it. */
+  readonly position: number
+  readonly end: number
+  /** Frames between `end` and the next record header. */
+  readonly rest: number
+}
+
+/** What is wrong with the file of a segment. */
+export interface Corruption {
+  readonly reason: string
+  /**
+   * Whether the file is the expected segment. Valid checksums of events do not show that, because an older version has them too. Unless it
+   * is `proven`, clients get no event from the file. A `foreign` file is not even used for repairs.
+   */
+  readonly identity: 'proven' | 'unproven' | 'foreign'
+  /** The events that a stream cannot get from this file. */
+  readonly ranges: readonly TokenRange[]
+  /** The places that readers skip to get the other events; empty when the whole file is affected. */
+  readonly holes: readonly Hole[]
+}
+
+export interface CorruptSegment extends Pick<Corruption, 'reason' | 'ranges'> {
+  readonly segment: number
+  readonly path: string
+}
+
+/** Whoever repairs the segments of a context. */
+export interface Repairs {
+  /** Corruption was found, or is gone. */
+  changed(): void
+  /** Resolves with true once the segment is repaired, and with false if that fails, takes too long, or the segments are `closing`. */
+  wait(segment: number, closing: AbortSignal): Promise<boolean>
+}
+
+/** The most that one call of `RecordSource.records` asks for. */
+export const RECORDS_BYTES_MAX = 256 * 1024
+
+/**
+ * Records by token, whatever segments hold them. Nothing that it returns is verified. Where it has nothing, or cannot be reached, it returns
+ * no bytes.
+ */
+export interface RecordSource {
+  /** At most `length` bytes, from `offset` bytes after the beginning of the record whose first event has this token. */
+  records(token: number, offset: number, length: number): Promise<Buffer>
+  /** The encoded table of shifts that a rewritten segment with these bounds has. */
+  shifts(wanted: Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'>): Promise<Buffer>
+}
+
+/** Consecutive events that no source has. The frames that take their place must be as many, and should be as long together. */
+export interface LostFrames {
+  readonly firstToken: number
+  readonly count: number
+  /** Where they are in the file, and their bytes with those of their frame headers. */
+  readonly position: number
+  readonly length: number
+  /** Of their record, or of the one before it if that is lost too; 0 when there is none. */
+  readonly storedAtMs: number
+  /** Translates a position that an index holds. */
+  readonly currentPositionOf: (original: number) => number
+}
+
+/** Moves a file that is not of this replica out of its directory, and keeps it. */
+export type QuarantineFile = (path: string) => Promise<void>

@@ -171,3 +171,36 @@ t.test('a node that is to enter a cluster by itself gives the reason why it has 
     findings: [{ kind: 'notJoined', nodes: ['a'], meaning: /No node answers at b:8224/ }]
   })
 })
+
+t.test('corrupt events are counted on the replicas that answer and have them', async t => {
+  const corrupt = (member: MemberFacts, ...ranges: [number, number][]): MemberFacts => ({
+    ...member,
+    corrupt: { group: 1, ranges, isClosed: member.state === 'stopped' }
+  })
+  const found = (leader: string | null, ...members: MemberFacts[]) =>
+    verdict(context('x', leader, ...members)).findings.map(({ severity, title }) => `${severity}: ${title}`)
+  const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'works' }
+  t.same(found('a', corrupt(p('a'), [5, 6]), p('b'), p('c')), [
+    'degraded: Event 5 of x: 2 of 3 replicas are intact'
+  ])
+  t.same(found('a', corrupt(p('a'), [5, 20]), corrupt(p('b'), [0, 8]), corrupt(p('c'), [30, 31])), [
+    'degraded: Events 5-7 of x: 1 of 3 replicas are intact'
+  ])
+  t.same(found('a', corrupt(p('a'), [5, 6]), corrupt(p('b'), [5, 6]), p('c', 'silent')), [
+    'broken: Event 5 of x: no replica is intact',
+    'degraded: c does not answer'
+  ])
+  t.same(found('a', { ...p('a'), offloadedBefore: 10 }, corrupt(secondary, [8, 12])), [
+    'broken: Events 8-9 of x: no replica is intact'
+  ])
+  t.same(
+    found(null, corrupt(p('a', 'stopped'), [1, 2]), corrupt(p('b', 'stopped'), [2, 3]), p('c')),
+    ['broken: Events 1-2 of x: 2 of 3 replicas are intact'],
+    'closed replicas open by themselves, so nobody is advised to continue alone'
+  )
+  const two = verdict(...['x', 'y'].map((name, i) => context(name, 'a', corrupt(p('a'), [i, i + 1]), p('b'))))
+  t.same(
+    two.findings.map(({ contexts }) => contexts),
+    [['x'], ['y']]
+  )
+})

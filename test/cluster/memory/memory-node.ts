@@ -85,7 +85,7 @@ export class MemoryNode implements PeerLink {
       {
         directory: '/events',
         suffix: '.events',
-        segmentBytesMax: 64 * 1024,
+        segmentBytesMax: nodes.segmentBytes.get(name) ?? 64 * 1024,
         ...(nodes.partBytes && { partBytes: nodes.partBytes }),
         tailBytesMax: 16 * 1024,
         readCacheBytesMax: 64 * 1024,
@@ -97,7 +97,8 @@ export class MemoryNode implements PeerLink {
         checkpointIntervalMs: 200,
         replayBytesMax: 1024 * 1024,
         freeBytesMin: 1024,
-        otherDirectories: {}
+        otherDirectories: {},
+        repairWaitMs: nodes.secondaryTimeoutMs
       },
       {
         fs,
@@ -155,7 +156,11 @@ export class MemoryNode implements PeerLink {
   }
 
   async open(): Promise<void> {
-    this.nodes.links.serve(this.name, [...this.cluster.service.methods, ...this.cluster.retention.methods])
+    this.nodes.links.serve(this.name, [
+      ...this.cluster.service.methods,
+      ...this.cluster.retention.methods,
+      ...this.cluster.repair.methods
+    ])
     await this.cluster.open()
   }
 

@@ -16,6 +16,8 @@ export class MemoryNodes {
   readonly fatals: string[] = []
   /** Nodes that play another version of the server from their next start on. */
   readonly schemas = new Map<string, ChangeSchema>()
+  /** Nodes that have another segment size than 64 KiB from their next start on. */
+  readonly segmentBytes = new Map<string, number>()
   readonly #nodes = new Map<string, MemoryNode>()
   readonly #hosts = new Set<string>()
   readonly #down = new Set<string>()

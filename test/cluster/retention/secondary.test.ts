@@ -52,6 +52,8 @@ t.test('a segment stays while the copy of any SECONDARY is damaged', async t => 
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', t: 'SECONDARY' })
   await tiered.fill(35)
   await tiered.untilFiles({ t: 'EEEE' })
+  // Otherwise it would repair the file at once.
+  tiered.nodes.node('t').cluster.repair.stop()
   tiered.nodes.node('t').disk.fs.flipBit('/events/orders/00000000000000000010.events', 30_000, 1)
   await tiered.admin.updateContext(CONTEXT, DELETING)
   await tiered.untilProblem('a', /SECONDARY t .*damaged/)

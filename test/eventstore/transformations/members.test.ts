@@ -217,10 +217,11 @@ t.test('a damaged table of shifts fails reads and transfers', async t => {
   const { leader, open, events } = await group()
   await transform(leader.store, ERASING)
   const [first] = leader.store.state.segments.summaries()
-  diskOf(leader).flipBit(diskOf(leader).paths[0]!, first!.dataLength + 35, 0)
+  // One bit would be corrected.
+  for (const bit of [0, 1]) diskOf(leader).flipBit(diskOf(leader).paths[0]!, first!.dataLength + 35, bit)
   await t.rejects(wrongTokens(leader.store, events), {
     code: 'AXONIQ-9000',
     message: /table of moved events/
   })
-  await t.rejects(move(leader, await open()), /not the segment that was announced/)
+  await t.rejects(move(leader, await open()), /is damaged, and is not sent to a peer/)
 })

@@ -193,7 +193,7 @@ t.test('a thousand cursors share reads, open files and memory', async t => {
   t.ok(reopened.sealed().length > 8)
   const reads = counting(disk, 'read')
   const together = await Promise.all(Array.from({ length: 1000 }, () => reopened.cursor(0).next(10, MIB)))
-  t.equal(reads.count, 2, 'one read of a block index, one of a block')
+  t.equal(reads.count, 3, 'one read each of the trailer, the block index and a block')
   t.ok(together.every(run => firstDifference(run.events, model.events.slice(0, 10)) < 0))
   const everywhere = Array.from({ length: 1000 }, async (_, i) => {
     const cursor = reopened.cursor(i * 4)

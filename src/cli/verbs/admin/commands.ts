@@ -24,7 +24,9 @@ import { registerContext } from './register-context.js'
 import { registerNode } from './register-node.js'
 import { registerReplicationGroup } from './register-replication-group.js'
 import { registerUser } from './register-user.js'
+import { repair } from './repair.js'
 import { replicationGroups } from './replication-groups.js'
+import { scrub } from './scrub.js'
 import { status } from './status.js'
 import { transferLeadership } from './transfer-leadership.js'
 import { unregisterNode } from './unregister-node.js'
@@ -39,6 +41,8 @@ export const ADMIN_COMMANDS: readonly AdminCommand[] = [
   unregisterNode,
   cluster,
   status,
+  scrub,
+  repair,
   continueAlone,
   recoveries,
   ...quarantineCommands,

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { StorageDamagedError } from '../../../storage/index.js'
 import type { ContextState } from '../../context-state.js'
 import type { SegmentPlace } from '../../transfer/segment-install.js'
 import type { Unfinished } from './backlog.js'
@@ -29,7 +30,11 @@ export async function rewriteSegments(place: Workplace, unfinished: Unfinished):
     if (version >= transformation.number) unfinished.rewrittenTo = nextToken
     else if (segments.old.isDropped(segment)) await adoptSegment(place, transformation, segment)
     else {
-      await rewriteSegment(place, transformation, segment)
+      await rewriteSegment(place, transformation, segment).catch(async (error: unknown) => {
+        if (!(error instanceof StorageDamagedError)) throw error
+        await segments.integrity.check(segment)
+        if (!(await fetchRewritten(place, transformation, segment))) throw error
+      })
       const percent = Math.floor((100 * (Math.min(nextToken, to) - from)) / (to - from))
       options.log.info(
         { context: options.name, transformation: transformation.id, segment, percent },
@@ -39,6 +44,7 @@ export async function rewriteSegments(place: Workplace, unfinished: Unfinished):
   }
   // An earlier run may have ended between a rename and its sync.
   await options.fs.syncDirectory(options.directory)
+  await context.manifest.update(segments)
   unfinished.rewrittenTo = to
 }
 
@@ -51,8 +57,9 @@ async function rewriteSegment(
   transformation: Transformation,
   segment: number
 ): Promise<void> {
-  const { state, waits, checkpointer, isCopying } = place
+  const { state } = place
   const { segments, options } = state.context
+  const wasCorrupt = segments.integrity.isCorrupt(segment)
   await checkSpace(options, rewrittenBytesMax(segments.segmentOf(segment), transformation))
   await withNewFile(state.context, async path => {
     const replace = await segments.versions.rewrite(segment, {
@@ -60,24 +67,50 @@ async function rewriteSegment(
       path,
       replacements: replacementsOf(place, transformation)
     })
-    // Backups and transfers begin between two checkpoints, and need the files as they were then.
-    await waits.until('a backup or a transfer is copying the files of this node', () =>
-      checkpointer.between(async () => !isCopying() && replace().then(() => true))
-    )
+    await replaceWhenUnused(place, replace)
   })
+  // The new file has the corrupt events of the old one.
+  if (wasCorrupt) await segments.integrity.check(segment)
+}
+
+/** A segment that is too corrupt to be rewritten cannot be repaired either once the other members have rewritten theirs. */
+async function fetchRewritten(
+  place: Workplace,
+  { number }: Transformation,
+  segment: number
+): Promise<boolean> {
+  const { context } = place.state
+  const { records: sources, summaries } = await place.repairSources()
+  const [wanted] = await summaries(segment, context.segments.segmentOf(segment).nextToken)
+  if (wanted === undefined || (wanted.version ?? 0) < number) return false
+  await withNewFile(context, async path => {
+    const { replace } = await context.segments.versions.rebuild({ wanted, sources, path })
+    await replaceWhenUnused(place, replace)
+  })
+  return true
+}
+
+/** Backups and transfers begin between two checkpoints, and need the files as they were then. */
+function replaceWhenUnused(
+  { waits, checkpointer, isCopying }: Workplace,
+  replace: () => Promise<void>
+): Promise<void> {
+  return waits.until('a backup or a transfer is copying the files of this node', () =>
+    checkpointer.between(async () => !isCopying() && replace().then(() => true))
+  )
 }
 
 /** A segment that retention has dropped here is rewritten where its file is. Gives up when retention fetches or deletes it meanwhile. */
 function adoptSegment(
-  { state, waits, findCopies }: Workplace,
+  { state, waits, repairSources }: Workplace,
   { number }: Transformation,
   segment: number
 ): Promise<void> {
   const { segments } = state.context
   const { nextToken } = segments.segmentOf(segment)
   return waits.until(`no SECONDARY has rewritten the events from token ${segment} on yet`, async () => {
-    const newer = (await findCopies(segment)).find(
-      copy => copy.nextToken === nextToken && (copy.version ?? 0) >= number
+    const newer = (await (await repairSources()).summaries(segment, nextToken)).find(
+      copy => (copy.version ?? 0) >= number
     )
     if (newer === undefined) return !segments.old.isDropped(segment)
     await withNewFile(state.context, async path => {

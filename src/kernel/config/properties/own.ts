@@ -121,8 +121,20 @@ export const OWN_PROPERTIES = group('Myelin', 'myelin', [
   duration(
     '.event.secondary-timeout',
     '30s',
-    'How long a read of dropped events waits for a node that has them.',
+    'How long a read of dropped or corrupt events waits for a node that has them.',
     { min: 0 }
+  ),
+  duration(
+    '.scrub.interval',
+    '7d',
+    'The time in which the background scrub reads all data of the node. It reads at least 1MB per second.',
+    { min: 1000 }
+  ),
+  dataSize(
+    '.scrub.rate-max',
+    '32MB',
+    'Bytes per second that a scrub reads at most. "myelin scrub" runs at this rate.',
+    { min: 65536 }
   ),
   dataSize(
     '.event.read-cache-size',

@@ -42,6 +42,12 @@ export class IndexVersions {
     this.#renewal?.wake()
   }
 
+  /** For events that get other content without a transformation. */
+  async discardFrom(token: number): Promise<void> {
+    await this.current.discardFrom(token)
+    await this.next?.discardFrom(token)
+  }
+
   async close(): Promise<void> {
     await this.#opening?.catch(() => {})
     await this.#renewal?.stop()

@@ -93,13 +93,16 @@ export class TableFiles {
       const { segments } = this
       // A start must not wait for another node.
       const isDropped = segments.old.isDropped(segments.segmentOf(table.nextToken - 1).firstToken)
-      return await this.#open(
-        table,
-        this.#seed(table, isDropped ? table.lastCrc : await this.#lastCrc(table)),
-        false
-      )
+      // A corrupt event says nothing about the table, and could not be indexed again.
+      const lastCrc = isDropped
+        ? table.lastCrc
+        : await this.#lastCrc(table).catch((error: unknown) => {
+            if (error instanceof StorageDamagedError) return table.lastCrc
+            throw error
+          })
+      return await this.#open(table, this.#seed(table, lastCrc), false)
     } catch (error) {
-      if (!(error instanceof UnusableTableError || error instanceof StorageDamagedError)) throw error
+      if (!(error instanceof UnusableTableError)) throw error
       this.options.log.warn(
         { context: this.options.name, reason: reasonOf(error) },
         'a table of tags does not match the event files: it is built again from them'

@@ -6,6 +6,7 @@ import {
   PART_BYTES,
   RECORD_HEADER_BYTES,
   type RecordLocation,
+  type Throttle,
   type TransactionRecord
 } from '../../../../storage/index.js'
 import type { ContextOptions } from '../../../event-store-options.js'
@@ -152,6 +153,25 @@ export class TagIndex {
     this.#waiting = []
     this.#active = new RecentTags(Math.max(table.firstToken, this.segments.firstToken))
     this.#wake()
+  }
+
+  /** Reads all tables, and builds the corrupt ones again. */
+  async verify(throttle: Throttle): Promise<void> {
+    for (const table of [...this.#tables]) {
+      await table.verify(throttle).catch((error: unknown) => {
+        if (!(error instanceof UnusableTableError)) throw error
+        this.discard(error)
+      })
+    }
+  }
+
+  /** Forgets the events from this token on, and indexes them again. Resolves when their tables are deleted. */
+  discardFrom(token: number): Promise<void> {
+    const tables = this.#tables.filter(table => table.nextToken > token)
+    this.#tables = this.#tables.filter(table => table.nextToken <= token)
+    this.#waiting = []
+    this.#active = new RecentTags(this.#tables.at(-1)?.nextToken ?? this.segments.firstToken)
+    return this.#files.remove(tables).finally(() => this.#wake())
   }
 
   async close(): Promise<void> {

@@ -1,5 +1,5 @@
 import { reasonOf } from '../../../../kernel/index.js'
-import { type OpenFile, partKey, type ReadCache } from '../../../../storage/index.js'
+import { type OpenFile, partKey, type ReadCache, type Throttle } from '../../../../storage/index.js'
 import { Cost } from '../pace.js'
 import type { Term } from '../terms.js'
 import type { PostingSource, Postings } from './postings.js'
@@ -8,6 +8,7 @@ import { TermFilter } from './term-filter.js'
 
 export const ROOT_BLOCK = 0
 const BLOCKS_PER_READ = 64
+const BLOCKS_PER_CHECK = 16
 
 export interface TableRange {
   readonly firstToken: number
@@ -106,6 +107,16 @@ export class TagTable implements PostingSource, TableRange {
     for (let first = 0; first < blocks; first += BLOCKS_PER_READ) {
       const read = await cache.slots.run(() => this.#read(first, Math.min(BLOCKS_PER_READ, blocks - first)))
       yield* read.filter(block => block.height === 0)
+    }
+  }
+
+  /** Reads every block, without the cache. The filter was verified when the table was opened, and is in memory. */
+  async verify(throttle: Throttle): Promise<void> {
+    const { blocks } = this.options
+    for (let first = 0; first < blocks; first += BLOCKS_PER_CHECK) {
+      const count = Math.min(BLOCKS_PER_CHECK, blocks - first)
+      await throttle(count * BLOCK_BYTES)
+      await this.#read(first, count)
     }
   }
 

@@ -1,0 +1,72 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import type { ScrubStatus } from '../src/cluster/index.js'
+import { ServerProcess } from '../test/support/server-process.js'
+import { BytesClient } from './client.js'
+import { median } from './raft/figures.js'
+import { Appender, fill } from './scenarios/append.js'
+
+const RATIO_MAX = 1.5
+const POLL_MS = 250
+
+const { values } = parseArgs({
+  options: {
+    events: { type: 'string', default: '1000000' },
+    rounds: { type: 'string', default: '5' },
+    seconds: { type: 'string', default: '5' },
+    'in-flight': { type: 'string', default: '16' }
+  }
+})
+// The background pass runs at 1 MB/s on a store of this size, so the rounds without a scrub include it, as a node in production does.
+const server = await ServerProcess.start()
+const client = new BytesClient(server.address)
+try {
+  await fill([client], Number(values.events))
+  await p99Ms(async () => {})
+  const ratios: number[] = []
+  let before = await p99Ms(async () => {})
+  for (let round = 1; round <= Number(values.rounds); round++) {
+    const during = await p99Ms(async () => {
+      if ((await scrub('GET')).state !== 'requested') await scrub('POST')
+    })
+    while ((await scrub('GET')).state === 'requested') await delay(POLL_MS)
+    const after = await p99Ms(async () => void (await scrub('GET')))
+    // The mean of both neighbours cancels a drift of the machine, and that of the growing store.
+    ratios.push(during / ((before + after) / 2))
+    console.log(
+      `round ${round}: p99 in ms: ${before.toFixed(2)} before, ${during.toFixed(2)} during, ${after.toFixed(2)} after`
+    )
+    before = after
+  }
+  console.log(
+    `p99 of appends during a scrub: ${median(ratios).toFixed(2)} times that without (at most ${RATIO_MAX})`
+  )
+  if (median(ratios) > RATIO_MAX) process.exitCode = 1
+} finally {
+  client.close()
+  await server.stop()
+  server.remove()
+}
+
+/** Appends for `--seconds`, and calls `poll` a few times a second. */
+async function p99Ms(poll: () => Promise<void>): Promise<number> {
+  await poll()
+  const endMs = performance.now() + 1000 * Number(values.seconds)
+  const latenciesMs: number[] = []
+  const workers = Array.from({ length: Number(values['in-flight']) }, async () => {
+    for (const appender = new Appender(client, 1); performance.now() < endMs; ) {
+      const beganMs = performance.now()
+      await appender.append()
+      latenciesMs.push(performance.now() - beganMs)
+    }
+  })
+  while (performance.now() < endMs) await delay(POLL_MS).then(poll)
+  await Promise.all(workers)
+  return latenciesMs.sort((a, b) => a - b)[Math.floor(0.99 * latenciesMs.length)]!
+}
+
+async function scrub(method: 'GET' | 'POST'): Promise<ScrubStatus> {
+  const response = await fetch(`${server.url}/v1/scrub`, { method })
+  if (!response.ok) throw new Error(await response.text())
+  return response.json() as Promise<ScrubStatus>
+}

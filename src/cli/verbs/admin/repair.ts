@@ -1,0 +1,42 @@
+import type { ScrubStatus } from '../../../cluster/index.js'
+import type { AdminCommand } from './admin-command.js'
+import { confirmName, YES_OPTION } from './confirm-name.js'
+import { corruptLines } from './scrub.js'
+
+export const repair: AdminCommand = {
+  name: 'repair',
+  group: 'Cluster',
+  summary: 'repair events that no replica has intact from a backup, or give them up',
+  description:
+    'Nodes repair each other without this command. Send it to the node that "myelin status" names, and read "Corruption" in docs/operations.md first. The exit code is 1 if something stays corrupt.',
+  options: [
+    { flags: '-c, --context <name>', description: 'the context', isRequired: true },
+    {
+      flags: '--from <folder>',
+      description: 'a backup, or a directory with event files of the context, as the node sees it'
+    },
+    {
+      flags: '--accept-loss',
+      description: 'put empty events in the place of those that are intact nowhere; this cannot be undone'
+    },
+    YES_OPTION
+  ],
+  example: 'repair -c default',
+  run: async (given, call) => {
+    const context = given.required('context')
+    const acceptLoss = given.has('accept-loss')
+    if (acceptLoss)
+      await confirmName(given, context, `The corrupt events of ${context} will be lost for good.`)
+    const answer = await call.change('POST', '/v1/repair', { context, from: given.text('from'), acceptLoss })
+    const status = JSON.parse(answer) as ScrubStatus & { readonly lost?: string }
+    const corrupt = status.corrupt.filter(one => one.context === context)
+    const lines = [
+      ...(status.lost === undefined
+        ? []
+        : [`Empty events have taken the place of the tokens ${status.lost}`]),
+      ...(corrupt.length === 0 ? [`${status.node} knows of no corrupt events in ${context}`] : []),
+      ...corruptLines({ ...status, corrupt })
+    ]
+    return { text: `${call.isJson ? answer : lines.join('\n')}\n`, exitCode: corrupt.length === 0 ? 0 : 1 }
+  }
+}

@@ -1,0 +1,64 @@
+import { setTimeout } from 'node:timers/promises'
+import type { ScrubStatus } from '../../../cluster/index.js'
+import type { AdminCommand } from './admin-command.js'
+import { parameters } from './members.js'
+
+const POLL_MS = 250
+const POLLS_PER_LINE = 20
+/** A scrub loads the disk, so a node that answers late has not failed. */
+const POLL_TIMEOUT_MS = 120_000
+
+export const scrub: AdminCommand = {
+  name: 'scrub',
+  group: 'Cluster',
+  summary: 'verify all data of one node now, and repair what is corrupt',
+  description:
+    'Every node does this in the background all the time. The command runs a pass at myelin.scrub.rate-max on the node that gets it, and shows the progress; the pass goes on if the command is interrupted. The exit code is 1 if something stays corrupt or unreadable.',
+  options: [{ flags: '-c, --context <name>', description: 'only this context; default: all' }],
+  example: 'scrub',
+  run: async (given, call, warn) => {
+    const context = given.text('context')
+    const before = JSON.parse(await call.change('POST', `/v1/scrub${parameters({ context })}`)) as ScrubStatus
+    let status = before
+    for (let polls = 1; isBusy(status); polls++) {
+      await setTimeout(POLL_MS)
+      status = await call.get<ScrubStatus>('/v1/scrub', POLL_TIMEOUT_MS)
+      if (polls % POLLS_PER_LINE === 0 && isBusy(status)) warn(progressLine(status))
+    }
+    const left = {
+      ...status,
+      corrupt: status.corrupt.filter(one => (context ?? one.context) === one.context)
+    }
+    const repaired = status.filesRepaired - before.filesRepaired
+    const lines = [
+      `${status.node} has verified ${megabytes(before.bytesTotal)} of events. Files repaired: ${repaired}, still corrupt: ${left.corrupt.length}`,
+      ...corruptLines(left),
+      ...(status.problem === undefined ? [] : [`The scrub is incomplete: ${status.problem}`])
+    ]
+    const text = `${call.isJson ? JSON.stringify(left) : lines.join('\n')}\n`
+    return { text, exitCode: left.corrupt.length === 0 && status.problem === undefined ? 0 : 1 }
+  }
+}
+
+export function corruptLines({ corrupt }: ScrubStatus): string[] {
+  const lines = corrupt.map(
+    ({ context, tokens, file, reason, problem }) =>
+      `${context}: tokens ${tokens} in ${file}: ${reason}. Not repaired: ${problem ?? 'the node is working on it'}`
+  )
+  return lines.length === 0 ? [] : [...lines, '"myelin status" says what to do']
+}
+
+/** Until the pass is over, and each corrupt file has had an attempt. */
+function isBusy({ state, corrupt }: ScrubStatus): boolean {
+  return state === 'requested' || corrupt.some(({ problem }) => problem === undefined)
+}
+
+function progressLine({ state, bytesDone, bytesTotal, corrupt }: ScrubStatus): string {
+  if (state !== 'requested') return `files to repair: ${corrupt.length}`
+  if (bytesDone >= bytesTotal) return 'events verified; reading the indexes'
+  return `${Math.floor((100 * bytesDone) / bytesTotal)} %: ${megabytes(bytesDone)} of ${megabytes(bytesTotal)}`
+}
+
+function megabytes(bytes: number): string {
+  return `${(bytes / 1e6).toFixed(1)} MB`
+}

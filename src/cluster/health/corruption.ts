@@ -1,0 +1,89 @@
+import { formatRanges, joinRanges, subtractRanges } from '../../eventstore/index.js'
+import { formatAddress, formatList } from '../../kernel/index.js'
+import type { TokenRange } from '../../storage/index.js'
+import type { ClusterFacts, ContextFacts, MemberFacts } from './facts.js'
+import type { Finding } from './report.js'
+
+/** The events of a context that some replica has corrupt. */
+export interface IntactCount {
+  /** The members with corrupt events. */
+  readonly nodes: readonly string[]
+  /** The lowest number of intact replicas that any of these events has on the nodes that answer. */
+  readonly intact: number
+  /** The events that have only so many. */
+  readonly ranges: readonly TokenRange[]
+  /** The replicas that the context should have. */
+  readonly wanted: number
+}
+
+const MANUAL = 'see "Corruption" in docs/operations.md'
+
+/** Undefined when no replica is known to be corrupt. */
+export function countIntact({ members }: ContextFacts): IntactCount | undefined {
+  const replicas = members.filter(isReplica)
+  const affected = replicas.filter(({ corrupt }) => corrupt !== undefined)
+  if (affected.length === 0) return undefined
+  // Element n holds the events that are intact on exactly n of the replicas so far.
+  let byCount = [joinRanges(affected.flatMap(({ corrupt }) => corrupt!.ranges))]
+  for (const replica of replicas.filter(canBeRead)) {
+    const lacking: TokenRange[] = [...(replica.corrupt?.ranges ?? []), [0, replica.offloadedBefore ?? 0]]
+    const held = byCount.map(ranges => subtractRanges(ranges, lacking))
+    byCount = [...byCount, []].map((ranges, n) => [
+      ...subtractRanges(ranges, held[n] ?? []),
+      ...(held[n - 1] ?? [])
+    ])
+  }
+  const intact = byCount.findIndex(ranges => ranges.length > 0)
+  return {
+    nodes: affected.map(({ node }) => node),
+    intact,
+    ranges: joinRanges(byCount[intact]!),
+    wanted: replicas.length
+  }
+}
+
+/** The texts of a finding of kind `corruptEvents` or `eventsUnreadable`. It is about one context. */
+export function corruptionTexts(
+  name: string,
+  facts: ClusterFacts
+): Pick<Finding, 'title' | 'meaning' | 'remedy'> {
+  const context = facts.contexts.find(({ context }) => context === name)!
+  const { nodes, intact, ranges, wanted } = countIntact(context)!
+  const events = `${ranges.length === 1 && ranges[0]![1] - ranges[0]![0] === 1 ? 'Event' : 'Events'} ${formatRanges(ranges)} of ${name}`
+  const closed = context.members.filter(({ corrupt }) => corrupt?.isClosed).map(({ node }) => node)
+  const problem = context.members.find(({ corrupt }) => corrupt?.problem !== undefined)?.corrupt?.problem
+  const details = [
+    `The files of ${formatList(nodes)} are corrupt`,
+    ...(closed.length > 0 ? [`The context is closed on ${formatList(closed)} until they are repaired`] : []),
+    ...(problem === undefined ? [] : [`The last repair has failed: ${problem}`])
+  ]
+  if (intact > 0)
+    return {
+      title: `${events}: ${intact} of ${wanted} replicas are intact`,
+      meaning: details.join('. '),
+      remedy: `Wait: the nodes repair their files from the intact replicas. Check the disk of ${formatList(nodes)}, and ${MANUAL}`
+    }
+  const away = context.members.filter(member => isReplica(member) && !canBeRead(member))
+  const node = facts.nodes.find(other => other.name === nodes[0])
+  const server = node === undefined ? '' : ` -S http://${formatAddress(node.hostName, node.httpPort)}`
+  const command = `myelin repair -c ${name}${server}`
+  return {
+    title: `${events}: no replica is intact`,
+    meaning: [...details, ...(closed.length > 0 ? [] : ['Reads of these events fail; all others work'])].join(
+      '. '
+    ),
+    remedy:
+      away.length > 0
+        ? `Bring ${formatList(away.map(({ node }) => node))} back, which may have them intact. Otherwise ${MANUAL}`
+        : `Repair them from a backup: ${command} --from FOLDER. Without a backup, give them up: ${command} --accept-loss`
+  }
+}
+
+function isReplica({ role }: MemberFacts): boolean {
+  return role !== 'MESSAGING_ONLY'
+}
+
+/** A replica that corruption keeps closed still gives its records to the others. */
+function canBeRead({ state, corrupt }: MemberFacts): boolean {
+  return corrupt !== undefined || state === 'works' || state === 'late' || state === 'full'
+}

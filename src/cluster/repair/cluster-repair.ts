@@ -1,0 +1,171 @@
+import { join } from 'node:path'
+import {
+  type EventStore,
+  formatRanges,
+  joinRanges,
+  type RepairSources,
+  type ScrubProgress
+} from '../../eventstore/index.js'
+import type { PeerLink } from '../../peers/index.js'
+import type { TokenRange } from '../../storage/index.js'
+import type { GrpcMethod } from '../../wire/grpc/index.js'
+import { ServerError } from '../../wire/index.js'
+import { type ContextRecord, storesEvents } from '../metadata/records.js'
+import type { IntegrityReport } from '../rpc/protocol.js'
+import type { ContextName } from '../tiering/local-replica.js'
+import type { RemoteReads } from '../tiering/remote-reads.js'
+import type { RetentionOptions } from '../tiering/retention-options.js'
+import { MemberSource, repairMethods } from './repair-calls.js'
+
+export interface ClusterRepairOptions extends RetentionOptions {
+  /** Name of this node. */
+  readonly node: string
+  readonly link: Pick<PeerLink, 'onConnection'>
+  readonly findCopies: RemoteReads['findCopies']
+  /** Called when `report` may have changed. */
+  readonly changed: () => void
+}
+
+/** The scrub of one node, and the corrupt files that are not repaired yet. */
+export interface ScrubStatus extends ScrubProgress {
+  readonly node: string
+  /** Since the start of the process: corrupt files that were found, and those that were repaired. */
+  readonly filesFound: number
+  readonly filesRepaired: number
+  readonly corrupt: readonly {
+    readonly context: string
+    readonly file: string
+    readonly reason: string
+    /** As text, inclusive: "7, 20-29". */
+    readonly tokens: string
+    /** Why the last repair has failed; absent until one has. */
+    readonly problem?: string | undefined
+  }[]
+}
+
+/** Keeps node reports small when a disk has thousands of bad sectors. The last range then covers intact events too. */
+const REPORTED_RANGES_MAX = 64
+
+/** Connects the repairs of this node with the replicas on other nodes, and takes the commands of operators (ADR 28). */
+export class ClusterRepair {
+  readonly methods: readonly GrpcMethod[]
+  readonly integrity: EventStore['integrity']
+
+  constructor(private readonly options: ClusterRepairOptions) {
+    const { eventStore, link, changed } = options
+    this.integrity = eventStore.integrity
+    this.methods = repairMethods(eventStore)
+    this.integrity.peers = context => this.#peers(context)
+    this.integrity.onChange = changed
+    link.onConnection(({ isConnected }) => {
+      if (isConnected) this.integrity.repairer.retryNow()
+    })
+  }
+
+  stop(): void {
+    void this.integrity.stop()
+  }
+
+  get status(): ScrubStatus {
+    const { scrubber, repairer, corrupt } = this.integrity
+    return {
+      node: this.options.node,
+      ...scrubber.progress,
+      filesFound: repairer.stats.found,
+      filesRepaired: repairer.stats.repaired,
+      corrupt: corrupt.flatMap(({ name: context, segments }) =>
+        segments.map(({ path: file, reason, ranges, problem }) => ({
+          context,
+          file,
+          reason,
+          tokens: formatRanges(ranges),
+          problem
+        }))
+      )
+    }
+  }
+
+  /** What other nodes need to count the intact replicas; undefined when there is nothing to say. */
+  report(): IntegrityReport | undefined {
+    const { isOverdue, problem } = this.integrity.scrubber.progress
+    const corrupt = this.integrity.corrupt.map(({ group, isClosed, segments }) => ({
+      group,
+      ranges: joinRanges(
+        segments.flatMap(({ ranges }) => ranges),
+        REPORTED_RANGES_MAX
+      ),
+      isClosed,
+      problem: segments.find(({ problem }) => problem !== undefined)?.problem
+    }))
+    const scrubProblem =
+      problem ?? (isOverdue ? 'the present pass has taken more than twice myelin.scrub.interval' : undefined)
+    return corrupt.length === 0 && scrubProblem === undefined ? undefined : { corrupt, scrubProblem }
+  }
+
+  /** Begins a scrub of this node, or of its replica of one context. */
+  scrub(context?: string): void {
+    if (context !== undefined) this.#replicaOf(context)
+    this.integrity.repairer.retryNow()
+    void this.integrity.scrubber.scrubNow(context)
+  }
+
+  /** Repairs this node's replica now, also from a folder of this node: a backup, or any directory with event files of the context. */
+  async repair(context: string, folder?: string): Promise<void> {
+    this.#replicaOf(context)
+    await this.integrity.repairNow(context, await this.#directoriesIn(folder, context))
+  }
+
+  /** Like `repair`, but gives up the events that are intact nowhere, here and then on the other members. Returns their tokens. */
+  async acceptLoss(context: string, folder?: string): Promise<TokenRange[]> {
+    const record = this.#replicaOf(context)
+    const lost = await this.integrity.acceptLoss(record, await this.#directoriesIn(folder, context))
+    if (lost.length > 0) for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
+    return joinRanges(lost)
+  }
+
+  async #directoriesIn(folder: string | undefined, context: string): Promise<string[]> {
+    if (folder === undefined) return []
+    const directories = [join(folder, 'contexts', context), folder]
+    if (await this.integrity.hasEventFiles(directories)) return directories
+    throw new ServerError(
+      'AXONIQ-2100',
+      `${this.options.node} finds no event files in ${directories.join(' or ')}: name the folder of a backup, as this node sees it`
+    )
+  }
+
+  #replicaOf(context: string): ContextRecord {
+    const { metadata, eventStore, node } = this.options
+    const record = metadata().find(context)
+    if (record !== undefined && eventStore.has(context)) return record
+    throw new ServerError(
+      'AXONIQ-1302',
+      `${node} has no replica of context ${context}: see "myelin contexts"`
+    )
+  }
+
+  #peers(context: ContextName): RepairSources {
+    const { connected, findCopies } = this.options
+    const records = this.#members(context)
+    for (const source of records)
+      if (!connected().includes(source.node)) source.failure = 'it is not connected'
+    return {
+      records,
+      unavailable: () => records.flatMap(({ node, failure }) => (failure ? `${node}: ${failure}` : [])),
+      summaries: (segment, nextToken) => findCopies(context, segment, nextToken)
+    }
+  }
+
+  /** The other members, also those that are still to leave. A closed replica knows only those that the metadata names. */
+  #members(context: ContextName): MemberSource[] {
+    const { metadata, consensus, node: self } = this.options
+    const record = metadata().find(context.name)
+    const members = [
+      ...(record?.group === context.group ? metadata().membersOf(record) : []),
+      ...(consensus.membershipOf(context.group)?.members ?? [])
+    ]
+    // A node without peers may have been renamed, so that its own member has another name.
+    const others = metadata().nodes.length > 1 ? members.filter(({ role }) => storesEvents(role)) : []
+    const nodes = new Set(others.map(({ node }) => node).filter(node => node !== self))
+    return [...nodes].map(node => new MemberSource(this.options, node, context))
+  }
+}

@@ -1,0 +1,113 @@
+import type { EventStore } from '../../eventstore/index.js'
+import { type Clock, reasonOf } from '../../kernel/index.js'
+import { callNode, type NodeCalls } from '../../peers/index.js'
+import {
+  RECORDS_BYTES_MAX,
+  type RecordSource,
+  type SegmentSummary,
+  type TokenRange
+} from '../../storage/index.js'
+import { type GrpcMethod, unaryMethod } from '../../wire/grpc/index.js'
+import { ServerError } from '../../wire/index.js'
+import type { ContextName } from '../tiering/local-replica.js'
+
+interface RecordsCall extends ContextName {
+  readonly token: number
+  readonly offset: number
+  readonly length: number
+}
+
+interface ShiftsCall extends ContextName, Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'> {}
+
+const RepairMethod = {
+  records: '/myelin.Repair/ReadRecords',
+  shifts: '/myelin.Repair/ReadShifts',
+  acceptLoss: '/myelin.Repair/AcceptLoss'
+} as const
+
+/** The other side may have to walk through a whole segment to find the record. */
+const TIMEOUT_MS = 30_000
+const ACCEPT_LOSS_TIMEOUT_MS = 10 * 60_000
+const NOTHING = Buffer.alloc(0)
+
+/** The records of another member, for one attempt to repair a segment. After its first failure it gives nothing. Requests are JSON. */
+export class MemberSource implements RecordSource {
+  /** Why the member cannot be asked. */
+  failure: string | undefined
+
+  constructor(
+    private readonly options: { readonly calls: NodeCalls; readonly clock: Clock },
+    readonly node: string,
+    private readonly context: ContextName
+  ) {}
+
+  records(token: number, offset: number, length: number): Promise<Buffer> {
+    const call = { token, offset, length: Math.min(length, RECORDS_BYTES_MAX) }
+    return this.#read(RepairMethod.records, call)
+  }
+
+  shifts({ segment, nextToken, version }: Omit<ShiftsCall, keyof ContextName>): Promise<Buffer> {
+    return this.#read(RepairMethod.shifts, { segment, nextToken, version })
+  }
+
+  /** Has the member give up the events that are intact nowhere, and returns their tokens. */
+  async acceptLoss(): Promise<TokenRange[]> {
+    const answer = await this.#call(RepairMethod.acceptLoss, {}, ACCEPT_LOSS_TIMEOUT_MS).catch(
+      (cause: unknown) => {
+        throw new ServerError(
+          'AXONIQ-7000',
+          `${this.node} has not given up its corrupt events (${reasonOf(cause)}): send the same command to ${this.node}`,
+          { cause }
+        )
+      }
+    )
+    return JSON.parse(String(answer)) as TokenRange[]
+  }
+
+  async #read(path: string, call: object): Promise<Buffer> {
+    if (this.failure !== undefined) return NOTHING
+    return this.#call(path, call, TIMEOUT_MS).catch((error: unknown) => {
+      this.failure = reasonOf(error)
+      return NOTHING
+    })
+  }
+
+  #call(path: string, call: object, timeoutMs: number): Promise<Buffer> {
+    const { calls, clock } = this.options
+    const { name, group } = this.context
+    const request = Buffer.from(JSON.stringify({ name, group, ...call }))
+    return callNode(calls, this.node, { path, lane: 'data' }, request, { clock, timeoutMs })
+  }
+}
+
+/** Answers `MemberSource`. A replica needs no leader for this, and need not even be open. */
+export function repairMethods({ integrity }: Pick<EventStore, 'integrity'>): GrpcMethod[] {
+  const method = <Call extends ContextName>(
+    path: string,
+    answer: (source: RecordSource, call: Call) => Promise<Buffer>
+  ) =>
+    unaryMethod(
+      path,
+      async request => {
+        const call = JSON.parse(String(request)) as Call
+        const source = integrity.sourceOf(call)
+        if (source === undefined) throw new ServerError('AXONIQ-7000', 'its replica is not open')
+        return answer(source, call)
+      },
+      { anyContext: true }
+    )
+  return [
+    method<RecordsCall>(RepairMethod.records, async (source, { token, offset, length }) => {
+      if (
+        [token, offset, length].every(n => Number.isSafeInteger(n) && n >= 0) &&
+        length <= RECORDS_BYTES_MAX
+      )
+        return source.records(token, offset, length)
+      throw new ServerError('AXONIQ-7000', `${length} bytes at ${offset} cannot be read at once`)
+    }),
+    method<ShiftsCall>(RepairMethod.shifts, (source, call) => source.shifts(call)),
+    method<ContextName>(RepairMethod.acceptLoss, async (_source, call) =>
+      Buffer.from(JSON.stringify(await integrity.acceptLoss(call)))
+    )
+  ]
+}

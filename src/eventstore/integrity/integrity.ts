@@ -1,0 +1,237 @@
+import { defaultNumber } from '../../kernel/index.js'
+import {
+  type CorruptSegment,
+  LocalRecordSource,
+  parseSegmentFileName,
+  type RecordSource,
+  type Repairs,
+  type TokenRange
+} from '../../storage/index.js'
+import { ServerError } from '../../wire/index.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import type { ContextDefinition, EventStoreOptions, EventStorePorts } from '../event-store-options.js'
+import type { ReplicaDirectory } from '../removal/quarantine.js'
+import { ClosedFiles, type ClosedFilesOptions } from './closed-files.js'
+import type { OpenFiles } from './open-files.js'
+import { Repairer } from './repairer.js'
+import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-files.js'
+import { Scrubber } from './scrubber.js'
+import { formatRanges, joinRanges } from './token-ranges.js'
+
+type ContextName = Pick<ContextDefinition, 'name' | 'group'>
+
+export interface IntegrityOptions extends Pick<EventStoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
+  readonly ports: EventStorePorts
+  readonly checkpointer: Checkpointer
+  /** Local directories that may hold event files of a context, such as quarantined replicas. They are asked before the members. */
+  readonly spareDirectories: (context: ContextDefinition) => Promise<readonly string[]>
+  /** The files of the running replicas. */
+  readonly open: () => OpenFiles[]
+}
+
+/** A replica of this node that has corrupt files. */
+export interface CorruptReplica extends ContextName {
+  readonly isClosed: boolean
+  /** `problem`: why the last attempt to repair the file has failed. */
+  readonly segments: readonly (CorruptSegment & { readonly problem: string | undefined })[]
+}
+
+/** Backups name their event files like this, whatever the node's suffix is. */
+const BACKUP_SUFFIX = '.events'
+
+/** Finds and repairs corruption in the replicas of one node (ADR 28). */
+export class Integrity {
+  readonly scrubber: Scrubber
+  readonly repairer: Repairer
+  /** The other members of a context, as sources for one attempt. The cluster sets it. */
+  peers: (context: ContextName) => RepairSources = () => NO_SOURCES
+  /** Called when `corrupt` may have changed. */
+  onChange: () => void = () => {}
+  /** By group. */
+  readonly #closed = new Map<number, ClosedFiles>()
+
+  constructor(private readonly options: IntegrityOptions) {
+    const { ports, scrub, repairWaitMs = defaultNumber('myelin.event.secondary-timeout') } = options
+    this.scrubber = new Scrubber({
+      ...ports,
+      intervalMs: scrub?.intervalMs ?? defaultNumber('myelin.scrub.interval'),
+      bytesPerSecondMax: scrub?.bytesPerSecondMax ?? defaultNumber('myelin.scrub.rate-max'),
+      stores: () => options.open().map(({ store }) => store)
+    })
+    this.repairer = new Repairer({
+      ...ports,
+      corruptReplicas: () => this.#corruptReplicas(),
+      sourcesOf: ({ definition }) => this.sourcesOf(definition),
+      waitMs: repairWaitMs,
+      onAttempt: () => this.#announce()
+    })
+  }
+
+  get corrupt(): CorruptReplica[] {
+    return this.#corruptReplicas().map(replica => ({
+      name: replica.definition.name,
+      group: replica.definition.group,
+      isClosed: replica.isClosed,
+      segments: replica.corrupt.map(one => ({
+        ...one,
+        problem: this.repairer.problemOf(replica, one.segment)
+      }))
+    }))
+  }
+
+  /** The records of this node's replica, also if corruption keeps it closed. */
+  sourceOf(context: ContextName): RecordSource | undefined {
+    return this.#find(context)?.source
+  }
+
+  /** Everything that a repair of the context can use now, beginning with the event files in these directories. */
+  async sourcesOf(context: ContextDefinition, directories: readonly string[] = []): Promise<RepairSources> {
+    const spare = await this.options.spareDirectories(context).catch((error: unknown) => {
+      this.options.ports.log.warn(
+        { context: context.name, error },
+        'a repair cannot look for spare event files'
+      )
+      return []
+    })
+    return this.#withPeers(context, [...directories, ...spare])
+  }
+
+  async hasEventFiles(directories: readonly string[]): Promise<boolean> {
+    const { ports, suffix } = this.options
+    const names = (await Promise.all(directories.map(directory => ports.fs.list(directory)))).flat()
+    return names.some(name =>
+      [suffix, BACKUP_SUFFIX].some(one => parseSegmentFileName(name, one) !== undefined)
+    )
+  }
+
+  /** For the segments of a running replica. */
+  repairsOf(replica: OpenFiles): Repairs {
+    return {
+      changed: () => this.changed(),
+      wait: (segment, closing) => this.repairer.wait(replica, segment, closing)
+    }
+  }
+
+  /** Takes care of a replica that could not be opened, and opens it when its file is repaired. */
+  async keepClosed(
+    definition: ContextDefinition,
+    options: Pick<ClosedFilesOptions, 'expected' | 'reopen'> & { readonly place: ReplicaDirectory }
+  ): Promise<void> {
+    const { group } = definition
+    const { ports, checkpointer } = this.options
+    const reopen = async () => {
+      await options.reopen()
+      // The next corrupt file may have taken its place.
+      if (this.#closed.get(group) === closed) this.#closed.delete(group)
+    }
+    const closed: ClosedFiles | undefined = await ClosedFiles.survey({
+      ...ports,
+      ...options.place,
+      definition,
+      checkpointer,
+      expected: options.expected,
+      reopen
+    })
+    if (closed !== undefined) this.#closed.set(group, closed)
+    this.changed()
+  }
+
+  /** Call this before a replica is closed or removed. Resolves when no repair will open it any more. */
+  async release(group: number): Promise<void> {
+    for (let closed = this.#closed.get(group); closed !== undefined; closed = this.#closed.get(group)) {
+      await closed.release()
+      if (this.#closed.get(group) === closed) this.#closed.delete(group)
+      this.changed()
+    }
+  }
+
+  /** Call this when a replica has found corruption, or was opened with it. */
+  changed(): void {
+    this.repairer.refresh()
+    this.#announce()
+  }
+
+  /** Tries at once to repair every corrupt file, or those of one context, also from the event files in these directories. */
+  repairNow(context?: string, directories: readonly string[] = []): Promise<void> {
+    return this.repairer.inTurn(async () => {
+      for (const replica of this.#corruptReplicas()) {
+        if (context !== undefined && replica.definition.name !== context) continue
+        for (const { segment } of replica.corrupt)
+          await this.repairer.attempt(replica, segment, await this.sourcesOf(replica.definition, directories))
+      }
+    })
+  }
+
+  /**
+   * Puts placeholders in the place of the events that are intact neither here, nor on another member, nor in these directories, and returns their tokens. Refuses
+   * while a member cannot be asked, because it may have them.
+   */
+  acceptLoss(context: ContextName, directories: readonly string[] = []): Promise<TokenRange[]> {
+    return this.repairer.inTurn(async () => {
+      const lost: TokenRange[] = []
+      const replica = this.#find(context)
+      if (replica === undefined) return lost
+      for (const { segment } of replica.corrupt) {
+        // No checksum proves the result, so spare directories, which may hold another history, count only if the operator names them.
+        const sources = this.#withPeers(context, directories)
+        const records = sources.records.map(source => completeOnly(source, sources))
+        lost.push(...(await replica.acceptLoss(segment, { ...sources, records })))
+      }
+      if (lost.length > 0)
+        this.options.ports.log.warn(
+          { context: context.name, tokens: formatRanges(lost) },
+          'an operator has accepted the loss of events: placeholders are in their place'
+        )
+      return joinRanges(lost)
+    })
+  }
+
+  /** Ends scrubbing and repairing. Resolves when closed replicas stay closed. */
+  async stop(): Promise<void> {
+    this.repairer.stop()
+    await this.scrubber.stop()
+    for (const group of [...this.#closed.keys()]) await this.release(group)
+  }
+
+  #withPeers(context: ContextName, directories: readonly string[]): RepairSources {
+    const { ports, suffix } = this.options
+    const local = directories.map(directory =>
+      LocalRecordSource.inDirectory(ports.fs, directory, [suffix, BACKUP_SUFFIX])
+    )
+    const peers = this.peers(context)
+    return { ...peers, records: [...local, ...peers.records] }
+  }
+
+  #corruptReplicas(): ReplicaFiles[] {
+    return [...this.#closed.values(), ...this.options.open().filter(({ corrupt }) => corrupt.length > 0)]
+  }
+
+  #find({ name, group }: ContextName): ReplicaFiles | undefined {
+    const isIt = ({ definition }: ReplicaFiles) => definition.group === group && definition.name === name
+    return [...this.#closed.values(), ...this.options.open()].find(isIt)
+  }
+
+  #announce(): void {
+    this.scrubber.remember(
+      this.#corruptReplicas().flatMap(({ definition, corrupt }) =>
+        corrupt.map(({ segment }) => [definition.contextId, segment] as const)
+      )
+    )
+    this.onChange()
+  }
+}
+
+/** A source that ends the work as soon as a member turns out to be unavailable. */
+function completeOnly(source: RecordSource, sources: RepairSources): RecordSource {
+  return {
+    shifts: wanted => source.shifts(wanted),
+    records: async (token, offset, length) => {
+      const bytes = await source.records(token, offset, length)
+      if (sources.unavailable().length === 0) return bytes
+      throw new ServerError(
+        'AXONIQ-7000',
+        `The loss is not accepted, because a member may still have the events (${sources.unavailable().join('; ')}). Start it, or remove it from the context`
+      )
+    }
+  }
+}

@@ -1,0 +1,27 @@
+import type { CorruptSegment, RecordSource, SegmentSummary, TokenRange } from '../../storage/index.js'
+import type { ContextDefinition } from '../event-store-options.js'
+
+/** The event files of one replica, whether it runs or corruption keeps it closed. */
+export interface ReplicaFiles {
+  readonly definition: ContextDefinition
+  /** It takes no part in its replication group until it is repaired. */
+  readonly isClosed: boolean
+  readonly corrupt: readonly CorruptSegment[]
+  /** Its records, for the repair of other replicas. */
+  readonly source: RecordSource
+  /** Restores a corrupt file. Throws a StorageDamagedError, and changes nothing, unless each of its events is intact somewhere. */
+  repair(segment: number, sources: RepairSources): Promise<void>
+  /** Like `repair`, but placeholders take the place of the events that are intact nowhere. Returns their tokens. */
+  acceptLoss(segment: number, sources: RepairSources): Promise<TokenRange[]>
+}
+
+/** Where one attempt to repair a replica gets records from, apart from the replica itself. */
+export interface RepairSources {
+  readonly records: readonly RecordSource[]
+  /** The members that could not be asked so far, each with the reason. */
+  unavailable(): readonly string[]
+  /** The files that other members have, or would have, of these tokens. The newest version comes first. */
+  summaries(segment: number, nextToken: number): Promise<readonly SegmentSummary[]>
+}
+
+export const NO_SOURCES: RepairSources = { records: [], unavailable: () => [], summaries: async () => [] }

@@ -1,0 +1,10 @@
+/** Returns a copy of the bytes with the one bit flipped that makes them valid; undefined when there is none. It tries every bit. */
+export function withOneBitCorrected(bytes: Buffer, isValid: (guess: Buffer) => boolean): Buffer | undefined {
+  const guess = Buffer.from(bytes)
+  for (let bit = 0; bit < 8 * guess.length; bit++) {
+    guess[bit >> 3]! ^= 1 << (bit & 7)
+    if (isValid(guess)) return guess
+    guess[bit >> 3] = bytes[bit >> 3]!
+  }
+  return undefined
+}

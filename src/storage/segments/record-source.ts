@@ -1,0 +1,142 @@
+import { basename, join } from 'node:path'
+import type { FileSystem } from '../file-system.js'
+import { ByteWindow, type RecordBoundary, walkRecords } from './record-walk.js'
+import { parseSegmentFileName, type Segment } from './segment.js'
+import { decodeTrailer, TRAILER_BYTES } from './segment-footer.js'
+import { openIfExists, readUnverified } from './segment-survey.js'
+import { correctedContent, decodeShifts, ShiftTableWriter } from './shift-table.js'
+import type { RecordSource, SegmentSummary } from './types.js'
+
+type Extent = Readonly<
+  Pick<Segment, 'fs' | 'path' | 'firstToken' | 'nextToken' | 'dataLength' | 'fileLength' | 'version'>
+>
+
+/** The bytes of one file that belong to a token range. */
+export interface FileSlice {
+  readonly file: RecordFile
+  readonly from: number
+  readonly to: number
+}
+
+const BOUNDARY_DISTANCE_BYTES = 256 * 1024
+const NOTHING = Buffer.alloc(0)
+
+/** Finds records by token in a file that may be corrupt. It needs no footer, and holds no file descriptor. */
+export class RecordFile {
+  /** Ascending; what earlier searches have passed. */
+  readonly #boundaries: RecordBoundary[]
+
+  /** The extent of an active segment may grow. */
+  constructor(readonly extent: Extent) {
+    this.#boundaries = [{ position: 0, token: extent.firstToken }]
+  }
+
+  async read(position: number, length: number): Promise<Buffer> {
+    const file = length > 0 ? await openIfExists(this.extent.fs, this.extent.path) : undefined
+    return file === undefined ? NOTHING : readUnverified(file, position, length).finally(() => file.close())
+  }
+
+  /** Undefined when no record begins with the token, or corruption hides where. */
+  async positionOf(token: number): Promise<number | undefined> {
+    const { dataLength, nextToken } = this.extent
+    const from = this.#boundaries.findLast(boundary => boundary.token <= token)!
+    if (from.token === token) return from.position
+    const window = new ByteWindow((position, length) => this.read(position, length))
+    for await (const { end } of walkRecords(window, from, { position: dataLength, token: nextToken })) {
+      if (end.position - this.#boundaries.at(-1)!.position >= BOUNDARY_DISTANCE_BYTES)
+        this.#boundaries.push(end)
+      if (end.token >= token) return end.token === token ? end.position : undefined
+    }
+    return undefined
+  }
+}
+
+/** Serves records from the files of one replica or directory, wherever these begin and end. */
+export class LocalRecordSource implements RecordSource {
+  /** `fileOf`: the file that should hold a token. */
+  constructor(private readonly fileOf: (token: number) => Promise<RecordFile | undefined>) {}
+
+  /** The event files in a directory, as they are at the first read. Stubs and files with other names are ignored. */
+  static inDirectory(
+    fs: FileSystem,
+    directory: string,
+    suffixes: readonly string[],
+    isUsable = (_name: string) => true
+  ): LocalRecordSource {
+    let listing: Promise<RecordFile[]> | undefined
+    return new LocalRecordSource(async token => {
+      listing ??= listFiles(fs, directory, suffixes).then(files =>
+        files.filter(({ extent }) => isUsable(basename(extent.path)))
+      )
+      return (await listing).findLast(({ extent }) => extent.firstToken <= token && token < extent.nextToken)
+    })
+  }
+
+  async records(token: number, offset: number, length: number): Promise<Buffer> {
+    const file = await this.fileOf(token)
+    const position = await file?.positionOf(token)
+    if (file === undefined || position === undefined) return NOTHING
+    return file.read(position + offset, Math.min(length, file.extent.dataLength - position - offset))
+  }
+
+  async shifts(wanted: Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'>): Promise<Buffer> {
+    const slices = (await this.slices(wanted.segment, wanted.nextToken)) ?? []
+    if (!slices.some(({ file }) => file.extent.version >= (wanted.version ?? 0))) return NOTHING
+    const table = new ShiftTableWriter()
+    let position = 0
+    for (const { file, from, to } of slices) {
+      const { version, dataLength, fileLength } = file.extent
+      const shifts =
+        version === 0
+          ? NOTHING
+          : decodeShifts(await file.read(dataLength, fileLength - dataLength), correctedContent)
+      if (shifts === undefined) return NOTHING
+      table.addSlice(shifts, from, to, position)
+      position += to - from
+    }
+    return table.encode()
+  }
+
+  /** Where the records with `firstToken` ≤ token < `nextToken` are; undefined unless all of them are here. */
+  async slices(firstToken: number, nextToken: number): Promise<FileSlice[] | undefined> {
+    const slices: FileSlice[] = []
+    for (let token = firstToken; token < nextToken; ) {
+      const file = await this.fileOf(token)
+      if (file === undefined) return undefined
+      const { dataLength, nextToken: end } = file.extent
+      const from = await file.positionOf(token)
+      const to = nextToken >= end ? dataLength : await file.positionOf(nextToken)
+      if (from === undefined || to === undefined) return undefined
+      slices.push({ file, from, to })
+      token = end
+    }
+    return slices
+  }
+}
+
+async function listFiles(
+  fs: FileSystem,
+  directory: string,
+  suffixes: readonly string[]
+): Promise<RecordFile[]> {
+  const files: RecordFile[] = []
+  for (const name of await fs.list(directory)) {
+    const [firstToken] = suffixes.flatMap(suffix => parseSegmentFileName(name, suffix) ?? [])
+    const path = join(directory, name)
+    const file = firstToken === undefined ? undefined : await openIfExists(fs, path)
+    if (firstToken === undefined || file === undefined) continue
+    try {
+      const fileLength = await file.size()
+      if (fileLength <= TRAILER_BYTES) continue
+      const trailer = decodeTrailer(
+        await readUnverified(file, fileLength - TRAILER_BYTES, TRAILER_BYTES),
+        fileLength
+      )
+      const { nextToken = Number.POSITIVE_INFINITY, dataLength = fileLength, version = 0 } = trailer ?? {}
+      files.push(new RecordFile({ fs, path, firstToken, nextToken, dataLength, fileLength, version }))
+    } finally {
+      await file.close()
+    }
+  }
+  return files
+}

@@ -1,0 +1,152 @@
+import { ChecksumChain } from './checksum-chain.js'
+import { FRAME_HEADER_BYTES, frameCount, readU32, verifyFrame } from './event-frames.js'
+import { decodeRecordHeader, RECORD_HEADER_BYTES, RECORD_MARK, type RecordHeader } from './record-header.js'
+
+// Unlike `record-scan.ts`, which stops at the first bad byte, these functions find their way past corruption.
+
+/** Reads unverified bytes; fewer than `length` where the data ends. */
+export type ReadBytes = (position: number, length: number) => Promise<Buffer>
+
+/** The place at which a record begins. */
+export interface RecordBoundary {
+  readonly position: number
+  readonly token: number
+}
+
+/** One record, or, without `header`, the bytes up to the next valid record header. */
+export interface RecordSpan {
+  readonly start: RecordBoundary
+  readonly end: RecordBoundary
+  readonly header?: RecordHeader
+}
+
+/** Consecutive frames of a record that fail their checksums. Offsets count from the beginning of the record. */
+export interface CorruptFrames {
+  /** Number of frames before them. */
+  readonly index: number
+  readonly count: number
+  readonly offset: number
+  readonly end: number
+}
+
+/** Verifying this much takes about 0.1 ms, which is all that an append may have to wait. */
+const WINDOW_BYTES = 64 * 1024
+
+/** Serves many small, mostly ascending reads from few large ones. */
+export class ByteWindow {
+  #position = 0
+  #bytes: Buffer = Buffer.alloc(0)
+
+  constructor(private readonly read: ReadBytes) {}
+
+  async at(position: number, length: number): Promise<Buffer> {
+    if (position < this.#position || position + length > this.#position + this.#bytes.length) {
+      this.#bytes = await this.read(position, Math.max(length, WINDOW_BYTES))
+      this.#position = position
+    }
+    return this.#bytes.subarray(position - this.#position, position - this.#position + length)
+  }
+}
+
+/** Yields spans that cover everything from `from` to `to`. Verifies headers, but no events. */
+export async function* walkRecords(
+  window: ByteWindow,
+  from: RecordBoundary,
+  to: RecordBoundary
+): AsyncGenerator<RecordSpan> {
+  for (let start = from; start.token < to.token; ) {
+    const header = headerOf(await window.at(start.position, RECORD_HEADER_BYTES), start.token)
+    const end = header && { position: start.position + header.length, token: start.token + header.count }
+    const span =
+      header && end && end.position <= to.position && end.token <= to.token
+        ? { start, end, header }
+        : { start, end: await nextBoundary(window, start, to) }
+    yield span
+    start = span.end
+  }
+}
+
+/** The header with which the bytes begin, if it is valid and its record begins with this token. */
+export function headerOf(bytes: Buffer, token: number): RecordHeader | undefined {
+  const header = bytes.length < RECORD_HEADER_BYTES ? undefined : decodeRecordHeader(bytes, 0)
+  return header?.firstToken === token ? header : undefined
+}
+
+const heads = new ChecksumChain()
+
+/** True if the bytes begin with the whole record of this header, and all its events are those that were written. */
+export function isIntactRecord(bytes: Buffer, header: RecordHeader): boolean {
+  let offset = RECORD_HEADER_BYTES
+  heads.reset()
+  for (let i = 0; i < header.count; i++) {
+    if (!verifyFrame(bytes, offset)) return false
+    heads.add(bytes, offset)
+    offset += FRAME_HEADER_BYTES + readU32(bytes, offset)
+  }
+  return offset === header.length && heads.value === header.framesCrc
+}
+
+/**
+ * Takes each frame of a record from a copy in which it is intact. Returns the merged record, which has the header of the first copy, and
+ * the frames that no copy has. Copies may be too short.
+ */
+export function mergeFrames(
+  copies: readonly Buffer[],
+  header: RecordHeader
+): { readonly record: Buffer; readonly corrupt: CorruptFrames[] } {
+  const record = Buffer.concat(copies.slice(0, 1), header.length)
+  const all = [record, ...copies.slice(1).map(copy => copy.subarray(0, header.length))]
+  const corrupt: CorruptFrames[] = []
+  for (let index = 0, offset = RECORD_HEADER_BYTES; index < header.count; ) {
+    const intact = all.find(copy => verifyFrame(copy, offset))
+    if (intact === undefined) {
+      const { end, following } = nextIntactFrame(all, offset, header.count - index)
+      corrupt.push({ index, count: header.count - index - following, offset, end })
+      index = header.count - following
+      offset = end
+    } else {
+      offset += intact.copy(record, offset, offset, offset + FRAME_HEADER_BYTES + readU32(intact, offset))
+      index++
+    }
+  }
+  if (corrupt.length > 0 || isIntactRecord(record, header)) return { record, corrupt }
+  // Valid frames of another record, as after a misdirected write.
+  return {
+    record,
+    corrupt: [{ index: 0, count: header.count, offset: RECORD_HEADER_BYTES, end: header.length }]
+  }
+}
+
+/** The length of a corrupt frame may be wrong too. So this looks for a valid frame from which the lengths lead to the end of the record. */
+function nextIntactFrame(copies: readonly Buffer[], offset: number, framesLeft: number) {
+  const { length } = copies[0]!
+  for (let end = offset + FRAME_HEADER_BYTES; end < length && framesLeft > 1; end++) {
+    for (const copy of copies) {
+      const following = copy.length === length && verifyFrame(copy, end) && frameCount(copy.subarray(end))
+      if (following && following < framesLeft) return { end, following }
+    }
+  }
+  return { end: length, following: 0 }
+}
+
+async function nextBoundary(
+  window: ByteWindow,
+  after: RecordBoundary,
+  to: RecordBoundary
+): Promise<RecordBoundary> {
+  for (let position = after.position + 1; position < to.position; ) {
+    const bytes = await window.at(position, Math.min(WINDOW_BYTES, to.position - position))
+    const last = bytes.length - RECORD_HEADER_BYTES
+    if (last < 0) break
+    for (
+      let at = bytes.indexOf(RECORD_MARK);
+      at >= 0 && at <= last;
+      at = bytes.indexOf(RECORD_MARK, at + 1)
+    ) {
+      const token = decodeRecordHeader(bytes, at)?.firstToken ?? after.token
+      if (token > after.token && token < to.token) return { position: position + at, token }
+    }
+    position += last + 1
+  }
+  return to
+}

@@ -1,0 +1,184 @@
+import { StorageDamagedError } from '../log-storage.js'
+import { withOneBitCorrected } from './bit-correction.js'
+import { BlockIndex } from './block-index.js'
+import { framesCrcOf } from './checksum-chain.js'
+import { RECORD_HEADER_BYTES, type RecordHeader, RecordHeaderEncoder } from './record-header.js'
+import { ByteWindow, headerOf, isIntactRecord, mergeFrames, walkRecords } from './record-walk.js'
+import type { Segment } from './segment.js'
+import { encodeFooter } from './segment-footer.js'
+import { decodeShifts, ShiftTableWriter, Side, shifted } from './shift-table.js'
+import { type LostFrames, RECORDS_BYTES_MAX, type RecordSource, type SegmentSummary } from './types.js'
+
+/** The segment to assemble. Fields that are known are checked. It gets no footer if `fileLength` equals `dataLength`. */
+export type WantedSegment = Pick<SegmentSummary, 'segment' | 'nextToken'> & Partial<SegmentSummary>
+
+export interface AssemblyOptions {
+  readonly wanted: WantedSegment
+  /** In the order in which they are asked. */
+  readonly sources: readonly RecordSource[]
+  /** Gets the bytes of the file in order. They are right only if the assembly succeeds. */
+  readonly write: (bytes: Buffer) => Promise<void>
+  /** Gives frames that take the place of events which no source has. Without it, such an event ends the assembly. With it,
+   * nothing proves that the sources have the right records. */
+  readonly fill?: ((lost: LostFrames) => Buffer) | undefined
+}
+
+/** The sources have intact records, but not those of the wanted segment: one of them has another version, or another history. */
+export class ForeignRecordsError extends StorageDamagedError {}
+
+interface Candidate {
+  readonly source: RecordSource
+  /** Begin where the wanted record should begin. */
+  readonly bytes: Buffer
+}
+
+/**
+ * Builds the file of a segment from the records of several sources, each of which may be corrupt, incomplete, or cut into other segments.
+ * Every event is verified, and the checksum over all record headers proves that the result is the wanted segment.
+ */
+export class SegmentAssembly {
+  #shifts: Buffer | undefined
+  #lostEvents = 0
+  #last = { logIndex: 0, logTerm: 0, storedAtMs: 0 }
+
+  constructor(
+    /** Empty. Afterwards it describes the new file. */
+    private readonly next: Segment,
+    private readonly options: AssemblyOptions
+  ) {
+    next.index = new BlockIndex(next.firstToken)
+  }
+
+  /** Throws a StorageDamagedError when the sources do not have the segment between them. Returns the footer, which was written too. */
+  async run(): Promise<Buffer> {
+    const { next } = this
+    const { wanted, write, fill } = this.options
+    const table = wanted.version ? await this.#shiftTable() : undefined
+    while (next.nextToken < wanted.nextToken) await write(await this.#nextRecords())
+    const isActive = wanted.dataLength !== undefined && wanted.dataLength === wanted.fileLength
+    // Placeholders alone need no table, because they are where the indexes expect them.
+    if (wanted.version && table === undefined && this.#lostEvents < wanted.nextToken - wanted.segment)
+      throw new StorageDamagedError('no source has its table of moved events')
+    next.version = wanted.version ?? 0
+    const shifts = next.version > 0 ? [table ?? new ShiftTableWriter().encode()] : []
+    const footer = Buffer.concat(isActive ? [] : [...shifts, encodeFooter(next)])
+    if (!isActive) next.seal(footer.length)
+    const { recordsCrc = next.recordsCrc, fileLength = next.fileLength } = wanted
+    if (fill === undefined && (recordsCrc !== next.recordsCrc || fileLength !== next.fileLength))
+      throw new ForeignRecordsError('the sources have other records than this segment had')
+    await write(footer)
+    return footer
+  }
+
+  async #shiftTable(): Promise<Buffer | undefined> {
+    for (const source of this.options.sources) {
+      const table = await source.shifts(this.options.wanted)
+      this.#shifts = decodeShifts(table)
+      if (this.#shifts !== undefined) return table
+    }
+    return undefined
+  }
+
+  async #nextRecords(): Promise<Buffer> {
+    const { nextToken: token } = this.next
+    const candidates: Candidate[] = []
+    for (const source of this.options.sources) {
+      const first = await source.records(token, 0, RECORDS_BYTES_MAX)
+      if (first.length === 0) continue
+      const bytes = await extended({ source, bytes: first }, token, headerOf(first, token)?.length ?? 0)
+      const head = candidates.map(({ bytes }) => bytes).find(bytes => headerOf(bytes, token))
+      const isOther =
+        headerOf(bytes, token) && head?.compare(bytes, 0, RECORD_HEADER_BYTES, 0, RECORD_HEADER_BYTES)
+      if (isOther) continue
+      // A later source may have another version of the following records, so it only stands in for the corrupt one.
+      const length = this.#addIntact(bytes, candidates.length > 0 ? 1 : Number.POSITIVE_INFINITY)
+      if (length > 0) return bytes.subarray(0, length)
+      candidates.push({ source, bytes })
+    }
+    const record = await this.#merge(candidates)
+    if (this.#addIntact(record, 1) === 0) throw new ForeignRecordsError('a record ends beyond the segment')
+    return record
+  }
+
+  /** Adds the intact records with which the bytes begin, and returns their length. */
+  #addIntact(bytes: Buffer, recordsMax: number): number {
+    const { next } = this
+    let offset = 0
+    for (let records = 0; records < recordsMax; records++) {
+      const record = bytes.subarray(offset)
+      const header = headerOf(record, next.nextToken)
+      if (header === undefined || next.nextToken + header.count > this.options.wanted.nextToken) break
+      if (!isIntactRecord(record, header)) break
+      next.add({ ...header, events: record.subarray(RECORD_HEADER_BYTES, header.length) }, record, 0)
+      this.#last = header
+      offset += header.length
+    }
+    return offset
+  }
+
+  /** No source has the next record intact. */
+  async #merge(candidates: readonly Candidate[]): Promise<Buffer> {
+    const { nextToken: token, dataLength: position } = this.next
+    const heads = candidates.map(({ bytes }) => bytes.subarray(0, RECORD_HEADER_BYTES))
+    const head = [...heads, ...heads.flatMap(bytes => corrected(bytes, token) ?? [])].find(bytes =>
+      headerOf(bytes, token)
+    )
+    if (head === undefined) return this.#replaceRecords(candidates)
+    const header = headerOf(head, token)!
+    const copies = await Promise.all(candidates.map(candidate => extended(candidate, token, header.length)))
+    const { record, corrupt } = mergeFrames(copies, header)
+    head.copy(record)
+    for (const { index, count, offset, end } of corrupt) {
+      const lost = { firstToken: token + index, count, position: position + offset, length: end - offset }
+      this.#fill(lost, header.storedAtMs).copy(record, offset)
+    }
+    return corrupt.length === 0 ? record : encodeRecord(header, record.subarray(RECORD_HEADER_BYTES))
+  }
+
+  /** No source has the next record header. One record takes the place of everything up to the next valid one. */
+  async #replaceRecords(candidates: readonly Candidate[]): Promise<Buffer> {
+    const { nextToken: token, dataLength: position } = this.next
+    const { wanted, fill } = this.options
+    if (fill === undefined || wanted.dataLength === undefined) throw noIntactCopy(token)
+    let to = { position: wanted.dataLength - position, token: wanted.nextToken }
+    for (const { source } of candidates) {
+      const window = new ByteWindow((offset, length) => source.records(token, offset, length))
+      const span = await walkRecords(window, { position: 0, token }, to).next()
+      if (!span.done) to = span.value.end
+    }
+    const lost = { firstToken: token, count: to.token - token }
+    const place = { position: position + RECORD_HEADER_BYTES, length: to.position - RECORD_HEADER_BYTES }
+    return encodeRecord({ ...this.#last, ...lost }, this.#fill({ ...lost, ...place }, this.#last.storedAtMs))
+  }
+
+  #fill(lost: Omit<LostFrames, 'currentPositionOf' | 'storedAtMs'>, storedAtMs: number): Buffer {
+    const { fill } = this.options
+    if (fill === undefined) throw noIntactCopy(lost.firstToken)
+    this.#lostEvents += lost.count
+    const currentPositionOf = (original: number) => shifted(this.#shifts, original, Side.original)
+    return fill({ ...lost, storedAtMs, currentPositionOf })
+  }
+}
+
+/** Reads on until the candidate has `length` bytes, or its source has no more. */
+async function extended({ source, bytes }: Candidate, token: number, length: number): Promise<Buffer> {
+  const pieces = [bytes]
+  for (let offset = bytes.length; offset < length; offset += pieces.at(-1)!.length) {
+    pieces.push(await source.records(token, offset, Math.min(RECORDS_BYTES_MAX, length - offset)))
+    if (pieces.at(-1)!.length === 0) break
+  }
+  return pieces.length === 1 ? bytes : Buffer.concat(pieces)
+}
+
+/** Undoes one flipped bit. A wrong guess would have to match the header's checksum, that of its frames, and that of the segment. */
+function corrected(head: Buffer, token: number): Buffer | undefined {
+  return withOneBitCorrected(head, guess => headerOf(guess, token) !== undefined)
+}
+
+function encodeRecord(fields: Omit<RecordHeader, 'length' | 'framesCrc'>, events: Buffer): Buffer {
+  return Buffer.concat([new RecordHeaderEncoder().encode({ ...fields, events }, framesCrcOf(events)), events])
+}
+
+function noIntactCopy(token: number): Error {
+  return new StorageDamagedError(`no source has an intact copy of event ${token}`)
+}

@@ -1,0 +1,236 @@
+import { join } from 'node:path'
+import { StorageDamagedError } from '../log-storage.js'
+import type { EventSource } from './event-cursor.js'
+import type { OldSegments } from './old-segments.js'
+import { LocalRecordSource, RecordFile } from './record-source.js'
+import { REPAIR_FILE, REPLACEMENT_FILE, type Segment } from './segment.js'
+import type { WantedSegment } from './segment-assembly.js'
+import type { SegmentFilesOptions } from './segment-recovery.js'
+import { patchFile, rebuildSegment } from './segment-repair.js'
+import { decodeStub, STUB_BYTES } from './segment-stub.js'
+import { sameSegment, summaryOf } from './segment-summary.js'
+import { openIfExists, readUnverified, surveySegment, type Throttle } from './segment-survey.js'
+import type { SegmentVersions } from './segment-versions.js'
+import type { Corruption, CorruptSegment, RecordSource, Repairs } from './types.js'
+
+interface Collaborators extends Pick<EventSource, 'segments' | 'blocks'> {
+  readonly old: OldSegments
+  readonly versions: SegmentVersions
+  readonly flush: () => Promise<void>
+}
+
+/** Finds, remembers and repairs corruption in the files of open segments. The caller decides when, and makes one repair at a time. */
+export class SegmentIntegrity {
+  /** The records of these segments, for a repair here or elsewhere. A file that is known to be foreign or outdated gives none. */
+  readonly source = new LocalRecordSource(token => this.#fileOf(token))
+  /** Once it is set, a read that meets corruption waits for a repair. */
+  repairs: Repairs | undefined
+  readonly #files = new WeakMap<Segment, RecordFile>()
+  /** Checks that failed reads have begun. */
+  readonly #checks = new Map<Segment, Promise<void>>()
+  readonly #corrupt: Set<Segment>
+  readonly #running = new Set<Promise<unknown>>()
+
+  constructor(
+    private readonly options: SegmentFilesOptions,
+    private readonly parts: Collaborators
+  ) {
+    this.#corrupt = new Set(parts.segments.all.filter(({ corruption }) => corruption !== undefined))
+  }
+
+  /** The segments that are known to be corrupt, in order. Deleted events do not count. */
+  get corrupt(): CorruptSegment[] {
+    if (this.#corrupt.size === 0) return []
+    const { firstToken } = this.parts.segments
+    for (const segment of this.#corrupt)
+      if (segment.corruption === undefined || !this.#isListed(segment)) this.#corrupt.delete(segment)
+    return [...this.#corrupt]
+      .sort((a, b) => a.firstToken - b.firstToken)
+      .map(({ firstToken: segment, path, corruption }) => ({
+        segment,
+        path,
+        reason: corruption!.reason,
+        ranges: corruption!.ranges
+          .filter(([, to]) => to > firstToken)
+          .map(([from, to]) => [Math.max(from, firstToken), to] as const)
+      }))
+      .filter(({ ranges }) => ranges.length > 0)
+  }
+
+  isCorrupt(segment: number): boolean {
+    return this.parts.segments.find(segment)?.corruption !== undefined
+  }
+
+  /** Resolves with true when the segment is not known to be corrupt, or once it is repaired. */
+  async awaitRepair(segment: number): Promise<boolean> {
+    if (this.isCorrupt(segment)) await this.repairs?.wait(segment, this.parts.blocks.closing.signal)
+    return !this.isCorrupt(segment)
+  }
+
+  /**
+   * This replica as a source where the checksum of the segment cannot prove the result. Without its footer, a rewritten segment looks like
+   * any of its older versions, whose content may have been erased.
+   */
+  ownSources(firstToken: number): RecordSource[] {
+    const { version = 0, corruption } = this.parts.segments.find(firstToken) ?? {}
+    return version > 0 && corruption?.identity === 'unproven' ? [] : [this.source]
+  }
+
+  /** Reads the whole file of the segment that begins with this token, and records the result. A corrupt stub is written again at once. */
+  check(firstToken: number, throttle?: Throttle): Promise<void> {
+    const segment = this.parts.segments.find(firstToken)
+    return segment === undefined ? Promise.resolve() : this.#track(this.#check(segment, throttle))
+  }
+
+  /**
+   * Restores a corrupt file from its own intact records and those of other sources. Throws a StorageDamagedError, and changes nothing,
+   * when they do not have all its events. `summaries` is asked only if neither the manifest nor a footer says what the file should hold.
+   */
+  repair(
+    firstToken: number,
+    others: readonly RecordSource[],
+    summaries: (nextToken: number) => Promise<readonly WantedSegment[]>
+  ): Promise<void> {
+    const segment = this.parts.segments.find(firstToken)
+    if (segment?.corruption === undefined) return Promise.resolve()
+    return this.#track(this.#repair(segment, [this.source, ...others], summaries))
+  }
+
+  /** For a read that has failed: resolves when it is worth repeating, or throws its error. `known` is the corruption that it began with. */
+  async recover(segment: Segment, error: unknown, known: Corruption | undefined): Promise<void> {
+    const { repairs } = this
+    if (segment.replacement !== undefined || segment.isDropped || repairs === undefined)
+      return segment.awaitReplacement(error)
+    if (!(error instanceof StorageDamagedError)) throw error
+    const { fileChanges } = segment
+    // The events of this read may be among the intact ones, or be repaired by now.
+    const isNews = () =>
+      segment.corruption !== known ||
+      segment.fileChanges !== fileChanges ||
+      segment.isDropped ||
+      segment.replacement !== undefined
+    // A check that is running may have passed the place already.
+    await this.#checks.get(segment)
+    if (known === undefined && !isNews()) await this.#checkOnce(segment)
+    if (isNews()) return segment.replacement
+    if (known === undefined || !(await repairs.wait(segment.firstToken, this.parts.blocks.closing.signal)))
+      throw error
+  }
+
+  /** Resolves when no check or repair is running. Closing the segments ends them. */
+  async idle(): Promise<void> {
+    await Promise.allSettled(this.#running)
+  }
+
+  #checkOnce(segment: Segment): Promise<void> {
+    const check =
+      this.#checks.get(segment) ??
+      this.#track(this.#check(segment)).finally(() => this.#checks.delete(segment))
+    this.#checks.set(segment, check)
+    return check
+  }
+
+  async #check(segment: Segment, throttle?: Throttle): Promise<void> {
+    const { fs } = this.options
+    const { signal } = this.parts.blocks.closing
+    signal.throwIfAborted()
+    const expected = summaryOf(segment)
+    if (expected === undefined || expected.dataLength === 0) return
+    if (segment.isDropped) return this.#checkStub(segment)
+    if (segment.written < expected.fileLength) await this.parts.flush()
+    const { fileChanges } = segment
+    const found = await surveySegment(fs, segment.path, expected, async bytes => {
+      await throttle?.(bytes)
+      signal.throwIfAborted()
+    })
+    if (segment.closed || segment.isDropped || segment.fileChanges !== fileChanges) return
+    if (JSON.stringify(found) !== JSON.stringify(segment.corruption)) await this.#mark(segment, found)
+  }
+
+  async #checkStub(segment: Segment): Promise<void> {
+    const { old, versions } = this.parts
+    const summary = summaryOf(segment)!
+    const file = await openIfExists(this.options.fs, segment.path)
+    const bytes = await (file && readUnverified(file, 0, STUB_BYTES + 1).finally(() => file.close()))
+    const stub = bytes && decodeStub(bytes)
+    // A longer file may hold events, so only a start decides about it.
+    if ((stub && sameSegment(stub, summary)) || (bytes?.length ?? 0) > STUB_BYTES) return
+    await old.withoutChanges(async () => {
+      if (segment.closed || !segment.isDropped) return
+      await versions.adopt(summary, join(this.options.directory, REPLACEMENT_FILE))
+      this.options.log.warn(
+        { file: segment.path },
+        'the stub of an event segment was damaged, and is repaired'
+      )
+    })
+  }
+
+  async #mark(segment: Segment, corruption: Corruption | undefined): Promise<void> {
+    const { cache } = this.options
+    segment.corruption = corruption
+    if (corruption === undefined) this.#corrupt.delete(segment)
+    else this.#corrupt.add(segment)
+    cache.forget(segment.cacheId)
+    this.repairs?.changed()
+    // The descriptor may belong to a file that was removed or replaced.
+    await cache.files.reopen(segment)
+  }
+
+  async #repair(
+    segment: Segment,
+    sources: readonly RecordSource[],
+    summaries: (nextToken: number) => Promise<readonly WantedSegment[]>
+  ): Promise<void> {
+    const known = summaryOf(segment)
+    const { firstToken, nextToken, fileLength } = segment
+    const wanted = known ?? (await summaries(nextToken))[0] ?? { segment: firstToken, nextToken, fileLength }
+    const rebuilding = {
+      wanted,
+      sources,
+      path: this.#repairPath,
+      check: () => this.parts.blocks.closing.signal.throwIfAborted()
+    }
+    try {
+      await this.parts.flush()
+      if (segment.sealed && segment.writer === undefined) {
+        const { replace } = await this.parts.versions.rebuild(rebuilding)
+        await this.parts.old.withoutChanges(replace)
+      } else {
+        await rebuildSegment(this.options.fs, rebuilding)
+        // The writer has the file open. Should it be sealed and replaced meanwhile, `SegmentVersions` waits for the patch.
+        await segment.changeInPlace(() =>
+          patchFile(this.options.fs, { from: rebuilding.path, path: segment.path })
+        )
+      }
+      await this.#mark(segment, undefined)
+    } catch (error) {
+      if (error instanceof StorageDamagedError) await this.#check(segment)
+      throw error
+    } finally {
+      await this.options.fs.remove(rebuilding.path)
+    }
+  }
+
+  async #fileOf(token: number): Promise<RecordFile | undefined> {
+    const { segments, flush } = this.parts
+    if (token < segments.all[0]!.firstToken || token >= segments.active.nextToken) return undefined
+    const segment = segments.ofToken(token)
+    if (segment.isDropped || segment.corruption?.identity === 'foreign') return undefined
+    if (segment.written < segment.fileLength) await flush()
+    if (!this.#files.has(segment)) this.#files.set(segment, new RecordFile(segment))
+    return this.#files.get(segment)
+  }
+
+  get #repairPath(): string {
+    return join(this.options.directory, REPAIR_FILE)
+  }
+
+  #isListed(segment: Segment): boolean {
+    return this.parts.segments.find(segment.firstToken) === segment
+  }
+
+  #track(work: Promise<void>): Promise<void> {
+    this.#running.add(work)
+    return work.finally(() => this.#running.delete(work))
+  }
+}

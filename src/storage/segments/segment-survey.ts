@@ -1,0 +1,126 @@
+import type { FileSystem, OpenFile } from '../file-system.js'
+import { ChecksumChain } from './checksum-chain.js'
+import { RECORD_CHECKSUMS_AT } from './record-header.js'
+import { ByteWindow, isIntactRecord, mergeFrames, type ReadBytes, walkRecords } from './record-walk.js'
+import { isMediumError } from './segment-damage.js'
+import { TRAILER_BYTES } from './segment-footer.js'
+import { isFooterOf, sameSegment, summaryInTrailer } from './segment-summary.js'
+import type { Corruption, Hole, SegmentSummary } from './types.js'
+
+export const FOREIGN_FILE = 'the file is an older version, or belongs to another segment'
+
+/** Closing the segments waits for one pause, so a large record is announced in pieces. */
+const THROTTLE_BYTES = 64 * 1024
+
+/** Awaited before bytes are read, with their number. It throttles the work, or throws to end it. */
+export type Throttle = (bytes: number) => Promise<void>
+
+/**
+ * Reads a whole file and returns what is wrong with it; undefined when it is the expected segment, and intact. Of an active segment
+ * (`fileLength` equals `dataLength`), it ignores later bytes.
+ */
+export async function surveySegment(
+  fs: FileSystem,
+  path: string,
+  expected: SegmentSummary,
+  throttle?: Throttle
+): Promise<Corruption | undefined> {
+  const file = await openIfExists(fs, path)
+  if (file === undefined) return whollyCorrupt(expected, 'unproven', 'the file is missing')
+  const read: ReadBytes = async (position, length) => {
+    for (let left = Math.min(length, expected.fileLength); left > 0; left -= THROTTLE_BYTES)
+      await throttle?.(Math.min(left, THROTTLE_BYTES))
+    return readUnverified(file, position, length)
+  }
+  try {
+    return await survey(read, await file.size(), expected)
+  } finally {
+    await file.close()
+  }
+}
+
+export function whollyCorrupt(
+  { segment, nextToken }: Pick<SegmentSummary, 'segment' | 'nextToken'>,
+  identity: Corruption['identity'],
+  reason: string
+): Corruption {
+  return { reason, identity, ranges: [[segment, nextToken]], holes: [] }
+}
+
+export async function openIfExists(fs: FileSystem, path: string): Promise<OpenFile | undefined> {
+  try {
+    return await fs.open(path, 'read')
+  } catch (error) {
+    if (await fs.exists(path)) throw error
+    return undefined
+  }
+}
+
+/** Bytes that the disk cannot read come as zeros, which match no checksum. */
+export async function readUnverified(file: OpenFile, position: number, length: number): Promise<Buffer> {
+  const bytes = Buffer.allocUnsafe(length)
+  try {
+    return bytes.subarray(0, await file.read(bytes, position))
+  } catch (error) {
+    if (!isMediumError(error)) throw error
+    return bytes.fill(0)
+  }
+}
+
+async function survey(read: ReadBytes, size: number, expected: SegmentSummary) {
+  const { dataLength, fileLength } = expected
+  const isSealed = fileLength > dataLength
+  const named = isSealed
+    ? summaryInTrailer(await read(Math.max(0, size - TRAILER_BYTES), TRAILER_BYTES), size)
+    : undefined
+  const { holes, recordsCrc } = await findHoles(new ByteWindow(read), expected)
+  if ((recordsCrc ?? expected.recordsCrc) !== expected.recordsCrc || (named && !sameSegment(named, expected)))
+    return whollyCorrupt(expected, 'foreign', FOREIGN_FILE)
+  const hasFooter =
+    !isSealed ||
+    (size === fileLength && isFooterOf(await read(dataLength, fileLength - dataLength), expected))
+  const reason = size < fileLength ? `the file has ${size} of ${fileLength} bytes` : undefined
+  if (!hasFooter) {
+    const identity = named !== undefined || recordsCrc !== undefined ? 'proven' : 'unproven'
+    return whollyCorrupt(expected, identity, reason ?? 'its footer does not match its checksum')
+  }
+  if (holes.length === 0) return undefined
+  return {
+    reason: reason ?? `the bytes from ${holes[0]!.position} on do not match their checksum`,
+    identity: 'proven',
+    ranges: holes.map(({ firstToken, nextToken }) => [firstToken, nextToken] as const),
+    holes
+  } satisfies Corruption
+}
+
+/** `recordsCrc` is undefined unless all record headers are valid. */
+async function findHoles(window: ByteWindow, { segment, nextToken, dataLength }: SegmentSummary) {
+  const holes: Hole[] = []
+  const add = (hole: Hole) => {
+    const last = holes.at(-1)
+    if (last?.nextToken !== hole.firstToken) holes.push(hole)
+    else holes[holes.length - 1] = { ...hole, firstToken: last.firstToken, position: last.position }
+  }
+  let chain: ChecksumChain | undefined = new ChecksumChain()
+  const spans = walkRecords(
+    window,
+    { position: 0, token: segment },
+    { position: dataLength, token: nextToken }
+  )
+  for await (const { start, end, header } of spans) {
+    const { position, token } = start
+    if (header === undefined) {
+      add({ firstToken: token, nextToken: end.token, position, end: end.position, rest: 0 })
+      chain = undefined
+      continue
+    }
+    const record = await window.at(position, header.length)
+    chain?.add(record, RECORD_CHECKSUMS_AT)
+    if (isIntactRecord(record, header)) continue
+    for (const { index, count, offset, end } of mergeFrames([record], header).corrupt) {
+      const tokens = { firstToken: token + index, nextToken: token + index + count }
+      add({ ...tokens, position: position + offset, end: position + end, rest: header.count - index - count })
+    }
+  }
+  return { holes, recordsCrc: chain?.value }
+}

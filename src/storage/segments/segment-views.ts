@@ -1,0 +1,79 @@
+import type { BlockReader } from './block-reader.js'
+import type { FileSlice, LocalRecordSource } from './record-source.js'
+import { Segment } from './segment.js'
+import { SegmentAssembly, type WantedSegment } from './segment-assembly.js'
+import type { SegmentList } from './segment-list.js'
+import { summaryOf } from './segment-summary.js'
+import type { SegmentSummary } from './types.js'
+
+interface View {
+  readonly summary: SegmentSummary
+  readonly slices: readonly FileSlice[]
+  readonly footer: Buffer
+}
+
+/** A view holds its footer in memory: 24 KiB for 256 MiB of records, plus the table of shifts. */
+const VIEWS_MAX = 64
+
+/**
+ * Presents records of this replica as the file of a member whose segments begin and end elsewhere. Records are equal on all replicas, so
+ * only the footer has to be computed. That reads and verifies the range once.
+ */
+export class SegmentViews {
+  /** The least recently used first. */
+  readonly #views = new Map<string, Promise<View>>()
+
+  constructor(
+    private readonly segments: SegmentList,
+    private readonly blocks: BlockReader,
+    private readonly source: LocalRecordSource
+  ) {}
+
+  /** The file that these tokens would make now. Rejects unless this replica has all of them intact. */
+  async describe(segment: number, nextToken: number): Promise<SegmentSummary> {
+    const slices = (await this.source.slices(segment, nextToken)) ?? []
+    const version = Math.max(0, ...slices.map(({ file }) => file.extent.version))
+    return (await this.#view({ segment, nextToken, version })).summary
+  }
+
+  /** Unverified bytes of the file. Rejects unless the records of this replica make exactly this segment. */
+  async read(summary: SegmentSummary, position: number, length: number): Promise<Buffer> {
+    const { slices, footer } = await this.#view(summary)
+    const bytes = Buffer.allocUnsafe(length)
+    let start = -position
+    for (const { file, from, to } of slices) {
+      const target = bytes.subarray(Math.max(0, start), Math.max(0, start + to - from))
+      const segment = this.segments.find(file.extent.firstToken)
+      if (segment !== file.extent || segment.isDropped) throw new Error('its files have changed meanwhile')
+      if (target.length > 0)
+        await this.blocks
+          .slotsOf(segment)
+          .run(() => this.blocks.readFully(segment, target, from + Math.max(0, -start)))
+      start += to - from
+    }
+    if (start < length) footer.copy(bytes, Math.max(0, start), Math.max(0, -start))
+    return bytes
+  }
+
+  #view(wanted: WantedSegment): Promise<View> {
+    const { segment, nextToken, version = 0, recordsCrc } = wanted
+    const key = [segment, nextToken, version, recordsCrc, this.segments.replacements].join()
+    const view = this.#views.get(key) ?? this.#build(wanted)
+    this.#views.delete(key)
+    this.#views.set(key, view)
+    if (this.#views.size > VIEWS_MAX) this.#views.delete(this.#views.keys().next().value!)
+    return view.catch((error: unknown) => {
+      this.#views.delete(key)
+      throw error
+    })
+  }
+
+  async #build(wanted: WantedSegment): Promise<View> {
+    const slices = await this.source.slices(wanted.segment, wanted.nextToken)
+    if (slices === undefined) throw new Error('it does not have the segment')
+    const next = new Segment(this.segments.active.fs, '', '', wanted.segment, 0)
+    const write = async () => this.blocks.closing.signal.throwIfAborted()
+    const footer = await new SegmentAssembly(next, { wanted, sources: [this.source], write }).run()
+    return { summary: summaryOf(next)!, slices, footer }
+  }
+}
