@@ -71,6 +71,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     waitsFor: group => reconciler.waitsFor(group),
     followers: status => replication.followers(status),
     integrity: () => repair.report(),
+    peerHealed: () => eventStore.integrity.repairer.retryNow(),
     withDropped: () => retention.withDropped(),
     held: () => returning.held,
     failing: () => [...local.failures, ...eventStore.erasure.overdue].slice(0, FAILING_MAX),

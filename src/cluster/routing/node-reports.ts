@@ -32,6 +32,8 @@ export interface NodeReportsOptions {
   readonly isFull: () => boolean
   /** The groups of which this node has dropped old events, each with the token after the last of these. */
   readonly withDropped: () => ReadonlyMap<number, number>
+  /** Another node has fewer corrupt events than before. */
+  readonly peerHealed: () => void
   readonly integrity: () => IntegrityReport | undefined
   readonly held: () => readonly HeldStore[]
   readonly failing: () => readonly FailingChange[]
@@ -146,6 +148,7 @@ export class NodeReports {
     { groups, isFull, rulesMax = 1, held = [], failing = [], integrity }: NodeReport
   ): void {
     this.#failing.set(node, failing)
+    if (corruptEvents(integrity) < corruptEvents(this.#integrity.get(node))) this.options.peerHealed()
     this.#integrity.set(node, integrity)
     this.#held.set(node, held)
     if (rulesMax < this.options.rulesMax) this.#older.add(node)
@@ -261,6 +264,11 @@ export class NodeReports {
   #wake(): void {
     for (const end of [...this.#waiting]) end()
   }
+}
+
+function corruptEvents(report: IntegrityReport | undefined): number {
+  const ranges = report?.corrupt.flatMap(({ ranges }) => ranges) ?? []
+  return ranges.reduce((sum, [from, to]) => sum + to - from, 0)
 }
 
 function reportOf(group: number, { consensus, waitsFor, followers }: NodeReportsOptions): GroupReport {

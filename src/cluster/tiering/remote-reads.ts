@@ -37,7 +37,7 @@ export class RemoteReads {
   async findCopies(
     { name, group }: ContextName,
     segment: number,
-    nextToken: number
+    nextToken?: number
   ): Promise<SegmentSummary[]> {
     const nodes = this.#candidates(group).filter(node => this.options.connected().includes(node))
     const answers = await Promise.all(
@@ -45,7 +45,7 @@ export class RemoteReads {
     )
     return answers
       .filter(summary => summary !== null)
-      .filter(summary => summary.nextToken === nextToken)
+      .filter(summary => summary.nextToken === (nextToken ?? summary.nextToken))
       .sort((a, b) => (b.version ?? 0) - (a.version ?? 0))
   }
 

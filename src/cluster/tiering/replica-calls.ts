@@ -21,8 +21,8 @@ interface ConfirmCall extends ContextName {
 
 interface SummaryCall extends ContextName {
   readonly segment: number
-  /** Absent in calls of release 0.3.0. */
-  readonly nextToken?: number
+  /** Absent: only a file that the node really has. Release 0.3.0 ignores it. */
+  readonly nextToken?: number | undefined
 }
 
 const ReplicaMethod = {

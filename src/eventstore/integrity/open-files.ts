@@ -32,7 +32,7 @@ export class OpenFiles implements ReplicaFiles {
     const { fileLength } = segments.segmentOf(segment)
     if ((await fs.freeBytes(directory)) - fileLength < freeBytesMin)
       throw new Error(`the repair needs ${fileLength} bytes on the disk of ${directory}: free some space`)
-    await segments.integrity.repair(segment, records, nextToken => summaries(segment, nextToken))
+    await segments.integrity.repair(segment, records, () => summaries(segment))
     await manifest.update(segments)
   }
 

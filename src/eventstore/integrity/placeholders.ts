@@ -31,15 +31,17 @@ export function placeholderFrames(
   const fixed = identities.filter(({ position }) => position !== undefined)
   const free: (LostIdentity | undefined)[] = identities.filter(({ position }) => position === undefined)
   free.length = lost.count - fixed.length
+  // They are taken from the end, because a whole file may have millions.
+  free.reverse()
   let position = lost.position
   // Each stretch begins with a fixed frame, except the first. Free frames go wherever there is room.
   for (let i = -1; i < fixed.length; i++) {
     const end = fixed[i + 1]?.position ?? lost.position + lost.length
     if (i < 0 && end === position) continue
-    let identity = i < 0 ? free.shift() : fixed[i]
-    for (; free.length > 0; identity = free.shift()) {
+    let identity = i < 0 ? free.pop() : fixed[i]
+    for (; free.length > 0; identity = free.pop()) {
       const room = end - position - 2 * FRAME_HEADER_BYTES - PADDING_BYTES_MIN
-      const next = encode(free[0])
+      const next = encode(free.at(-1))
       const event = encode(identity).find((one, size) => one.length + next[size]!.length <= room)
       if (event === undefined) break
       events.push(event)

@@ -1,4 +1,5 @@
 import { type Clock, type Logger, reasonOf, type Timer } from '../../kernel/index.js'
+import { StorageDamagedError } from '../../storage/index.js'
 import type { RepairSources, ReplicaFiles } from './replica-files.js'
 import { formatRanges } from './token-ranges.js'
 
@@ -24,7 +25,7 @@ interface Task {
   failures: number
   /** Why the last attempt has failed. */
   problem?: string
-  /** Every member has answered in the last attempt, so waiting for the next one is useless. */
+  /** Every member has answered in the last attempt, and none had the events, so waiting for the next one is useless. */
   isHopeless: boolean
   readonly waiters: Set<(isRepaired: boolean) => void>
 }
@@ -129,7 +130,8 @@ export class Repairer {
           'an event segment cannot be repaired yet; the node tries again'
         )
       task.problem = problem
-      task.isHopeless = task.dueMs > 0 && sources.unavailable().length === 0
+      task.isHopeless =
+        error instanceof StorageDamagedError && task.dueMs > 0 && sources.unavailable().length === 0
       if (task.isHopeless) release(task, false)
     }
     if (task.dueMs > 0) task.dueMs = clock.monotonicMs() + delayMs

@@ -20,8 +20,8 @@ export interface RepairSources {
   readonly records: readonly RecordSource[]
   /** The members that could not be asked so far, each with the reason. */
   unavailable(): readonly string[]
-  /** The files that other members have, or would have, of these tokens. The newest version comes first. */
-  summaries(segment: number, nextToken: number): Promise<readonly SegmentSummary[]>
+  /** The files that other members have from this token on, the newest version first. With `nextToken`, those that they would have up to there. */
+  summaries(segment: number, nextToken?: number): Promise<readonly SegmentSummary[]>
 }
 
 export const NO_SOURCES: RepairSources = { records: [], unavailable: () => [], summaries: async () => [] }

@@ -115,7 +115,8 @@ export class EventSegments {
       ...this.#source,
       old,
       versions,
-      flush: () => this.flush()
+      flush: () => this.flush(),
+      reopenWriter: segment => this.#writer.reopen(segment)
     })
     this.views = new SegmentViews(this.#list, this.#blocks, this.integrity.source)
   }

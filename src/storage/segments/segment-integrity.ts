@@ -17,6 +17,7 @@ interface Collaborators extends Pick<EventSource, 'segments' | 'blocks'> {
   readonly old: OldSegments
   readonly versions: SegmentVersions
   readonly flush: () => Promise<void>
+  readonly reopenWriter: (segment: Segment) => Promise<void>
 }
 
 /** Finds, remembers and repairs corruption in the files of open segments. The caller decides when, and makes one repair at a time. */
@@ -89,7 +90,7 @@ export class SegmentIntegrity {
   repair(
     firstToken: number,
     others: readonly RecordSource[],
-    summaries: (nextToken: number) => Promise<readonly WantedSegment[]>
+    summaries: () => Promise<readonly WantedSegment[]>
   ): Promise<void> {
     const segment = this.parts.segments.find(firstToken)
     if (segment?.corruption === undefined) return Promise.resolve()
@@ -179,11 +180,16 @@ export class SegmentIntegrity {
   async #repair(
     segment: Segment,
     sources: readonly RecordSource[],
-    summaries: (nextToken: number) => Promise<readonly WantedSegment[]>
+    summaries: () => Promise<readonly WantedSegment[]>
   ): Promise<void> {
     const known = summaryOf(segment)
     const { firstToken, nextToken, fileLength } = segment
-    const wanted = known ?? (await summaries(nextToken))[0] ?? { segment: firstToken, nextToken, fileLength }
+    const wanted = known ??
+      (await summaries()).find(one => one.nextToken === nextToken) ?? {
+        segment: firstToken,
+        nextToken,
+        fileLength
+      }
     const rebuilding = {
       wanted,
       sources,
@@ -195,14 +201,18 @@ export class SegmentIntegrity {
       if (segment.sealed && segment.writer === undefined) {
         const { replace } = await this.parts.versions.rebuild(rebuilding)
         await this.parts.old.withoutChanges(replace)
+        await this.#mark(segment, undefined)
       } else {
         await rebuildSegment(this.options.fs, rebuilding)
         // The writer has the file open. Should it be sealed and replaced meanwhile, `SegmentVersions` waits for the patch.
         await segment.changeInPlace(() =>
           patchFile(this.options.fs, { from: rebuilding.path, path: segment.path })
         )
+        await this.parts.reopenWriter(segment)
+        // If the file had been removed, it lacks what was appended during the patch.
+        await this.#check(segment)
+        if (segment.corruption !== undefined) throw new Error('the patched file is corrupt again')
       }
-      await this.#mark(segment, undefined)
     } catch (error) {
       if (error instanceof StorageDamagedError) await this.#check(segment)
       throw error

@@ -85,6 +85,21 @@ export class SegmentWriter {
     await Promise.allSettled([this.#syncing, this.#writing, this.#next])
   }
 
+  /** Goes on writing to the file that has the segment's name now. Its own may have been removed or replaced from outside. */
+  async reopen(segment: Segment): Promise<void> {
+    const file = await this.fs.open(segment.path, 'write')
+    // In turn with the fsyncs, which close the file of a full segment.
+    const exchange = async () => {
+      const old = segment.writer
+      if (old === undefined) return file.close()
+      segment.writer = file
+      await this.#writing?.catch(() => {})
+      await old.close()
+    }
+    this.#syncing = this.#syncing.then(exchange, exchange)
+    await this.#syncing
+  }
+
   #pieceFor(segment: Segment, position: number): PendingWrite {
     const last = this.#collecting
     if (last !== undefined && last.segment === segment && last.bytes < WRITE_BYTES_MAX) return last

@@ -315,3 +315,35 @@ t.test('a replica presents its records as the files of another layout', async t 
   const [first] = own!.segments.summaries()
   await t.rejects(other!.segments.views.read({ ...first!, recordsCrc: 1 }, 0, 10), /other records/)
 })
+
+t.test('appends go to the repaired file after the active one was removed', async t => {
+  const model = modelOf(3, () => [100, 100])
+  const [own, other] = await replicasOf(model, 4096, 4096)
+  await own!.disk.remove(fileOf(0))
+  await repair(own!, other!)
+  const record = model.transaction([100])
+  for (const { segments } of [own!, other!]) {
+    segments.append(record)
+    await checkpoint(segments)
+  }
+  t.ok(hasFiles(own!, filesOf(other!)))
+})
+
+t.test(
+  'without a manifest, a file that has lost its footer is repaired as another replica describes it',
+  async t => {
+    const [own, other] = await replicasOf(
+      modelOf(9, () => [100, 100]),
+      1200,
+      1200
+    )
+    const at = await checkpoint(own!.segments)
+    await own!.segments.close()
+    await overwrite(own!.disk, fileOf(0), own!.disk.contentOf(fileOf(0)).subarray(0, 500))
+    const { integrity } = await again(own!.disk, at)
+    const sources = [other!.segments.integrity.source]
+    await t.rejects(integrity.repair(0, sources, noSummaries), StorageDamagedError)
+    await integrity.repair(0, sources, async () => other!.segments.summaries().slice(0, 1))
+    t.ok(hasFiles(own!, filesOf(other!)))
+  }
+)

@@ -1,0 +1,40 @@
+import t from 'tap'
+import { scanFrames } from '../../src/eventstore/append/transaction-scan.js'
+import { type LostIdentity, placeholderFrames } from '../../src/eventstore/integrity/placeholders.js'
+import { iterateEvents } from '../../src/storage/index.js'
+import { SeededRandom } from '../../src/storage/testing.js'
+import { Event } from '../../src/wire/generated/event.js'
+import { decodeMessage } from '../../src/wire/index.js'
+
+const FIRST = { firstToken: 1000, position: 48, storedAtMs: 1_700_000_000_000, currentPositionOf: Number }
+
+t.test(
+  'placeholders fill their place exactly, and those of aggregates are where the index has them',
+  async t => {
+    for (let seed = 1; seed <= 500; seed++) {
+      const random = new SeededRandom(seed)
+      const count = 1 + random.below(12)
+      const identities: LostIdentity[] = []
+      let length = 0
+      for (let i = 0; i < count; i++) {
+        if (random.below(2) === 0)
+          identities.push({ aggregateId: `a${i}`, sequenceNumber: i, position: 48 + length })
+        length += 70 + random.below(100)
+      }
+      const frames = placeholderFrames({ ...FIRST, count, length }, identities, false)
+      const { aggregateIds, sequenceNumbers, frameOffsets } = scanFrames(frames, count)
+      const found = aggregateIds.flatMap((aggregateId, i) =>
+        aggregateId === undefined
+          ? []
+          : { aggregateId, sequenceNumber: sequenceNumbers[i], position: 48 + frameOffsets[i]! }
+      )
+      const types = [...iterateEvents(frames)].map(event => decodeMessage(Event, event).payload?.type)
+      const expected = [length, identities, Array(count).fill('empty')]
+      if (JSON.stringify([frames.length, found, types]) !== JSON.stringify(expected)) t.fail(`seed ${seed}`)
+    }
+    t.throws(
+      () => placeholderFrames({ ...FIRST, count: 2, length: 20 }, [], false),
+      /placeholders do not fit/
+    )
+  }
+)
