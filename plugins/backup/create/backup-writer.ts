@@ -53,7 +53,7 @@ export interface BackupWriterOptions {
 }
 
 /** The node cannot supply a segment. That costs the backup one context, whereas an error in its own folder ends it. */
-class UnreadableSegmentError extends Error {}
+class SourceError extends Error {}
 
 /** Writes one state of a node into a folder. */
 export class BackupWriter {
@@ -75,7 +75,7 @@ export class BackupWriter {
       try {
         contexts.push(await this.#writeContext(pinned, keys.get(pinned.group)!))
       } catch (error) {
-        if (!(error instanceof UnreadableSegmentError)) throw error
+        if (!(error instanceof SourceError)) throw error
         const context = state.contexts.get(pinned.group)!.name
         gaps.set(context, { context, cause: 'unreadable', detail: error.message })
       }
@@ -191,14 +191,27 @@ export class BackupWriter {
     return sha256OfChunks(throttled(readChunks(fs, target, summary.fileLength), pause))
   }
 
-  /** Verifies every event of the copy, so that corruption on the node never becomes a backup that looks intact. */
+  /** A corrupt file is copied once it is repaired. */
   async #copy(source: PinnedSegment, path: string): Promise<string> {
+    if (source.fetch !== undefined) return this.#copyOnce(source, path)
+    if (!source.isIntact() && (await source.verify()) === 'corrupt')
+      throw new SourceError(
+        `${source.path} is damaged, and cannot be repaired: keep the earlier backups, and see "myelin status"`
+      )
+    return this.#copyOnce(source, path).catch(async (error: unknown) => {
+      if (!(error instanceof SourceError) || (await source.verify()) !== 'repaired') throw error
+      return this.#copyOnce(source, path)
+    })
+  }
+
+  /** Verifies every event of the copy, so that corruption on the node never becomes a backup that looks intact. */
+  async #copyOnce(source: PinnedSegment, path: string): Promise<string> {
     const { summary } = source
     const chunks = throttled(this.#read(source), this.options.pause)
     const sha256 = await this.#writeFile(path, summary.fileLength, chunks)
     const damage = await this.#damageOf(path, summary)
     if (damage === undefined) return sha256
-    throw new UnreadableSegmentError(
+    throw new SourceError(
       `${source.path} is probably damaged: keep the earlier backups, and back up another node. Its copy shows this: ${damage}`
     )
   }
@@ -207,7 +220,7 @@ export class BackupWriter {
     try {
       yield* fetch?.(0) ?? readChunks(this.options.fs, path, summary.fileLength)
     } catch (error) {
-      throw new UnreadableSegmentError(reasonOf(error), { cause: error })
+      throw new SourceError(reasonOf(error), { cause: error })
     }
   }
 

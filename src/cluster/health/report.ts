@@ -36,6 +36,12 @@ export type FindingKind =
   | 'insecureConfiguration'
   /** A context is to delete old events, and cannot. */
   | 'deletionSuspended'
+  /** Events are corrupt on some replicas, and intact on others. */
+  | 'corruptEvents'
+  /** Events are corrupt, and no replica that answers has them intact. */
+  | 'eventsUnreadable'
+  /** The scrub of the node fails, or is overdue. */
+  | 'scrubFailing'
 
 /** Something that operators should know, with its texts. */
 export interface Finding {

@@ -1,8 +1,10 @@
-import { formatAddress, formatList } from '../../kernel/index.js'
+import { formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { NodeInfo } from '../metadata/node-info.js'
+import { corruptionTexts } from './corruption.js'
 import type { ClusterFacts, ContextFacts } from './facts.js'
-import { hasLostMajority } from './problems.js'
+import { urlOf } from './node-url.js'
+import { hasLostMajority, isCorruption } from './problems.js'
 import type { Finding } from './report.js'
 
 const LOST_NODES = 'see "When nodes are lost" in docs/operations.md'
@@ -29,6 +31,15 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
   }
   if (subject.kind === 'splitCluster') return splitTexts(facts)
   if (subject.kind === 'changeFailing') return failingChangeTexts(subject, facts)
+  if (isCorruption(subject.kind)) return corruptionTexts(subject.contexts[0]!, facts)
+  if (subject.kind === 'scrubFailing') {
+    const { name, scrubProblem } = facts.nodes.find(({ name }) => name === subject.nodes[0])!
+    return {
+      title: `The scrub of ${name} does not get through its data`,
+      meaning: `Corruption may go unnoticed there: ${scrubProblem}`,
+      remedy: `Check the disks of ${name}, and see "Corruption" in docs/operations.md`
+    }
+  }
   if (subject.kind === 'storeHeld') return heldStoreTexts(subject, facts)
   return subject.severity === 'broken' ? brokenTexts(subject, facts) : degradedTexts(subject, facts)
 }
@@ -129,10 +140,6 @@ function bestSurvivor(contexts: readonly ContextFacts[], facts: ClusterFacts): N
         scores.set(node, (scores.get(node) ?? 0) + (context === ADMIN_CONTEXT ? 1 : 2))
   const [best] = [...scores].sort(([, a], [, b]) => b - a)
   return facts.nodes.find(({ name }) => name === best?.[0])
-}
-
-function urlOf({ hostName, httpPort }: NodeInfo, { http }: ClusterFacts): string {
-  return `${http?.scheme ?? 'http'}://${formatAddress(hostName, httpPort)}${http?.contextPath ?? ''}`
 }
 
 function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {

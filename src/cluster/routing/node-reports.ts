@@ -1,7 +1,15 @@
 import type { Consensus, GroupStatus } from '../../consensus/index.js'
 import type { Clock, Timer } from '../../kernel/index.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
-import type { FailingChange, GroupReport, HeldStore, NodeReport, ReportAnswer } from '../rpc/protocol.js'
+import type {
+  FailingChange,
+  GroupReport,
+  HeldStore,
+  IntegrityReport,
+  NodeReport,
+  ReportAnswer,
+  RetentionReport
+} from '../rpc/protocol.js'
 
 /** How a follower keeps up, as its leader sees it. */
 interface FollowerLag {
@@ -24,7 +32,10 @@ export interface NodeReportsOptions {
   /** This node stores nothing more, because its disk is full or nearly full. */
   readonly isFull: () => boolean
   /** What retention has to report, by group. */
-  readonly retention: () => ReadonlyMap<number, Pick<GroupReport, 'hasDropped' | 'deletionSuspended'>>
+  readonly retention: () => ReadonlyMap<number, RetentionReport>
+  /** Another node has fewer corrupt events than before. */
+  readonly peerHealed: () => void
+  readonly integrity: () => IntegrityReport | undefined
   readonly held: () => readonly HeldStore[]
   readonly failing: () => readonly FailingChange[]
   readonly connected: () => readonly string[]
@@ -49,6 +60,7 @@ export class NodeReports {
   readonly #older = new Set<string>()
   readonly #held = new Map<string, readonly HeldStore[]>()
   readonly #failing = new Map<string, readonly FailingChange[]>()
+  readonly #integrity = new Map<string, IntegrityReport | undefined>()
   readonly #full = new Set<string>()
   /** Connected nodes that are in no cluster. */
   readonly #empty = new Set<string>()
@@ -114,6 +126,10 @@ export class NodeReports {
     return node === this.options.node ? this.options.failing() : (this.#failing.get(node) ?? [])
   }
 
+  integrityOf(node: string): IntegrityReport | undefined {
+    return node === this.options.node ? this.options.integrity() : this.#integrity.get(node)
+  }
+
   isFull(node: string): boolean {
     return node === this.options.node ? this.options.isFull() : this.#full.has(node)
   }
@@ -128,8 +144,13 @@ export class NodeReports {
     return this.#older.has(node)
   }
 
-  received(node: string, { groups, isFull, rulesMax = 1, held = [], failing = [] }: NodeReport): void {
+  received(
+    node: string,
+    { groups, isFull, rulesMax = 1, held = [], failing = [], integrity }: NodeReport
+  ): void {
     this.#failing.set(node, failing)
+    if (corruptEvents(integrity) < corruptEvents(this.#integrity.get(node))) this.options.peerHealed()
+    this.#integrity.set(node, integrity)
     this.#held.set(node, held)
     if (rulesMax < this.options.rulesMax) this.#older.add(node)
     else this.#older.delete(node)
@@ -146,6 +167,7 @@ export class NodeReports {
     this.#full.delete(node)
     this.#held.delete(node)
     this.#failing.delete(node)
+    this.#integrity.delete(node)
     this.#empty.delete(node)
     if (this.#reports.delete(node)) this.#wake()
   }
@@ -204,6 +226,7 @@ export class NodeReports {
       rulesMax,
       held: this.options.held(),
       failing: this.options.failing(),
+      integrity: this.options.integrity(),
       ...(isFull() && { isFull: true })
     }
     const text = JSON.stringify(report)
@@ -241,6 +264,11 @@ export class NodeReports {
   #wake(): void {
     for (const end of [...this.#waiting]) end()
   }
+}
+
+function corruptEvents(report: IntegrityReport | undefined): number {
+  const ranges = report?.corrupt.flatMap(({ ranges }) => ranges) ?? []
+  return ranges.reduce((sum, [from, to]) => sum + to - from, 0)
 }
 
 function reportOf(group: number, { consensus, waitsFor, followers }: NodeReportsOptions): GroupReport {

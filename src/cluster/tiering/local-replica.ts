@@ -1,5 +1,5 @@
 import type { GroupRole, Member, Membership } from '../../consensus/index.js'
-import type { ContextStore } from '../../eventstore/index.js'
+import { type ContextStore, subtractRanges } from '../../eventstore/index.js'
 import type { SegmentSummary } from '../../storage/index.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import type { ContextRecord, GroupRecord } from '../metadata/records.js'
@@ -97,7 +97,15 @@ export class LocalReplica {
     const { revision } = this.wanted
     const transformations = parts.transformations.effective
     const { firstToken } = segments
-    return { member: this.membership.self, revision, firstToken, expiredBefore, transformations, ranges }
+    const corrupt = segments.integrity.corrupt.flatMap(({ ranges }) => ranges)
+    return {
+      member: this.membership.self,
+      revision,
+      firstToken,
+      expiredBefore,
+      transformations,
+      ranges: subtractRanges(ranges, corrupt)
+    }
   }
 }
 

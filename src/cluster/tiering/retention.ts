@@ -2,7 +2,7 @@ import { reasonOf, type Timer } from '../../kernel/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { asksForDeletion, retentionPolicy } from '../metadata/context-properties.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
-import type { GroupReport } from '../rpc/protocol.js'
+import type { RetentionReport } from '../rpc/protocol.js'
 import { ClusterClock } from './cluster-clock.js'
 import { DeletionRound, DeletionSuspendedError } from './deletion-round.js'
 import { LeaveGuard } from './leave-guard.js'
@@ -63,7 +63,6 @@ export class Retention {
     this.#clusterClock = new ClusterClock(options)
     this.methods = [...replicaMethods(options), this.#clusterClock.method]
     options.eventStore.readDropped = (context, read) => this.reads.read(context, read)
-    options.eventStore.findCopies = (context, segment) => this.reads.findCopies(context, segment)
     this.#timer = pollContexts(
       options.clock,
       POLL_MS,
@@ -95,13 +94,16 @@ export class Retention {
   }
 
   /** What this node reports to the others, for the groups where there is something to report. */
-  reports(): Map<number, Pick<GroupReport, 'hasDropped' | 'deletionSuspended'>> {
-    const reports = new Map<number, Pick<GroupReport, 'hasDropped' | 'deletionSuspended'>>()
+  reports(): Map<number, RetentionReport> {
+    const reports = new Map<number, RetentionReport>()
     for (const copy of this.#copies()) {
-      const { hasDropped } = copy.state.segments.old
+      const { hasDropped, dropped } = copy.state.segments.old
       const { suspension } = this.#progressOf(copy)
       if (hasDropped || suspension !== undefined)
-        reports.set(copy.record.group, { ...(hasDropped && { hasDropped }), deletionSuspended: suspension })
+        reports.set(copy.record.group, {
+          ...(hasDropped && { hasDropped, droppedBefore: dropped.at(-1)!.nextToken }),
+          deletionSuspended: suspension
+        })
     }
     return reports
   }

@@ -1,0 +1,7 @@
+import { formatAddress } from '../../kernel/index.js'
+import type { NodeInfo } from '../metadata/node-info.js'
+import type { ClusterFacts } from './facts.js'
+
+export function urlOf({ hostName, httpPort }: NodeInfo, { http }: ClusterFacts): string {
+  return `${http?.scheme ?? 'http'}://${formatAddress(hostName, httpPort)}${http?.contextPath ?? ''}`
+}
