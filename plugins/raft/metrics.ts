@@ -20,7 +20,13 @@ const COUNTERS: readonly (readonly [keyof ConsensusMetrics, string, string])[] =
   ['stalls', 'stalls', 'Times that the process was blocked'],
   ['transfersStarted', 'transfers', 'Leadership transfers that this node has started'],
   ['transfersFailed', 'transfers.failed', 'Leadership transfers that have failed'],
-  ['digestMismatches', 'digest.mismatches', 'States that differed from the leader’s']
+  ['forks', 'forks', 'Replicas that stopped because their history is not the leader’s'],
+  ['digestComparisons', 'digest.comparisons', 'Comparisons of a replica’s applied state with the leader’s'],
+  [
+    'digestMismatches',
+    'digest.mismatches',
+    'Comparisons in which the applied state differed from the leader’s'
+  ]
 ]
 
 /** Metrics per replication group, per other node, and of the whole process. */

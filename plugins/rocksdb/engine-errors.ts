@@ -1,4 +1,9 @@
-import { REPLACE_ADVICE, StorageDamagedError, StorageFullError } from '../../src/storage/index.js'
+import {
+  COLD_COPY_ADVICE,
+  REPLACE_ADVICE,
+  StorageDamagedError,
+  StorageFullError
+} from '../../src/storage/index.js'
 
 type FailureKind = 'damaged' | 'locked' | 'full'
 
@@ -44,7 +49,7 @@ export function damagedStore(
   cause?: unknown
 ): StorageDamagedError {
   return new StorageDamagedError(
-    `The state store in ${directory} is damaged: ${what}. Restore the directory from a backup taken together with the event segments and the journal. ${REPLACE_ADVICE}`,
+    `The state store in ${directory} is damaged: ${what}. Restore the directory from a backup taken together with the event segments and the journal. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`,
     { cause }
   )
 }

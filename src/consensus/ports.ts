@@ -41,6 +41,43 @@ export interface GroupPosition {
   readonly membership?: Membership
   /** Checksum chain over the log up to here, equal on all members. */
   readonly digest?: number
+  /** The newest terms, oldest first and without a gap. They identify the history after the log is compacted. */
+  readonly terms?: readonly TermStart[]
+  /** The digests of the entries right before this one, oldest first (`StateTransfer.recentDigestsMax`). */
+  readonly recentDigests?: readonly number[]
+  /** Checksum over the effects of the entries up to here. */
+  readonly stateDigest?: StateDigestValue
+}
+
+/** A term, the index of its first known entry, and the digests of the log from that entry on. */
+export type TermStart = readonly [term: number, index: number, ...digests: number[]]
+
+export interface StateDigestValue {
+  /** The value covers the entries after this index. Only values with the same start can be compared. */
+  readonly since: number
+  /** Unsigned 32 bits. */
+  readonly value: number
+}
+
+/** How far a log is known to reach, and in which term. */
+export interface LogHead {
+  readonly index: number
+  readonly term: number
+}
+
+/** Two members disagree about what the group has stored, because a node was restored from an older copy of its disk. */
+export interface Fork {
+  /**
+   * `diverged`: this member has entries that the leader's history lacks, and has stopped. `rolledBack`: it has lost entries that it had
+   * acknowledged to the leader, and has stopped. `blockedElection`: the group has no leader, and this member and the peer do not vote for
+   * each other.
+   */
+  readonly kind: 'diverged' | 'rolledBack' | 'blockedElection'
+  readonly head: LogHead
+  /** Name of the other member's node. */
+  readonly peer: string
+  /** As of the detection. */
+  readonly peerHead: LogHead
 }
 
 export interface CommittedEntry {
@@ -70,7 +107,10 @@ export interface StateMachine {
   readonly rulesMax?: number
   /** From the next entry on, these rules are in force; also called at the start, before anything is applied. */
   useRules?(version: number): void
-  /** Checksum of the state after the last applied entry, equal on all members; cheap, taken every 10,000 entries. */
+  /**
+   * A 32-bit checksum of what the last `apply` did, or of the whole state after it. It must be equal on all members, also on those of
+   * other releases, and cheap: it is called after each `apply`. Absent: the members do not compare their states.
+   */
   stateDigest?(): number
   /** For peers that need more than the log has. Without it, a new member needs the log from its beginning. */
   readonly transfer?: StateTransfer
@@ -87,6 +127,11 @@ export interface StateTransfer {
    * the same time. Absent: false.
    */
   isSmall?(manifest?: Buffer): boolean
+  /**
+   * For a state from which a sink cannot tell whether it continues the receiver's own: how many log digests before its position each
+   * checkpoint carries instead. Absent: 0.
+   */
+  readonly recentDigestsMax?: number
 }
 
 export interface StateSource {
@@ -108,7 +153,8 @@ export interface StateSink {
   write(piece: Buffer): Promise<void>
   /**
    * Replaces the old state with the new one, at this position, in one synced step. The state machine neither prepares nor applies
-   * meanwhile. If the promise rejects, the old state stays in use.
+   * meanwhile. If the promise rejects, the old state stays in use. Rejects with `ForkedStateError` if the new state does not continue
+   * the old one.
    */
   commit(position: GroupPosition): Promise<void>
   /** Keeps the old state. Does nothing after a commit. */

@@ -1,5 +1,6 @@
 import type { CommittedEntry } from '../consensus/index.js'
 import type { EventSegments, SegmentCheckpoint } from '../storage/index.js'
+import { ServerError } from '../wire/index.js'
 import type { TransactionScan } from './append/transaction-scan.js'
 import { decodeEntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
@@ -53,6 +54,7 @@ export class ContextState {
   readonly #eventObservers: PartState<unknown>[] = []
   readonly #flush: SegmentFlush
   #hasApplied = false
+  #wasRefused = false
 
   private constructor(
     readonly options: ContextOptions,
@@ -103,6 +105,8 @@ export class ContextState {
   /** Gives the entry to the part that owns its kind. An entry that names another context has no effect. */
   apply(entry: CommittedEntry): unknown {
     const header = decodeEntryHeader(entry.data)
+    this.overlay.changesDigest = 0
+    this.#wasRefused = false
     if (header.contextId !== this.options.contextId) return undefined
     const part = this.#byEntryKind[header.kind]
     if (part === undefined)
@@ -110,7 +114,17 @@ export class ContextState {
         `a log entry has the unknown kind ${header.kind}: a newer version wrote it, so update this node`
       )
     this.#hasApplied = true
-    return part.apply(header, entry)
+    const result = part.apply(header, entry)
+    this.#wasRefused = result instanceof ServerError
+    return result
+  }
+
+  /**
+   * Checksum of what the last `apply` did: whether it refused the entry, the next token after it, and the keys that it changed. Files,
+   * indexes and the progress of rewrites are left out, because they may differ between replicas.
+   */
+  stateDigest(): number {
+    return (2 * this.segments.nextToken + (this.#wasRefused ? 1 : 0)) ^ this.overlay.changesDigest
   }
 
   /** Gives the events their tokens, and stores them. A part calls this at most once while it applies an entry. */

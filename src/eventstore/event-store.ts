@@ -252,11 +252,6 @@ export class EventStore {
     await open?.close()
   }
 
-  /** Equal on two nodes whose event files are equal up to this token. A transaction must begin at the token, or the store end there. */
-  digest(name: string, upToToken: number): Promise<string> {
-    return this.get(name).state.segments.digest(upToToken)
-  }
-
   /** Keeps the newest checkpoint of these contexts readable. Must run between two checkpoints. Throws unless all of them work here. */
   pin(definitions: readonly ContextDefinition[]): PinnedState {
     const contexts = definitions.map(definition => {

@@ -18,6 +18,8 @@ export interface FoundLog {
   isAlone(position: GroupPosition): boolean
   /** Lets a group have a log again if one with its number was removed. `Sequencer.start` does this too. */
   reuse?(group: number): Promise<void>
+  /** Stores durably that the entries up to this one, which the log has, are committed. */
+  markCommitted(group: number, index: number): Promise<void>
   /** Appends entries that the log has lost, and marks them as committed. Indexes that `entries` leaves out get empty entries. */
   restore(group: number, entries: readonly CommittedEntry[]): Promise<void>
 }

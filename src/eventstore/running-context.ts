@@ -132,6 +132,10 @@ export class RunningContext implements StateMachine {
     return entry.index <= this.#containedIndex ? undefined : this.state.apply(entry)
   }
 
+  stateDigest(): number {
+    return this.state.stateDigest()
+  }
+
   endRound(): Promise<void> | undefined {
     return this.state.endRound()
   }

@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import { crc32 } from 'node:zlib'
 import type { KeyValueBatch, KeyValueStore } from './key-value-store.js'
 import { StorageDamagedError } from './log-storage.js'
-import { REPLACE_ADVICE } from './replace-advice.js'
+import { COLD_COPY_ADVICE, REPLACE_ADVICE } from './replace-advice.js'
 
 export interface StoredCheckpoint {
   readonly number: number
@@ -168,6 +168,6 @@ function decode(number: number, bytes: Buffer): CheckpointRecord {
 
 function damaged(what: string): StorageDamagedError {
   return new StorageDamagedError(
-    `The state store below axoniq.axonserver.controldb-path is damaged: ${what}. Restore its directory from a backup taken together with the event segments and the journal. ${REPLACE_ADVICE}`
+    `The state store below axoniq.axonserver.controldb-path is damaged: ${what}. Restore its directory from a backup taken together with the event segments and the journal. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`
   )
 }

@@ -36,7 +36,7 @@ export {
 export { MemoryKeyValueStore } from './memory-key-value-store.js'
 export { MemoryLogStorage } from './memory-log-storage.js'
 export { isDiskFull, NodeFileSystem } from './node-file-system.js'
-export { REPLACE_ADVICE } from './replace-advice.js'
+export { COLD_COPY_ADVICE, REJOIN_ADVICE, REPLACE_ADVICE } from './replace-advice.js'
 export {
   type ClosedSegment,
   ClosedSegments,

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import t, { type Test } from 'tap'
 import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
 import type { RecoveryScope } from '../../src/cluster/recovery/quorum-recovery.js'
+import { filesDigest } from '../eventstore/files-digest.js'
 import { until } from '../support/cluster-processes.js'
 import type { MemoryNode } from './memory/memory-node.js'
 import { checkpointed, join, type MemoryNodes, nodesOf, rolesOf } from './memory/memory-nodes.js'
@@ -57,7 +58,10 @@ t.test('two old copies that return together never run, and keep their event file
     const { fs } = node.disk
     const file = fs.paths.find(path => path.startsWith(`/events/_quarantine/orders.member-${id}/0`))!
     t.equal(fs.contentOf(file).length, bytes, 'with the event that a lacks, and that only the journal had')
-    t.equal(await node.eventStore.digest('orders', token + 1), await a.eventStore.digest('orders', token + 1))
+    t.equal(
+      await filesDigest(node.eventStore, 'orders', token + 1),
+      await filesDigest(a.eventStore, 'orders', token + 1)
+    )
   }
   await nodes.settled()
   await nodes.restart('a')

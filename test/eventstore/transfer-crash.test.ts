@@ -4,6 +4,7 @@ import { CONTEXT_KEY_KINDS } from '../../src/eventstore/parts/all-parts.js'
 import { contextBucket, otherKeySpace, prefixEnd } from '../../src/eventstore/state/keys.js'
 import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
+import { filesDigest } from './files-digest.js'
 import { AGGREGATES, contentOf, GroupHistory, Member, move, work } from './transfer-fixture.js'
 
 const SEEDS = process.env.CI_FULL === '1' ? 20 : 2
@@ -186,7 +187,7 @@ async function verify(
 }
 
 function digestOf({ eventStore }: Member, upToToken: number): Promise<string> {
-  return eventStore.digest('default', upToToken)
+  return filesDigest(eventStore, 'default', upToToken)
 }
 
 async function hasKeys(store: KeyValueStore, keySpace: number): Promise<boolean> {

@@ -1,5 +1,6 @@
 import type { Test } from 'tap'
 import { CrashingKeyValueStore, FaultyFileSystem } from '../../src/storage/testing.js'
+import { filesDigest } from './files-digest.js'
 import { AGGREGATES, contentOf, GroupHistory, Member, type MemberOptions } from './transfer-fixture.js'
 
 /** A running leader, and the options to open a second member. */
@@ -31,8 +32,8 @@ export async function sameContent(t: Test, a: Member, b: Member, words: string):
   t.same(await contentOf(b, AGGREGATES), await contentOf(a, AGGREGATES), words)
   const end = a.store.lastToken() + 1
   t.equal(
-    await b.eventStore.digest('default', end),
-    await a.eventStore.digest('default', end),
+    await filesDigest(b.eventStore, 'default', end),
+    await filesDigest(a.eventStore, 'default', end),
     `${words}: files`
   )
 }

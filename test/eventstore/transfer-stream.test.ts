@@ -9,6 +9,7 @@ import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { NodeFileSystem } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem } from '../../src/storage/testing.js'
 import { StreamPair, type StreamPairOptions } from '../consensus/transfer/memory-stream.js'
+import { filesDigest } from './files-digest.js'
 import { event } from './store-fixture.js'
 import {
   AGGREGATES,
@@ -147,7 +148,7 @@ t.test('200,000 events arrive completely on disk over a stream that breaks sever
 
 async function sameAnswers(t: Test, a: Member, b: Member, ids: readonly string[]): Promise<void> {
   const end = a.store.lastToken() + 1
-  t.equal(await b.eventStore.digest('default', end), await a.eventStore.digest('default', end))
+  t.equal(await filesDigest(b.eventStore, 'default', end), await filesDigest(a.eventStore, 'default', end))
   const some = ids.filter((_, i) => i % 50 === 0)
   t.same(await contentOf(b, some), await contentOf(a, some))
   for (const id of ids) {

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { FaultyFileSystem } from '../../src/storage/testing.js'
 import { event } from './store-fixture.js'
-import { AGGREGATES, BrokenOff, contentOf, GroupHistory, Member, move, work } from './transfer-fixture.js'
+import { AGGREGATES, BrokenOff, contentOf, Member, move, work } from './transfer-fixture.js'
 import { disk, pair, sameContent } from './transfer-pair.js'
 
 t.test(
@@ -237,28 +237,4 @@ t.test('scheduled events of the new state are published when they are due', asyn
   t.equal(joined.store.lastToken(), leader.store.lastToken() + 1)
   await joined.close()
   await leader.close()
-})
-
-t.test('the digest is equal only for equal files, also within a segment', async t => {
-  const { history, leader, options } = await pair()
-  await work(leader, 120)
-  const other = await Member.open(options)
-  await other.sequencer.follow(history.lastIndex)
-  const end = leader.store.lastToken() + 1
-  t.equal(await other.eventStore.digest('default', end), await leader.eventStore.digest('default', end))
-  await work(leader, 40, 2)
-  await leader.checkpoint()
-  t.equal(
-    await other.eventStore.digest('default', end),
-    await leader.eventStore.digest('default', end),
-    'up to the same token, whatever follows and however it is stored'
-  )
-  const further = leader.store.lastToken() + 1
-  t.not(await leader.eventStore.digest('default', further), await leader.eventStore.digest('default', end))
-  const forked = await Member.open(disk(new GroupHistory()))
-  await work(forked, 120, 7)
-  t.not(await forked.eventStore.digest('default', end), await leader.eventStore.digest('default', end))
-  await leader.close()
-  await other.close()
-  await forked.close()
 })

@@ -1,3 +1,4 @@
+import type { Fork } from '../../consensus/index.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import type { FailingChange, HeldStore } from '../rpc/protocol.js'
 
@@ -39,6 +40,14 @@ export interface ContextFacts {
   readonly lacksOldEvents?: boolean
   /** The wanted members, and those that are still to leave. */
   readonly members: readonly MemberFacts[]
+  /** What the nodes report, also those that only follow `_admin`. */
+  readonly forks?: readonly ForkFacts[]
+  /** Replicas whose applied state differs from the leader's, and the log index at which they noticed it. */
+  readonly differingStates?: readonly { readonly node: string; readonly index: number }[]
+}
+
+export interface ForkFacts extends Fork {
+  readonly node: string
 }
 
 export interface MemberFacts {

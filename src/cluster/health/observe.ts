@@ -35,8 +35,16 @@ export function observe(observation: Observation): ClusterFacts {
       isEmpty: reports.isEmpty(info.name),
       failing: reports.failingOn(info.name)
     })),
-    contexts: contexts.map(context => factsOf(context, knowledge))
+    contexts: [...hiddenAdmin(knowledge), ...contexts.map(context => factsOf(context, knowledge))]
   }
+}
+
+/** A node that only follows `_admin` does not show it, unless replicas of it disagree: its own may be one of them. */
+function hiddenAdmin(knowledge: Knowledge): ContextFacts[] {
+  const { admin } = knowledge.metadata
+  if (knowledge.contexts.some(({ group }) => group === admin.group)) return []
+  const facts = factsOf(admin, knowledge)
+  return facts.forks?.length || facts.differingStates?.length ? [facts] : []
 }
 
 interface Knowledge extends Observation {
@@ -45,7 +53,7 @@ interface Knowledge extends Observation {
 }
 
 function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
-  const { node: self, metadata, reports, membersOf, groupsOf } = knowledge
+  const { node: self, metadata, reports, membersOf, groupsOf, connected } = knowledge
   const wanted = metadata.groupOf(record).members
   const leader = reports.leaderOf(record.group) ?? null
   const leading = leader === null ? undefined : groupsOf(leader)?.get(record.group)
@@ -54,12 +62,17 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
   const leavers = (membersOf(record.group) ?? []).filter(
     ({ node, role }) => role === 'PRIMARY' && !wanted.some(member => member.node === node)
   )
+  const replicas = [...connected].map(node => ({ node, report: groupsOf(node)?.get(record.group) }))
   return {
     context: record.name,
     leader,
     primaries: known?.primaries || wanted.filter(({ role }) => role === 'PRIMARY').length,
     backupsNeeded: leading?.backupsNeeded ?? 0,
     lacksOldEvents: leading?.hasDropped === true && !hasWholeCopy(record.group, knowledge),
+    forks: replicas.flatMap(({ node, report }) => (report?.fork ? [{ node, ...report.fork }] : [])),
+    differingStates: replicas.flatMap(({ node, report }) =>
+      report?.stateDiffersAt === undefined ? [] : [{ node, index: report.stateDiffersAt }]
+    ),
     members: [...wanted, ...leavers].map(member => ({
       node: member.node,
       role: member.role,

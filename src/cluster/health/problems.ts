@@ -30,8 +30,26 @@ export function problemsOf({ node, notJoined, split, nodes, contexts }: ClusterF
       failing.map(({ context }) => ({ ...degraded('changeFailing', name), context }))
     ),
     ...missing.map(({ name, isEmpty }) => degraded(isEmpty ? 'nodeEmpty' : 'nodeSilent', name)),
-    ...contexts.flatMap(problemsIn),
+    ...contexts.flatMap(withHistoryProblems),
     ...contexts.flatMap(missingOldEvents)
+  ]
+}
+
+/** A fork replaces the other problems of its node, whose remedies would not help. */
+function withHistoryProblems(facts: ContextFacts): Problem[] {
+  const { context, forks = [], differingStates = [] } = facts
+  const broken = (kind: FindingKind, node: string): Problem => ({
+    kind,
+    severity: 'broken',
+    context,
+    nodes: [node]
+  })
+  return [
+    ...forks.map(({ kind, node }) =>
+      broken(kind === 'rolledBack' ? 'replicaRolledBack' : 'historyForked', node)
+    ),
+    ...differingStates.map(({ node }) => broken('stateDiffers', node)),
+    ...problemsIn(facts).filter(({ nodes }) => !forks.some(({ node }) => nodes.includes(node)))
   ]
 }
 

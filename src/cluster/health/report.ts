@@ -34,6 +34,12 @@ export type FindingKind =
   | 'splitCluster'
   /** The configuration of the node leaves a way around a protection that it asks for. */
   | 'insecureConfiguration'
+  /** The node and another member have committed different entries, because a node was restored from an older copy. */
+  | 'historyForked'
+  /** The node has lost entries that it had acknowledged. */
+  | 'replicaRolledBack'
+  /** The node has applied the same log as the leader with another result. */
+  | 'stateDiffers'
 
 /** Something that operators should know, with its texts. */
 export interface Finding {

@@ -1,8 +1,9 @@
 import { formatAddress, formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { ClusterFacts } from './facts.js'
+import { forkTexts, type HistorySubject, rollbackTexts, stateTexts } from './history-texts.js'
 import { hasLostMajority } from './problems.js'
-import type { Finding } from './report.js'
+import type { Finding, FindingKind } from './report.js'
 
 const LOST_NODES = 'see "When nodes are lost" in docs/operations.md'
 const LOST_MAJORITY = 'see "A majority lost for good" in docs/operations.md'
@@ -17,6 +18,12 @@ export interface Subject extends Pick<Finding, 'kind' | 'severity' | 'contexts' 
 
 type Texts = Pick<Finding, 'title' | 'meaning' | 'remedy'>
 
+const HISTORY_TEXTS: Partial<Record<FindingKind, (subject: HistorySubject, facts: ClusterFacts) => Texts>> = {
+  historyForked: forkTexts,
+  replicaRolledBack: rollbackTexts,
+  stateDiffers: stateTexts
+}
+
 /** The texts of a finding, for operators. */
 export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
   if (subject.kind === 'notJoined') {
@@ -28,6 +35,15 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
   }
   if (subject.kind === 'splitCluster') return splitTexts(facts)
   if (subject.kind === 'changeFailing') return failingChangeTexts(subject, facts)
+  const historyTexts = HISTORY_TEXTS[subject.kind]
+  if (historyTexts !== undefined) {
+    const node = subject.nodes[0]!
+    // The node that reports may be the one that has to join.
+    const contexts = facts.contexts.filter(({ context }) => subject.contexts.includes(context))
+    const through = contexts[0]!.forks?.find(fork => fork.node === node)?.peer ?? facts.node
+    const command = registration(node, { ...facts, node: through })
+    return historyTexts({ node, contexts: subject.contexts, registration: command }, facts)
+  }
   if (subject.kind === 'storeHeld') return heldStoreTexts(subject, facts)
   return subject.severity === 'broken' ? brokenTexts(subject, facts) : degradedTexts(subject, facts)
 }
@@ -96,7 +112,7 @@ function lostCopies({ contexts, nodes }: Subject, facts: ClusterFacts) {
   if (holders.length === 0)
     return {
       why: `${lost}, and no other node has one`,
-      remedy: `Keep what is left on ${formatList(nodes)}, and restore the directories from a backup, or ${LOST_NODES}`
+      remedy: `Keep what is left on ${formatList(nodes)}, and restore the directories from a backup, without the journal, or ${LOST_NODES}`
     }
   const isOne = holders.length === 1
   const left = isOne

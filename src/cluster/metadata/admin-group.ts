@@ -11,6 +11,7 @@ import type { PeerAddress } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChange } from './change.js'
 import { ClusterMetadata } from './cluster-metadata.js'
+import { metadataDigest } from './metadata-digest.js'
 import { ADMIN_GROUP } from './names.js'
 import { waitingMember } from './positions.js'
 import type { ContextRecord, MetadataState } from './records.js'
@@ -251,7 +252,8 @@ export class AdminGroup {
       },
       prepare: () => undefined,
       apply: entry => this.#apply(entry),
-      endRound: () => undefined
+      endRound: () => undefined,
+      stateDigest: () => metadataDigest(this.#metadata.snapshot())
     }
   }
 

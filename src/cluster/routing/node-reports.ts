@@ -245,7 +245,7 @@ export class NodeReports {
 
 function reportOf(group: number, { consensus, waitsFor, followers }: NodeReportsOptions): GroupReport {
   const status = consensus.status(group)!
-  const { role, term, self, membership, gateRequired } = status
+  const { role, term, self, membership, gateRequired, fork, stateDiffersAt } = status
   const namesOf = (some: readonly FollowerLag[]) =>
     some.length === 0 ? undefined : some.map(({ node }) => node)
   const others = role === 'leader' ? followers(status) : []
@@ -254,6 +254,8 @@ function reportOf(group: number, { consensus, waitsFor, followers }: NodeReports
     ...(role === 'leader' && { leads: term }),
     role: membership.members.find(({ id }) => id === self)?.role,
     ...(consensus.isStuck(group) && { isStuck: true }),
+    fork,
+    stateDiffersAt,
     waitsFor: waitsFor(group),
     primaries: membership.members.filter(member => member.role === 'PRIMARY').length,
     silent: namesOf(others.filter(({ isAnswering }) => !isAnswering)),

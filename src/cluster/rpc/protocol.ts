@@ -1,4 +1,4 @@
-import type { GroupRole } from '../../consensus/index.js'
+import type { Fork, GroupRole } from '../../consensus/index.js'
 import { callNode, type NodeCalls, type PeerAddress, type PeerTarget } from '../../peers/index.js'
 import type { TransactionStamp } from '../../storage/index.js'
 import type { MetadataChange } from '../metadata/change.js'
@@ -166,6 +166,9 @@ export interface GroupReport {
   readonly role?: GroupRole | undefined
   /** The copy of this node does not follow the leader, for example because its disk is full. */
   readonly isStuck?: true | undefined
+  readonly fork?: Fork | undefined
+  /** The log index at which the applied state was found to differ from the leader's. */
+  readonly stateDiffersAt?: number | undefined
   /** This node reads some old events from other members. */
   readonly hasDropped?: true
   /** What a change of the members waits for. */

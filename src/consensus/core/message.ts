@@ -25,7 +25,10 @@ export const MessageType = {
   storageAppendResponse: 20,
   storageApply: 21,
   storageApplyResponse: 22,
-  forgetLeader: 23
+  forgetLeader: 23,
+  // The drivers exchange these, and the core never gets them. Earlier releases skip them.
+  forkNotice: 24,
+  stateDigest: 25
 } as const
 export type MessageType = (typeof MessageType)[keyof typeof MessageType]
 

@@ -121,7 +121,7 @@ export class Consensus {
   async start(group: number, machine: StateMachine, applied: GroupPosition): Promise<void> {
     if (this.#groups.has(group)) throw new GroupFailedError(`replication group ${group} is running already`)
     await this.options.log.beginGroup(group)
-    const foundation = await foundationOf(group, applied, this.#shared)
+    const foundation = await foundationOf(group, applied, this.#shared, machine.transfer?.recentDigestsMax)
     const started = new Group({ id: group, machine, foundation }, this.#shared)
     this.#groups.set(group, started)
     this.observed.forget(group)

@@ -1,11 +1,25 @@
-import { StorageFullError } from '../../storage/index.js'
+import { REJOIN_ADVICE, StorageFullError } from '../../storage/index.js'
 import { type ErrorCode, ServerError } from '../../wire/index.js'
+import type { Fork, LogHead } from '../ports.js'
+
+/** Why a replica has stopped at a fork, and what to do. */
+export function describeFork({ kind, head, peer, peerHead }: Fork): string {
+  const at = ({ index, term }: LogHead) => `entry ${index} (term ${term})`
+  return kind === 'rolledBack'
+    ? `this node has lost entries that it had acknowledged: its log ends at ${at(head)}, and the leader ${peer} counts on ${at(peerHead)}. It was restored from an older copy, or its journal was lost or exchanged. ${REJOIN_ADVICE}`
+    : `its history has forked. This node is at ${at(head)}, and the leader ${peer} is at ${at(peerHead)} of another history, because a node was restored from an older copy. This node may have the only copy of acknowledged events, and its files are unchanged: delete nothing, and see "A forked history" in docs/recovery.md`
+}
 
 /** A replication group does not run on this node, or has stopped. The message says why. */
 export class GroupFailedError extends ServerError {
   constructor(message: string, cause?: unknown) {
     super('AXONIQ-9100', message, cause === undefined ? {} : { cause })
   }
+}
+
+/** A state from the leader lacks something that this replica has applied. The replica stops, and keeps its own state. */
+export class ForkedStateError extends Error {
+  override readonly name = 'ForkedStateError'
 }
 
 /** The proposal was not accepted here: it is certainly not stored, and may be repeated at the leader. */

@@ -21,5 +21,9 @@ export class ConsensusMetrics {
   snapshotsSent = 0
   snapshotsReceived = 0
   snapshotsFailed = 0
+  /** Replicas that have stopped because their history is not the leader's. */
+  forks = 0
+  /** Comparisons of a replica's applied state with the leader's, and those that failed. */
+  digestComparisons = 0
   digestMismatches = 0
 }

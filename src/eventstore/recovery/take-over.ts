@@ -5,6 +5,7 @@ import {
   findLaterTransactions,
   type KeyValueStore,
   type LaterTransactions,
+  REJOIN_ADVICE,
   REPLACE_ADVICE,
   StorageDamagedError,
   segmentFileName,
@@ -71,7 +72,11 @@ class TakeOver {
     const later = await this.#find(record => records.add(record))
     if (later === undefined) return this.restored
     await this.#checkOrigin(records)
-    if (later.newest.logIndex <= this.#lastIndex) return this.restored
+    if (later.newest.logIndex <= this.#lastIndex) {
+      // Once the files are cut, nothing else shows that these entries are committed.
+      await this.found.markCommitted(this.#group, later.newest.logIndex)
+      return this.restored
+    }
     this.#checkCertain(later, records)
     if (this.#lastIndex === this.#position.index) return this.#moveCheckpoint(later)
     await this.#restoreLog(records.lost)
@@ -141,7 +146,7 @@ class TakeOver {
     const { definition, place } = this.options
     const remedy = this.found.isAlone(this.#position)
       ? `Restore the journal that belongs to these events from a backup. Or stop this node, move ${this.#journal} away and start it: it continues with the events in the files, without snapshots and scheduled events that were only in the journal`
-      : `Restore this node from a backup of all its directories. ${REPLACE_ADVICE}`
+      : `${REJOIN_ADVICE}. ${REPLACE_ADVICE}`
     return new StorageDamagedError(
       `Context ${definition.name} in ${place.directory} is not opened, and nothing of it was changed: ${what}. ${remedy}`
     )

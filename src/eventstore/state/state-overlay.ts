@@ -1,5 +1,6 @@
+import { crc32 } from 'node:zlib'
 import { type KeyValueBatch, type KeyValueStore, ReadSlots } from '../../storage/index.js'
-import { prefixEnd } from './keys.js'
+import { BUCKET_BYTES, prefixEnd } from './keys.js'
 
 /** A deletion is kept as null until the checkpoint has written it. */
 type Bucket = Map<string, Buffer | null>
@@ -33,6 +34,11 @@ const rangeSlots = new WeakMap<KeyValueStore, ReadSlots>()
  * checkpoint.
  */
 export class StateOverlay {
+  /**
+   * Checksum of the keys that were put or deleted since it was last set to 0, without their key space, which differs between replicas.
+   * Values are left out: some contain error messages or JSON, whose bytes may differ between releases.
+   */
+  changesDigest = 0
   #layers: Layer[] = [newLayer()]
   readonly #slots: ReadSlots
 
@@ -136,7 +142,10 @@ export class StateOverlay {
       items = new Map()
       layer.buckets.set(bucketKey, items)
     }
-    items.set(suffix.toString('latin1'), value)
+    const suffixKey = suffix.toString('latin1')
+    items.set(suffixKey, value)
+    const change = `${value === null ? '-' : '+'}${bucketKey[0]}${bucketKey.slice(BUCKET_BYTES)}${suffixKey}`
+    this.changesDigest = (this.changesDigest + crc32(change)) | 0
     layer.bytes += bucket.length + suffix.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES
   }
 

@@ -23,6 +23,8 @@ export interface ContextSinkOptions {
   readonly isDropped: (segment: number) => boolean
   /** The reason why the disk cannot take so many bytes; undefined when it can. */
   readonly refuse: (bytes: number) => Promise<string | undefined>
+  /** Throws unless the received segments continue the events of this node. Nothing is applied meanwhile. */
+  readonly requireContinuation: (received: readonly SegmentSummary[]) => Promise<void>
   readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
   readonly onEnd: (installed: boolean) => Promise<void>
 }
@@ -78,6 +80,7 @@ export class ContextSink implements StateSink {
     const active = this.#manifest.segments.at(-1)!
     const { segment, dataLength: length, nextToken, recordsCrc } = active
     try {
+      await this.options.requireContinuation(this.#manifest.segments)
       await this.options.install(position, {
         segments: { segment, length, nextToken, recordsCrc },
         ...savedParts(this.#manifest),

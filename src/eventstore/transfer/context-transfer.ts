@@ -12,6 +12,7 @@ import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { firstKeySpace, otherKeySpace } from '../state/keys.js'
 import { ContextSink, type Staging } from './context-sink.js'
 import { ContextSource } from './context-source.js'
+import { requireContinuation } from './continuation.js'
 import { decodeManifest, MANIFEST_FORMAT, PLAIN_FORMAT } from './manifest.js'
 import { incomingName, nextIncoming, removeIncoming } from './segment-install.js'
 import { SegmentStaging } from './segment-staging.js'
@@ -142,13 +143,15 @@ export class ContextTransfer implements StateTransfer {
     this.#assertReady()
     this.#assertNoSink()
     const returned = await new ReturnedSegments(this.context.state.options).find()
+    const staging = await this.#openStaging(returned?.directory)
     const sink = new ContextSink({
       contextId: this.context.state.options.contextId,
-      staging: await this.#openStaging(returned?.directory),
+      staging,
       ownSegments: async () => returned?.segments ?? this.#ownSegments(),
       isDropped: segment =>
         returned?.dropped.has(segment) ?? this.context.state.segments.old.isDropped(segment),
       refuse: bytes => this.#refuse(bytes),
+      requireContinuation: received => this.#requireContinuation(received, staging),
       install: (position, checkpoint) => this.#install(position, checkpoint),
       onEnd: installed => this.#ended(installed)
     })
@@ -227,6 +230,13 @@ export class ContextTransfer implements StateTransfer {
     const own = segments.summaries()
     await segments.flush()
     return own
+  }
+
+  async #requireContinuation(received: readonly SegmentSummary[], staging: Staging): Promise<void> {
+    const { options, segments } = this.context.state
+    const isDropped = (segment: number) => segments.old.isDropped(segment)
+    const own = { place: options, segments: await this.#ownSegments(), isDropped }
+    await requireContinuation(own, received, staging.segments)
   }
 
   async #openStaging(ownDirectory: string | undefined): Promise<Staging> {

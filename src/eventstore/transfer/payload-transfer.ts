@@ -23,6 +23,8 @@ const NOTHING = Buffer.alloc(0)
 
 /** For a state machine whose whole state is the payload of its checkpoint. This is small, so that each attempt sends all of it. */
 export class PayloadTransfer implements StateTransfer {
+  /** A payload says nothing about the entries that led to it. */
+  readonly recentDigestsMax = 256
   #isTaking = false
 
   constructor(private readonly options: PayloadTransferOptions) {}

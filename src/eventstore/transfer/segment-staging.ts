@@ -2,11 +2,14 @@ import assert from 'node:assert'
 import { join } from 'node:path'
 import type { Logger } from '../../kernel/index.js'
 import {
+  ClosedSegments,
   type OpenFile,
   type SegmentSummary,
   StorageDamagedError,
   sameSegment,
   segmentFileName,
+  stampAt,
+  type TransactionStamp,
   truncateEventFile,
   unlinkEventFile,
   verifySegment,
@@ -93,6 +96,21 @@ export class SegmentStaging {
     return this.#wanted.every((segment, place) => this.#isHere(segment, place))
   }
 
+  /** True if the complete state is known to have all bytes of this segment of the node, because it was built on them. */
+  continues(mine: SegmentSummary): boolean {
+    if (this.#wanted.some(wanted => sameSegment(wanted, mine))) return true
+    const staged = this.#staged.get(mine.segment)
+    return staged !== undefined && staged.copied >= mine.dataLength
+  }
+
+  /** The transaction of the complete state that holds the token. Undefined: its segment was not received, or only as a stub. */
+  async stampAt(token: number): Promise<TransactionStamp | undefined> {
+    const wanted = this.#wanted.findLast(({ segment }) => segment <= token)
+    if (wanted === undefined || !this.#staged.has(wanted.segment)) return undefined
+    const files = new ClosedSegments({ ...this.options, directory: this.#directory })
+    return stampAt(token, visit => files.scan(wanted, visit))
+  }
+
   /** Makes the names of the received files durable. After this, they only have to be moved to the directory of the context. */
   async seal(): Promise<InstalledSegments> {
     await this.close()
@@ -174,6 +192,7 @@ export class SegmentStaging {
     const file = await this.#fileOf(wanted.segment)
     await truncateEventFile(file, wanted.dataLength, { kind: 'staging' })
     staged.length = wanted.dataLength
+    staged.copied = Math.min(staged.copied, staged.length)
   }
 
   async #finish(segment: SegmentSummary, staged: Staged): Promise<void> {

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import { type LogEntry, StorageDamagedError } from '../log-storage.js'
-import { REPLACE_ADVICE } from '../replace-advice.js'
+import { COLD_COPY_ADVICE, REPLACE_ADVICE } from '../replace-advice.js'
 import { BLOCK_BYTES } from './block-format.js'
 import { BlockReader } from './block-reader.js'
 import type { GroupIndex } from './group-index.js'
@@ -60,7 +60,7 @@ export class EntryReader {
     const found = new BlockReader(run.serial, bytes, start).read(run.position)
     if (found.kind === 'record') return found.bytes
     throw new StorageDamagedError(
-      `The journal of replication group ${group} is damaged: ${holder.file.path} has no valid record at byte ${run.position}. Restore this node from a backup. ${REPLACE_ADVICE}`
+      `The journal of replication group ${group} is damaged: ${holder.file.path} has no valid record at byte ${run.position}. Restore this node from a backup. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`
     )
   }
 }

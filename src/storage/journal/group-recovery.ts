@@ -1,5 +1,5 @@
 import type { LogCheckpoint } from '../log-storage.js'
-import { REPLACE_ADVICE } from '../replace-advice.js'
+import { COLD_COPY_ADVICE, REPLACE_ADVICE } from '../replace-advice.js'
 import { GroupIndex } from './group-index.js'
 import type { Manifest, ManifestItem } from './manifest.js'
 import {
@@ -125,5 +125,5 @@ function missing(first: number, last: number): string {
 
 function words(group: number, loss: string, where: string | undefined): string {
   const place = where === undefined ? '' : ` (${where})`
-  return `The journal of replication group ${group} is damaged: ${loss}${place}. Restore this node from a backup. A node by itself can also go on with the events in its files, without journal and state store. ${REPLACE_ADVICE}`
+  return `The journal of replication group ${group} is damaged: ${loss}${place}. Restore this node from a backup. ${COLD_COPY_ADVICE}. A node by itself can also go on with the events in its files, without journal and state store. ${REPLACE_ADVICE}`
 }

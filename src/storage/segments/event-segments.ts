@@ -17,7 +17,7 @@ import { SegmentList } from './segment-list.js'
 import type { SegmentPart } from './segment-part.js'
 import { newSegment, SegmentRecovery } from './segment-recovery.js'
 import { scanSealed } from './segment-scan.js'
-import { segmentsDigest, summaryOf } from './segment-summary.js'
+import { summaryOf } from './segment-summary.js'
 import { SegmentVersions } from './segment-versions.js'
 import { SegmentWriter } from './segment-writer.js'
 import type {
@@ -213,17 +213,6 @@ export class EventSegments {
   /** Summaries of the full segments in order, then of the active one. A full segment with a damaged footer is left out. */
   summaries(): SegmentSummary[] {
     return this.#list.all.flatMap(segment => summaryOf(segment) ?? [])
-  }
-
-  /**
-   * Digest of all records before `upToToken`, at which a transaction must begin. Equal when the files are equal up to there. Costs the scan
-   * of at most one segment.
-   */
-  digest(upToToken: number): Promise<string> {
-    return segmentsDigest(this.#list.all, upToToken, async segment => {
-      await this.flush()
-      return segment.path
-    })
   }
 
   /** Makes everything durable at least up to this position. If it rejects for any other reason than a full disk, the process must end. */

@@ -1,7 +1,4 @@
-import { createHash } from 'node:crypto'
 import type { FileSystem, OpenFile } from '../file-system.js'
-import { ChecksumChain } from './checksum-chain.js'
-import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES } from './record-header.js'
 import { type ScanResult, scanRecords } from './record-scan.js'
 import type { Segment } from './segment.js'
 import { damaged } from './segment-damage.js'
@@ -54,53 +51,6 @@ export async function verifySegment(fs: FileSystem, path: string, expected: Segm
   } finally {
     await file.close()
   }
-}
-
-/**
- * Digest over the checksums of all segments that begin before `upToToken`. Of a segment that goes beyond it, only the records before it
- * count.
- */
-export async function segmentsDigest(
-  segments: readonly Segment[],
-  upToToken: number,
-  fileOf: (segment: Segment) => Promise<string>
-): Promise<string> {
-  const hash = createHash('sha256')
-  for (const segment of segments) {
-    if (segment.firstToken >= upToToken) break
-    if (segment.nextToken <= upToToken && segment.recordsCrc !== undefined) {
-      // The footer is left out: it follows from the records, and may not be written yet.
-      hash.update(`${segment.firstToken} ${segment.nextToken} ${segment.dataLength} ${segment.recordsCrc}\n`)
-      continue
-    }
-    const path = await fileOf(segment)
-    const { nextToken, length, recordsCrc } = await scanUpTo(segment, path, upToToken)
-    hash.update(`${segment.firstToken} ${nextToken} ${length} ${recordsCrc}\n`)
-  }
-  return hash.digest('hex').slice(0, 32)
-}
-
-async function scanUpTo(
-  segment: Segment,
-  path: string,
-  upToToken: number
-): Promise<{ nextToken: number; length: number; recordsCrc: number }> {
-  const part = { nextToken: segment.firstToken, length: 0 }
-  const chain = new ChecksumChain()
-  const { firstToken, dataLength: length } = segment
-  const file = await segment.fs.open(path, 'read')
-  try {
-    const source = { path, firstToken, length, read: reader(file) }
-    await scanRecords(source, (record, position, header, headerAt) => {
-      if (record.firstToken >= upToToken) return
-      chain.add(header, headerAt + RECORD_CHECKSUMS_AT)
-      part.nextToken = record.firstToken + record.count
-      part.length = position + RECORD_HEADER_BYTES + record.events.length
-    })
-  } finally {
-    await file.close()
-  }
-  return { ...part, recordsCrc: chain.value }
 }
 
 async function footerFits(file: OpenFile, expected: SegmentSummary): Promise<boolean> {

@@ -3,6 +3,7 @@ import { ConsensusToken } from '../../../src/consensus/index.js'
 import { EventStoreToken } from '../../../src/eventstore/index.js'
 import { definePlugin, type Services } from '../../../src/kernel/index.js'
 import { LogStorage } from '../../../src/storage/index.js'
+import { filesDigest } from '../../eventstore/files-digest.js'
 import { ProbePort } from './probe-port.js'
 
 const CONTEXT = 'default'
@@ -46,7 +47,7 @@ async function command(
   if (op === 'metrics') return { ...raft.metrics }
   if (op === 'journal') return services.get(LogStorage).stats
   if (op === 'transfer') return raft.transferLeadership(group, args.node as string | undefined)
-  if (op === 'digest') return eventStore.digest(CONTEXT, Number(args.upTo))
+  if (op === 'digest') return filesDigest(eventStore, CONTEXT, Number(args.upTo))
   if (op === 'lastToken') return eventStore.get(CONTEXT).currentLastToken()
   throw new Error(`no such command: ${op}`)
 }

@@ -2,16 +2,19 @@ import t from 'tap'
 import { EntryKind, Message, MessageType } from '../../../src/consensus/core/index.js'
 import { soleMembership } from '../../../src/consensus/driver/members/membership.js'
 import {
-  attachDigest,
   attachDisk,
+  attachLogDigest,
   attachReport,
-  digestIn,
   diskIn,
   encodeExclusion,
   encodeMembers,
+  encodeStateDigest,
   exclusionIn,
+  type IdentifiedLog,
+  logDigestIn,
   membersIn,
-  reportIn
+  reportIn,
+  stateDigestIn
 } from '../../../src/consensus/driver/messages/extensions.js'
 
 // Nodes of other versions read these fields, so each test states them and does not only read back what it wrote.
@@ -33,13 +36,35 @@ t.test('the disk travels in `vote`, but not with appends, heartbeats and snapsho
   }
 })
 
-t.test('a heartbeat carries the digest, and its response the report', async t => {
-  const heartbeat = message(MessageType.heartbeat)
-  t.equal(digestIn(heartbeat), undefined)
-  attachDigest(heartbeat, { index: 10_000, digest: 5 })
-  t.same(heartbeat, message(MessageType.heartbeat, { index: 10_000, context: 5 }))
-  t.same(digestIn(heartbeat), { index: 10_000, digest: 5 })
+t.test('the periodic digest in a heartbeat of release 0.3.0 is not taken for that of the commit', async t => {
+  t.equal(logDigestIn(message(MessageType.heartbeat, { commit: 7, context: 5 })), 5)
+  t.equal(logDigestIn(message(MessageType.heartbeat, { commit: 7, index: 10_000, context: 5 })), undefined)
+  t.equal(logDigestIn(message(MessageType.append, { index: 7 })), undefined)
+})
 
+t.test(
+  'an acknowledgement carries digest and term, unless a later leader may have replaced the entry',
+  async t => {
+    const log = { core: { raft: { term: 7 } }, history: { digestAt: () => 5 }, termAt: () => 6 }
+    for (const [term, added] of [
+      [7, { context: 5, logTerm: 6 }],
+      [6, {}]
+    ] as const) {
+      const response = message(MessageType.appendResponse, { term, index: 3 })
+      attachLogDigest(response, log as unknown as IdentifiedLog)
+      t.strictSame(response, message(MessageType.appendResponse, { term, index: 3, ...added }))
+    }
+  }
+)
+
+t.test('the state digest travels in a message of its own', async t => {
+  const digest = { index: 40, since: 3, value: 5 }
+  const sent = encodeStateDigest(ENVELOPE, digest)
+  t.same(sent, message(MessageType.stateDigest, { ...ENVELOPE, index: 40, hint: 3, context: 5 }))
+  t.same(stateDigestIn(sent), digest)
+})
+
+t.test('the response to a heartbeat carries the report', async t => {
   const response = message(MessageType.heartbeatResponse)
   t.same(reportIn(response), { applied: 0, rules: 1, isDiskStalled: false })
   const report = { applied: 40, rules: 3, isDiskStalled: true }
@@ -78,6 +103,6 @@ t.test('what Raft itself says in these fields is not taken for an addition', asy
     message(MessageType.preVoteResponse, { reject: true }),
     message(MessageType.vote, { index: 3, force: true })
   ]) {
-    for (const read of [digestIn, reportIn, exclusionIn, membersIn]) t.equal(read(plain), undefined)
+    for (const read of [stateDigestIn, reportIn, exclusionIn, membersIn]) t.equal(read(plain), undefined)
   }
 })

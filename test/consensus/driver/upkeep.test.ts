@@ -1,6 +1,5 @@
 import t from 'tap'
 import { MessageType } from '../../../src/consensus/core/index.js'
-import { DigestChain } from '../../../src/consensus/driver/apply/digest.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import { Recorder } from './recorder.js'
 import { GROUP, outcome, TestCluster } from './test-cluster.js'
@@ -43,48 +42,6 @@ t.test('a version that does not know the current rules stops its group, with the
   await cluster.restart(cluster.c)
   await cluster.advance(1000)
   t.match(cluster.c.status, { role: 'fatal', failure: /uses rules 2.*knows 1: update this node/ })
-  t.equal(await cluster.propose(cluster.a, 'x'), 'result of x')
-})
-
-t.test('equal logs have equal digests, different ones differ', t => {
-  const entry = (index: number, text: string) => ({ index, term: 1, kind: 0, data: Buffer.from(text) })
-  const chains = [new DigestChain(0), new DigestChain(0), new DigestChain(0)] as const
-  for (let i = 1; i <= 20_000; i++) {
-    chains[0].add(entry(i, `${i}`), undefined)
-    chains[1].add(entry(i, `${i}`), undefined)
-    chains[2].add(entry(i, i === 15_000 ? 'bad' : `${i}`), undefined)
-  }
-  t.match(chains[0].newest, { index: 20_000 })
-  t.same(chains[0].newest, chains[1].newest)
-  t.equal(chains[1].expect(20_000, chains[0].newest!.digest), true)
-  t.equal(chains[2].expect(20_000, chains[0].newest!.digest), false)
-  const behind = new DigestChain(0)
-  t.equal(behind.expect(10_000, 1234), true, 'not applied yet')
-  let isWell = true
-  for (let i = 1; i <= 10_000; i++) isWell = behind.add(entry(i, `${i}`), undefined)
-  t.equal(isWell, false, 'compared once the entry is applied')
-  t.equal(behind.mismatches, 1)
-  t.end()
-})
-
-t.test('a member whose data differs from its leader stops', async t => {
-  const cluster = await TestCluster.start()
-  const { b } = cluster
-  // c reads the founding entries from its log again. This must not change its digest.
-  cluster.crash(cluster.c)
-  await cluster.restart(cluster.c)
-  await cluster.advance(700)
-  // Simulates that b has read a wrong entry from its disk.
-  b.machine.stateDigest = () => 1
-  for (const node of [cluster.a, cluster.c]) node.machine.stateDigest = () => 2
-  for (let i = 0; i < 100; i++) {
-    await Promise.all(Array.from({ length: 101 }, (_, j) => cluster.propose(cluster.a, `${i}.${j}`)))
-  }
-  await cluster.advance(700)
-  t.equal(b.status.role, 'fatal')
-  t.match(b.status.failure, /differs from the leader's at log index 10000/)
-  t.equal(b.consensus.metrics.digestMismatches, 1)
-  t.equal(cluster.c.status.role, 'follower')
   t.equal(await cluster.propose(cluster.a, 'x'), 'result of x')
 })
 

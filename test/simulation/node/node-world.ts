@@ -11,6 +11,7 @@ import { TraceHash } from '../world/trace-hash.js'
 import { VirtualClock } from '../world/virtual-clock.js'
 import { bootEventStore } from './event-store-host.js'
 import { checkGate } from './gate-rule.js'
+import { checkHistory } from './history-rules.js'
 import type { NodeHooks } from './hooks.js'
 import type { Host } from './host.js'
 import { JournalDisk } from './journal-disk.js'
@@ -226,6 +227,7 @@ export class NodeWorld {
       const raft = process.raftOf(id)?.raft
       if (raft === undefined) continue
       if (raft.leader === process.id) this.guard(() => checkGate(process, id))
+      this.guard(() => checkHistory(process, id))
       this.hash.add(
         this.clock.now,
         process.id * 8 + raft.role,

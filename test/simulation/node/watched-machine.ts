@@ -30,6 +30,7 @@ export function watched(
       return result
     },
     endRound: () => machine.endRound(),
+    stateDigest: () => machine.stateDigest!(),
     ...(transfer === undefined ? {} : { transfer: watchedTransfer(transfer, process, group) })
   }
 }

@@ -46,6 +46,10 @@ export type Rule =
   | 'liveness'
   /** No group fails on a node with an undamaged disk. */
   | 'no failed group'
+  /** No member reports a forked history, because no disk is rolled back. */
+  | 'no fork without a rollback'
+  /** No member reports that its state differs from the leader's. */
+  | 'equal state digests'
   /** An acknowledged append is in the log once, and a refused one never. */
   | 'appended once'
   /** The token of an acknowledged append is its place in the log. */

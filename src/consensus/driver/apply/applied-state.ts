@@ -1,5 +1,5 @@
 import { type Logger, reasonOf } from '../../../kernel/index.js'
-import { decodeConfChange, type Entry, type Index, type Message } from '../../core/index.js'
+import { decodeConfChange, type Entry, EntryKind, type Index, type Message } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../../ports.js'
 import { GroupFailedError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
@@ -16,7 +16,7 @@ import type { ApplyingGroup } from './applier.js'
 export interface AppliedStateNeeds {
   readonly replica: Pick<
     Replica,
-    'group' | 'core' | 'applied' | 'membership' | 'digest' | 'digestDiffers' | 'stop' | 'wake' | 'changed'
+    'group' | 'core' | 'applied' | 'membership' | 'history' | 'stateDigest' | 'stop' | 'wake' | 'changed'
   >
   readonly machine: Pick<StateMachine, 'rulesMax' | 'useRules' | 'stateDigest'>
   readonly pending: Pick<PendingProposals, 'applied'>
@@ -31,7 +31,7 @@ export interface AppliedStateNeeds {
   readonly configured: (before: Membership, index: Index) => void
 }
 
-/** What follows from an applied entry: the replica's position, members and digest advance, and waiting callers get their answer. */
+/** What follows from an applied entry: the replica's position, members and digests advance, and waiting callers get their answer. */
 export class AppliedState implements ApplyingGroup {
   #seenIndex: Index = 0
   #movedMs = 0
@@ -60,12 +60,13 @@ export class AppliedState implements ApplyingGroup {
   entryApplied(entry: Entry, result: unknown): void {
     const { replica, machine, pending, reads, metrics } = this.needs
     const { index, term } = entry
-    const stateDigest = machine.stateDigest === undefined ? undefined : () => machine.stateDigest!()
+    const isForMachine = entry.kind === EntryKind.normal && entry.data.length > 0
     replica.applied = { index, term }
+    replica.history.applied(entry)
+    replica.stateDigest.applied(index, isForMachine ? machine.stateDigest?.() : undefined)
     metrics.appliedEntries++
     pending.applied(index, term, result)
     reads.applied(index)
-    if (!replica.digest.add(entry, stateDigest)) replica.digestDiffers(index)
   }
 
   roundApplied(responses: readonly Message[]): void {
@@ -95,10 +96,12 @@ export class AppliedState implements ApplyingGroup {
   }
 
   /** The state of another node has replaced this node's state. Entries that it contains are not applied again. */
-  installed({ index, term, membership, digest }: GroupPosition): void {
+  installed(position: GroupPosition): void {
     const { replica, machine } = this.needs
+    const { index, term, membership, stateDigest } = position
     if (membership !== undefined) replica.membership = { ...membership, self: replica.membership.self }
-    replica.digest.reset(digest)
+    replica.history.reset(position)
+    replica.stateDigest.reset(index, stateDigest)
     replica.applied = { index, term }
     useRules(machine, replica)
   }

@@ -56,11 +56,14 @@ export class Group {
 
   /** Called once a second. */
   upkeep(nowMs: number): void {
-    const { replica, gate, stateSender, notices, leadership, preference, agreements } = this.parts
+    const { replica, gate, stateSender, notices, leadership, preference, agreements, stateComparison } =
+      this.parts
     if (replica.failure !== undefined) return
     gate.checkRelaxed(nowMs)
     notices.repeat(nowMs)
     stateSender.tidy(nowMs)
+    replica.history.compact(Math.min(replica.core.raft.log.firstIndex - 1, replica.applied.index))
+    stateComparison.send(nowMs)
     const better = preference.find(nowMs)
     if (!replica.isLeader || !replica.isRunning) return
     agreements.agreeOnRules()
@@ -106,8 +109,9 @@ export class Group {
   }
 
   #roleChanged({ leader, role }: SoftState): void {
-    const { replica, peers, reads, rest } = this.parts
+    const { replica, peers, reads, rest, forkGuard } = this.parts
     rest.roleChanged()
+    forkGuard.leaderChanged()
     const { id } = this
     const { events, logger, metrics } = this.shared
     const { term } = replica.core.hardState

@@ -3,7 +3,9 @@ import type { Index, SoftState } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../../ports.js'
 import { AppliedState, useRules } from '../apply/applied-state.js'
 import { Applier } from '../apply/applier.js'
+import { StateComparison } from '../apply/state-comparison.js'
 import type { GroupFailedError } from '../errors.js'
+import { ForkGuard } from '../history/fork-guard.js'
 import { Leadership } from '../leadership/leadership.js'
 import { Preference } from '../leadership/preference.js'
 import type { Foundation } from '../lifecycle/foundation.js'
@@ -101,7 +103,8 @@ export function createParts(
   const rest = new Rest({ replica, peers, heardNodes: shared.heardNodes })
   const sender = new Sender({ replica, rest, machine, peers, disks, stateSender, watchdog, outbox, metrics })
   const notices = new Notices({ replica, sender, peers, disks })
-  const inbox = new Inbox({ rest, replica, notices, sender, peers, limits, now })
+  const forkGuard = new ForkGuard({ replica, peers, sender, logger })
+  const inbox = new Inbox({ rest, replica, notices, forkGuard, sender, peers, limits, now })
   const commits = shared.commitNotices.of(replica)
 
   // Callers that wait.
@@ -158,6 +161,7 @@ export function createParts(
   const leadership = new Leadership({ replica, peers, logger, metrics, limits, timing, now })
   const preference = new Preference({ replica, peers, timing })
   const agreements = new Agreements({ replica, machine, peers, disks, logger })
+  const stateComparison = new StateComparison({ replica, machine, sender })
   const membershipChange = new MembershipChange({
     replica,
     peers,
@@ -173,6 +177,7 @@ export function createParts(
   const stateReceiver = new StateReceiver({
     replica,
     machine,
+    forkGuard,
     turn,
     applier,
     appender,
@@ -190,6 +195,7 @@ export function createParts(
     disks,
     stateSender,
     notices,
+    forkGuard,
     inbox,
     commits,
     pending,
@@ -204,6 +210,7 @@ export function createParts(
     leadership,
     preference,
     agreements,
+    stateComparison,
     membershipChange
   }
 }

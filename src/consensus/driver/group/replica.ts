@@ -1,5 +1,4 @@
 import { type Clock, type Logger, reasonOf } from '../../../kernel/index.js'
-import { REPLACE_ADVICE } from '../../../storage/index.js'
 import {
   type Index,
   type LogView,
@@ -7,13 +6,15 @@ import {
   RaftCore,
   type RaftDefaults,
   Role,
+  type Term,
   TraceLevel,
   type TraceSink
 } from '../../core/index.js'
-import type { GroupPosition, Membership } from '../../ports.js'
-import { DigestChain } from '../apply/digest.js'
-import { GroupFailedError } from '../errors.js'
+import type { Fork, GroupPosition, Membership } from '../../ports.js'
+import { StateDigest } from '../apply/state-digest.js'
+import { describeFork, GroupFailedError } from '../errors.js'
 import type { EventHub } from '../event-hub.js'
+import type { History } from '../history/history.js'
 import type { Foundation } from '../lifecycle/foundation.js'
 import { isSoleVoter, memberById, type Position } from '../members/membership.js'
 import type { ConsensusMetrics } from '../metrics.js'
@@ -38,12 +39,15 @@ export interface ReplicaNeeds {
  */
 export class Replica {
   readonly core: RaftCore
-  /** The last applied entry. Only `AppliedState` changes it, and keeps `membership` and `digest` at the same entry. */
+  /** The last applied entry. Only `AppliedState` changes it, and keeps `membership` and `stateDigest` at the same entry. */
   applied: Position
   membership: Membership
-  readonly digest: DigestChain
+  readonly stateDigest: StateDigest
+  readonly history: History
   /** Why the group has stopped on this node. */
   failure: GroupFailedError | undefined
+  /** Set if the failure is a fork. */
+  fork: Fork | undefined
   /** The start is over, and proposals are accepted. */
   isRunning = false
   isRemoved = false
@@ -53,12 +57,15 @@ export class Replica {
 
   constructor(
     readonly group: number,
-    { position, membership, hardState, confEntries }: Foundation,
+    { position, membership, hardState, confEntries, history }: Foundation,
     private readonly needs: ReplicaNeeds
   ) {
     this.applied = { index: position.index, term: position.term }
     this.membership = membership
-    this.digest = new DigestChain(position.index === 0 ? 0 : position.digest)
+    this.history = history
+    this.stateDigest = new StateDigest(position.index, position.stateDigest, (index, isEqual) =>
+      this.#stateCompared(index, isEqual)
+    )
     this.wake = needs.wake
     this.core = new RaftCore({
       id: membership.self,
@@ -96,8 +103,19 @@ export class Replica {
   /** What a checkpoint stores of the group. */
   get position(): GroupPosition {
     const { index, term } = this.applied
-    const digest = this.digest.value
-    return { index, term, membership: this.membership, ...(digest === undefined ? {} : { digest }) }
+    const { membership, history, stateDigest } = this
+    return { index, term, membership, ...history.summary(index), stateDigest: stateDigest.current }
+  }
+
+  /** The term of an entry, also of a compacted one. Undefined: the log does not reach the index, or the term is forgotten. */
+  termAt(index: Index): Term | undefined {
+    const term = this.core.raft.log.term(index)
+    return term ?? (index <= this.applied.index ? this.history.appliedTermAt(index) : undefined)
+  }
+
+  /** Lets `history` cover the entries that the core has appended. Must be called before the core hands them out to be stored. */
+  extendHistory(): void {
+    this.history.extend(this.core.raft.log.unstable.entries)
   }
 
   /** Calls the core between two turns, and asks for the next turn. */
@@ -160,12 +178,11 @@ export class Replica {
     this.changed()
   }
 
-  digestDiffers(index: Index): void {
-    this.needs.metrics.digestMismatches++
-    this.fail(
-      `the data of this node differs from the leader's at log index ${index}. ${REPLACE_ADVICE}`,
-      undefined
-    )
+  forked(fork: Fork): void {
+    if (this.failure !== undefined) return
+    this.fork = fork
+    this.needs.metrics.forks++
+    this.fail(describeFork(fork), undefined)
   }
 
   /** The group stops on this node only: it neither votes nor acknowledges any more, and its data stays as it is. */
@@ -181,6 +198,19 @@ export class Replica {
   /** Like `fail`, for a caller that has written the reason to the log. */
   stop(failure: GroupFailedError): void {
     if (this.failure === undefined) this.needs.failed(failure)
+  }
+
+  /** A mismatch is only reported: two members cannot tell which of them is wrong. */
+  #stateCompared(index: Index, isEqual: boolean): void {
+    const { metrics, logger } = this.needs
+    metrics.digestComparisons++
+    if (isEqual) return
+    metrics.digestMismatches++
+    if (this.stateDigest.differsAt === undefined)
+      logger.error(
+        { group: this.group, index },
+        'the applied state of this replica differs from the leader\'s: see "Replicas whose states differ" in docs/recovery.md'
+      )
   }
 }
 

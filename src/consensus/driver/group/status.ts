@@ -1,6 +1,7 @@
 import { type Index, type MemberId, Role, type Term } from '../../core/index.js'
 import { ProgressState } from '../../core/progress.js'
-import type { Membership } from '../../ports.js'
+import type { Fork, Membership } from '../../ports.js'
+import type { ForkGuard } from '../history/fork-guard.js'
 import type { StoredLog } from '../log/stored-log.js'
 import type { CommitGate } from '../members/commit-gate.js'
 import { memberById } from '../members/membership.js'
@@ -44,12 +45,19 @@ export interface GroupStatus {
   readonly gateRequired: number
   readonly membership: Membership
   readonly failure: string | undefined
+  readonly fork: Fork | undefined
+  /** The log index at which this replica's applied state was found to differ from the leader's. Undefined on the leader. */
+  readonly stateDiffersAt: Index | undefined
   /** What the leader knows of the other members. Empty if this node does not lead. */
   readonly peers: readonly PeerStatus[]
 }
 
 export interface DescribedGroup {
-  readonly replica: Pick<Replica, 'core' | 'membership' | 'applied' | 'isLeader' | 'isRemoved' | 'failure'>
+  readonly replica: Pick<
+    Replica,
+    'core' | 'membership' | 'applied' | 'isLeader' | 'isRemoved' | 'failure' | 'fork' | 'stateDigest'
+  >
+  readonly forkGuard: Pick<ForkGuard, 'blockedElection'>
   readonly peers: Pick<Peers, 'leaderNode' | 'isActive' | 'reportOf'>
   readonly view: Pick<StoredLog, 'writtenBytes'>
   readonly pending: Pick<PendingProposals, 'count'>
@@ -92,6 +100,8 @@ export function statusOf(id: number, group: DescribedGroup): GroupStatus {
     gateRequired: group.gate.required,
     membership: replica.membership,
     failure: replica.failure?.message,
+    fork: replica.fork ?? group.forkGuard.blockedElection,
+    stateDiffersAt: replica.isLeader ? undefined : replica.stateDigest.differsAt,
     peers: replica.isLeader ? peersOf(group) : []
   }
 }

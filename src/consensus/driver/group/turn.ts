@@ -10,7 +10,10 @@ import type { Ticks, Timing } from '../timing.js'
 import type { Replica } from './replica.js'
 
 export interface TurnNeeds {
-  readonly replica: Pick<Replica, 'core' | 'failure' | 'hasLeader' | 'guarded' | 'changed' | 'wake'>
+  readonly replica: Pick<
+    Replica,
+    'core' | 'failure' | 'hasLeader' | 'extendHistory' | 'guarded' | 'changed' | 'wake'
+  >
   readonly inbox: Pick<Inbox, 'stepResponses' | 'stepMessages'>
   readonly proposer: Pick<Proposer, 'waiting' | 'offer' | 'awaitRoom'>
   readonly reader: Pick<Reader, 'ask' | 'confirm'>
@@ -70,9 +73,10 @@ export class Turn implements StepTask {
   }
 
   #passOutputOn(core: RaftCore): void {
-    const { inbox, reader, sender, appender, commits, roleChanged } = this.needs
+    const { replica, inbox, reader, sender, appender, commits, roleChanged } = this.needs
     const { commit } = appender
     while (core.hasReady()) {
+      replica.extendHistory()
       const ready = core.ready()
       if (ready.soft !== undefined) roleChanged(ready.soft)
       for (const read of ready.reads) reader.confirm(read)

@@ -1,7 +1,7 @@
-import type { LogEntry, LogStorage } from '../../../storage/index.js'
+import { type LogEntry, type LogStorage, StorageFullError } from '../../../storage/index.js'
 import { EMPTY_HARD_STATE, EntryKind, type Index } from '../../core/index.js'
 import type { CommittedEntry, GroupPosition, Membership } from '../../ports.js'
-import { isSoleVoter } from '../members/membership.js'
+import { hasOneMember } from '../members/membership.js'
 
 const READ_BYTES = 4 * 1024 * 1024
 const NO_DATA = Buffer.alloc(0)
@@ -76,6 +76,21 @@ export class FoundLog {
   }
 
   /**
+   * Stores that an entry of the log is committed, because the state machine's files show that it was applied. The stored commit index
+   * lags, and a leader with a forked history could overwrite the entries above it. Does nothing on a full disk, which must not prevent a
+   * start.
+   */
+  async markCommitted(group: number, index: Index): Promise<void> {
+    const stored = this.log.hardState(group)
+    if (stored === undefined || stored.commit >= index) return
+    try {
+      await this.log.append([{ group, entries: [], hardState: { ...stored, commit: index } }])
+    } catch (error) {
+      if (!(error instanceof StorageFullError)) throw error
+    }
+  }
+
+  /**
    * Appends entries that the log has lost at its end, and marks them as committed. Missing indexes get empty entries, like those
    * of leaders. Only for a group with one member: others could have different entries at these indexes.
    */
@@ -91,8 +106,4 @@ export class FoundLog {
     const hardState = term > stored.term ? { term, vote: 0, commit } : { ...stored, commit }
     await this.log.append([{ group, entries: filled, hardState }])
   }
-}
-
-function hasOneMember(membership: Membership): boolean {
-  return membership.members.length === 1 && isSoleVoter(membership)
 }

@@ -1,4 +1,9 @@
-import { type LogStorage, REPLACE_ADVICE, StorageDamagedError } from '../../../storage/index.js'
+import {
+  type LogStorage,
+  REJOIN_ADVICE,
+  REPLACE_ADVICE,
+  StorageDamagedError
+} from '../../../storage/index.js'
 import {
   EMPTY_CONF_STATE,
   EMPTY_HARD_STATE,
@@ -7,11 +12,12 @@ import {
   type Index
 } from '../../core/index.js'
 import type { GroupPosition, Membership } from '../../ports.js'
-import { DigestChain } from '../apply/digest.js'
+import { History, nextDigest } from '../history/history.js'
 import { costOf } from '../log/entry-tail.js'
 import type { LogCache } from '../log/log-cache.js'
 import {
   foundingEntries,
+  hasOneMember,
   isConfChange,
   isEmptyConf,
   ownIdIn,
@@ -31,6 +37,8 @@ export interface Foundation {
   readonly kept: readonly Entry[]
   /** Configuration entries in the log above the position. */
   readonly confEntries: readonly Entry[]
+  /** Covers the whole log. */
+  readonly history: History
 }
 
 export interface FoundationNeeds {
@@ -44,11 +52,16 @@ export interface FoundationNeeds {
 export async function foundationOf(
   group: number,
   position: GroupPosition,
-  needs: FoundationNeeds
+  needs: FoundationNeeds,
+  recentDigestsMax = 0
 ): Promise<Foundation> {
   const { log, node } = needs
-  if (position.index === 0 && log.lastIndex(group) === 0) return newGroup(group, position, needs)
-  const scan = await scanLog(group, position.index, needs).catch((error: unknown) => {
+  if (position.index === 0 && log.lastIndex(group) === 0) {
+    const founded = newGroup(group, position, needs)
+    return { ...founded, history: new History(withDigest(founded.position), recentDigestsMax) }
+  }
+  const history = new History(withDigest(position), recentDigestsMax)
+  const scan = await scanLog(group, position.index, history, needs).catch((error: unknown) => {
     needs.cache.release(group)
     throw error
   })
@@ -61,12 +74,27 @@ export async function foundationOf(
     hardState: { ...stored, term: Math.max(stored.term, position.term) },
     founding: [],
     kept: scan.kept,
-    confEntries: scan.confEntries
+    confEntries: scan.confEntries,
+    history
   }
 }
 
+/**
+ * Starts the chain of a log that has none: an empty one, or one whose checkpoint comes from release 0.1.0 or was rebuilt from event files.
+ * A later start is safe only while the group has no other member, which could choose a different one.
+ */
+function withDigest(position: GroupPosition): GroupPosition {
+  const { index, digest, membership } = position
+  const isAlone = membership === undefined || hasOneMember(membership)
+  return index === 0 || (digest === undefined && isAlone) ? { ...position, digest: 0 } : position
+}
+
 /** A group without entries. This node founds it, alone or with others, or waits for a leader that adds it. */
-function newGroup(group: number, position: GroupPosition, { log, node }: FoundationNeeds): Foundation {
+function newGroup(
+  group: number,
+  position: GroupPosition,
+  { log, node }: FoundationNeeds
+): Omit<Foundation, 'history'> {
   const membership = withGate(position.membership ?? soleMembership(node))
   const stored = log.hardState(group) ?? EMPTY_HARD_STATE
   const founding = isEmptyConf(membership.conf) ? [] : foundingEntries(membership)
@@ -76,7 +104,13 @@ function newGroup(group: number, position: GroupPosition, { log, node }: Foundat
   }
   const { index, term } = last
   return {
-    position: { ...position, index, term, digest: DigestChain.atStart(founding) },
+    position: {
+      ...position,
+      index,
+      term,
+      digest: founding.reduce(nextDigest, 0),
+      stateDigest: { since: 0, value: 0 }
+    },
     membership,
     hardState: { term: Math.max(term, stored.term), vote: stored.vote, commit: index },
     founding,
@@ -102,7 +136,7 @@ function checkNothingLost(
   position: GroupPosition,
   { membership, stored, last }: { membership: Membership; stored: HardState; last: Index }
 ): void {
-  const remedy = `Restore this node from a backup of all its directories. ${REPLACE_ADVICE}`
+  const remedy = `${REJOIN_ADVICE}. ${REPLACE_ADVICE}`
   if (stored.commit > last) {
     throw new StorageDamagedError(
       `The log of replication group ${group} ends at ${last}, before ${stored.commit}, which was committed. ${remedy}`
@@ -120,8 +154,16 @@ interface LogScan {
   readonly kept: readonly Entry[]
 }
 
-/** Finds the configuration entries above the applied index. Keeps all entries in memory if they fit, so that they are not read twice. */
-async function scanLog(group: number, applied: Index, needs: FoundationNeeds): Promise<LogScan> {
+/**
+ * Finds the configuration entries above the applied index, and extends the history over all entries. Keeps them in memory if they fit, so
+ * that they are not read twice.
+ */
+async function scanLog(
+  group: number,
+  applied: Index,
+  history: History,
+  needs: FoundationNeeds
+): Promise<LogScan> {
   const { log, limits, cache } = needs
   const last = log.lastIndex(group)
   const confEntries: Entry[] = []
@@ -129,6 +171,7 @@ async function scanLog(group: number, applied: Index, needs: FoundationNeeds): P
   for (let next = Math.max(applied + 1, log.firstIndex(group)); next <= last; ) {
     const entries = await log.entries(group, next, last, limits.loadBytesMax)
     if (entries.length === 0) break
+    history.extend(entries)
     for (const entry of entries) {
       if (kept !== undefined && cache.reserve(group, costOf(entry))) kept.push(entry)
       else if (kept !== undefined) {

@@ -10,7 +10,16 @@ export interface StartingGroup {
   readonly parts: {
     readonly replica: Pick<
       Replica,
-      'core' | 'applied' | 'isSoleVoter' | 'membership' | 'failure' | 'isRunning' | 'tell' | 'wake' | 'watch'
+      | 'core'
+      | 'applied'
+      | 'isSoleVoter'
+      | 'membership'
+      | 'failure'
+      | 'fork'
+      | 'isRunning'
+      | 'tell'
+      | 'wake'
+      | 'watch'
     >
     readonly gate: Pick<CommitGate, 'isDecidedHere'>
     readonly appender: Pick<Appender, 'writeFounding'>
@@ -43,6 +52,8 @@ export function startGroup(
   return new Promise((resolve, reject) => {
     let hasCampaigned = false
     const check = () => {
+      // The node must start all the same, to report the fork and to serve its other groups.
+      if (replica.fork !== undefined) return finish(resolve)
       if (replica.failure !== undefined) return finish(() => reject(replica.failure))
       const wouldRollBack = needsDurableCommit && replica.applied.index < committed
       if (!isAlone() && group.isStuck && !wouldRollBack) return finish(resolve)

@@ -1,19 +1,12 @@
-import type { LogStorage } from '../../../storage/index.js'
-import {
-  decodeConfChange,
-  type Entry,
-  type Index,
-  type MemberId,
-  type Message,
-  MessageType
-} from '../../core/index.js'
+import { type LogStorage, REJOIN_ADVICE } from '../../../storage/index.js'
+import { decodeConfChange, type Entry, type Index, type MemberId } from '../../core/index.js'
 import type { Member } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import { decodeTable, isConfChange, memberById, storesLog } from './membership.js'
 import type { Peers } from './peers.js'
 
 export interface DisksNeeds {
-  readonly replica: Pick<Replica, 'core' | 'membership' | 'applied' | 'fail'>
+  readonly replica: Pick<Replica, 'membership' | 'applied' | 'fail'>
   readonly peers: Pick<Peers, 'isActive' | 'reportOf'>
   readonly log: Pick<LogStorage, 'identity'>
 }
@@ -76,12 +69,6 @@ export class Disks {
     return true
   }
 
-  /** True if this node has lost entries: a leader's heartbeat contains only a commit index that the member has confirmed. */
-  hasLost({ type, term, commit }: Message): boolean {
-    const { raft } = this.needs.replica.core
-    return type === MessageType.heartbeat && term >= raft.term && commit > raft.log.lastIndex
-  }
-
   membershipChanged(): void {
     const { membership, applied } = this.needs.replica
     const { members, self } = membership
@@ -93,7 +80,7 @@ export class Disks {
 
   refused(): void {
     this.needs.replica.fail(
-      'this node does not have its votes and confirmed entries any more: its journal was lost or exchanged. Restore all its directories as they were. Or stop it, move only its journal away and start it: it keeps its events, and joins again as a new member',
+      `this node does not have its votes and confirmed entries any more: its journal was lost or exchanged. ${REJOIN_ADVICE}`,
       undefined
     )
   }

@@ -139,6 +139,10 @@ export function foundingEntries({ conf, members }: Membership): Entry[] {
   }))
 }
 
+export function hasOneMember(membership: Membership): boolean {
+  return membership.members.length === 1 && isSoleVoter(membership)
+}
+
 export function isConfChange({ kind }: Pick<Entry, 'kind'>): boolean {
   return kind !== EntryKind.normal
 }

@@ -4,10 +4,13 @@ import {
   encodeConfChange,
   type Index,
   Message,
-  MessageType
+  MessageType,
+  type RaftCore,
+  type Term
 } from '../../core/index.js'
-import type { Member } from '../../ports.js'
-import type { TakenDigest } from '../apply/digest.js'
+import type { LogHead, Member } from '../../ports.js'
+import type { DigestAt } from '../apply/state-digest.js'
+import type { History } from '../history/history.js'
 import { decodeTable, tableUpdate } from '../members/membership.js'
 
 /*
@@ -17,7 +20,13 @@ import { decodeTable, tableUpdate } from '../members/membership.js'
  * | name           | message                               | fields                                                          |
  * |----------------|---------------------------------------|-----------------------------------------------------------------|
  * | disk           | all but append, heartbeat, snapshot   | vote: identity of the sender's log; 0: none                     |
- * | digest         | heartbeat                             | index: where it was taken, 0: none; context: the digest         |
+ * | (retired)      | heartbeat                             | index: stays 0, or release 0.3.0 misreads context               |
+ * | log digest     | append, appendResponse without reject | context: digest at index, 0: none; response: logTerm, its term  |
+ * | log digest     | heartbeat with index 0                | context: digest at commit, 0: none                              |
+ * | log digest     | votes, pre-votes, and their responses | context: digest at voteCommit, which grants carry too; 0: none  |
+ * | acknowledged   | append                                | hint: 1 if the receiver has acknowledged the entry at index     |
+ * | fork notice    | forkNotice                            | index: the leader's last index                                  |
+ * | state digest   | stateDigest                           | index: applied; hint: where it starts; context: its value       |
  * | report         | heartbeatResponse                     | index: applied; context: newest rules; hint: 1 if disk stalled  |
  * | rest mark      | heartbeat, heartbeatResponse          | logTerm: 1 if the group is to rest                              |
  * | removal notice | preVoteResponse with reject and force | hint: 0; index: an entry at which the receiver is removed       |
@@ -66,14 +75,77 @@ export function diskIn({ vote }: Message): number {
   return vote
 }
 
-export function attachDigest(heartbeat: Message, taken: TakenDigest | undefined): void {
-  if (taken === undefined) return
-  heartbeat.index = taken.index
-  heartbeat.context = taken.digest
+/** What identifies the sender's log in its messages. */
+export interface IdentifiedLog {
+  readonly core: Pick<RaftCore, 'raft'>
+  readonly history: Pick<History, 'digestAt'>
+  termAt(index: Index): Term | undefined
 }
 
-export function digestIn({ type, index, context }: Message): TakenDigest | undefined {
-  return type === MessageType.heartbeat && index > 0 ? { index, digest: context } : undefined
+/** Adds the digest of the log at the entry that the message refers to, if it refers to one. */
+export function attachLogDigest(message: Message, log: IdentifiedLog): void {
+  const { raft } = log.core
+  switch (message.type) {
+    case MessageType.append:
+      if (message.force) break
+      message.context = log.history.digestAt(message.index) ?? 0
+      if (message.index <= (raft.tracker.progress.get(message.to)?.match ?? -1)) message.hint = 1
+      break
+    case MessageType.heartbeat:
+      message.context = log.history.digestAt(message.commit) ?? 0
+      break
+    case MessageType.appendResponse:
+      // A response waits for a write. Meanwhile the leader of a later term may have replaced the entry.
+      if (message.reject || message.term !== raft.term) break
+      message.context = log.history.digestAt(message.index) ?? 0
+      message.logTerm = log.termAt(message.index) ?? 0
+      break
+    case MessageType.preVote:
+    case MessageType.preVoteResponse:
+    case MessageType.vote:
+    case MessageType.voteResponse:
+      if (exclusionIn(message) !== undefined) break
+      message.voteCommit = raft.log.committed
+      message.voteCommitTerm = log.termAt(raft.log.committed) ?? 0
+      message.context = log.history.digestAt(raft.log.committed) ?? 0
+      break
+  }
+}
+
+/** Only for the types of `attachLogDigest`. Undefined: the sender does not know it, or is of an earlier release. */
+export function logDigestIn({ type, index, context }: Message): number | undefined {
+  return context === 0 || (type === MessageType.heartbeat && index > 0) ? undefined : context
+}
+
+/** True if the receiver of this append has acknowledged the entry before it to the same leader. */
+export function followsAcknowledged({ hint }: Message): boolean {
+  return hint === 1
+}
+
+/** Tells a member that the leader's log, which ends at `lastIndex`, lacks an entry that the member has acknowledged. */
+export function encodeForkNotice({ to, from, term }: Envelope, lastIndex: Index): Message {
+  const message = new Message(MessageType.forkNotice, to, from)
+  message.term = term
+  message.index = lastIndex
+  return message
+}
+
+/** The head of the leader's log. */
+export function forkNoticeIn({ index, term }: Message): LogHead {
+  return { index, term }
+}
+
+export function encodeStateDigest({ to, from, term }: Envelope, { index, since, value }: DigestAt): Message {
+  const message = new Message(MessageType.stateDigest, to, from)
+  message.term = term
+  message.index = index
+  message.hint = since
+  message.context = value
+  return message
+}
+
+export function stateDigestIn({ type, index, hint, context }: Message): DigestAt | undefined {
+  return type === MessageType.stateDigest ? { index, since: hint, value: context } : undefined
 }
 
 export function attachReport(response: Message, { applied, rules, isDiskStalled }: Report): void {

@@ -1,15 +1,20 @@
 import type { Message } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
+import type { ForkGuard } from '../history/fork-guard.js'
 import type { Peers } from '../members/peers.js'
 import type { Limits } from '../options.js'
 import type { Rest } from '../scheduling/rest.js'
-import { digestIn, hasRestMark, reportIn } from './extensions.js'
+import { hasRestMark, reportIn, stateDigestIn } from './extensions.js'
 import type { Notices } from './notices.js'
 import type { Sender } from './sender.js'
 
 export interface InboxNeeds {
-  readonly replica: Pick<Replica, 'core' | 'membership' | 'digest' | 'digestDiffers' | 'failure' | 'wake'>
+  readonly replica: Pick<
+    Replica,
+    'core' | 'membership' | 'stateDigest' | 'extendHistory' | 'failure' | 'wake'
+  >
   readonly notices: Pick<Notices, 'intercept' | 'hearRemoval'>
+  readonly forkGuard: Pick<ForkGuard, 'intercept'>
   readonly sender: Pick<Sender, 'send'>
   readonly peers: Pick<Peers, 'noteReport'>
   readonly rest: Pick<Rest, 'hear'>
@@ -80,14 +85,18 @@ export class Inbox {
   }
 
   #step(message: Message): void {
-    const { replica, notices, peers, rest } = this.needs
-    if (notices.intercept(message)) return
-    const taken = digestIn(message)
-    if (taken !== undefined && !replica.digest.expect(taken.index, taken.digest))
-      replica.digestDiffers(taken.index)
+    const { replica, notices, forkGuard, peers, rest } = this.needs
+    if (notices.intercept(message) || replica.failure !== undefined) return
+    replica.extendHistory()
+    if (forkGuard.intercept(message)) return
+    const stateDigest = stateDigestIn(message)
+    if (stateDigest !== undefined) {
+      if (message.from === replica.core.raft.leader) replica.stateDigest.expect(stateDigest)
+      return
+    }
     const report = reportIn(message)
     if (report !== undefined) peers.noteReport(message.from, report, hasRestMark(message))
-    if (replica.failure === undefined) replica.core.step(message)
+    replica.core.step(message)
     rest.hear(message)
   }
 }

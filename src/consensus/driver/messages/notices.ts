@@ -21,7 +21,7 @@ export interface NoticesNeeds {
   >
   readonly sender: Pick<Sender, 'send'>
   readonly peers: Pick<Peers, 'learn'>
-  readonly disks: Pick<Disks, 'own' | 'accepts' | 'hasLost' | 'refused'>
+  readonly disks: Pick<Disks, 'own' | 'accepts' | 'refused'>
 }
 
 /** Members notices are repeated, because one may get lost and a node may start later. */
@@ -40,7 +40,6 @@ export class Notices {
     const disk = diskIn(message)
     const exclusion = exclusionIn(message)
     if (!disks.accepts(from, disk)) this.#exclude(from, { kind: 'refusal', disk })
-    else if (disks.hasLost(message)) disks.refused()
     else if (exclusion?.kind === 'removal') this.hearRemoval(message)
     else if (exclusion?.kind === 'refusal') {
       if (exclusion.disk === disks.own) disks.refused()

@@ -7,11 +7,11 @@ import type { Peers } from '../members/peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
 import type { Rest } from '../scheduling/rest.js'
 import type { StateSender } from '../snapshots/state-sender.js'
-import { attachDigest, attachDisk, attachReport, attachRestMark, type Report } from './extensions.js'
+import { attachDisk, attachLogDigest, attachReport, attachRestMark, type Report } from './extensions.js'
 import type { Outbox } from './outbox.js'
 
 export interface SenderNeeds {
-  readonly replica: Pick<Replica, 'group' | 'membership' | 'applied' | 'digest'>
+  readonly replica: Pick<Replica, 'group' | 'membership' | 'applied' | 'core' | 'history' | 'termAt'>
   readonly machine: Pick<StateMachine, 'rulesMax' | 'isShortOfSpace'>
   readonly peers: Pick<Peers, 'nodeOf'>
   readonly rest: Pick<Rest, 'isMarking'>
@@ -32,8 +32,8 @@ export class Sender {
       stateSender.send(message)
       return
     }
-    if (message.type === MessageType.heartbeat) attachDigest(message, replica.digest.newest)
-    else if (message.type === MessageType.heartbeatResponse) attachReport(message, this.#report())
+    attachLogDigest(message, replica)
+    if (message.type === MessageType.heartbeatResponse) attachReport(message, this.#report())
     if (rest.isMarking) attachRestMark(message)
     // A message that is forwarded for another member says nothing about this node's disk.
     if (message.from === replica.membership.self) attachDisk(message, disks.own)

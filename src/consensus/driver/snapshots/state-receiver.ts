@@ -1,16 +1,18 @@
 import { isMember, Message, MessageType, Role } from '../../core/index.js'
-import type { GroupPosition, PeerStream, StateMachine, StateSink } from '../../ports.js'
+import type { GroupPosition, LogHead, PeerStream, StateMachine, StateSink } from '../../ports.js'
 import type { StateTransfers, TransferHeader } from '../../transfer/index.js'
 import type { Applier } from '../apply/applier.js'
-import { MembershipError } from '../errors.js'
+import { ForkedStateError, MembershipError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
 import type { Turn } from '../group/turn.js'
+import type { ForkGuard } from '../history/fork-guard.js'
 import type { Appender } from '../log/appender.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
 export interface StateReceiverNeeds {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'failure' | 'tell' | 'until'>
   readonly machine: Pick<StateMachine, 'transfer' | 'rulesMax'>
+  readonly forkGuard: Pick<ForkGuard, 'contradictsState' | 'stop'>
   readonly turn: Pick<Turn, 'hold' | 'release'>
   readonly applier: Pick<Applier, 'hold' | 'release'>
   readonly appender: Pick<Appender, 'isWriting'>
@@ -55,7 +57,7 @@ export class StateReceiver {
     commit: () => Promise<void>,
     position: GroupPosition
   ): Promise<void> {
-    const { turn, applier, installed } = this.needs
+    const { forkGuard, turn, applier, installed } = this.needs
     await this.#termIsStored(header)
     turn.hold()
     await applier.hold()
@@ -64,6 +66,9 @@ export class StateReceiver {
       await commit()
       installed(position)
       this.#tellCore(header, position)
+    } catch (error) {
+      if (error instanceof ForkedStateError) forkGuard.stop(header.from, headOf(position))
+      throw error
     } finally {
       applier.release()
       turn.release()
@@ -83,7 +88,7 @@ export class StateReceiver {
 
   /** Refuses a state that the core would ignore: otherwise state machine and core would be at different positions. */
   #check(header: TransferHeader, position: GroupPosition): void {
-    const { replica, machine } = this.needs
+    const { replica, machine, forkGuard } = this.needs
     const { index, term, membership } = position
     const { raft } = replica.core
     if (replica.failure !== undefined) throw replica.failure
@@ -95,6 +100,10 @@ export class StateReceiver {
     const { rulesMax = 1 } = machine
     if ((membership.rules ?? 1) > rulesMax)
       throw refusal(`it uses rules ${membership.rules}, and this version knows ${rulesMax}: update this node`)
+    if (forkGuard.contradictsState(position)) {
+      forkGuard.stop(header.from, headOf(position))
+      throw refusal('it comes from another history than the state of this node')
+    }
     if (index <= raft.log.committed || raft.log.matches(index, term)) {
       // The core's answer tells the leader how far this node is. Otherwise the leader would offer the same state forever.
       this.#tellCore(header, position)
@@ -110,6 +119,10 @@ export class StateReceiver {
     message.snapshot = { index, term, conf: membership!.conf }
     replica.tell(core => core.step(message))
   }
+}
+
+function headOf({ index, term }: GroupPosition): LogHead {
+  return { index, term }
 }
 
 function refusal(reason: string): MembershipError {

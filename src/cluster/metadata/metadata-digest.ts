@@ -1,0 +1,53 @@
+import { crc32 } from 'node:zlib'
+import type { MetadataState } from './records.js'
+
+/** Records are immutable, and an entry replaces few of them. */
+const digests = new WeakMap<object, number>()
+
+/**
+ * A checksum of the cluster metadata, for replicas to compare. It names its fields, so that members of different releases agree as long as
+ * they apply entries by the same feature version. Adding a field to it needs a new feature version.
+ */
+export function metadataDigest({
+  nextId,
+  nextMember,
+  nodes,
+  groups,
+  contexts,
+  access
+}: MetadataState): number {
+  return crc32(
+    JSON.stringify([
+      nextId,
+      nextMember,
+      digestOfAll(nodes, ({ name, member }) => [name, member]),
+      digestOfAll(groups, ({ name, revision, members }) => [
+        name,
+        revision,
+        members.map(({ id, node, role }) => [id, node, role])
+      ]),
+      digestOfAll(contexts, ({ name, contextId, replicationGroup, dcb, metaData }) => [
+        name,
+        contextId,
+        replicationGroup,
+        dcb === true,
+        Object.entries(metaData).sort()
+      ]),
+      digestOfAll(access?.applications ?? [], ({ name, tokenHash, grants }) => [name, tokenHash, grants]),
+      digestOfAll(access?.users ?? [], ({ name, password, grants }) => [name, password, grants])
+    ])
+  )
+}
+
+function digestOfAll<T extends object>(records: readonly T[], fieldsOf: (record: T) => unknown[]): number {
+  let sum = 0
+  for (const record of records) {
+    let digest = digests.get(record)
+    if (digest === undefined) {
+      digest = crc32(JSON.stringify(fieldsOf(record)))
+      digests.set(record, digest)
+    }
+    sum = (sum + digest) | 0
+  }
+  return sum
+}

@@ -1,0 +1,182 @@
+import type { Logger } from '../../../kernel/index.js'
+import { type Index, type MemberId, type Message, MessageType, type Term } from '../../core/index.js'
+import type { Fork, GroupPosition, LogHead } from '../../ports.js'
+import type { Replica } from '../group/replica.js'
+import type { Peers } from '../members/peers.js'
+import { encodeForkNotice, followsAcknowledged, forkNoticeIn, logDigestIn } from '../messages/extensions.js'
+import type { Sender } from '../messages/sender.js'
+import { nextDigest, termIn } from './history.js'
+
+export interface ForkGuardNeeds {
+  readonly replica: Pick<
+    Replica,
+    'group' | 'core' | 'history' | 'applied' | 'membership' | 'isLeader' | 'hasLeader' | 'termAt' | 'forked'
+  >
+  readonly peers: Pick<Peers, 'nodeOf'>
+  readonly sender: Pick<Sender, 'send'>
+  readonly logger: Logger
+}
+
+/**
+ * Keeps messages from another history away from the core. Raft assumes that no member loses what it has stored. A node that is restored
+ * from a cold copy or a VM snapshot breaks that assumption, and the core would then overwrite or skip committed entries
+ * (docs/adr/0027-history-identity.md). Every check here is one that Raft guarantees to hold, so none fails without a rollback.
+ */
+export class ForkGuard {
+  #blockedElection: Fork | undefined
+  /** Members whose fork the leader has logged. */
+  readonly #logged = new Set<MemberId>()
+
+  constructor(private readonly needs: ForkGuardNeeds) {}
+
+  /** A fork that has kept this member and a peer from voting for each other since the group last had a leader. */
+  get blockedElection(): Fork | undefined {
+    return this.#blockedElection
+  }
+
+  leaderChanged(): void {
+    if (this.needs.replica.hasLeader) this.#blockedElection = undefined
+  }
+
+  /** True: the core must not get this message of a peer. The replica stops if the message shows that it cannot follow the leader. */
+  intercept(message: Message): boolean {
+    const isCurrent = message.term >= this.needs.replica.core.raft.term
+    switch (message.type) {
+      case MessageType.append:
+        return isCurrent && this.#interceptAppend(message)
+      case MessageType.appendResponse:
+        return this.#interceptAcknowledgement(message)
+      case MessageType.heartbeat:
+        return isCurrent && this.#interceptRollback(message, message.commit, undefined)
+      case MessageType.forkNotice:
+        if (isCurrent) this.stop(message.from, forkNoticeIn(message))
+        return true
+      case MessageType.preVote:
+      case MessageType.preVoteResponse:
+      case MessageType.vote:
+      case MessageType.voteResponse:
+        return this.#interceptVote(message)
+      default:
+        return false
+    }
+  }
+
+  /** True if the state at this position, which a leader offers, comes from another history than this replica's. */
+  contradictsState(position: GroupPosition): boolean {
+    const { index, term, digest, terms = [], recentDigests = [] } = position
+    const { committed } = this.needs.replica.core.raft.log
+    const firstRecent = index - recentDigests.length
+    return (
+      this.#contradicts(index, term, digest) ||
+      (committed < index && this.#contradicts(committed, termIn(position, committed), undefined)) ||
+      recentDigests.some((value, i) =>
+        this.#contradicts(firstRecent + i, termIn(position, firstRecent + i), value)
+      ) ||
+      terms.some(([startTerm, first, ...digests]) =>
+        digests.some((value, i) => this.#contradicts(first + i, startTerm, value))
+      )
+    )
+  }
+
+  /**
+   * Stops the replica, because the leader has another history. It first applies its committed entries, so that its state has all of its
+   * own history; the leader repeats its messages until then.
+   */
+  stop(leader: MemberId, head: LogHead): void {
+    const { replica } = this.needs
+    if (replica.applied.index >= replica.core.raft.log.committed)
+      replica.forked(this.#fork('diverged', leader, head))
+  }
+
+  /** The core compares only terms, and nothing at all at or below its commit index. */
+  #interceptAppend(append: Message): boolean {
+    const { from, term, index, logTerm, entries, commit } = append
+    if (!this.#contradicts(index, logTerm, logDigestIn(append)) && !this.#contradictsEntries(append))
+      return followsAcknowledged(append) && this.#interceptRollback(append, index, logTerm)
+    this.stop(from, { index: Math.max(commit, index + entries.length), term })
+    return true
+  }
+
+  /** Compares the entries that this log has already, which in steady state are none. */
+  #contradictsEntries(append: Message): boolean {
+    const { core, history } = this.needs.replica
+    const { lastIndex } = core.raft.log
+    if (append.index >= lastIndex) return false
+    // A leader of an earlier release sends no digest. Then only the entries are compared, and not the log before them.
+    const isAttached = this.needs.replica.termAt(append.index) === append.logTerm
+    let digest = logDigestIn(append) ?? (isAttached ? history.digestAt(append.index) : undefined)
+    for (const entry of append.entries) {
+      if (entry.index > lastIndex) break
+      if (digest !== undefined) digest = nextDigest(digest, entry)
+      if (this.#contradicts(entry.index, entry.term, digest)) return true
+    }
+    return false
+  }
+
+  /** A member whose commit index is ahead of an append acknowledges that index. Only the leader can tell that its own log lacks it. */
+  #interceptAcknowledgement(response: Message): boolean {
+    const { replica, sender, peers, logger } = this.needs
+    const { from, term, index, logTerm, reject } = response
+    const { raft } = replica.core
+    if (reject || term !== raft.term || !replica.isLeader) return false
+    const { lastIndex } = raft.log
+    if (index <= lastIndex && !this.#differs(index, logTerm || undefined, logDigestIn(response))) return false
+    sender.send(encodeForkNotice({ to: from, from: replica.membership.self, term }, lastIndex))
+    if (!this.#logged.has(from))
+      logger.error(
+        { group: replica.group, member: peers.nodeOf(from), memberIndex: index, lastIndex },
+        'a member has committed entries that this leader lacks: a node was restored from an older copy. See "A forked history" in docs/recovery.md'
+      )
+    this.#logged.add(from)
+    return true
+  }
+
+  /**
+   * The leader's message refers to an entry that this member has acknowledged, as a heartbeat's commit index always does. The leader counts
+   * on that entry, and would never send it again.
+   */
+  #interceptRollback(message: Message, index: Index, term: Term | undefined): boolean {
+    const { replica } = this.needs
+    const { committed, lastIndex } = replica.core.raft.log
+    if (index <= committed) return false
+    if (index <= lastIndex && !this.#differs(index, term, logDigestIn(message))) return false
+    replica.forked(this.#fork('rolledBack', message.from, { index, term: message.term }))
+    return true
+  }
+
+  /**
+   * Members of different histories do not vote for each other, so a forked minority cannot depose the majority. Neither stops, because
+   * neither knows which history the group will follow.
+   */
+  #interceptVote(message: Message): boolean {
+    const { from, voteCommit: index, voteCommitTerm: term } = message
+    if (term === 0 || !this.#contradicts(index, term, logDigestIn(message))) return false
+    if (!this.needs.replica.hasLeader)
+      this.#blockedElection = this.#fork('blockedElection', from, { index, term })
+    return true
+  }
+
+  /**
+   * Compares with an entry that is committed, or in the log of the current leader. It may replace an uncommitted entry of another term,
+   * but no committed one (Raft §5.4), and equal index and term mean equal logs (Raft §5.3).
+   */
+  #contradicts(index: Index, term: Term | undefined, digest: number | undefined): boolean {
+    const { replica } = this.needs
+    const mustMatch =
+      index <= replica.core.raft.log.committed || (term !== undefined && replica.termAt(index) === term)
+    return mustMatch && this.#differs(index, term, digest)
+  }
+
+  /** A term or a digest that either side does not know counts as equal. */
+  #differs(index: Index, term: Term | undefined, digest: number | undefined): boolean {
+    const { replica } = this.needs
+    if (term !== undefined && (replica.termAt(index) ?? term) !== term) return true
+    return digest !== undefined && (replica.history.digestAt(index) ?? digest) !== digest
+  }
+
+  #fork(kind: Fork['kind'], peer: MemberId, peerHead: LogHead): Fork {
+    const { replica, peers } = this.needs
+    const { lastIndex: index, lastTerm: term } = replica.core.raft.log
+    return { kind, head: { index, term }, peer: peers.nodeOf(peer) ?? `member ${peer}`, peerHead }
+  }
+}

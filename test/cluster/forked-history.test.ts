@@ -1,0 +1,222 @@
+import t from 'tap'
+import { Passwords } from '../../src/access/index.js'
+import { ClusterAccess, type Finding } from '../../src/cluster/index.js'
+import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
+import { ServerError } from '../../src/wire/index.js'
+import { event } from '../eventstore/store-fixture.js'
+import { MemoryDisk, type MemoryNode } from './memory/memory-node.js'
+import { checkpointed, join, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
+
+/** The disk must be that of a stopped node. */
+async function copyOf({ fs, store }: MemoryDisk): Promise<MemoryDisk> {
+  const copy = new MemoryDisk()
+  for (const path of fs.paths) {
+    const directory = path.slice(0, path.lastIndexOf('/'))
+    const file = await copy.fs.open(path, 'create')
+    await file.write([Buffer.from(fs.contentOf(path))], 0)
+    await file.sync()
+    await file.close()
+    await copy.fs.syncDirectory(directory)
+  }
+  const [from, to] = [store.attach(), copy.store.attach()]
+  await Promise.all([from.open(), to.open()])
+  const batch = to.batch()
+  for await (const [key, value] of from.iterate({ gte: Buffer.of(0), lt: Buffer.of(0xff) }))
+    batch.put(key, value)
+  await batch.write({ sync: true })
+  return copy
+}
+
+async function coldCopy(nodes: MemoryNodes, name: string): Promise<MemoryDisk> {
+  const disk = nodes.crash(name)
+  const copy = await copyOf(disk)
+  await nodes.start(name, disk)
+  await nodes.settled()
+  return copy
+}
+
+/** `a` is the only primary. `b` is a backup of `default`, and follows `_admin`. */
+async function withBackup(nodes: MemoryNodes, role = 'PASSIVE_BACKUP'): Promise<void> {
+  const [a] = await nodes.form('a')
+  await join(await nodes.start('b'), a!, [])
+  await a!.administration.setMember('default', { node: 'b', role })
+  await nodes.settled()
+  await until('the members have agreed on their disks and feature version', () =>
+    a!.consensus.groups().every(group => {
+      const { disks = {}, rules } = a!.consensus.membershipOf(group)!
+      return Object.keys(disks).length === 2 && rules !== undefined
+    })
+  )
+}
+
+async function findingOn(node: MemoryNode, kind: Finding['kind'], context: string): Promise<Finding> {
+  const find = () =>
+    node.administration.health().findings.find(one => one.kind === kind && one.contexts.includes(context))
+  await until(`${node.name} reports ${kind} in ${context}`, () => find() !== undefined)
+  return find()!
+}
+
+async function healthy(...nodes: MemoryNode[]): Promise<void> {
+  await until('all is well', () => nodes.every(node => node.administration.health().severity === 'works'))
+}
+
+async function acknowledged(leader: MemoryNode): Promise<void> {
+  await until('the backup has acknowledged all entries', () => {
+    const { peers, last } = leader.consensus.status(groupOf(leader))!
+    return peers[0]?.match === last
+  })
+}
+
+const eventsOn = ({ eventStore }: MemoryNode) => eventStore.knownHead('default')
+const groupOf = ({ cluster }: MemoryNode) => cluster.admin.metadata.find('default')!.group
+const applicationsOn = ({ cluster }: MemoryNode) =>
+  cluster.admin.metadata.access.applications.map(({ name }) => name)
+
+function register({ cluster }: MemoryNode, name: string) {
+  return new ClusterAccess(cluster, new Passwords()).saveApplication({
+    name,
+    description: '',
+    grants: [],
+    metaData: {}
+  })
+}
+
+t.test('all nodes report a fork as critical, the witness keeps its events, and the remedy works', async t => {
+  const nodes = nodesOf(t)
+  await withBackup(nodes)
+  const copy = await coldCopy(nodes, 'a')
+  for (let i = 0; i < 3; i++) await nodes.append()
+  await until('b has the events', () => eventsOn(nodes.node('b')) === 3)
+  await checkpointed(nodes.node('b'), groupOf(nodes.node('b')))
+  const witness = nodes.crash('b')
+  nodes.crash('a')
+  const a = await nodes.start('a', copy)
+  for (let i = 0; i < 8; i++) await nodes.append()
+  await checkpointed(a, groupOf(a))
+
+  await nodes.start('b', witness)
+  for (const node of [a, nodes.node('b')])
+    t.match(await findingOn(node, 'historyForked', 'default'), {
+      severity: 'broken',
+      title: /has forked between b and a$/,
+      meaning: /In default, b is at log entry \d+ \(term \d+\) and a was at \d+ \(term \d+\)/,
+      remedy: /stop b, move its directories aside and keep them.* myelin register-node -S \S+ -h a$/
+    })
+  const restarted = await nodes.restart('b')
+  await findingOn(restarted, 'historyForked', 'default')
+  t.equal(eventsOn(restarted), 3)
+
+  nodes.crash('b')
+  const empty = await nodes.start('b')
+  await join(empty, a, [])
+  await until('b has the events of a', () => eventsOn(empty) === 8)
+  await healthy(a, empty)
+})
+
+t.test('a forked active backup is replaced, although its leader has committed nothing', async t => {
+  const nodes = nodesOf(t)
+  await withBackup(nodes, 'ACTIVE_BACKUP')
+  const copy = await coldCopy(nodes, 'a')
+  for (let i = 0; i < 3; i++) await nodes.append()
+  nodes.crash('a')
+  const a = await nodes.start('a', copy)
+  await findingOn(a, 'historyForked', 'default')
+  nodes.crash('b')
+  const empty = await nodes.start('b')
+  await join(empty, a, [])
+  await nodes.settled()
+  t.equal(await nodes.append(), 0)
+  await healthy(a, empty)
+})
+
+t.test(
+  'an event in the files of a restarted witness counts as committed, although its journal does not say so',
+  async t => {
+    const nodes = nodesOf(t)
+    await withBackup(nodes)
+    const copy = await coldCopy(nodes, 'a')
+    // Both histories continue with the same election, so the event is all that the witness has more.
+    const b = nodes.node('b')
+    await acknowledged(nodes.node('a'))
+    await b.eventStore.checkpointer.stop()
+    await nodes.append()
+    await until('b has the event', () => eventsOn(b) === 1)
+    const { segments } = b.eventStore.get('default').state
+    await segments.sync(segments.checkpointPosition())
+    t.ok(b.journal.hardState(groupOf(b))!.commit < b.consensus.applied(groupOf(b)).index)
+    const witness = nodes.crash('b')
+    nodes.crash('a')
+    await nodes.start('a', copy)
+    await nodes.restart('a')
+
+    await nodes.start('b', witness)
+    // The first start has cut the event files, and what it wrote again was not synced.
+    const restarted = await nodes.restart('b')
+    await findingOn(restarted, 'historyForked', 'default')
+    t.equal(eventsOn(restarted), 1)
+  }
+)
+
+t.test('a fork of _admin is found, also after equal changes and a compaction', async t => {
+  const nodes = nodesOf(t)
+  await withBackup(nodes)
+  const copy = await coldCopy(nodes, 'a')
+  const change = async (a: MemoryNode, name: string) => {
+    for (let i = 0; i < 6; i++) await a.administration.updateContext('default', { step: `${i}` })
+    await register(a, name)
+  }
+  await change(nodes.node('a'), 'lost')
+  await until('b has the change', () => applicationsOn(nodes.node('b')).length === 1)
+  const witness = nodes.crash('b')
+  nodes.crash('a')
+  const a = await nodes.start('a', copy)
+  await change(a, 'later')
+  await register(a, 'latest')
+  await checkpointed(a, ADMIN_GROUP)
+  const b = await nodes.start('b', witness)
+  for (const node of [a, b]) await findingOn(node, 'historyForked', '_admin')
+  t.strictSame(applicationsOn(b), ['lost'])
+})
+
+t.test('a restored follower is reported, and joins again without its journal', async t => {
+  const nodes = nodesOf(t)
+  await withBackup(nodes)
+  const copy = await coldCopy(nodes, 'b')
+  await nodes.append()
+  const a = nodes.node('a')
+  await acknowledged(a)
+  nodes.crash('b')
+  await nodes.start('b', copy)
+  t.match(await findingOn(a, 'replicaRolledBack', 'default'), {
+    severity: 'broken',
+    remedy: /^Stop b, move only its journal away/
+  })
+  await checkpointed(nodes.node('b'), ADMIN_GROUP)
+  const { fs } = nodes.crash('b')
+  for (const path of fs.paths.filter(path => path.startsWith('/log/'))) await fs.remove(path)
+  const b = await nodes.start('b', copy)
+  await until('b has the event', () => eventsOn(b) === 1)
+  await healthy(a, b)
+})
+
+t.test('a replica whose apply decides differently is reported, in a context and in _admin', async t => {
+  const nodes = nodesOf(t)
+  await withBackup(nodes)
+  const [a, b] = [nodes.node('a'), nodes.node('b')]
+  await a.eventStore.get('default').parts.aggregates.append([event('order', 0)])
+  await register(a, 'first')
+  await until('b has compared both states', () => b.consensus.metrics.digestComparisons >= 2)
+  await healthy(a, b)
+
+  const refuse = () => new ServerError('AXONIQ-2000', 'planted')
+  b.eventStore.get('default').state.parts.snapshots.stored.put = () => {}
+  await a.eventStore.get('default').parts.snapshots.append(event('order', 0))
+  t.match(await findingOn(a, 'stateDiffers', 'default'), {
+    severity: 'broken',
+    meaning: /On b, default differs from a at log entry \d+/
+  })
+  b.cluster.admin.metadata.apply = refuse
+  await register(a, 'second')
+  await findingOn(a, 'stateDiffers', '_admin')
+  t.ok(b.consensus.metrics.digestMismatches >= 2)
+})

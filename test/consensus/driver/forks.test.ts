@@ -1,0 +1,316 @@
+import t, { type Test } from 'tap'
+import { MessageType } from '../../../src/consensus/core/index.js'
+import { ForkedStateError, type GroupRole } from '../../../src/consensus/index.js'
+import { RollbackCluster, type RollbackOptions, recorderOf, texts } from './rollback-cluster.js'
+import { GROUP, outcome, type TestNode } from './test-cluster.js'
+
+const THREE: GroupRole[] = ['PRIMARY', 'PRIMARY', 'PRIMARY']
+
+interface Histories extends RollbackOptions {
+  readonly role?: GroupRole
+  readonly lost: readonly string[]
+  readonly later: readonly string[]
+  /** The primary restarts after the copy is taken, so both histories continue with the same term. */
+  readonly isSameTerm?: boolean
+}
+
+/** The sole primary `a` is restored from a copy, and goes on while its backup `b`, which has the lost entries, is down. */
+async function forkOfSolePrimary(histories: Histories): Promise<RollbackCluster> {
+  const { role = 'PASSIVE_BACKUP', lost, later, isSameTerm, ...options } = histories
+  const world = await RollbackCluster.start(['PRIMARY', role], options)
+  const { a, b } = world.cluster
+  await world.write(['common'])
+  const copy = world.copyOf(a)
+  if (isSameTerm) await world.restart(a)
+  await world.write(lost)
+  await world.cluster.until(() => b.machine.applied.length === 1 + lost.length)
+  world.cluster.crash(b)
+  await world.restart(a, copy)
+  await world.write(later)
+  return world
+}
+
+async function expectFork(t: Test, world: RollbackCluster, witness: TestNode, kept: readonly string[]) {
+  await world.cluster.advance(2500)
+  t.match(witness.status, {
+    role: 'fatal',
+    failure: /history has forked.*delete nothing/,
+    fork: { kind: 'diverged', head: { index: witness.status.last }, peer: world.cluster.leader!.name }
+  })
+  t.strictSame(witness.machine.applied, ['common', ...kept], 'the witness keeps its own history')
+  t.equal(witness.consensus.metrics.forks, 1)
+}
+
+for (const isSameTerm of [false, true])
+  for (const later of [0, 2, 6, 12])
+    for (const isCompacted of [false, true])
+      t.test(
+        `a backup with 6 lost entries stops: ${JSON.stringify({ isSameTerm, later, isCompacted })}`,
+        async t => {
+          const lost = texts('lost', 6)
+          const world = await forkOfSolePrimary({ lost, later: texts('later', later), isSameTerm })
+          const { a, b } = world.cluster
+          if (isCompacted) await world.compact(a)
+          await world.restart(b)
+          await expectFork(t, world, b, lost)
+          await world.compact(b)
+          await world.restart(b)
+          await expectFork(t, world, b, lost)
+          t.equal(await world.cluster.propose(a, 'x'), 'result of x', 'the leader goes on')
+        }
+      )
+
+t.test(
+  'entries with the same index and term differ, although the backup does not know them as committed',
+  async t => {
+    const world = await forkOfSolePrimary({ lost: [], later: [], isSameTerm: true })
+    const { a, b, network } = world.cluster
+    const copy = world.copyOf(a)
+    await world.restart(a)
+    await world.restart(b)
+    await world.cluster.advance(500)
+    network.filter = (_from, to, { message }) => to === 'a' || message.entries.length > 0
+    await world.write(['unconfirmed'])
+    t.equal(b.status.last, b.status.commit + 1)
+    world.cluster.crash(b)
+    network.filter = () => true
+    await world.restart(a, copy)
+    await world.write(['later'])
+    await world.restart(b)
+    await expectFork(t, world, b, [])
+  }
+)
+
+t.test(
+  'a shorter backup appends nothing to its history, although the preceding entry has the same term',
+  async t => {
+    const lost = texts('lost', 3)
+    const world = await forkOfSolePrimary({ lost, later: texts('later', 6), isSameTerm: true })
+    await world.restart(world.cluster.a)
+    await world.restart(world.cluster.b)
+    await expectFork(t, world, world.cluster.b, lost)
+  }
+)
+
+t.test('a state with the index and term of an uncommitted entry does not commit that entry', async t => {
+  const same = texts('same', 8)
+  const world = await RollbackCluster.start(['PRIMARY', 'PASSIVE_BACKUP'])
+  const { a, b, network } = world.cluster
+  await world.write(['common'])
+  const copy = world.copyOf(a)
+  await world.restart(a)
+  await world.write(same)
+  network.filter = (_from, to, { message }) => to === 'a' || message.entries.length > 0
+  await world.write(['unconfirmed'])
+  world.cluster.crash(b)
+  network.filter = () => true
+  await world.restart(a, copy)
+  await world.write([...same, 'later'])
+  await world.compact(a)
+  await world.restart(b)
+  t.match(b.status, { last: a.status.commit, commit: a.status.commit - 1 })
+  await expectFork(t, world, b, same)
+})
+
+t.test(
+  'a follower that has lost an acknowledged entry stops, also before that entry is committed',
+  async t => {
+    const world = await RollbackCluster.start(['PRIMARY', 'PRIMARY', 'ACTIVE_BACKUP'])
+    const { cluster } = world
+    await world.write(['common'])
+    cluster.crash(cluster.c)
+    const copy = world.copyOf(cluster.b)
+    await world.write(['waits for the backup'])
+    await world.restart(cluster.b, copy)
+    await world.write(['next'])
+    t.match(cluster.b.status.fork, { kind: 'rolledBack', peerHead: { index: cluster.a.status.commit + 1 } })
+  }
+)
+
+t.test(
+  'a leader of an earlier release sends no digests, and its entries are compared all the same',
+  async t => {
+    const lost = texts('lost', 3)
+    const world = await forkOfSolePrimary({ lost, later: texts('later', 6), isSameTerm: true })
+    const { a, b, network } = world.cluster
+    network.filter = (from, _to, { message }) => {
+      if (from === a.name) message.context = 0
+      return message.type !== MessageType.forkNotice
+    }
+    await world.restart(b)
+    await expectFork(t, world, b, lost)
+  }
+)
+
+t.test('the acknowledgement of a forked active backup confirms nothing', async t => {
+  const lost = texts('lost', 3)
+  const options = { raft: { messageEntriesMax: 1 } }
+  const later = texts('later', 6)
+  const world = await forkOfSolePrimary({ role: 'ACTIVE_BACKUP', lost, later, isSameTerm: true, options })
+  await world.restart(world.cluster.b)
+  await expectFork(t, world, world.cluster.b, lost)
+  t.strictSame(world.cluster.a.machine.applied, ['common'])
+})
+
+t.test('a state is refused if its term began before the backup’s last committed entry', async t => {
+  const world = await forkOfSolePrimary({ lost: texts('lost', 12), later: [], isSameTerm: true })
+  const { a, b } = world.cluster
+  // The backup forgets where its terms began, as if an earlier release had written its checkpoint.
+  world.cluster.network.isolate(a.name)
+  world.cluster.network.cut(a.name, b.name)
+  await world.restart(b)
+  await world.compact(b)
+  const { log, checkpoint } = world.copyOf(b)
+  const { terms: _, ...position } = checkpoint!.position
+  await world.restart(a)
+  await world.write(texts('later', 20))
+  await world.compact(a)
+  await world.restart(b, { log, checkpoint: { ...checkpoint!, position } })
+  world.cluster.network.heal()
+  await expectFork(t, world, b, texts('lost', 12))
+})
+
+/** As after the resume of a VM snapshot: the histories part in the middle of a term, and the leader's log is compacted. */
+async function forkWithinTerm(options: RollbackOptions = {}) {
+  const lost = [...texts('same', 8), 'lost']
+  const later = [...texts('same', 8), ...texts('later', 8)]
+  const world = await forkOfSolePrimary({ lost, later, isSameTerm: true, ...options })
+  await world.compact(world.cluster.a)
+  return { world, lost, witness: world.cluster.b }
+}
+
+t.test('a fork within a compacted term is found by the recent digests of the state', async t => {
+  const { world, lost, witness } = await forkWithinTerm({ recentDigestsMax: 16 })
+  await world.restart(world.cluster.a)
+  await world.compact(world.cluster.a)
+  await world.restart(witness)
+  await expectFork(t, world, witness, lost)
+})
+
+t.test('a fork within a compacted term is found by the sink of the state machine', async t => {
+  const { world, lost, witness } = await forkWithinTerm()
+  await world.restart(witness)
+  recorderOf(witness).onCommit = () => Promise.reject(new ForkedStateError('another event'))
+  await expectFork(t, world, witness, lost)
+})
+
+t.test('a replica applies its committed entries before it stops, and its start succeeds', async t => {
+  const lost = texts('lost', 3)
+  const world = await forkOfSolePrimary({ lost, later: texts('later', 6) })
+  const { cluster } = world
+  const { machine } = cluster.options
+  let release = () => {}
+  const slow = new Promise<void>(resolve => {
+    release = resolve
+  })
+  const slowRound = slow.then(() => cluster.advance(500))
+  Object.assign(cluster.options, { machine: () => Object.assign(machine!(), { slow, slowRound }) })
+  const started = outcome(world.restart(cluster.b))
+  await cluster.advance(500)
+  t.equal(cluster.b.status.role, 'follower')
+  release()
+  t.equal(await started, undefined)
+  await slowRound
+  await expectFork(t, world, cluster.b, lost)
+})
+
+/** `b` is restored from a copy and goes on with `c`, which has missed what `a` and `b` had committed. `a` is down. */
+async function forkOfThree(lost: readonly string[], elections = 0): Promise<RollbackCluster> {
+  const world = await RollbackCluster.start(THREE)
+  const { cluster } = world
+  await world.write(['common'])
+  const copy = world.copyOf(cluster.b)
+  cluster.crash(cluster.c)
+  for (let i = 0; i < elections; i++) {
+    await world.restart(cluster.a)
+    await world.restart(cluster.b)
+    await cluster.elect(0)
+  }
+  await world.write(lost)
+  cluster.crash(cluster.a)
+  await world.restart(cluster.b, copy)
+  await world.restart(cluster.c)
+  await world.write(texts('later', 3))
+  return world
+}
+
+t.test('a forked primary with a longer log and a higher term does not depose the majority', async t => {
+  const lost = texts('lost', 12)
+  const world = await forkOfThree(lost, 3)
+  const { cluster } = world
+  await world.restart(cluster.b)
+  await world.restart(cluster.c)
+  await world.restart(cluster.a)
+  await cluster.elect(0)
+  await cluster.until(() => cluster.a.status.role === 'fatal')
+  await expectFork(t, world, cluster.a, lost)
+  t.equal(await cluster.propose(cluster.leader!, 'x'), 'result of x')
+})
+
+t.test('two primaries of different histories elect no leader, and say why', async t => {
+  const world = await forkOfThree(texts('lost', 2))
+  const { cluster } = world
+  cluster.crash(cluster.c)
+  await world.restart(cluster.b)
+  await world.restart(cluster.a)
+  await cluster.advance(6000)
+  t.equal(cluster.leader, undefined)
+  t.match(cluster.b.status, { failure: undefined, fork: { kind: 'blockedElection', peer: 'a' } })
+  await world.restart(cluster.c)
+  await cluster.until(() => cluster.a.status.role === 'fatal')
+  t.equal(cluster.b.status.fork, undefined)
+})
+
+t.test('a follower that has lost acknowledged entries stops, also after a restart', async t => {
+  const world = await RollbackCluster.start(THREE)
+  const { a, b } = world.cluster
+  const copy = world.copyOf(b)
+  await world.write(texts('acknowledged', 3))
+  for (let start = 0; start < 2; start++) {
+    await world.restart(b, copy)
+    await world.cluster.advance(500)
+    t.match(b.status, {
+      failure: /has lost entries that it had acknowledged.*move only its journal away/,
+      fork: { kind: 'rolledBack', head: { index: 4 }, peer: 'a', peerHead: { index: a.status.commit } }
+    })
+  }
+})
+
+t.test('a restored follower does not commit an entry that it had replaced since the copy', async t => {
+  const world = await RollbackCluster.start(THREE)
+  const { cluster } = world
+  const { a, b, network } = cluster
+  network.isolate(a.name)
+  for (const text of texts('never committed', 4)) void outcome(cluster.propose(a, text))
+  await cluster.settle()
+  const copy = world.copyOf(a)
+  await cluster.until(() => cluster.leader !== a && cluster.leader !== undefined)
+  network.heal()
+  await world.write(['committed'])
+  await cluster.until(() => a.machine.applied.length === 1 && b.machine.applied.length === 1)
+  await world.restart(a, copy)
+  await cluster.advance(500)
+  t.match(a.status.fork, { kind: 'rolledBack' })
+  t.strictSame(a.machine.applied, [])
+})
+
+t.test('a checkpoint without a digest gets one only while its group has a single member', async t => {
+  for (const [roles, hasDigest] of [
+    [['PRIMARY'], true],
+    [THREE, false]
+  ] as const) {
+    const world = await RollbackCluster.start(roles)
+    const { a } = world.cluster
+    await world.write(['before'])
+    await world.compact(a)
+    const { log, checkpoint } = world.copyOf(a)
+    const { index, term, membership } = checkpoint!.position
+    await world.restart(a, {
+      log,
+      checkpoint: { ...checkpoint!, position: { index, term, membership: membership! } }
+    })
+    await world.write(['after'])
+    t.strictSame(a.machine.applied, ['before', 'after'])
+    t.equal(a.consensus.applied(GROUP).digest !== undefined, hasDigest)
+  }
+})

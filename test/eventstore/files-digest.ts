@@ -1,0 +1,29 @@
+import type { EventStore } from '../../src/eventstore/index.js'
+import { ClosedSegments, RECORD_HEADER_BYTES, type SegmentSummary } from '../../src/storage/index.js'
+
+/** Equal on two nodes whose event files are equal up to this token. A transaction must begin at the token, or the store end there. */
+export async function filesDigest(
+  eventStore: EventStore,
+  context: string,
+  upToToken: number
+): Promise<string> {
+  const { segments, options } = eventStore.get(context).state
+  const summaries = segments.summaries().filter(({ segment }) => segment < upToToken)
+  await segments.flush()
+  const lines: string[] = []
+  for (const whole of summaries) {
+    const { segment, nextToken, dataLength, recordsCrc } =
+      whole.nextToken <= upToToken ? whole : await prefixOf(new ClosedSegments(options), whole, upToToken)
+    lines.push(`${segment} ${nextToken} ${dataLength} ${recordsCrc}`)
+  }
+  return lines.join()
+}
+
+async function prefixOf(files: ClosedSegments, whole: SegmentSummary, upToToken: number) {
+  let dataLength = 0
+  await files.scan(whole, ({ firstToken, events }, position) => {
+    if (firstToken < upToToken) dataLength = position + RECORD_HEADER_BYTES + events.length
+  })
+  const { nextToken, recordsCrc } = await files.scan({ ...whole, dataLength }, () => {})
+  return { segment: whole.segment, nextToken, dataLength, recordsCrc }
+}

@@ -1,0 +1,85 @@
+import t from 'tap'
+import { ForkedStateError } from '../../src/consensus/index.js'
+import { StorageDamagedError } from '../../src/storage/index.js'
+import { filesDigest } from './files-digest.js'
+import { event } from './store-fixture.js'
+import { GroupHistory, Member, move, work } from './transfer-fixture.js'
+import { disk, pair } from './transfer-pair.js'
+
+/** The first attempt may fail because the receiver builds on its own bytes, which then do not fit. */
+async function transfer(from: Member, to: Member): Promise<void> {
+  await from.checkpoint()
+  await move(from, to).catch((error: unknown) => {
+    if (!(error instanceof StorageDamagedError)) throw error
+    return move(from, to)
+  })
+}
+
+async function append(member: Member, aggregate: string, count: number): Promise<void> {
+  for (let i = 0; i < count; i++)
+    await member.store.parts.aggregates.append([event(aggregate, i, 1000, 'x'.repeat(200))])
+}
+
+for (const [later, segmentBytesMax] of [
+  [3, 8192],
+  [10, 8192],
+  [80, 8192],
+  [80, 3000]
+] as const) {
+  t.test(
+    `a state with ${later} other events does not replace 10 own ones (segments of ${segmentBytesMax})`,
+    async t => {
+      const leader = await Member.open(disk(new GroupHistory()))
+      const witness = await Member.open(disk(new GroupHistory(), { event: { segmentBytesMax } }))
+      for (const member of [leader, witness]) await append(member, 'common', 40)
+      await append(witness, 'paid', 10)
+      // Indexes, terms and tokens are the same in both histories.
+      leader.clock.advance(1)
+      await append(leader, 'late', later)
+      const before = await filesDigest(witness.eventStore, 'default', 50)
+      await t.rejects(transfer(leader, witness), ForkedStateError)
+      t.equal(await filesDigest(witness.eventStore, 'default', 50), before)
+      t.equal(await witness.store.parts.aggregates.highestSequence('paid'), 9)
+      await leader.close()
+      await witness.close()
+    }
+  )
+}
+
+t.test('a state without events does not replace own ones', async t => {
+  const leader = await Member.open(disk(new GroupHistory()))
+  const witness = await Member.open(disk(new GroupHistory()))
+  await append(witness, 'paid', 1)
+  for (let i = 0; i < 2; i++)
+    await leader.store.parts.schedules.schedule(leader.clock.now() + 1e9, event('', 0))
+  await t.rejects(transfer(leader, witness), ForkedStateError)
+  t.equal(witness.store.lastToken(), 0)
+  await leader.close()
+  await witness.close()
+})
+
+t.test(
+  'members with other segment sizes and key spaces have the same state digest after each entry',
+  async t => {
+    const { history, leader, options } = await pair()
+    await work(leader, 20)
+    const followers = [
+      await Member.open(options),
+      await Member.open(disk(history, { event: { segmentBytesMax: 3000 } }))
+    ]
+    await followers[0]!.sequencer.follow(history.lastIndex)
+    await transfer(leader, followers[1]!)
+    t.not(followers[1]!.store.state.keySpace, followers[0]!.store.state.keySpace)
+    const from = history.lastIndex
+    await work(leader, 100, 2)
+    const digests: number[][] = [[], []]
+    for (let index = from + 1; index <= history.lastIndex; index++)
+      for (const [i, { sequencer, machine }] of followers.entries()) {
+        await sequencer.follow(index)
+        digests[i]!.push(machine.stateDigest!())
+      }
+    t.strictSame(digests[1], digests[0])
+    t.ok(new Set(digests[0]).size > 110, 'entries that only change keys have digests of their own')
+    for (const member of [leader, ...followers]) await member.close()
+  }
+)
