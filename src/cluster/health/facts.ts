@@ -1,3 +1,4 @@
+import type { Fork } from '../../consensus/index.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import type { CorruptionReport, FailingChange, HeldStore } from '../rpc/protocol.js'
 
@@ -53,6 +54,14 @@ export interface ContextFacts {
   readonly deletionSuspended?: string | undefined
   /** The wanted members, and those that are still to leave. */
   readonly members: readonly MemberFacts[]
+  /** What the nodes report, also those that only follow `_admin`. */
+  readonly forks?: readonly ForkFacts[]
+  /** Replicas whose applied state differs from the leader's, and the log index at which they noticed it. */
+  readonly differingStates?: readonly { readonly node: string; readonly index: number }[]
+}
+
+export interface ForkFacts extends Fork {
+  readonly node: string
 }
 
 export interface MemberFacts {

@@ -32,7 +32,7 @@ export function problemsOf({ node, notJoined, split, nodes, contexts }: ClusterF
     ),
     ...missing.map(({ name, isEmpty }) => degraded(isEmpty ? 'nodeEmpty' : 'nodeSilent', name)),
     ...contexts.flatMap(corruptionIn),
-    ...contexts.flatMap(problemsIn),
+    ...contexts.flatMap(withHistoryProblems),
     ...nodes.filter(({ scrubProblem }) => scrubProblem).map(({ name }) => degraded('scrubFailing', name)),
     ...contexts.flatMap(missingOldEvents),
     ...contexts.flatMap(suspendedDeletion)
@@ -62,6 +62,24 @@ function isClosedByCorruption(facts: ContextFacts): boolean {
     (member): MemberFacts => (member.corrupt?.isClosed ? { ...member, state: 'works' } : member)
   )
   return hasLostMajority(facts) && !hasLostMajority({ ...facts, members: repaired })
+}
+
+/** A fork replaces the other problems of its node, whose remedies would not help. */
+function withHistoryProblems(facts: ContextFacts): Problem[] {
+  const { context, forks = [], differingStates = [] } = facts
+  const broken = (kind: FindingKind, node: string): Problem => ({
+    kind,
+    severity: 'broken',
+    context,
+    nodes: [node]
+  })
+  return [
+    ...forks.map(({ kind, node }) =>
+      broken(kind === 'rolledBack' ? 'replicaRolledBack' : 'historyForked', node)
+    ),
+    ...differingStates.map(({ node }) => broken('stateDiffers', node)),
+    ...problemsIn(facts).filter(({ nodes }) => !forks.some(({ node }) => nodes.includes(node)))
+  ]
 }
 
 /** While a SECONDARY is only away, the finding about that node says what to do. */

@@ -42,6 +42,12 @@ export type FindingKind =
   | 'eventsUnreadable'
   /** The scrub of the node fails, or is overdue. */
   | 'scrubFailing'
+  /** The node and another member have committed different entries, because a node was restored from an older copy. */
+  | 'historyForked'
+  /** The node has lost entries that it had acknowledged. */
+  | 'replicaRolledBack'
+  /** The node has applied the same log as the leader with another result. */
+  | 'stateDiffers'
 
 /** Something that operators should know, with its texts. */
 export interface Finding {
