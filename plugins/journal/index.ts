@@ -91,7 +91,9 @@ function journalMetrics(services: Services): MetricsSource {
         syncsInLoop = 0,
         writtenBytes,
         queuedBytes,
-        liveBytes
+        liveBytes,
+        fileBytes = 0,
+        carriedBytes = 0
       } = services.get(LogStorage).stats
       yield {
         name: 'myelin.journal.batches',
@@ -131,6 +133,20 @@ function journalMetrics(services: Services): MetricsSource {
         unit: 'bytes',
         description: 'Bytes of journal records that are still needed',
         value: liveBytes
+      }
+      yield {
+        name: 'myelin.journal.size',
+        kind: 'gauge',
+        unit: 'bytes',
+        description: 'Size of the journal files, without spare files and the reserve',
+        value: fileBytes
+      }
+      yield {
+        name: 'myelin.journal.carried',
+        kind: 'counter',
+        unit: 'bytes',
+        description: 'Bytes of needed entries that were copied out of old journal files',
+        value: carriedBytes
       }
     }
   }

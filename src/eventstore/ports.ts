@@ -39,7 +39,7 @@ export interface Sequencer {
   /** The checkpoint is durable: entries up to it are not needed any more. */
   checkpointed(group: number, position: GroupPosition): void
   /** See `LogStorage.beginErasure`. */
-  beginErasure?(): Promise<() => Promise<boolean>> | undefined
+  beginErasure?(group?: number): Promise<() => Promise<boolean>> | undefined
   applied(group: number): GroupPosition
   /** True while the first entries of a new group count as applied, and are not on disk yet. */
   isUnwritten?(group: number): boolean

@@ -77,10 +77,11 @@ export interface LogStorage {
   /** Frees entries up to the checkpoint; files without any needed record are recycled. */
   dropPrefix(group: number, checkpoint: LogCheckpoint): void
   /**
-   * Makes sure that the bytes of all entries so far leave the disk when these entries are dropped. The returned function tells whether they
-   * have. A restart forgets the request. Absent when dropped entries leave nothing behind.
+   * Makes sure that the bytes of dropped entries and of removed groups leave the disk. With `group`, also those of all entries that this
+   * group has so far, once they are dropped. The returned function tells whether they have left, and must be polled. Other groups do not
+   * delay it. A restart forgets the request. Absent when dropped entries leave nothing behind.
    */
-  beginErasure?(): Promise<() => Promise<boolean>>
+  beginErasure?(group?: number): Promise<() => Promise<boolean>>
   /** Forgets a group. Entries that are still appended for it are not written. */
   removeGroup(group: number): void
   /** Accepts entries for a removed group again: this node joins the group once more, with an empty log. */
@@ -98,6 +99,10 @@ export interface LogStorageStats {
   readonly syncsInLoop?: number
   readonly writtenBytes: number
   readonly queuedBytes: number
+  /** Size of the files that hold records, needed or not. */
+  readonly fileBytes?: number
+  /** Bytes of needed entries that were written again, so that their old files could be retired. Part of `writtenBytes`. */
+  readonly carriedBytes?: number
 }
 
 /** The disk is full, or nearly: nothing was written, and the caller may try again when there is free space. */

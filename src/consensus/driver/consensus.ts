@@ -200,8 +200,8 @@ export class Consensus {
   }
 
   /** See `LogStorage.beginErasure`. */
-  beginErasure(): Promise<() => Promise<boolean>> | undefined {
-    return this.options.log.beginErasure?.()
+  beginErasure(group?: number): Promise<() => Promise<boolean>> | undefined {
+    return this.options.log.beginErasure?.(group)
   }
 
   /** The applied position. The caller stores it with each checkpoint, and passes it to `start` after a restart. */

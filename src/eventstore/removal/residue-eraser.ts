@@ -122,7 +122,7 @@ export class ResidueEraser {
     const { tasks, isJournalErased } = this.#pass
     await checkpointer.releaseLog()
     if ((await isJournalErased?.()) === false)
-      return 'old journal files are still needed, by a state transfer or by a context that is corrupt or has no leader'
+      return 'the entries of other contexts are not yet copied out of old journal files. If this lasts, the log of the node says why'
     if (isCopying()) return 'a backup or a state transfer is reading the state store'
     for (const [contextId, task] of tasks) if (!this.#isStopped) await this.#compact(contextId, task)
     this.#pass = undefined

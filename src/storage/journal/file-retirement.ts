@@ -1,4 +1,3 @@
-import type { HardState } from '../log-storage.js'
 import type { GroupIndex } from './group-index.js'
 import type { JournalFile, JournalFiles } from './journal-files.js'
 import type { JournalWriter } from './journal-writer.js'
@@ -30,8 +29,8 @@ export class FileRetirement {
   }
 
   #holdsEntries({ serial }: JournalFile): boolean {
-    for (const { oldestSerial } of this.groups.values()) {
-      if (oldestSerial !== undefined && oldestSerial <= serial) return true
+    for (const { oldestRun } of this.groups.values()) {
+      if (oldestRun !== undefined && oldestRun.serial <= serial) return true
     }
     return false
   }
@@ -40,22 +39,13 @@ export class FileRetirement {
   #restingIn({ serial }: JournalFile): JournalRecord[] {
     const records: JournalRecord[] = []
     for (const [number, group] of this.groups) {
-      const { link, newestSerial, hardState, firstIndex, isEndUnwritten } = group
+      const { link, newestSerial, isEndUnwritten } = group
       const damage = group.isStateOlder ? undefined : group.damage
       if (link === 0 || (newestSerial > serial && !isEndUnwritten)) continue
+      const hardState = group.hardStateToRewrite
       if (damage !== undefined) records.push(JournalRecord.damage(number, damage))
-      else if (hardState !== undefined) {
-        records.push(JournalRecord.entries(number, reaching(hardState, firstIndex - 1), []))
-      }
+      else if (hardState !== undefined) records.push(JournalRecord.entries(number, hardState, []))
     }
     return records
   }
-}
-
-/**
- * Raises the commit index to the checkpoint that freed the entries. A start with an older checkpoint then finds that entries are missing,
- * instead of taking the group for one without entries.
- */
-function reaching(hardState: HardState, checkpointIndex: number): HardState {
-  return { ...hardState, commit: Math.max(hardState.commit, checkpointIndex) }
 }

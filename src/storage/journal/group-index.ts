@@ -18,6 +18,8 @@ export class GroupIndex {
   newestSerial = 0
   /** A checkpoint has overruled entries, and no record on disk says so yet. Such a record must be written before a file is retired. */
   isEndUnwritten = false
+  /** Counts the changes that removed entries from the end of the log. Entries that were read before one may be outdated. */
+  truncations = 0
   readonly #runs = new RunList()
   #terms: TermRun[] = []
   #checkpoint: LogCheckpoint
@@ -43,14 +45,23 @@ export class GroupIndex {
     return this.#runs.bytes
   }
 
-  /** Oldest file that holds an entry which is still needed. */
-  get oldestSerial(): number | undefined {
-    return this.#runs.firstSerial
+  /** The first record with needed entries in the oldest file that has any. */
+  get oldestRun(): EntryRun | undefined {
+    return this.#runs.oldest
   }
 
-  /** First index for which there is an entry, or undefined. */
-  get firstStored(): number | undefined {
-    return this.#runs.firstIndex
+  /** The first entries above the checkpoint that no record holds. */
+  get firstGap(): { readonly from: number; readonly to: number } | undefined {
+    return this.#runs.firstGap(this.firstIndex, this.#lastIndex)
+  }
+
+  /**
+   * The hard state for a record that replaces older ones. Its commit index is raised to the checkpoint that freed the entries. A start
+   * with an older checkpoint then finds that entries are missing, instead of taking the group for one without entries.
+   */
+  get hardStateToRewrite(): HardState | undefined {
+    const { hardState } = this
+    return hardState && { ...hardState, commit: Math.max(hardState.commit, this.#checkpoint.index) }
   }
 
   /** Entries replace all stored entries from `firstIndex` on. Without entries the log ends before `firstIndex`. */
@@ -66,6 +77,25 @@ export class GroupIndex {
     for (const run of terms) if (this.#terms.at(-1)?.term !== run.term) this.#terms.push(run)
   }
 
+  /** Entries were written again at this place. A checkpoint may have freed or overruled them during the write. */
+  relocate(firstIndex: number, count: number, place: RecordPlace): void {
+    const last = firstIndex + count - 1
+    if (last < this.firstIndex || last > this.#lastIndex) return
+    this.#runs.replace(firstIndex, count, place)
+    this.#runs.dropThrough(this.#checkpoint.index)
+  }
+
+  /** Like `relocate`, for a start: the records from which these entries were copied may be retired. */
+  restoreCopy(firstIndex: number, count: number, terms: readonly TermRun[], place: RecordPlace): void {
+    const last = firstIndex + count - 1
+    if (firstIndex < this.firstIndex && this.#differs(last, terms)) this.#isOverruled = true
+    if (last < this.firstIndex) return
+    this.relocate(firstIndex, count, place)
+    this.#terms = [...this.#terms, ...terms]
+      .sort((one, other) => one.index - other.index)
+      .filter((run, i, all) => run.term !== all[i - 1]?.term)
+  }
+
   /** Forgets all entries. Used when a record is lost or unusable, so that the entries before it do not connect to those after it. */
   breakOff(): void {
     this.#runs.clear()
@@ -77,6 +107,11 @@ export class GroupIndex {
     if (index === this.#checkpoint.index) return this.#checkpoint.term
     if (index < this.firstIndex || index > this.#lastIndex) return undefined
     return this.#terms.findLast(run => run.index <= index)?.term
+  }
+
+  /** Whether an entry up to this index is still needed. */
+  holdsUpTo(index: number): boolean {
+    return this.#runs.size > 0 && this.firstIndex <= index
   }
 
   /** The record that holds an entry. */
@@ -115,7 +150,11 @@ export class GroupIndex {
   }
 
   #dropFrom(index: number): void {
+    if (index > this.#lastIndex) return
+    this.truncations++
     this.#runs.dropFrom(index)
+    // What is left of a run may lie below the checkpoint.
+    this.#runs.dropThrough(this.#checkpoint.index)
     while (this.#terms.length > 0 && this.#terms.at(-1)!.index >= index) this.#terms.pop()
   }
 }

@@ -3,6 +3,8 @@ import { REPLACE_ADVICE } from '../replace-advice.js'
 import { GroupIndex } from './group-index.js'
 import type { Manifest, ManifestItem } from './manifest.js'
 import {
+  hasEntries,
+  lastIndexAtCopy,
   type RecordHeader,
   RecordKind,
   recordBody,
@@ -42,13 +44,18 @@ export class GroupRecovery {
     group.link = recordChecksum(record)
     group.newestSerial = place.serial
     if (header.kind === RecordKind.damage) group.damage = recordBody(record).toString()
-    if (header.kind !== RecordKind.entries) return
+    if (!hasEntries(header.kind)) return
     const { hardState, firstIndex, count, terms } = summarizeEntries(record)
     group.hardState = hardState
     // The commit index of this record includes the checkpoint, so the log matched the checkpoint when the record was written. Earlier
     // entries that do not match it are dropped.
     if (hardState.commit >= group.firstIndex - 1) group.dropOverruled()
-    group.append(firstIndex, count, terms, place)
+    if (header.kind === RecordKind.entries) group.append(firstIndex, count, terms, place)
+    else {
+      // The end of the log shows which entries must be there, even if the records that held them are lost.
+      group.append(lastIndexAtCopy(record) + 1, 0, [], place)
+      group.restoreCopy(firstIndex, count, terms, place)
+    }
   }
 
   /** Compares the records so far with what the next write says about them. */
@@ -91,11 +98,10 @@ export class GroupRecovery {
   }
 
   #lossOf(number: number, group: GroupIndex): string | undefined {
-    const { firstIndex, firstStored, lastIndex, hardState } = group
+    const { firstGap, lastIndex, hardState } = group
     if (this.#lost.has(number)) return `what was written after entry ${lastIndex} is lost`
     if (this.#suspects.has(number)) return `what was written after entry ${lastIndex} may be lost`
-    if (lastIndex >= firstIndex && firstStored === undefined) return missing(firstIndex, lastIndex)
-    if (firstStored !== undefined && firstStored > firstIndex) return missing(firstIndex, firstStored - 1)
+    if (firstGap !== undefined) return missing(firstGap.from, firstGap.to)
     const commit = hardState?.commit ?? 0
     if (commit > lastIndex) return missing(lastIndex + 1, commit)
     return undefined

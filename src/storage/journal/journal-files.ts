@@ -16,6 +16,8 @@ export class JournalFile {
   filledTo: number
   /** A damaged file is kept for analysis instead of being recycled. */
   isDamaged = false
+  /** Size on disk, not counting zeros that were written ahead. */
+  bytes = 0
 
   constructor(
     readonly serial: number,
@@ -61,6 +63,13 @@ export class JournalFiles {
     return [...this.#files.values()].filter(file => file.serial < serial)
   }
 
+  /** Size of the file `serial` and all later ones. */
+  bytesFrom(serial: number): number {
+    let bytes = 0
+    for (const file of this.#files.values()) if (file.serial >= serial) bytes += file.bytes
+    return bytes
+  }
+
   /** Makes `serial` the file to write to; durable when it resolves. Throws StorageFullError only when nothing has changed. */
   async activate(serial: number): Promise<JournalFile> {
     const { directory, fileBytes } = this.options
@@ -69,6 +78,7 @@ export class JournalFiles {
     const opened = await this.#fs.open(path, isPrepared ? 'write' : 'create')
     const unpreparedMax = Math.min(fileBytes, Math.max(fileBytes * UNPREPARED_SHARE, UNPREPARED_BYTES_MIN))
     const file = new JournalFile(serial, opened, isPrepared, isPrepared ? fileBytes : unpreparedMax)
+    if (isPrepared) file.bytes = fileBytes
     this.#files.set(serial, file)
     await this.#fs.syncDirectory(directory)
     return file

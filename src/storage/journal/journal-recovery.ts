@@ -73,6 +73,7 @@ export class JournalRecovery {
   async #readFile(journalFile: JournalFile, isLast: boolean): Promise<number> {
     const { serial, file } = journalFile
     const size = await file.size()
+    journalFile.bytes = size
     let isWhole = size <= BEGINNING_BYTES
     let reader = new BlockReader(serial, await this.#load(file, Math.min(size, BEGINNING_BYTES)))
     this.#isEnded = false

@@ -108,6 +108,7 @@ export class JournalWriter {
     await this.#writeSynced(file, bytes, this.#position)
     this.parts.tail.keep(file.serial, this.#position, bytes)
     this.#position = end
+    file.bytes = Math.max(file.bytes, end)
     this.#lastWrite = place
     this.#manifests.written(layout.groupNumbers, bytes.length)
     layout.putInForce(group => this.#groupOf(group))

@@ -11,6 +11,7 @@ import {
   StorageFullError
 } from '../log-storage.js'
 import { AppendQueue, PendingBatch } from './append-queue.js'
+import { CarryForward } from './carry-forward.js'
 import { EntryReader } from './entry-reader.js'
 import { FileRetirement } from './file-retirement.js'
 import { GroupIndex } from './group-index.js'
@@ -37,8 +38,9 @@ export class Journal implements LogStorage {
   readonly #reader: EntryReader
   readonly #writer: JournalWriter
   readonly #retirement: FileRetirement
+  readonly #carry: CarryForward
   readonly #queue: AppendQueue
-  /** Tasks that run between two writes; one at most for each caller of `beginErasure`. */
+  /** Tasks that run between two writes; one at most for `CarryForward` and for each caller of `beginErasure`. */
   readonly #chores: (() => Promise<void>)[] = []
   #writing: Promise<void> | undefined
   #isClosed = false
@@ -52,6 +54,18 @@ export class Journal implements LogStorage {
     this.#reader = new EntryReader(this.#files, tail)
     this.#writer = new JournalWriter(options, { files: this.#files, tail, groups, removed: this.#removed })
     this.#retirement = new FileRetirement(this.#files, groups, this.#writer)
+    this.#carry = new CarryForward({
+      ...options,
+      files: this.#files,
+      groups,
+      reader: this.#reader,
+      writer: this.#writer,
+      betweenWrites: task =>
+        this.#betweenWrites(async () => {
+          await task()
+          this.#retirement.isDue = true
+        })
+    })
     this.#queue = new AppendQueue({
       queueBytesMax,
       writeBytesMax: batchBytesMax,
@@ -73,7 +87,9 @@ export class Journal implements LogStorage {
       syncs,
       syncsInLoop,
       writtenBytes,
-      queuedBytes: this.#queue.bytes
+      queuedBytes: this.#queue.bytes,
+      fileBytes: this.#files.bytesFrom(0),
+      carriedBytes: this.#carry.carriedBytes
     }
   }
 
@@ -133,18 +149,30 @@ export class Journal implements LogStorage {
     // A group that begins with another node's checkpoint has no record yet.
     if (index === undefined) this.#groups.set(group, new GroupIndex(checkpoint))
     else index.dropPrefix(checkpoint)
+    this.#carry.isPaused = false
     this.#retirement.isDue = true
     this.#kick()
   }
 
-  async beginErasure(): Promise<() => Promise<boolean>> {
-    const firstClean = await this.#betweenWrites(async () => {
+  async beginErasure(group?: number): Promise<() => Promise<boolean>> {
+    const index = group === undefined ? undefined : this.#groups.get(group)
+    const last = await this.#betweenWrites(async () => index?.lastIndex ?? 0)
+    let firstClean: number | undefined
+    // Entries can be carried forward as long as they are needed, so no file is known to be clean before they are dropped.
+    const beginCleanFile = async () => {
+      const isKept = index !== undefined && index === this.#groups.get(group!)
+      if (firstClean !== undefined || (isKept && index.holdsUpTo(last))) return
       await this.#files.eraseThrough(this.#writer.lastSerial)
       await this.#writer.beginFile()
-      return this.#writer.lastSerial
-    })
+      firstClean = this.#writer.lastSerial
+    }
+    await this.#betweenWrites(beginCleanFile)
     return () =>
       this.#betweenWrites(async () => {
+        await beginCleanFile()
+        if (firstClean === undefined) return false
+        this.#carry.erasingBelow = Math.max(this.#carry.erasingBelow, firstClean)
+        this.#carry.isPaused = false
         await this.#keepHouse()
         return this.#files.isErasedBelow(firstClean)
       })
@@ -169,6 +197,7 @@ export class Journal implements LogStorage {
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
+    await this.#carry.stop()
     while (this.#writing !== undefined) await this.#writing
     await this.#endFile()
     await this.#files.close()
@@ -236,6 +265,7 @@ export class Journal implements LogStorage {
     if (this.#writer.failure !== undefined) return
     if (this.#writer.isFull) await this.#writer.takeReserve()
     await this.#retirement.run()
+    this.#carry.startIfDue()
   }
 
   async #writeNext(): Promise<void> {

@@ -5,7 +5,7 @@ import type { HardState, LogEntry } from '../log-storage.js'
  * A record is one group's part of one write: `u8 kind, u32 group, u32 previous, u32 write serial, u32 write offset`, then the body.
  * `previous` is the checksum of the group's previous record. Records with the same write serial and offset went to disk together.
  */
-export const RecordKind = { entries: 1, tombstone: 2, manifest: 3, damage: 4, identity: 5 } as const
+export const RecordKind = { entries: 1, tombstone: 2, manifest: 3, damage: 4, identity: 5, copy: 6 } as const
 
 const HEADER_BYTES = 17
 /** Offset of the serial number of the record's file. */
@@ -13,6 +13,7 @@ export const RECORD_SERIAL_AT = 9
 const HARD_STATE_BYTES = 18
 const ENTRIES_HEADER_BYTES = HARD_STATE_BYTES + 10
 const ENTRY_HEADER_BYTES = 11
+const INDEX_BYTES = 6
 /** A group number that is never used. Older versions treat a record of an unknown kind as one of its group. */
 const NO_GROUP = 2 ** 32 - 1
 const NO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 }
@@ -39,16 +40,36 @@ export class JournalRecord {
     readonly group: number,
     readonly hardState: HardState,
     readonly entries: readonly LogEntry[],
-    /** Body of a kind without entries. */
+    /** What follows the entries, or the whole body of a kind without entries. */
     readonly body: Buffer,
     /** Encoded length. */
-    readonly bytes: number
+    readonly bytes: number,
+    /** The entries are in the log already, and only get a new place. */
+    readonly isCarried = false
   ) {}
 
   static entries(group: number, hardState: HardState, entries: readonly LogEntry[]): JournalRecord {
     let bytes = HEADER_BYTES + ENTRIES_HEADER_BYTES + entries.length * ENTRY_HEADER_BYTES
     for (let i = 0; i < entries.length; i++) bytes += entries[i]!.data.length
     return new JournalRecord(RecordKind.entries, group, hardState, entries, NO_BYTES, bytes)
+  }
+
+  /**
+   * Entries that are written again. A record of the kind `entries` ends the log, so one that stops short of `lastIndex` is a `copy`: it
+   * has the same layout, followed by `u48 lastIndex`, and leaves the later entries alone.
+   */
+  static carried(
+    group: number,
+    hardState: HardState,
+    entries: readonly LogEntry[],
+    lastIndex: number
+  ): JournalRecord {
+    const { bytes } = JournalRecord.entries(group, hardState, entries)
+    if (entries.at(-1)!.index === lastIndex)
+      return new JournalRecord(RecordKind.entries, group, hardState, entries, NO_BYTES, bytes, true)
+    const end = Buffer.alloc(INDEX_BYTES)
+    end.writeUIntBE(lastIndex, 0, INDEX_BYTES)
+    return new JournalRecord(RecordKind.copy, group, hardState, entries, end, bytes + INDEX_BYTES, true)
   }
 
   static tombstone(group: number): JournalRecord {
@@ -78,7 +99,7 @@ export interface RecordContext {
   /** Checksum of the group's previous record. */
   readonly previous: number
   readonly write: WritePlace
-  /** The group's last index after this record. It gives a record without entries its place in the log. */
+  /** Index of the record's last entry, or else of the group's. It gives a record without entries its place in the log. */
   readonly lastIndex: number
 }
 
@@ -93,9 +114,19 @@ export function encodeRecord(
   target.writeUInt32BE(previous, 5)
   target.writeUInt32BE(write.serial, RECORD_SERIAL_AT)
   target.writeUInt32BE(write.offset, 13)
-  if (record.kind === RecordKind.entries) encodeEntries(target, record, lastIndex)
-  else record.body.copy(target, HEADER_BYTES)
+  if (hasEntries(record.kind)) encodeEntries(target, record, lastIndex)
+  if (record.kind !== RecordKind.entries) record.body.copy(target, record.bytes - record.body.length)
   return target
+}
+
+/** Whether records of this kind hold a hard state and entries. */
+export function hasEntries(kind: number): boolean {
+  return kind === RecordKind.entries || kind === RecordKind.copy
+}
+
+/** The last index of the log at the time when a record of the kind `copy` was written. */
+export function lastIndexAtCopy(record: Buffer): number {
+  return record.readUIntBE(record.length - INDEX_BYTES, INDEX_BYTES)
 }
 
 /** Undefined when the bytes are too short for a record. */

@@ -35,43 +35,54 @@ export class RunList {
     return this.#bytes
   }
 
-  get firstIndex(): number | undefined {
-    return this.size === 0 ? undefined : this.#firstIndex[this.#head]
+  /** The first of the runs in the oldest file. After entries were carried forward, this need not be the first run. */
+  get oldest(): EntryRun | undefined {
+    if (this.size === 0) return undefined
+    let oldest = this.#head
+    for (let slot = oldest + 1; slot < this.#end; slot++)
+      if (this.#serial[slot]! < this.#serial[oldest]!) oldest = slot
+    return this.#runAt(oldest)
   }
 
-  get firstSerial(): number | undefined {
-    return this.size === 0 ? undefined : this.#serial[this.#head]
+  /** The first indexes between `from` and `to` that no run holds. */
+  firstGap(from: number, to: number): { readonly from: number; readonly to: number } | undefined {
+    let next = from
+    for (let slot = this.#head; slot < this.#end; slot++) {
+      if (this.#firstIndex[slot]! > next) return { from: next, to: this.#firstIndex[slot]! - 1 }
+      next = this.#lastIndex(slot) + 1
+    }
+    return next <= to ? { from: next, to } : undefined
   }
 
   push(firstIndex: number, count: number, place: RecordPlace): void {
     if (this.#end === this.#firstIndex.length) this.#makeRoom()
-    const slot = this.#end++
-    this.#firstIndex[slot] = firstIndex
-    this.#count[slot] = count
-    this.#serial[slot] = place.serial
-    this.#position[slot] = place.position
-    this.#length[slot] = place.length
-    this.#bytes += place.length
+    this.#set(this.#end++, firstIndex, count, place)
+  }
+
+  /** Puts a run at its place in the list, instead of whatever holds its indexes. The runs before and after it stay. */
+  replace(firstIndex: number, count: number, place: RecordPlace): void {
+    const next = firstIndex + count
+    const runs = [{ ...place, firstIndex, count }]
+    const before = this.find(firstIndex)
+    if (before !== undefined && before.firstIndex < firstIndex)
+      runs.unshift({ ...before, count: firstIndex - before.firstIndex })
+    const after = this.find(next)
+    if (after !== undefined && after.firstIndex < next)
+      runs.push({ ...after, firstIndex: next, count: after.firstIndex + after.count - next })
+    if (this.#end + runs.length > this.#firstIndex.length) this.#makeRoom()
+    const from = this.#slotAfter(runs[0]!.firstIndex - 1)
+    const to = this.#slotAfter(next - 1)
+    for (let slot = from; slot < to; slot++) this.#bytes -= this.#length[slot]!
+    for (const column of [this.#firstIndex, this.#position, this.#serial, this.#count, this.#length])
+      column.copyWithin(from + runs.length, to, this.#end)
+    this.#end += runs.length - (to - from)
+    for (const [i, run] of runs.entries()) this.#set(from + i, run.firstIndex, run.count, run)
   }
 
   /** The run that holds an index. */
   find(index: number): EntryRun | undefined {
-    let low = this.#head
-    let high = this.#end
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#firstIndex[middle]! <= index) low = middle + 1
-      else high = middle
-    }
-    const slot = low - 1
-    if (slot < this.#head || index > this.#lastIndex(slot)) return undefined
-    return {
-      firstIndex: this.#firstIndex[slot]!,
-      count: this.#count[slot]!,
-      serial: this.#serial[slot]!,
-      position: this.#position[slot]!,
-      length: this.#length[slot]!
-    }
+    const slot = this.#slotAfter(index) - 1
+    return slot < this.#head || index > this.#lastIndex(slot) ? undefined : this.#runAt(slot)
   }
 
   /** Forgets all entries from an index on. */
@@ -92,6 +103,37 @@ export class RunList {
     this.#head = 0
     this.#end = 0
     this.#bytes = 0
+  }
+
+  /** The slot of the first run that begins after an index. */
+  #slotAfter(index: number): number {
+    let low = this.#head
+    let high = this.#end
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#firstIndex[middle]! <= index) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  #runAt(slot: number): EntryRun {
+    return {
+      firstIndex: this.#firstIndex[slot]!,
+      count: this.#count[slot]!,
+      serial: this.#serial[slot]!,
+      position: this.#position[slot]!,
+      length: this.#length[slot]!
+    }
+  }
+
+  #set(slot: number, firstIndex: number, count: number, place: RecordPlace): void {
+    this.#firstIndex[slot] = firstIndex
+    this.#count[slot] = count
+    this.#serial[slot] = place.serial
+    this.#position[slot] = place.position
+    this.#length[slot] = place.length
+    this.#bytes += place.length
   }
 
   #lastIndex(slot: number): number {

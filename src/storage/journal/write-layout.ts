@@ -3,6 +3,7 @@ import type { GroupIndex } from './group-index.js'
 import { encodeManifest, type ManifestItem } from './manifest.js'
 import {
   encodeRecord,
+  hasEntries,
   JournalRecord,
   RecordKind,
   recordChecksum,
@@ -75,10 +76,12 @@ export class WriteLayout {
       if (group === undefined) continue
       group.link = checksum
       group.newestSerial = serial
-      if (record.kind !== RecordKind.entries) continue
+      if (!hasEntries(record.kind)) continue
       group.hardState = record.hardState
       const count = record.entries.length
-      group.append(lastIndex + 1 - count, count, termRuns(record.entries), { serial, position, length })
+      const place = { serial, position, length }
+      if (record.isCarried) group.relocate(lastIndex + 1 - count, count, place)
+      else group.append(lastIndex + 1 - count, count, termRuns(record.entries), place)
     }
   }
 

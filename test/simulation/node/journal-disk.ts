@@ -24,6 +24,8 @@ import { WrittenPlaces } from './written-places.js'
 const JOURNAL_FILE_BYTES = 64 * 1024
 const SECTOR_BYTES = 512
 const QUICK_SYNC_LIMIT_MS = 2
+/** Runs are too short for the journal to carry entries forward by itself, so an erasure makes it do so after this many records. */
+const ERASURE_EVERY = 100
 const DAMAGE_ATTEMPTS = 20
 const DAMAGED_FILES = /\.(journal|events)$/
 
@@ -36,6 +38,7 @@ export class JournalDisk implements ProcessDisk {
   readonly #disk: FaultyFileSystem
   readonly #shadow = new LogShadow()
   readonly #places = new WrittenPlaces()
+  #records = 0
   #process!: SimulatedProcess
   hasFailed = false
 
@@ -82,6 +85,12 @@ export class JournalDisk implements ProcessDisk {
       stored: ({ group, entries, hardState }) => {
         const above = entries.length === 0 ? 0 : this.#shadow.confEntriesAbove(group, hardState.commit)
         world.groupOf(group).observer.persisted(id, this.logOf(group), above)
+        // It fails when the process crashes or the disk is full.
+        if (++this.#records % ERASURE_EVERY === 0)
+          journal
+            .beginErasure()
+            .then(isErased => isErased())
+            .catch(() => {})
       }
     })
   }

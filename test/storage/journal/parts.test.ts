@@ -42,7 +42,7 @@ t.test('a run list finds the same runs as a simple list after any cuts at both e
         }
         if (list.size !== model.length) return false
         if (list.bytes !== model.reduce((sum, run) => sum + run.length, 0)) return false
-        if (list.firstIndex !== model[0]?.first) return false
+        if (list.oldest?.firstIndex !== model[0]?.first) return false
         for (let index = next - 15; index < next + 2; index++) {
           const wanted = model.find(run => index >= run.first && index < run.first + run.count)
           const found = list.find(index)

@@ -58,6 +58,8 @@ class World {
       await Promise.all(inFlight)
       inFlight = []
       this.#letGo(journal)
+      // The check starts to carry all logs forward, which goes on during the next writes.
+      if (this.random.chance(0.15)) await (await journal.beginErasure())()
     }
     await Promise.all(inFlight)
   }

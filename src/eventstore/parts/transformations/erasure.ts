@@ -18,9 +18,9 @@ export async function eraseOldContent({
   transfer
 }: Workplace): Promise<void> {
   const { keySpace, options, segments } = state.context
-  const isErased = await options.sequencer.beginErasure?.()
+  const isErased = await options.sequencer.beginErasure?.(options.group)
   await waits.until(
-    'old journal files are still needed, by a transfer or by a context that is damaged or has no leader',
+    'the journal still holds older entries of the context, for example for a state transfer',
     async () => {
       await checkpointer.releaseLog()
       return isErased?.() ?? true
