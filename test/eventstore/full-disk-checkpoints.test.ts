@@ -60,3 +60,35 @@ t.test(
     ])
   }
 )
+
+t.test('a long log that no checkpoint frees does not cause one early checkpoint after the other', async t => {
+  const clock = new ManualClock()
+  const store = new MemoryKeyValueStore()
+  await store.open()
+  const sequencer = { replayBytes: 100, checkpointed() {} }
+  const checkpointer = new Checkpointer({
+    store,
+    chain: new CheckpointChain(Buffer.from([1])),
+    sequencer: sequencer as unknown as Sequencer,
+    clock,
+    log: silentLogger,
+    intervalMs: 5000,
+    replayBytesMax: 10,
+    onFatal: error => t.error(error)
+  })
+  await checkpointer.restore()
+  const cut = { position: { index: 1, term: 1 }, payload: {}, async sync() {}, changes: () => [], done() {} }
+  checkpointer.add({ group: 1, cut: () => cut })
+  checkpointer.startTimer()
+  const checkpointsAfterOneSecond = async () => {
+    for (let i = 0; i < 4; i++) {
+      clock.advance(250)
+      await checkpointer.between(() => new Promise(resolve => setImmediate(resolve)))
+    }
+    return checkpointer.stats.checkpoints
+  }
+  t.equal(await checkpointsAfterOneSecond(), 1)
+  sequencer.replayBytes += 10
+  t.equal(await checkpointsAfterOneSecond(), 2, 'new entries still do')
+  await checkpointer.stop()
+})

@@ -82,8 +82,10 @@ export class Checkpointer {
   readonly #groups = new Map<number, GroupCheckpoint>()
   #timer: Timer | undefined
   #running: Promise<void> | undefined
-  /** The last run failed because the disk was full. */
+  /** The last run left out a group, or all of them, because a disk was full. */
   #isDiskFull = false
+  /** Log bytes that the last run did not free, such as those of a group that has stopped. */
+  #keptBytes = 0
   /** Checkpoints are written and opened for transfers one after another, in this chain. */
   #turn: Promise<unknown> = Promise.resolve()
   /** Each batch repeats the checkpoints of all groups, so groups that wait at the same time share one. */
@@ -153,8 +155,7 @@ export class Checkpointer {
     let dueMs = this.options.clock.monotonicMs() + this.options.intervalMs
     this.#timer = this.options.clock.every(checkEveryMs, () => {
       const isDue = this.options.clock.monotonicMs() >= dueMs
-      const isLong = this.options.sequencer.replayBytes >= this.options.replayBytesMax
-      if (!isDue && (!isLong || this.#isDiskFull)) return
+      if (!isDue && (!this.#isLogLong() || this.#isDiskFull)) return
       dueMs = this.options.clock.monotonicMs() + this.options.intervalMs
       this.run().catch(this.options.onFatal)
     })
@@ -171,6 +172,7 @@ export class Checkpointer {
   run(): Promise<void> {
     this.#running ??= this.between(() => this.#run()).finally(() => {
       this.#running = undefined
+      this.#keptBytes = this.options.sequencer.replayBytes
     })
     return this.#running
   }
@@ -220,6 +222,14 @@ export class Checkpointer {
     return this.#replace({ group, checkpoint, changes })
   }
 
+  /** The log of a group that cannot be checkpointed must not cause one early checkpoint after the other. */
+  #isLogLong(): boolean {
+    const { sequencer, replayBytesMax } = this.options
+    const { replayBytes } = sequencer
+    this.#keptBytes = Math.min(this.#keptBytes, replayBytes)
+    return replayBytes >= replayBytesMax && replayBytes - this.#keptBytes >= replayBytesMax / 2
+  }
+
   async #replaceAll(all: readonly Replacement[]): Promise<void> {
     const wanted = all.filter(({ isWanted }) => isWanted?.() ?? true)
     const batch = this.options.store.batch()
@@ -237,7 +247,9 @@ export class Checkpointer {
     const cuts = this.#cutAll()
     if (cuts.length === 0) return
     try {
-      await this.#write(cuts)
+      const { synced, full } = await syncAll(cuts)
+      if (synced.length > 0) await this.#write(synced)
+      if (full !== undefined) throw full
       if (this.#isDiskFull) this.options.log.info('checkpoints are written again')
       this.#isDiskFull = false
       this.stats.checkpoints++
@@ -264,7 +276,6 @@ export class Checkpointer {
   }
 
   async #write(cuts: readonly [group: number, cut: CheckpointCut][]): Promise<void> {
-    for (const [, cut] of cuts) await cut.sync()
     const batch = this.options.store.batch()
     try {
       this.stats.lastChanges = await this.#collect(cuts, batch)
@@ -315,6 +326,22 @@ export class Checkpointer {
     }
     return changes
   }
+}
+
+/** A group whose disk is full is left out, and keeps its last checkpoint. The others may be on other disks, or have nothing to write. */
+async function syncAll(cuts: readonly [group: number, cut: CheckpointCut][]) {
+  const synced: [group: number, cut: CheckpointCut][] = []
+  let full: StorageFullError | undefined
+  for (const [group, cut] of cuts) {
+    try {
+      await cut.sync()
+      synced.push([group, cut])
+    } catch (error) {
+      if (!(error instanceof StorageFullError)) throw error
+      full ??= error
+    }
+  }
+  return { synced, full }
 }
 
 /** Most checkpoints of a node repeat those of idle groups, which are encoded only once. */
