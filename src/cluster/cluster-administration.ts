@@ -259,7 +259,7 @@ export class ClusterAdministration implements Administration {
     const context = change.kind.endsWith('Context') && 'name' in change ? change.name : undefined
     const failure = this.options.cluster.reports
       .failingOn(this.node)
-      .find(failing => failing.context === context)
+      .find(failing => failing.context === context && failing.work === undefined)
     if (failure !== undefined)
       throw new ServerError(
         'AXONIQ-7000',

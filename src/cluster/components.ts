@@ -1,4 +1,5 @@
 import type { ClusterOptions } from './cluster-options.js'
+import { failingTransformations } from './health/failing-transformations.js'
 import { ReplicationMonitor } from './health/replication-monitor.js'
 import { FoundingGuard } from './membership/founding-guard.js'
 import { Joiner } from './membership/joiner.js'
@@ -72,7 +73,14 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     withDropped: () => retention.withDropped(),
     held: () => returning.held,
     failing: () =>
-      [...local.failures, ...eventStore.erasure.overdue, ...quarantine.unerased].slice(0, FAILING_MAX),
+      [
+        ...local.failures,
+        ...eventStore.erasure.overdue,
+        ...quarantine.unerased,
+        ...reconciler.failures,
+        ...retention.failures,
+        ...failingTransformations(eventStore)
+      ].slice(0, FAILING_MAX),
     isFull: () => eventStore.writesRefused !== undefined,
     send: (other, report) => calls.report(other, report)
   })
@@ -136,6 +144,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const reconciler: MembershipReconciler = new MembershipReconciler({
     ...common,
     needed: (context, actual) => retention.guard.needed(context, actual),
+    oldEventsHeld: context => retention.guard.oldEventsHeld(context),
     report: revisions => changes.send({ kind: 'settled', revisions })
   })
   const copies = () => localReplicaSummaries(metadata().contexts, { ...options, orphans })

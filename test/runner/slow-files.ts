@@ -9,6 +9,7 @@ export const SLOW_FILES = [
   'test/cli/quarantine.test.ts',
   'test/cli/start-scripts.test.ts',
   'test/cluster/deployments/',
+  'test/cluster/health/stuck-work.test.ts',
   'test/cluster/preserved-stores.test.ts',
   'test/cluster/quorum-recovery.test.ts',
   'test/cluster/processes/',

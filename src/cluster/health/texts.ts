@@ -50,13 +50,25 @@ function splitTexts({ node, split }: ClusterFacts): Texts {
   }
 }
 
+const FAILING_WORK = {
+  replica: 'a change',
+  members: 'a change of the members',
+  retention: 'the retention',
+  transformation: 'a transformation'
+}
+
+/** Gives the first reason for each kind of work, because failures of one kind mostly have one cause. */
 function failingChangeTexts({ contexts, nodes }: Subject, facts: ClusterFacts): Texts {
   const { failing = [] } = facts.nodes.find(({ name }) => name === nodes[0])!
-  const { context, reason } = failing.find(({ context }) => contexts.includes(context))!
+  const firsts = failing
+    .filter(({ context }) => contexts.includes(context))
+    .filter(({ work }, i, all) => all.findIndex(other => other.work === work) === i)
+  const works = firsts.map(({ work }) => FAILING_WORK[work ?? 'replica'] ?? FAILING_WORK.replica)
+  const remedies = new Set(firsts.map(({ remedy }) => remedy ?? `Remove the cause on ${nodes[0]}`))
   return {
-    title: `${nodes[0]} cannot carry out a change of ${formatList([...new Set(contexts)])}`,
-    meaning: `Context ${context}: ${reason}. Other contexts are not affected`,
-    remedy: `Remove the cause on ${nodes[0]}. The node keeps trying`
+    title: `${nodes[0]} cannot carry out ${formatList(works)} of ${formatList([...new Set(contexts)])}`,
+    meaning: `${firsts.map(({ context, reason }) => `Context ${context}: ${reason}. `).join('')}Other contexts are not affected`,
+    remedy: `${[...remedies].join('. ')}. The node keeps trying`
   }
 }
 

@@ -176,7 +176,10 @@ function isCopying({ id }: Member, { peers }: GroupFacts): boolean {
   return peers.some(peer => peer.id === id && peer.isActive && peer.state !== 'replicate')
 }
 
-function hasCaughtUp({ id }: Member, { membership, last, peers }: GroupFacts): boolean {
+export function hasCaughtUp(
+  { id }: Pick<Member, 'id'>,
+  { membership, last, peers }: Omit<GroupFacts, 'sinceMs'>
+): boolean {
   if (id === membership.self) return true
   return peers.some(
     peer => peer.id === id && peer.isActive && peer.state === 'replicate' && peer.match + LAG_MAX >= last

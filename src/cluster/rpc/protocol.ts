@@ -94,6 +94,10 @@ export type AttestAnswer =
 export interface FailingChange {
   readonly context: string
   readonly reason: string
+  /** The background work that fails. Absent: the creation, change or removal of the node's own replica. */
+  readonly work?: 'members' | 'retention' | 'transformation'
+  /** What to do. Absent: remove the cause on the reporting node. */
+  readonly remedy?: string
 }
 
 /** What a node has of a context. */

@@ -2,7 +2,7 @@ import type { Member } from '../../consensus/index.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import { LocalReplica } from './local-replica.js'
-import { isNeeded, leavers } from './needed-members.js'
+import { isNeeded, leavers, oldEventsIn } from './needed-members.js'
 import type { ReplicaCalls } from './replica-calls.js'
 import type { RetentionOptions } from './retention-options.js'
 
@@ -19,6 +19,8 @@ const VALID_MS = 30_000
 /** Runs on the leader of a context. Keeps a member in its role for as long as it may have the last copy of old events. */
 export class LeaveGuard {
   readonly #inquiries = new WeakMap<object, Inquiry>()
+  /** By store. */
+  readonly #oldEventsHeld = new WeakMap<object, number>()
 
   constructor(
     private readonly options: RetentionOptions,
@@ -42,6 +44,12 @@ export class LeaveGuard {
       : leaving
   }
 
+  /** How many old events the members had together at the last inquiry. It grows while they fetch what a leaving member has. */
+  oldEventsHeld(record: ContextRecord): number {
+    const store = this.options.eventStore.find(record)
+    return (store && this.#oldEventsHeld.get(store)) ?? 0
+  }
+
   async #inquire(copy: LocalReplica, leaving: readonly Member[]): Promise<void> {
     const inquiry: Inquiry = { revision: copy.wanted.revision }
     this.#inquiries.set(copy.store, inquiry)
@@ -62,6 +70,7 @@ export class LeaveGuard {
       others.map(({ node }) => this.calls.holding(node, copy.record).catch(() => undefined))
     )
     const holdings = [await copy.holding(), ...answers.flatMap(answer => answer ?? [])]
+    this.#oldEventsHeld.set(copy.store, oldEventsIn(holdings))
     // Such a node goes on under its new id, with all events that it still has.
     const isReplaced = ({ id, node }: Member) =>
       copy.hasLostLog({ id, node }) &&

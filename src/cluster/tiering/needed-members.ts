@@ -32,6 +32,13 @@ export function leavers(actual: readonly Member[], wanted: readonly Member[]): M
   })
 }
 
+/** The events that primaries may drop, counted once for each member that has them. */
+export function oldEventsIn(holdings: readonly Holding[]): number {
+  const to = Math.max(...holdings.map(({ expiredBefore }) => expiredBefore))
+  const ranges = holdings.flatMap(({ ranges }) => ranges)
+  return ranges.reduce((sum, [start, end]) => sum + Math.max(0, Math.min(end, to) - start), 0)
+}
+
 /**
  * True while the member may have old events that would be lost without it. Events are safe on a SECONDARY that stays, or on all primaries
  * that stay and answer. A silent member is taken to have everything, unless the group needs its removal to confirm appends.

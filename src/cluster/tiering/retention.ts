@@ -1,6 +1,7 @@
 import { reasonOf, type Timer } from '../../kernel/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
+import type { FailingChange } from '../rpc/protocol.js'
 import { LeaveGuard } from './leave-guard.js'
 import { LocalReplica } from './local-replica.js'
 import { RemoteReads } from './remote-reads.js'
@@ -58,6 +59,17 @@ export class Retention {
       () => options.metadata().contexts.length,
       () => this.#poll()
     )
+  }
+
+  /** The contexts whose rounds keep failing. */
+  get failures(): FailingChange[] {
+    return this.#copies().flatMap(copy => {
+      const { problem } = this.#progressOf(copy)
+      // A new SECONDARY confirms nothing before it has its copy. If that does not advance, the change of members is reported.
+      const awaitsMember = copy.wantedRole === 'PRIMARY' && copy.record.settled < copy.wanted.revision
+      if (problem === undefined || awaitsMember) return []
+      return [{ context: copy.record.name, work: 'retention', reason: problem, remedy: 'Remove the cause' }]
+    })
   }
 
   stop(): void {

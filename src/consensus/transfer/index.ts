@@ -1,3 +1,4 @@
+export { type FailureStreak, isOvercome, streakAfter } from './failure-streak.js'
 export {
   StateTransfers,
   type TransferLimits,

@@ -60,6 +60,8 @@ export interface SendRequest {
   readonly source: StateSource
   readonly isSmall?: boolean
   open(header: Buffer): PeerStream
+  /** Called for each piece that was sent. */
+  onPiece?(bytes: number): void
 }
 
 export interface ReceiveRequest {
@@ -140,7 +142,7 @@ export class StateTransfers {
     try {
       if (this.#closed || this.#largeOut.size > this.#limits.outMax) throw busy('sends', this.#limits.outMax)
       const stream = request.open(encodeTransferHeader(header))
-      return this.#ended(header, await this.#run(stream, frames => this.#send(source, frames)))
+      return this.#ended(header, await this.#run(stream, frames => this.#send(request, frames)))
     } catch (error) {
       return this.#failed(header, asFailure(error, 'failed'))
     } finally {
@@ -186,10 +188,12 @@ export class StateTransfers {
     await Promise.allSettled(running.map(({ done }) => done))
   }
 
-  async #send(source: StateSource, frames: FrameStream): Promise<TransferResult> {
+  async #send(request: SendRequest, frames: FrameStream): Promise<TransferResult> {
+    const { source } = request
     const onPiece = (bytes: number) => {
       this.stats.sentPieces++
       this.stats.sentBytes += bytes
+      request.onPiece?.(bytes)
     }
     const sender = new StateSender({ ...this.#limits, frames, source, rate: this.#rate, onPiece })
     await sender.run().catch((error: unknown) => this.#tellPeer(frames, asFailure(error, 'failed')))
@@ -274,9 +278,13 @@ export class StateTransfers {
   }
 }
 
+const BUSY = 'groups at most at a time, or is being stopped'
+
+/** Whether one of the two nodes had too many transfers. A peer's refusal has only its message to tell. */
+export function isBusy({ message }: { readonly message: string }): boolean {
+  return message.endsWith(BUSY)
+}
+
 function busy(what: string, most: number): TransferFailure {
-  return new TransferFailure(
-    'busy',
-    `This node ${what} the state of ${most} groups at most at a time, or is being stopped`
-  )
+  return new TransferFailure('busy', `This node ${what} the state of ${most} ${BUSY}`)
 }

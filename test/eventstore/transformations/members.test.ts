@@ -1,4 +1,5 @@
 import t from 'tap'
+import { failingTransformations } from '../../../src/cluster/health/failing-transformations.js'
 import { KeyKind } from '../../../src/eventstore/state/keys.js'
 import { purgeRange } from '../../../src/eventstore/state/purge.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
@@ -98,6 +99,10 @@ t.test('a member without space serves the new content, hands it on, and later ge
   await transform(leader.store, second)
   await follow(slow)
   await soon(() => /too little space/.test(slow.store.state.parts.transformations.obstacle ?? ''))
+  const failing = () => failingTransformations({ stores: () => [slow.store] })
+  t.strictSame(failing(), [], 'a single failure is not reported')
+  await inTime(slow, () => failing().length > 0)
+  t.match(failing(), [{ work: 'transformation', reason: /too little space/ }])
   t.not(filesWithSecret(diskOf(slow)).length, 0)
   t.same(await wrongTokens(slow.store, changed(changed(events, ERASING), second)), [])
 
@@ -108,6 +113,7 @@ t.test('a member without space serves the new content, hands it on, and later ge
   await sameContent(t, leader, newcomer, 'the receiver does the work')
   diskOf(slow).freeBytes = FaultyFileSystem.prototype.freeBytes
   await inTime(slow, () => isFinished(slow.store))
+  t.strictSame(failing(), [])
   await sameContent(t, leader, slow, 'with space the work goes on')
 })
 

@@ -7,6 +7,7 @@ import { memberById } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
 import type { PendingProposals } from '../requests/pending-proposals.js'
 import type { ReadBarriers } from '../requests/read-barriers.js'
+import type { StateSender } from '../snapshots/state-sender.js'
 import type { Replica } from './replica.js'
 
 export interface PeerStatus {
@@ -21,6 +22,8 @@ export interface PeerStatus {
   readonly applied: Index | undefined
   /** When the member last answered a heartbeat, by the monotonic clock. */
   readonly heardMs?: number | undefined
+  /** The state transfers to the member that have failed in a row, and the message of the last one. */
+  readonly transferFailures?: { readonly count: number; readonly message: string } | undefined
 }
 
 export interface GroupStatus {
@@ -55,6 +58,7 @@ export interface DescribedGroup {
   readonly pending: Pick<PendingProposals, 'count'>
   readonly reads: Pick<ReadBarriers, 'count'>
   readonly gate: Pick<CommitGate, 'required'>
+  readonly stateSender: Pick<StateSender, 'failuresOf'>
 }
 
 const ROLE_NAMES = {
@@ -101,7 +105,7 @@ function roleOf({ replica }: DescribedGroup): GroupStatus['role'] {
   return replica.failure === undefined ? ROLE_NAMES[replica.core.raft.role] : 'fatal'
 }
 
-function peersOf({ replica, peers }: DescribedGroup): PeerStatus[] {
+function peersOf({ replica, peers, stateSender }: DescribedGroup): PeerStatus[] {
   const { tracker } = replica.core.raft
   return tracker.ids
     .filter(id => id !== replica.membership.self)
@@ -116,7 +120,8 @@ function peersOf({ replica, peers }: DescribedGroup): PeerStatus[] {
         isActive: peers.isActive(id),
         isLearner,
         applied: peers.reportOf(id)?.applied,
-        heardMs: peers.reportOf(id)?.heardMs
+        heardMs: peers.reportOf(id)?.heardMs,
+        transferFailures: stateSender.failuresOf(id)
       }
     })
 }

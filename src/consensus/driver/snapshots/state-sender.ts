@@ -1,8 +1,16 @@
-import type { Clock } from '../../../kernel/index.js'
+import { type Clock, reasonOf } from '../../../kernel/index.js'
 import type { LogStorage } from '../../../storage/index.js'
 import { type Index, isMember, type MemberId, type Message, type SnapshotMeta } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine, StateSource, Transport } from '../../ports.js'
-import type { StateTransfers, TransferHeader, TransferPlaces } from '../../transfer/index.js'
+import {
+  type FailureStreak,
+  isOvercome,
+  type StateTransfers,
+  streakAfter,
+  type TransferHeader,
+  type TransferPlaces,
+  type TransferResult
+} from '../../transfer/index.js'
 import type { Replica } from '../group/replica.js'
 import { memberById, storesLog } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
@@ -38,7 +46,9 @@ export class StateSender {
   #newest: GroupPosition
   readonly #opening = new Set<MemberId>()
   readonly #offers = new Map<MemberId, Offer>()
-  readonly #sending = new Set<MemberId>()
+  /** The bytes that each running transfer has sent. */
+  readonly #sending = new Map<MemberId, number>()
+  readonly #failures = new Map<MemberId, FailureStreak>()
   readonly #notBeforeMs = new Map<MemberId, number>()
   #received: GroupPosition | undefined
   readonly #askAgain = () => this.needs.replica.tell(core => core.snapshotReady())
@@ -52,6 +62,12 @@ export class StateSender {
 
   isSendingTo(peer: MemberId): boolean {
     return this.#sending.has(peer)
+  }
+
+  /** Undefined also while the running transfer is getting further than the failed ones did. */
+  failuresOf(peer: MemberId): FailureStreak | undefined {
+    const streak = this.#failures.get(peer)
+    return streak === undefined || isOvercome(streak, this.#sending.get(peer) ?? 0) ? undefined : streak
   }
 
   /** The checkpoint is durable: the log up to it may be deleted, except for entries that a peer needs after a running transfer. */
@@ -103,13 +119,14 @@ export class StateSender {
       return
     }
     this.#offers.delete(peer)
-    this.#sending.add(peer)
+    this.#sending.set(peer, 0)
     metrics.snapshotsSent++
     const header: TransferHeader = { group: replica.group, from, to: peer, term }
     const { source, isSmall } = offer
+    const onPiece = (bytes: number) => this.#sending.set(peer, this.#sending.get(peer)! + bytes)
     void transfers
-      .send({ header, source, isSmall, open: bytes => transport.openStream(node, bytes) })
-      .then(({ ok }) => this.#sent(peer, ok, transfers.places(isSmall)))
+      .send({ header, source, isSmall, onPiece, open: bytes => transport.openStream(node, bytes) })
+      .then(result => this.#sent(peer, result, transfers.places(isSmall)))
   }
 
   /** The state machine now contains the state at this position. The core is told next. */
@@ -126,6 +143,7 @@ export class StateSender {
 
   /** Releases offered states that the core has not sent in time. */
   tidy(nowMs: number): void {
+    if (this.#failures.size > 0 && !this.needs.replica.isLeader) this.#failures.clear()
     for (const [peer, { source, isSmall, untilMs }] of this.#offers) {
       if (nowMs < untilMs) continue
       this.#offers.delete(peer)
@@ -157,6 +175,7 @@ export class StateSender {
       else source.release()
     } catch (error) {
       transfers.notOffered(replica.group, peer, error)
+      this.#count(peer, { ok: false, reason: 'failed', message: reasonOf(error) })
       // Without a state, the peer gets log entries, if the log goes back far enough.
       replica.tell(core => core.giveState(peer, false))
     } finally {
@@ -177,8 +196,16 @@ export class StateSender {
     return isThere ? index : replica.core.raft.confIndex
   }
 
-  #sent(peer: MemberId, isInstalled: boolean, places: TransferPlaces): void {
+  #count(peer: MemberId, result: TransferResult): void {
+    const streak = streakAfter(this.#failures.get(peer), result, this.#sending.get(peer) ?? 0)
+    if (streak === undefined) this.#failures.delete(peer)
+    else this.#failures.set(peer, streak)
+  }
+
+  #sent(peer: MemberId, result: TransferResult, places: TransferPlaces): void {
     const { replica, clock, metrics, now } = this.needs
+    const isInstalled = result.ok
+    this.#count(peer, result)
     this.#sending.delete(peer)
     if (isInstalled) places.release()
     else {

@@ -83,6 +83,11 @@ export class TransformationState implements PartState<SavedTransformations | und
     return this.#work?.obstacle
   }
 
+  /** Like `obstacle`, but only when it will hardly go away by itself. */
+  get stall(): string | undefined {
+    return this.#work?.stall
+  }
+
   prepare(): undefined {}
 
   apply({ storedAtMs }: EntryHeader, { data }: CommittedEntry): ServerError | undefined {

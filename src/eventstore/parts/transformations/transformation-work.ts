@@ -15,10 +15,14 @@ export interface Workplace extends MemberServices {
   readonly waits: Waits
 }
 
+const FAILURES_TO_REPORT = 2
+
 /** The work of one member on its own disks. Each step can be repeated, so after a crash or a failure the work simply begins again. */
 export class TransformationWork {
   readonly #place: Workplace
   readonly #task: BackgroundTask
+  /** The steps that have failed in a row without rewriting an event. */
+  #failures: { readonly count: number; readonly reason: string; readonly eventsLeft: number } | undefined
 
   constructor(state: TransformationState, services: MemberServices) {
     const { clock, log, name: context } = state.context.options
@@ -26,10 +30,17 @@ export class TransformationWork {
     this.#place = { ...services, state, waits }
     this.#task = new BackgroundTask(
       clock,
-      () => this.#nextStep(),
+      () =>
+        this.#nextStep()?.then(() => {
+          this.#failures = undefined
+        }),
       error => {
         if (waits.isStopped) return
         waits.obstacle = reasonOf(error)
+        waits.isOverdue = false
+        const { eventsLeft } = state.backlog
+        const before = this.#failures?.eventsLeft === eventsLeft ? this.#failures.count : 0
+        this.#failures = { count: before + 1, reason: waits.obstacle, eventsLeft }
         log.warn(
           { context, reason: waits.obstacle },
           'the work on a transformation has failed; the node tries again'
@@ -40,6 +51,14 @@ export class TransformationWork {
 
   get obstacle(): string | undefined {
     return this.#place.waits.obstacle
+  }
+
+  /** Why the work keeps failing, or has been waiting for long. Waiting for a backup or a transfer does not count, as those end. */
+  get stall(): string | undefined {
+    const { state, waits, isCopying } = this.#place
+    if (waits.isOverdue && !isCopying()) return waits.obstacle
+    const { count = 0, reason, eventsLeft } = this.#failures ?? {}
+    return count >= FAILURES_TO_REPORT && eventsLeft === state.backlog.eventsLeft ? reason : undefined
   }
 
   /** The work begins after the entry that is being applied, so that the position of the log includes this entry. */

@@ -3,11 +3,14 @@ import type { ContextStore } from '../../context-store.js'
 
 const LOOK_AGAIN_MS = 500
 const REPORT_AFTER_MS = 5000
+const OVERDUE_MS = 60_000
 
 /** The waits of the work on transformations. They have no deadline, because the work must be done; a long one is reported instead. */
 export class Waits {
   /** Why the work does not advance, for operators. */
   obstacle: string | undefined
+  /** The current wait has lasted for a minute. */
+  isOverdue = false
   #isStopped = false
   #interrupt: (() => void) | undefined
   readonly #way: GivingWay
@@ -43,6 +46,7 @@ export class Waits {
   async until(reason: string, attempt: () => boolean | Promise<boolean>): Promise<void> {
     this.throwIfStopped()
     for (let waitedMs = 0; !(await attempt()); waitedMs += LOOK_AGAIN_MS) {
+      this.isOverdue = waitedMs >= OVERDUE_MS
       if (waitedMs === REPORT_AFTER_MS) {
         this.obstacle = reason
         this.store.options.log.warn(
@@ -53,6 +57,7 @@ export class Waits {
       await this.#sleep(LOOK_AGAIN_MS)
     }
     this.obstacle = undefined
+    this.isOverdue = false
   }
 
   async #sleep(ms: number): Promise<void> {

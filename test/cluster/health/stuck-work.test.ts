@@ -1,0 +1,64 @@
+import t from 'tap'
+import { event } from '../../eventstore/store-fixture.js'
+import type { MemoryNode } from '../memory/memory-node.js'
+import { join, nodesOf, until } from '../memory/memory-nodes.js'
+
+t.jobs = 2
+
+const failing = ({ administration }: MemoryNode) =>
+  administration.health().findings.find(({ kind }) => kind === 'changeFailing')
+
+async function withNewcomer(t: Parameters<typeof nodesOf>[0]) {
+  const nodes = nodesOf(t)
+  const [a] = (await nodes.form('a')) as [MemoryNode]
+  await nodes.append()
+  const b = await nodes.start('b')
+  await join(b, a, [])
+  await nodes.settled()
+  return { nodes, a, b }
+}
+
+t.test('a state transfer to a new member that keeps failing is reported by every node', async t => {
+  const { nodes, a, b } = await withNewcomer(t)
+  b.disk.fs.injectFault((operation, path) =>
+    operation === 'open' && path.includes('/default/') && /\.events/.test(path)
+      ? new Error('EACCES')
+      : undefined
+  )
+  await a.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
+  for (const node of [a, b]) {
+    await until(`${node.name} reports it`, () => failing(node) !== undefined)
+    t.match(failing(node), {
+      title: 'a cannot carry out a change of the members of default',
+      meaning: /the state transfer to b keeps failing: .*EACCES/,
+      remedy: /Remove the cause, on b or on the leader, or take the change back/
+    })
+  }
+  b.disk.fs.injectFault(undefined)
+  await nodes.settled()
+  await until('all is well', () => a.administration.health().severity === 'works')
+})
+
+t.test('proposals that keep failing are reported, and the change can be taken back', async t => {
+  const { a } = await withNewcomer(t)
+  a.consensus.proposeMembership = () => Promise.reject(new Error('not now'))
+  await a.administration.setMember('default', { node: 'b', role: 'PASSIVE_BACKUP' })
+  await until('it is reported', () => failing(a) !== undefined)
+  t.match(failing(a), { contexts: ['default'], meaning: /keeps failing: not now/ })
+  await a.administration.removeMember('default', 'b')
+  await until('all is well', () => a.administration.health().severity === 'works')
+})
+
+t.test('retention that keeps failing is reported', async t => {
+  const nodes = nodesOf(t)
+  const [a] = (await nodes.form('a')) as [MemoryNode]
+  const store = a.eventStore.get('default')
+  for (let n = 0; n < 4; n++)
+    await store.parts.aggregates.append([event(`large-${n}`, 0, 1000, 'x'.repeat(40_000))])
+  await until('a segment is full', () => store.state.segments.activeSegment > 0)
+  const { old } = store.state.segments
+  old.endOfFullAt = () => Promise.reject(new Error('EIO'))
+  await a.administration.updateContext('default', { 'event.retention-time': '1h' })
+  await until('it is reported', () => failing(a) !== undefined)
+  t.match(failing(a), { title: 'a cannot carry out the retention of default', meaning: /EIO/ })
+})
