@@ -10,6 +10,7 @@ export const SLOW_FILES = [
   'test/cli/start-scripts.test.ts',
   'test/cluster/deployments/',
   'test/cluster/forked-history.test.ts',
+  'test/cluster/health/stuck-work.test.ts',
   'test/cluster/preserved-stores.test.ts',
   'test/cluster/quorum-recovery.test.ts',
   'test/cluster/processes/',

@@ -2,7 +2,7 @@ import { reasonOf, type Timer } from '../../kernel/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { asksForDeletion, retentionPolicy } from '../metadata/context-properties.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
-import type { RetentionReport } from '../rpc/protocol.js'
+import type { FailingChange, RetentionReport } from '../rpc/protocol.js'
 import { ClusterClock } from './cluster-clock.js'
 import { DeletionRound, DeletionSuspendedError } from './deletion-round.js'
 import { LeaveGuard } from './leave-guard.js'
@@ -69,6 +69,17 @@ export class Retention {
       () => options.metadata().contexts.length,
       () => this.#poll()
     )
+  }
+
+  /** The contexts whose rounds keep failing. */
+  get failures(): FailingChange[] {
+    return this.#copies().flatMap(copy => {
+      const { problem } = this.#progressOf(copy)
+      // A new SECONDARY confirms nothing before it has its copy. If that does not advance, the change of members is reported.
+      const awaitsMember = copy.wantedRole === 'PRIMARY' && copy.record.settled < copy.wanted.revision
+      if (problem === undefined || awaitsMember) return []
+      return [{ context: copy.record.name, work: 'retention', reason: problem, remedy: 'Remove the cause' }]
+    })
   }
 
   stop(): void {
