@@ -16,9 +16,13 @@ const code = files.filter(isCode).map(file => ({ file, text: readFileSync(join(r
 
 t.test('time and randomness come in through ports', t => {
   const areas = /^src\/(consensus|eventstore|storage|messaging|cluster)\//
+  // A scan yields only after megabytes of one file, which no simulated run has, and its callers have no clock.
+  const mayYield = /^src\/(messaging\/|storage\/(testing\/|segments\/record-scan))/
   const banned = /\b(Date\.now|new Date\(\)|setTimeout|setInterval|Math\.random|performance\.now)\b/
   for (const { file, text } of code) {
     if (areas.test(file) && banned.test(text)) t.fail(`${file}: ${banned.exec(text)?.[0]}`)
+    if (areas.test(file) && !mayYield.test(file) && text.includes('setImmediate'))
+      t.fail(`${file}: use Clock.defer`)
   }
   t.end()
 })

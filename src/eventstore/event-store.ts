@@ -80,7 +80,7 @@ export class EventStore {
       bytesMax: options.readCacheBytesMax,
       tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax
     })
-    this.indexMemory = new IndexMemory(options.index)
+    this.indexMemory = new IndexMemory(options.index, ports.clock)
     this.checkpointer = new Checkpointer({
       ...ports,
       chain: new CheckpointChain(Buffer.from([KeyKind.checkpoint])),

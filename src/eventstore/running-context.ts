@@ -90,7 +90,7 @@ export class RunningContext implements StateMachine {
         directory,
         indexMemory: options.indexMemory,
         readDropped: options.readDropped,
-        tail: new TailNotifier()
+        tail: new TailNotifier(ports.clock)
       },
       payload
     )

@@ -14,6 +14,8 @@ export interface Clock {
   after(delayMs: number, task: () => void): Timer
   /** Runs `task` every `intervalMs` until cancelled. */
   every(intervalMs: number, task: () => void): Timer
+  /** Runs `task` once pending I/O has been served, like `setImmediate`. Deferred tasks run in order, and keep the process alive. */
+  defer(task: () => void): void
 }
 
 export const Clock = token<Clock>('kernel/Clock@1')
@@ -28,5 +30,11 @@ export const systemClock: Clock = {
   every(intervalMs, task) {
     const timer = setInterval(task, intervalMs).unref()
     return { cancel: () => clearInterval(timer) }
-  }
+  },
+  defer: task => void setImmediate(task)
+}
+
+/** Lets other work run before a long task continues. */
+export function yieldToEventLoop(clock: Pick<Clock, 'defer'>): Promise<void> {
+  return new Promise(resolve => clock.defer(resolve))
 }

@@ -8,7 +8,7 @@ export {
   isSameHost,
   parseAddress
 } from './address.js'
-export { Clock, systemClock, type Timer } from './clock.js'
+export { Clock, systemClock, type Timer, yieldToEventLoop } from './clock.js'
 export { ConfigurationError } from './config/configuration-error.js'
 export { defaultBoolean, defaultNumber } from './config/defaults.js'
 export { ConfigurationReport, type EffectiveProperty, MASK } from './config/effective.js'

@@ -34,6 +34,11 @@ export class ManualClock implements Clock {
     return this.#add({ dueMs: this.#elapsedMs + intervalMs, intervalMs, task })
   }
 
+  /** Deferred tasks take no time, so they do not wait for `advance`. */
+  defer(task: () => void): void {
+    setImmediate(task)
+  }
+
   advance(byMs: number): void {
     const endMs = this.#elapsedMs + byMs
     for (;;) {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { EventTracker } from '../../src/eventstore/read/event-tracker.js'
 import { RoundQueue } from '../../src/eventstore/read/round-queue.js'
 import { TailNotifier } from '../../src/eventstore/read/tail-notifier.js'
-import { ManualClock } from '../../src/kernel/index.js'
+import { ManualClock, systemClock } from '../../src/kernel/index.js'
 import type { EventRun } from '../../src/storage/index.js'
 import { Event, EventWithToken } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
@@ -10,7 +10,7 @@ import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 /** Events in memory, and the tokens that one tracker has sent. */
 class Fixture {
   readonly events: Buffer[] = []
-  readonly tail = new TailNotifier()
+  readonly tail = new TailNotifier(systemClock)
   readonly clock = new ManualClock()
   readonly sent: number[] = []
   ended: unknown[] = []
@@ -217,7 +217,7 @@ t.test('a closed context ends the stream with OK', async t => {
 })
 
 t.test('streams of large events send in turn, and leave the event loop free in between', async t => {
-  const rounds = new RoundQueue()
+  const rounds = new RoundQueue(systemClock)
   let order = ''
   const plan = (name: string) =>
     rounds.add(() => {
@@ -233,7 +233,7 @@ t.test('streams of large events send in turn, and leave the event loop free in b
 })
 
 t.test('streams share one copy of a large event, which is dropped when none of them waits', async t => {
-  const rounds = new RoundQueue()
+  const rounds = new RoundQueue(systemClock)
   const large = event('x'.repeat(300_000))
   const send = (token: number) =>
     new Promise<Buffer>(resolve => rounds.add(() => resolve(rounds.messageOf(token, large))))

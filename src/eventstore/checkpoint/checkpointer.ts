@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import type { GroupPosition } from '../../consensus/index.js'
 import type { Clock, Logger, Timer } from '../../kernel/index.js'
+import { yieldToEventLoop } from '../../kernel/index.js'
 import {
   type CheckpointChain,
   type KeyValueBatch,
@@ -308,7 +309,7 @@ export class Checkpointer {
       for (const change of cut.changes()) {
         change(batch)
         if ((++changes & 63) === 0 && this.options.clock.monotonicMs() >= sliceEndsMs) {
-          await new Promise(resolve => setImmediate(resolve))
+          await yieldToEventLoop(this.options.clock)
           sliceEndsMs = this.options.clock.monotonicMs() + SLICE_MS
         }
       }

@@ -1,3 +1,4 @@
+import { type Clock, systemClock, yieldToEventLoop } from '../../kernel/index.js'
 import { CacheBudget, ReadSlots } from '../../storage/index.js'
 import { RunCache } from './run-cache.js'
 
@@ -33,7 +34,10 @@ export class IndexMemory {
   }
   #turn: Promise<unknown> = Promise.resolve()
 
-  constructor(options: IndexMemoryOptions = {}) {
+  constructor(
+    options: IndexMemoryOptions = {},
+    private readonly clock: Clock = systemClock
+  ) {
     this.cache = new RunCache(options.cacheBytesMax ?? 32 * 1024 * 1024)
     this.known = new CacheBudget(options.knownMax ?? 400_000)
     this.filterBytesMax = options.filterBytesMax ?? 64 * 1024 * 1024
@@ -42,7 +46,7 @@ export class IndexMemory {
 
   /** Runs a step of building a filter. The contexts take turns, and client calls are served between any two steps. */
   inTurn<T>(step: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(() => new Promise(resolve => setImmediate(resolve))).then(step)
+    const result = this.#turn.then(() => yieldToEventLoop(this.clock)).then(step)
     this.#turn = Promise.allSettled([result])
     return result
   }

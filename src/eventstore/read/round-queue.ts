@@ -1,3 +1,4 @@
+import type { Clock } from '../../kernel/index.js'
 import { eventWithToken } from '../../wire/index.js'
 
 const BYTES_PER_TURN = 2 * 1024 * 1024
@@ -13,9 +14,11 @@ export class RoundQueue {
   /** The last large message. It is kept only while rounds wait. */
   #shared: { readonly token: number; readonly message: Buffer } | undefined
 
+  constructor(private readonly clock: Clock) {}
+
   /** `round` runs at the end of this turn of the event loop, or in a later one. It must not throw. */
   add(round: () => void): void {
-    if (this.#rounds.push(round) === 1) setImmediate(() => this.#run())
+    if (this.#rounds.push(round) === 1) this.clock.defer(() => this.#run())
   }
 
   /** The running round has sent this many bytes. */
@@ -36,7 +39,7 @@ export class RoundQueue {
     this.#sentBytes = 0
     while (done < due && this.#sentBytes < BYTES_PER_TURN) this.#rounds[done++]!()
     this.#rounds = this.#rounds.slice(done)
-    if (this.#rounds.length > 0) setImmediate(() => this.#run())
+    if (this.#rounds.length > 0) this.clock.defer(() => this.#run())
     else this.#shared = undefined
   }
 }

@@ -1,10 +1,15 @@
+import type { Clock } from '../../kernel/index.js'
 import { RoundQueue } from './round-queue.js'
 
 /** Wakes the event streams that wait for the next event of a context. */
 export class TailNotifier {
   /** Where the streams that have something to send take turns. */
-  readonly rounds = new RoundQueue()
+  readonly rounds: RoundQueue
   #waiting = new Set<() => void>()
+
+  constructor(clock: Clock) {
+    this.rounds = new RoundQueue(clock)
+  }
 
   get size(): number {
     return this.#waiting.size

@@ -1,4 +1,4 @@
-import type { Logger } from '../../kernel/index.js'
+import { type Clock, type Logger, systemClock } from '../../kernel/index.js'
 import { FrameKind } from '../frames/frame.js'
 import type { OpenedFrame } from '../frames/index.js'
 import { FrameBatch } from './frame-batch.js'
@@ -40,6 +40,8 @@ export interface CallChannelOptions extends Partial<CallLimits> {
   readonly node: string
   readonly log: Logger
   readonly counters?: CallCounters
+  /** Default: the system clock. */
+  readonly clock?: Clock
 }
 
 /** What a connection knows of one call. */
@@ -62,6 +64,7 @@ const SHORT_BYTES_MAX = 1024
 /** All calls of one direction on one connection. All their frames of one event loop turn are sent in one write. */
 export abstract class CallChannel<Call extends ChannelCall> {
   readonly limits: CallLimits
+  readonly clock: Clock
   protected readonly calls = new Map<number, Call>()
   protected readonly batch = new FrameBatch()
   protected readonly counters: CallCounters
@@ -83,6 +86,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
     isReady: boolean
   ) {
     this.limits = { ...CALL_LIMITS, ...options }
+    this.clock = options.clock ?? systemClock
     this.counters = options.counters ?? { calls: 0, failed: 0 }
     this.#isBehind = !isReady
   }
@@ -192,7 +196,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
   protected schedule(): void {
     if (this.#isScheduled || this.#isBehind) return
     this.#isScheduled = true
-    setImmediate(this.#flushLater)
+    this.clock.defer(this.#flushLater)
   }
 
   #flush(): void {

@@ -20,7 +20,7 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
     this.counters.calls++
     if (refusal !== undefined) {
       this.counters.failed++
-      return new RefusedCall(listener, refusal)
+      return new RefusedCall(listener, refusal, this.clock)
     }
     const id = ++this.#lastId
     const { path, context = 'default', caller = '' } = request
@@ -96,7 +96,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   #hasEnded = false
   #isOver = false
   /** Will tell the listener that the call has exceeded a limit, unless the caller cancels it first. */
-  #telling: NodeJS.Immediate | undefined
+  #isFailurePending = false
 
   constructor(
     private readonly channel: OutboundCalls,
@@ -120,7 +120,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   }
 
   cancel(): void {
-    clearImmediate(this.#telling)
+    this.#isFailurePending = false
     if (this.#isOver) return
     this.#close()
     this.channel.sendCancel(this.id)
@@ -178,7 +178,10 @@ class OutboundCall implements OutgoingCall, ChannelCall {
     if (this.#isOver) return
     this.cancel()
     this.channel.countFailure()
-    this.#telling = setImmediate(() => this.listener.onFail(new ServerError('AXONIQ-1900', words), false))
+    this.#isFailurePending = true
+    this.channel.clock.defer(() => {
+      if (this.#isFailurePending) this.listener.onFail(new ServerError('AXONIQ-1900', words), false)
+    })
   }
 
   #succeed(): void {

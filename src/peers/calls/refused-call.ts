@@ -1,3 +1,4 @@
+import { type Clock, systemClock } from '../../kernel/index.js'
 import type { ServerError } from '../../wire/index.js'
 import type { NodeCallListener, OutgoingCall } from '../node-calls.js'
 
@@ -5,9 +6,9 @@ import type { NodeCallListener, OutgoingCall } from '../node-calls.js'
 export class RefusedCall implements OutgoingCall {
   #listener: NodeCallListener | undefined
 
-  constructor(listener: NodeCallListener, error: ServerError) {
+  constructor(listener: NodeCallListener, error: ServerError, clock: Clock = systemClock) {
     this.#listener = listener
-    setImmediate(() => {
+    clock.defer(() => {
       const waiting = this.#listener
       this.#listener = undefined
       waiting?.onFail(error, true)

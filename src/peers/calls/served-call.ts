@@ -122,7 +122,7 @@ export abstract class ServedCall implements ServerCall, ChannelCall, CallMetadat
   #refuse(error: ServerError): void {
     if (this.isOver) return
     this.fail(error)
-    setImmediate(() => this.#release())
+    this.channel.clock.defer(() => this.#release())
   }
 
   /** Runs `say` after all messages that were written before are sent. */

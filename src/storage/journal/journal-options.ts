@@ -1,4 +1,4 @@
-import type { Logger } from '../../kernel/index.js'
+import type { Clock, Logger } from '../../kernel/index.js'
 import type { FileSystem } from '../file-system.js'
 import type { QuickSyncOptions } from './sync-policy.js'
 
@@ -6,6 +6,8 @@ export interface JournalOptions {
   readonly fs: FileSystem
   readonly directory: string
   readonly log: Logger
+  /** Default: the system clock. */
+  readonly clock?: Clock
   /** myelin.journal.segment-size */
   readonly fileBytes: number
   /** myelin.journal.batch-bytes-max */

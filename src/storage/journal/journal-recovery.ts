@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers/promises'
 import type { Logger } from '../../kernel/index.js'
+import { type Clock, systemClock, yieldToEventLoop } from '../../kernel/index.js'
 import type { OpenFile } from '../file-system.js'
 import type { LogCheckpoint } from '../log-storage.js'
 import { BlockReader, type Found } from './block-reader.js'
@@ -44,7 +44,8 @@ export class JournalRecovery {
 
   constructor(
     checkpoints: ReadonlyMap<number, LogCheckpoint>,
-    private readonly log: Logger
+    private readonly log: Logger,
+    private readonly clock: Clock = systemClock
   ) {
     this.#groups = new GroupRecovery(checkpoints)
   }
@@ -56,7 +57,7 @@ export class JournalRecovery {
       if (before !== undefined && file.serial !== before.serial + 1) this.#noteMissingFiles(before, file)
       end = await this.#readFile(file, file === files.at(-1))
       before = file
-      await setImmediate()
+      await yieldToEventLoop(this.clock)
     }
     const damaged = this.#groups.finish(this.#damagedAt)
     for (const group of damaged) {

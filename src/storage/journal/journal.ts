@@ -79,7 +79,7 @@ export class Journal implements LogStorage {
 
   async open(checkpoints: ReadonlyMap<number, LogCheckpoint>): Promise<readonly RecoveredGroup[]> {
     const files = await this.#files.open()
-    const recovered = await new JournalRecovery(checkpoints, this.options.log).read(files)
+    const recovered = await new JournalRecovery(checkpoints, this.options.log, this.options.clock).read(files)
     this.isNew = recovered.lastWrite.serial === 0
     this.#identity = await journalIdentity(this.options, recovered.identity)
     if (this.#identity !== 0) this.#writer.identity = JournalRecord.identity(this.#identity)

@@ -69,6 +69,10 @@ class NodeClock implements Clock {
     return this.inner.every(intervalMs, () => this.#run(task))
   }
 
+  defer(task: () => void): void {
+    this.inner.defer(() => this.#run(task))
+  }
+
   /** Runs each overdue timer once, however often it was due. */
   runOverdue(): void {
     const tasks = [...this.#overdue]

@@ -39,6 +39,7 @@ t.test('heartbeats', async t => {
     const clock: Clock = {
       now: () => nowMs,
       monotonicMs: () => nowMs,
+      defer: task => task(),
       after: (_delayMs, task) => {
         task()
         return { cancel: () => {} }

@@ -54,6 +54,10 @@ export class ProcessClock implements Clock {
     }
   }
 
+  defer(task: () => void): void {
+    this.options.process.later(0, task)
+  }
+
   get #virtualMs(): number {
     return this.options.process.world.clock.now * this.options.rate
   }

@@ -130,6 +130,6 @@ export class AggregateCalls {
   }
 
   #pace(caller: Caller): Pace {
-    return new Pace(caller, this.store.parts.dcb.turns)
+    return new Pace(caller, this.store.options.clock, this.store.parts.dcb.turns)
   }
 }

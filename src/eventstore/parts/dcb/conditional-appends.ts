@@ -45,7 +45,7 @@ export class ConditionalAppends {
     if (request.events.length === 0)
       return { firstToken: (await this.store.currentLastToken()) + 1, count: 0 }
     const outcome = await (request.repeatedFrom === undefined
-      ? this.append(request, new Pace(caller, this.turns))
+      ? this.append(request, this.#pace(caller))
       : this.#repeat(request, caller))
     if ('conflict' in outcome) throw this.conflicts.refuse(outcome.conflict, request.condition!.from)
     return outcome
@@ -90,6 +90,10 @@ export class ConditionalAppends {
     }
   }
 
+  #pace(caller: Caller): Pace {
+    return new Pace(caller, this.store.options.clock, this.turns)
+  }
+
   get #state(): DcbState {
     return this.store.state.parts.dcb
   }
@@ -129,16 +133,14 @@ export class ConditionalAppends {
     const head = (await this.store.currentLastToken()) + 1
     if (condition.from > head) throw cannotRepeat()
     const find = (from: number) =>
-      this.store.read(state =>
-        findTransaction(state.parts.dcb, events, { from, pace: new Pace(caller, this.turns) })
-      )
+      this.store.read(state => findTransaction(state.parts.dcb, events, { from, pace: this.#pace(caller) }))
     const stored = await find(Math.max(condition.from, repeatedFrom))
     if (stored !== undefined) return stored
     if (!events.some(event => matchesTerms(condition.criteria, termsOf(event)))) throw cannotRepeat()
     // With a marker beyond the head of that time, the first attempt was stored below the marker, where the condition does not see it.
     const below = repeatedFrom < condition.from ? await find(repeatedFrom) : undefined
     if (below !== undefined && below.firstToken < condition.from) throw cannotRepeat()
-    const outcome = await this.append(request, new Pace(caller, this.turns))
+    const outcome = await this.append(request, this.#pace(caller))
     return 'conflict' in outcome ? ((await find(head)) ?? outcome) : outcome
   }
 }

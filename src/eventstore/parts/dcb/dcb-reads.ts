@@ -66,7 +66,7 @@ export class DcbReads {
 
   /** Source: the selected events below `head`, in pieces. An empty piece announces a large event. */
   async *source({ from, criteria }: Selection, head: number, caller: Caller): AsyncGenerator<FoundEvent[]> {
-    const pace = new Pace(caller, this.turns)
+    const pace = new Pace(caller, this.store.options.clock, this.turns)
     let next = from
     for await (const events of this.store.readPieces(state =>
       new TagSearch(state.parts.dcb, criteria, pace).events(next, head)
@@ -108,7 +108,7 @@ export class DcbReads {
         }
         const until = new Promise<void>(resolve => {
           // The appends that brought the new events are answered first.
-          wake = () => setImmediate(resolve)
+          wake = () => store.options.clock.defer(resolve)
           store.options.tail.wait(wake)
         })
         yield { until }

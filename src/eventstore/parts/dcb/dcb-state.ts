@@ -147,12 +147,14 @@ export class DcbState implements PartState<SavedTagChanges | undefined>, Searche
       this.#prepared = {}
       return undefined
     }
-    return this.findConflict(condition, checked, new Pace(this.#life)).then(conflict => {
-      if (conflict === undefined) this.#prepared = {}
-      else if (conflict < this.transformedBefore)
-        this.#prepared = { refusal: { conflict, isUnchecked: true } }
-      else this.#prepared = { refusal: { conflict } }
-    })
+    return this.findConflict(condition, checked, new Pace(this.#life, this.context.options.clock)).then(
+      conflict => {
+        if (conflict === undefined) this.#prepared = {}
+        else if (conflict < this.transformedBefore)
+          this.#prepared = { refusal: { conflict, isUnchecked: true } }
+        else this.#prepared = { refusal: { conflict } }
+      }
+    )
   }
 
   #append(entry: CommittedEntry, storedAtMs: number): AppendResult {

@@ -1,3 +1,4 @@
+import { type Clock, yieldToEventLoop } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { type AppendedTo, GivingWay } from '../../append/giving-way.js'
 
@@ -23,6 +24,7 @@ export class Pace {
   /** With `turns` it shares its time with other searches. Without, it waits for nobody: the log or the index depends on it. */
   constructor(
     private readonly caller: Caller,
+    private readonly clock: Clock,
     private readonly turns?: SearchTurns
   ) {}
 
@@ -49,7 +51,7 @@ export class Pace {
 
   /** Like `pause`, but it waits only for the next turn of the event loop, and for no other search. */
   async rest(): Promise<void> {
-    await new Promise(resolve => setImmediate(resolve))
+    await yieldToEventLoop(this.clock)
     this.#beginSlice(SLICE_COST)
   }
 
@@ -97,7 +99,7 @@ export class SearchTurns {
 
   next(): Promise<void> {
     this.#endSlice()
-    if (this.#paused.length === 0) setImmediate(() => this.#resumeOne())
+    if (this.#paused.length === 0) this.context.options.clock.defer(() => this.#resumeOne())
     return new Promise(resolve => this.#paused.push(resolve))
   }
 
@@ -116,6 +118,6 @@ export class SearchTurns {
     this.#resumedMs = clock.monotonicMs()
     this.slices++
     this.#paused.shift()!()
-    if (this.#paused.length > 0) setImmediate(() => this.#resumeOne())
+    if (this.#paused.length > 0) clock.defer(() => this.#resumeOne())
   }
 }

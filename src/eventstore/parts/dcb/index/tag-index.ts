@@ -59,13 +59,14 @@ export class TagIndex {
   readonly #files: TableFiles
   readonly #tasks: readonly BackgroundTask[]
   readonly #life = { cancelled: false }
-  readonly #catchUpPace = new Pace(this.#life)
+  readonly #catchUpPace: Pace
 
   constructor(
     private readonly options: ContextOptions,
     private readonly segments: EventSegments,
     private readonly edition: Edition
   ) {
+    this.#catchUpPace = new Pace(this.#life, options.clock)
     this.#files = new TableFiles(options, segments, edition.version)
     this.#active = new RecentTags(segments.firstToken)
     this.#durableToken = segments.nextToken
@@ -212,7 +213,9 @@ export class TagIndex {
 
   async #write(recent: RecentTags): Promise<void> {
     const range = { firstToken: recent.firstToken, nextToken: recent.nextToken, level: 0 }
-    const table = await this.#files.write(range, new Pace(this.#life), writer => writer.addRecent(recent))
+    const table = await this.#files.write(range, new Pace(this.#life, this.options.clock), writer =>
+      writer.addRecent(recent)
+    )
     if (this.#waiting[0] !== recent) return this.#files.remove([table])
     this.#waiting.shift()
     this.#tables.push(table)
@@ -238,7 +241,9 @@ export class TagIndex {
     const first = tables[0]!
     const last = tables.at(-1)!
     const range = { firstToken: first.firstToken, nextToken: last.nextToken, level: first.level + 1 }
-    const merged = await this.#files.write(range, new Pace(this.#life), writer => writer.addMerged(tables))
+    const merged = await this.#files.write(range, new Pace(this.#life, this.options.clock), writer =>
+      writer.addMerged(tables)
+    )
     if (!this.#tables.includes(first) || !this.#tables.includes(last)) return this.#files.remove([merged])
     await this.#files.remove(this.#tables.splice(this.#tables.indexOf(first), tables.length, merged))
   }
