@@ -1,6 +1,7 @@
 export { CrashingKeyValueStore } from './testing/crashing-key-value-store.js'
 export {
   CrashedError,
+  type Destruction,
   FaultyFileSystem,
   type FaultyFileSystemOptions,
   type Operation

@@ -23,7 +23,7 @@ export class CrashingKeyValueStore implements KeyValueStore {
       getMany: keys => this.getMany(keys),
       iterate: range => this.iterate(range),
       approximateSize: range => this.approximateSize(range),
-      compact: () => this.compact(),
+      compact: range => this.compact(range),
       batch: () => this.batch(() => crashes === this.#crashes)
     }
   }
@@ -31,11 +31,26 @@ export class CrashingKeyValueStore implements KeyValueStore {
   async open(): Promise<void> {
     this.#current = new MemoryKeyValueStore()
     await this.#current.open()
-    for (const changes of this.#history) await write(this.#current, changes)
+    await write(this.#current, this.#history.flat())
   }
 
   async close(): Promise<void> {
     this.#synced = this.#history.length
+  }
+
+  /** Every value on the disk, including overwritten and deleted ones that no compaction has removed yet. */
+  get storedValues(): Buffer[] {
+    return this.#history.flatMap(changes =>
+      changes.flatMap(([, value]) => (value === undefined ? [] : [value]))
+    )
+  }
+
+  /** A closed store with everything that was written to this one. */
+  copy(): CrashingKeyValueStore {
+    const copy = new CrashingKeyValueStore()
+    copy.#history = [...this.#history]
+    copy.#synced = this.#history.length
+    return copy
   }
 
   /** Batches are lost from the end only; call `open` afterwards. */
@@ -80,7 +95,17 @@ export class CrashingKeyValueStore implements KeyValueStore {
     return this.#current.approximateSize(range)
   }
 
-  async compact(): Promise<void> {}
+  /** Like an LSM tree: flushes all batches, and drops the overwritten and deleted values of the range. */
+  async compact({ gte, lt }: KeyRange): Promise<void> {
+    const changes = this.#history.flat()
+    const newest = new Map(changes.map(change => [change[0].toString('latin1'), change]))
+    const isDropped = (change: Change) => {
+      const [key] = change
+      return key.compare(gte) >= 0 && key.compare(lt) < 0 && newest.get(key.toString('latin1')) !== change
+    }
+    this.#history = [changes.filter(change => !isDropped(change))]
+    this.#synced = 1
+  }
 }
 
 async function write(store: MemoryKeyValueStore, changes: readonly Change[]): Promise<void> {

@@ -24,6 +24,16 @@ type DirectoryChange =
   | { readonly kind: 'rename'; readonly from: string; readonly to: string }
   | { readonly kind: 'remove'; readonly path: string }
 
+/** An operation has removed or overwritten the bytes `from` up to `to` of a file. */
+export interface Destruction {
+  readonly operation: 'remove' | 'rename' | 'truncate' | 'write'
+  readonly path: string
+  /** The whole file before the operation. */
+  readonly content: Buffer
+  readonly from: number
+  readonly to: number
+}
+
 export interface FaultyFileSystemOptions {
   readonly seed: number
   /** Disk space for the contents of all files; unlimited when absent. */
@@ -45,6 +55,8 @@ export class FaultyFileSystem implements FileSystem {
   #stopAt = Number.POSITIVE_INFINITY
   #fault: ((operation: Operation, path: string) => Error | undefined) | undefined
   spaceBytes: number
+  /** Called right after each operation that has destroyed bytes other than zeros. */
+  onDestruction: ((destruction: Destruction) => void) | undefined
 
   constructor(options: FaultyFileSystemOptions) {
     this.#random = new SeededRandom(options.seed)
@@ -58,6 +70,11 @@ export class FaultyFileSystem implements FileSystem {
 
   get paths(): string[] {
     return [...this.#files.keys()].sort()
+  }
+
+  /** All files by path, as a reader finds them. */
+  get files(): ReadonlyMap<string, FaultyFile> {
+    return this.#files
   }
 
   /** The process crashes at the n-th operation from now: this one and all later ones fail. */
@@ -105,17 +122,34 @@ export class FaultyFileSystem implements FileSystem {
     }
   }
 
-  /** Power cut and reboot: files that were open can't be used any more, and a random part of the unsynced changes is lost. */
-  crash(): void {
+  /** The process ends, and the machine keeps running: unsynced changes stay visible, and a later power cut can still lose them. */
+  endProcess(): void {
     this.#life++
     this.#dead = false
     this.#stopAt = Number.POSITIVE_INFINITY
     this.#fault = undefined
+  }
+
+  /** Power cut and reboot: files that were open can't be used any more, and a random part of the unsynced changes is lost. */
+  crash(): void {
+    this.endProcess()
     const surviving = this.#random.below(this.#unsynced.length + 1)
     for (const change of this.#unsynced.slice(0, surviving)) applyTo(this.#durable, change)
     this.#unsynced = []
     this.#files = new Map(this.#durable)
     for (const file of new Set(this.#files.values())) file.crash(this.#random)
+  }
+
+  /** Durably creates or replaces a file from outside the process, or removes it if `content` is undefined. */
+  put(path: string, content: Buffer | undefined): void {
+    const file = new FaultyFile()
+    if (content !== undefined) file.write(content, 0)
+    file.sync()
+    const change: DirectoryChange =
+      content === undefined ? { kind: 'remove', path } : { kind: 'create', path, file }
+    for (const earlier of this.#unsynced.splice(0)) applyTo(this.#durable, earlier)
+    applyTo(this.#files, change)
+    applyTo(this.#durable, change)
   }
 
   flipBit(path: string, offset: number, bit: number): void {
@@ -132,10 +166,7 @@ export class FaultyFileSystem implements FileSystem {
   }
 
   contentOf(path: string): Buffer {
-    const file = this.#existing(path)
-    const content = Buffer.alloc(file.size)
-    file.read(content, 0)
-    return content
+    return Buffer.from(this.#existing(path).content)
   }
 
   async open(path: string, mode: 'read' | 'write' | 'create'): Promise<OpenFile> {
@@ -148,7 +179,7 @@ export class FaultyFileSystem implements FileSystem {
   }
 
   async exists(path: string): Promise<boolean> {
-    return this.#files.has(path) || this.paths.some(each => each.startsWith(`${path}/`))
+    return this.#files.has(path) || this.#pathsBelow(path).length > 0
   }
 
   async isDirectory(path: string): Promise<boolean> {
@@ -156,9 +187,7 @@ export class FaultyFileSystem implements FileSystem {
   }
 
   async list(directory: string): Promise<string[]> {
-    const names = this.paths
-      .filter(path => path.startsWith(`${directory}/`))
-      .map(path => path.slice(directory.length + 1).split('/')[0]!)
+    const names = this.#pathsBelow(directory).map(path => path.slice(directory.length + 1).split('/')[0]!)
     return [...new Set(names)].sort()
   }
 
@@ -166,14 +195,19 @@ export class FaultyFileSystem implements FileSystem {
 
   async rename(from: string, to: string): Promise<void> {
     this.#step('rename', from)
-    if (!this.paths.some(path => path.startsWith(`${from}/`))) this.#existing(from)
+    const moved = [from, ...this.#pathsBelow(from)]
+    if (moved.length === 1) this.#existing(from)
+    const reports = moved.map(path => this.#watch('rename', to + path.slice(from.length)))
     this.#change({ kind: 'rename', from, to })
+    for (const report of reports) report?.()
   }
 
   async remove(path: string): Promise<void> {
     this.#step('remove', path)
+    const report = this.#watch('remove', path)
     if (this.#files.has(path)) this.#change({ kind: 'remove', path })
     else if (await this.isDirectory(path)) throw new Error(`Can not remove ${path}: it is a directory`)
+    report?.()
   }
 
   /** Directories exist only as parts of file paths here, so there is nothing to remove. */
@@ -204,9 +238,11 @@ export class FaultyFileSystem implements FileSystem {
       step('write')
       const bytes = Buffer.concat(buffers)
       const growth = Math.max(0, position + bytes.length - file.size)
-      if (this.#usedBytes() + growth > this.spaceBytes)
+      if (this.spaceBytes < Number.MAX_SAFE_INTEGER && this.#usedBytes() + growth > this.spaceBytes)
         throw new StorageFullError(`The disk of ${path} is full: free some space`)
+      const report = this.#watch('write', path, file, position, position + bytes.length)
       file.write(bytes, position)
+      report?.()
     }
     const sync = () => {
       try {
@@ -234,7 +270,9 @@ export class FaultyFileSystem implements FileSystem {
       syncNow: sync,
       truncate: async length => {
         step('truncate')
+        const report = this.#watch('truncate', path, file, length)
         file.truncate(length)
+        report?.()
       },
       close: async () => {}
     }
@@ -246,6 +284,26 @@ export class FaultyFileSystem implements FileSystem {
     if (this.#dead) throw new CrashedError(`${operation} of ${path} after the crash`)
     const fault = this.#fault?.(operation, path)
     if (fault !== undefined) throw fault
+  }
+
+  /** Call this before an operation, and the result after it. Undefined: there is nothing to report. */
+  #watch(
+    operation: Destruction['operation'],
+    path: string,
+    file = this.#files.get(path),
+    from = 0,
+    to = Number.POSITIVE_INFINITY
+  ): (() => void) | undefined {
+    const listener = this.onDestruction
+    if (listener === undefined || file === undefined) return undefined
+    if (file.content.subarray(from, to).every(byte => byte === 0)) return undefined
+    const content = Buffer.from(file.content)
+    return () => listener({ operation, path, content, from, to: Math.min(to, content.length) })
+  }
+
+  #pathsBelow(directory: string): string[] {
+    const prefix = `${directory}/`
+    return [...this.#files.keys()].filter(path => path.startsWith(prefix))
   }
 
   #change(change: DirectoryChange): void {

@@ -11,35 +11,48 @@ interface PendingWrite {
 
 /** A file that remembers each unsynced change. */
 export class FaultyFile {
-  #content = Buffer.alloc(0)
+  /** Rises with every change of the content, synced or not. */
+  version = 0
+  #content = new Content()
   /** Content as of the last sync. */
-  #durable = Buffer.alloc(0)
+  #durable = new Content()
   #pending: (PendingWrite | { readonly length: number })[] = []
 
   get size(): number {
-    return this.#content.length
+    return this.content.length
+  }
+
+  /** What a reader gets. The view is valid until the next change. */
+  get content(): Buffer {
+    return this.#content.bytes
+  }
+
+  /** What the last sync has left on the disk. The view is valid until the next change. */
+  get syncedContent(): Buffer {
+    return this.#durable.bytes
   }
 
   read(target: Buffer, position: number): number {
-    return position >= this.#content.length ? 0 : this.#content.copy(target, 0, position)
+    return position >= this.size ? 0 : this.content.copy(target, 0, position)
   }
 
   write(bytes: Buffer, position: number): void {
-    this.#content = overwrite(this.#content, bytes, position)
+    this.version++
+    this.#content.write(bytes, position)
     this.#pending.push({ position, bytes: Buffer.from(bytes) })
   }
 
   truncate(length: number): void {
-    this.#content = resize(this.#content, length)
+    this.version++
+    this.#content.resize(length)
     this.#pending.push({ length })
   }
 
   sync(): void {
+    this.version++
     for (const change of this.#pending) {
-      this.#durable =
-        'length' in change
-          ? resize(this.#durable, change.length)
-          : overwriteOwn(this.#durable, change.bytes, change.position)
+      if ('length' in change) this.#durable.resize(change.length)
+      else this.#durable.write(change.bytes, change.position)
     }
     this.#pending = []
   }
@@ -58,32 +71,59 @@ export class FaultyFile {
    */
   crash(random: SeededRandom): void {
     const survival = [0, 0.5, 1][random.below(3)]!
-    let content = this.#durable
+    const content = this.#durable
     for (const change of this.#pending) {
       if ('length' in change) {
-        if (random.chance(survival)) content = resize(content, change.length)
+        if (random.chance(survival)) content.resize(change.length)
         continue
       }
       for (const sector of sectorsOf(change)) {
         if (!random.chance(survival)) continue
         const isTorn = survival < 1 && random.chance(TORN_SECTOR_SHARE)
         const bytes = isTorn ? sector.bytes.subarray(0, random.below(sector.bytes.length)) : sector.bytes
-        if (bytes.length > 0) content = overwrite(content, bytes, sector.position)
+        if (bytes.length > 0) content.write(bytes, sector.position)
       }
     }
-    this.#settle(content)
+    this.#settle(content.bytes)
   }
 
   /** Damages the file: changes the bytes on disk without a write. */
   damage(change: (content: Buffer) => void): void {
-    change(this.#content)
-    this.#settle(this.#content)
+    change(this.content)
+    this.#settle(this.content)
   }
 
-  #settle(content: Buffer): void {
-    this.#content = Buffer.from(content)
-    this.#durable = Buffer.from(content)
+  #settle(bytes: Buffer): void {
+    this.version++
+    this.#content = new Content(bytes)
+    this.#durable = new Content(bytes)
     this.#pending = []
+  }
+}
+
+/** Bytes that grow in place, so that an append does not copy the file. */
+class Content {
+  bytes: Buffer
+  /** Zero beyond `bytes`. */
+  #memory: Buffer
+
+  constructor(initial: Buffer = Buffer.alloc(0)) {
+    this.#memory = Buffer.from(initial)
+    this.bytes = this.#memory
+  }
+
+  write(bytes: Buffer, position: number): void {
+    if (position + bytes.length > this.bytes.length) this.resize(position + bytes.length)
+    bytes.copy(this.bytes, position)
+  }
+
+  resize(length: number): void {
+    if (length < this.bytes.length) this.bytes.fill(0, length)
+    else if (length > this.#memory.length) {
+      this.#memory = Buffer.alloc(Math.max(length, 2 * this.#memory.length))
+      this.bytes.copy(this.#memory)
+    }
+    this.bytes = this.#memory.subarray(0, length)
   }
 }
 
@@ -93,24 +133,4 @@ function* sectorsOf({ position, bytes }: PendingWrite): Iterable<PendingWrite> {
     yield { position: position + at, bytes: bytes.subarray(at, end) }
     at = end
   }
-}
-
-function overwrite(content: Buffer<ArrayBuffer>, bytes: Buffer, position: number): Buffer<ArrayBuffer> {
-  const target =
-    position + bytes.length > content.length ? resize(content, position + bytes.length) : Buffer.from(content)
-  bytes.copy(target, position)
-  return target
-}
-
-/** Writes in place if the bytes fit: no other code holds `target`. */
-function overwriteOwn(target: Buffer<ArrayBuffer>, bytes: Buffer, position: number): Buffer<ArrayBuffer> {
-  if (position + bytes.length > target.length) return overwrite(target, bytes, position)
-  bytes.copy(target, position)
-  return target
-}
-
-function resize(content: Buffer, length: number): Buffer<ArrayBuffer> {
-  const target = Buffer.alloc(length)
-  content.copy(target)
-  return target
 }
