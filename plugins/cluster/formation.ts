@@ -1,4 +1,3 @@
-import { existsSync, readFileSync } from 'node:fs'
 import {
   type Administration,
   autocluster,
@@ -11,6 +10,7 @@ import {
 } from '../../src/cluster/index.js'
 import { type Clock, type Logger, parseAddress, reasonOf, type Settings } from '../../src/kernel/index.js'
 import type { PeerAddress } from '../../src/peers/index.js'
+import type { FileSystem } from '../../src/storage/index.js'
 
 const PREFIX = 'axoniq.axonserver'
 const INTERNAL_PORT = 8224
@@ -19,6 +19,7 @@ const DEFAULT_CONTEXT = 'default'
 export interface FormationOptions {
   readonly settings: Settings
   readonly guard: Pick<FoundingGuard, 'findCluster' | 'foundProvisionally' | 'onDiscarded'>
+  readonly fs: FileSystem
   readonly clock: Clock
   readonly log: Logger
   readonly own: NodeDescription
@@ -96,19 +97,30 @@ function addressOf(text: string): PeerAddress {
 /** Undefined: there is no template. An operator who expects one is told so. Throws for a faulty one. */
 async function findTemplate({
   settings,
+  fs,
   own,
   wait,
   log
 }: FormationOptions): Promise<ReadTemplate | undefined> {
   const property = `${PREFIX}.clustertemplate.path`
   const file = settings.string(property)!
-  const exists = existsSync(file)
-  const found = exists ? await readTemplate(file, readFileSync(file, 'utf8'), own) : undefined
+  const exists = await fs.exists(file)
+  const found = exists ? await readTemplate(file, await readText(fs, file), own) : undefined
   if (found !== undefined || (!exists && !settings.isSet(property))) return found
   const reason = exists ? `has no key ${PREFIX}.cluster-template` : 'does not exist'
   wait.unusedTemplate = `The cluster template ${file} is not applied, because it ${reason}. Correct that and start again, or form the cluster in another way (docs/operations.md)`
   log.warn(wait.unusedTemplate)
   return undefined
+}
+
+async function readText(fs: FileSystem, path: string): Promise<string> {
+  const file = await fs.open(path, 'read')
+  try {
+    const content = Buffer.alloc(await file.size())
+    return content.toString('utf8', 0, await file.read(content, 0))
+  } finally {
+    await file.close()
+  }
 }
 
 /** `autocluster.dcb` is true for all contexts, false for none, or a list of some. */

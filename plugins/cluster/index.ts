@@ -122,6 +122,7 @@ export default definePlugin({
     await startFormation(administration, {
       applyTemplate: template => administration.applyTemplate(template),
       settings,
+      fs: services.get(FileSystem),
       log,
       clock: services.get(Clock),
       guard: cluster.founding,

@@ -52,7 +52,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const { eventStore, consensus, link } = options
   const { connected, isStopped } = lifeCycle
   const node = options.describe().name
-  const calls = new ClusterCalls(options.calls)
+  const calls = new ClusterCalls(options.calls, options.clock)
   const isConnected = (other: string) => connected().includes(other)
 
   // The metadata, and how it is changed.

@@ -1,4 +1,5 @@
 import type { GroupRole } from '../../consensus/index.js'
+import type { Clock } from '../../kernel/index.js'
 import { callNode, type NodeCalls, type PeerAddress, type PeerTarget } from '../../peers/index.js'
 import type { TransactionStamp } from '../../storage/index.js'
 import type { MetadataChange } from '../metadata/change.js'
@@ -205,7 +206,10 @@ const ATTEST_TIMEOUT_MS = 10 * 60_000
 
 /** Calls these methods. Rejects with the error of the other node, or with AXONIQ-1500. */
 export class ClusterCalls {
-  constructor(private readonly calls: NodeCalls) {}
+  constructor(
+    private readonly calls: NodeCalls,
+    private readonly clock: Clock
+  ) {}
 
   join(first: PeerTarget, call: JoinCall): Promise<JoinAnswer> {
     return this.#ask(first, ClusterMethod.join, call, CHANGE_TIMEOUT_MS)
@@ -259,7 +263,7 @@ export class ClusterCalls {
 
   async #ask<T>(target: PeerTarget, path: string, message: unknown, timeoutMs: number): Promise<T> {
     const bytes = Buffer.from(JSON.stringify(message), 'utf8')
-    const answer = await callNode(this.calls, target, { path }, bytes, { timeoutMs })
+    const answer = await callNode(this.calls, target, { path }, bytes, { timeoutMs, clock: this.clock })
     return JSON.parse(answer.toString('utf8')) as T
   }
 }

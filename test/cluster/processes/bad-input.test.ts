@@ -73,7 +73,7 @@ async function strangerOf(t: Test, name: string) {
     cluster: undefined
   }
   return (changes: Partial<JoinCall>, description: object = {}) =>
-    new ClusterCalls(network.calls).join(
+    new ClusterCalls(network.calls, systemClock).join(
       { host: 'localhost', port: internal },
       { ...call, node: { ...node, ...description }, ...changes }
     )

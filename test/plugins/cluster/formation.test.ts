@@ -3,6 +3,7 @@ import { startFormation } from '../../../plugins/cluster/formation.js'
 import type { ClusterWait } from '../../../src/cluster/index.js'
 import { loadConfiguration } from '../../../src/kernel/config/index.js'
 import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
+import { NodeFileSystem } from '../../../src/storage/index.js'
 import { until } from '../../cluster/memory/memory-nodes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 
@@ -19,6 +20,7 @@ t.test('a node that forms its cluster by itself says so before its first attempt
       foundProvisionally: found => found(),
       onDiscarded: () => {}
     },
+    fs: new NodeFileSystem(),
     clock,
     log: silentLogger,
     own: { ...address, name: 'node-1', internalHost: 'node-1', internalPort: 8224, tags: {}, disk: 1 },
