@@ -37,6 +37,8 @@ export async function preserve(
   await finishInstall(place, payload)
   await removeIncoming(place)
   await new ReturnedSegments(place).release()
+  // Retention puts stubs in place without syncing the directory, and the manifest must still fit the files after a power loss.
+  if (await place.fs.exists(place.directory)) await place.fs.syncDirectory(place.directory)
   const segments = await new ClosedSegments(place).describe(checkpoint.segments)
   await folder.write(
     { contextId, dcb, position, checkpoint, logEnd, segments },
