@@ -1,14 +1,22 @@
+import { runCluster } from './cluster/run-cluster.js'
 import { runCore } from './core/run-core.js'
 import type { Storage } from './node/node-config.js'
 import { runNode } from './node/run-node.js'
 import { type ConfigRequest, drawConfig } from './world/config.js'
 import type { RunCounts, RunResult } from './world/run-result.js'
 
-/** core: the consensus core with simulated disks. node: the driver of the product, sometimes with journal, checkpoints and event store. */
-export type Level = 'core' | 'node'
+/**
+ * core: the consensus core with simulated disks. node: the driver of the product, sometimes with journal, checkpoints and event store.
+ * cluster: whole servers with clients and an operator.
+ */
+export type Level = 'core' | 'node' | 'cluster'
 
 export interface SeedRequest extends ConfigRequest {
   readonly level: Level
+  /** At level `cluster`: triggers that are on and frequent. */
+  readonly with?: readonly string[]
+  /** At level `cluster`: prints everything that happens. */
+  readonly isTraced?: boolean
   /** The storage of whole nodes. By default the seed chooses it. */
   readonly storage?: Storage
 }
@@ -17,6 +25,7 @@ export type CountTotals = { -readonly [Name in keyof RunCounts]-?: number }
 
 export function runSeed(request: SeedRequest): Promise<RunResult> {
   const { level, storage } = request
+  if (level === 'cluster') return runCluster(request, request.isTraced ? console.log : undefined)
   const config = drawConfig(request)
   return level === 'core' ? runCore(config) : runNode(config, storage === undefined ? {} : { storage })
 }

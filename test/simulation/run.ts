@@ -1,3 +1,6 @@
+import { KNOWN_FAILURES, targetOf } from './cluster/known-failures.js'
+import { CLUSTER_MUTANTS } from './cluster/mutants/mutants.js'
+import { search, type Target } from './cluster/search.js'
 import { hunt } from './mutants/hunt.js'
 import { MUTANTS } from './mutants/mutants.js'
 import { type RunOptions, readOptions, USAGE } from './options.js'
@@ -13,6 +16,16 @@ async function main(): Promise<number> {
     console.log(USAGE)
     return 0
   }
+  if (options.searchesKnown)
+    return searchAll(
+      KNOWN_FAILURES.map(known => ({
+        ...targetOf(known),
+        name: known.trigger,
+        description: known.description
+      })),
+      options
+    )
+  if (options.huntsMutants && options.level === 'cluster') return searchAll(CLUSTER_MUTANTS, options)
   return options.huntsMutants ? huntAll(options) : simulate(options)
 }
 
@@ -49,6 +62,20 @@ async function huntAll(options: RunOptions): Promise<number> {
   }
   console.log(`${MUTANTS.length - survivors} of ${MUTANTS.length} planted faults were found`)
   return survivors === 0 ? 0 : 1
+}
+
+async function searchAll(
+  targets: readonly (Target & { name: string; description: string })[],
+  { seeds, only }: RunOptions
+): Promise<number> {
+  let missed = 0
+  for (const target of targets.filter(({ name }) => only.length === 0 || only.includes(name))) {
+    const { seed, message } = await search(target, seeds)
+    const outcome = seed === undefined ? `NOT FOUND in ${seeds} seeds` : `found by seed ${seed}`
+    console.log(`${target.name}: ${target.description}\n  ${outcome}: ${message}`)
+    if (seed === undefined) missed++
+  }
+  return missed === 0 ? 0 : 1
 }
 
 process.exitCode = await main()

@@ -1,17 +1,26 @@
+import { drawClusterConfig } from './cluster/cluster-config.js'
+import { TRIGGER_DESCRIPTIONS } from './cluster/triggers.js'
 import { runSeed, type SeedRequest } from './run-set.js'
 import { drawConfig } from './world/config.js'
-import { FAULTS, type Fault } from './world/faults.js'
+import { FAULT_WORDS, FAULTS } from './world/faults.js'
 
 /** Removes one class of faults after the other, and then steps, as long as the run still fails. */
 export async function shrink(request: SeedRequest): Promise<SeedRequest> {
-  return shorten(await withoutFaults(request))
+  return shorten(await withoutFaults({ ...request, isTraced: false }))
+}
+
+/** The classes of faults that are on in a run, with their descriptions. */
+export function faultsOf(request: SeedRequest): Map<string, string> {
+  if (request.level === 'cluster')
+    return new Map([...drawClusterConfig(request).triggers].map(each => [each, TRIGGER_DESCRIPTIONS[each]]))
+  const { faults } = drawConfig(request)
+  return new Map(FAULTS.filter(each => faults[each]).map(each => [each, FAULT_WORDS[each]]))
 }
 
 async function withoutFaults(request: SeedRequest): Promise<SeedRequest> {
   let smallest = request
-  const { faults } = drawConfig(request)
-  for (const fault of FAULTS.filter(each => faults[each])) {
-    const without: readonly Fault[] = [...(smallest.without ?? []), fault]
+  for (const fault of faultsOf(request).keys()) {
+    const without = [...(smallest.without ?? []), fault]
     const smaller = { ...smallest, without }
     if (await fails(smaller)) smallest = smaller
   }
@@ -32,10 +41,19 @@ async function fails(request: SeedRequest): Promise<boolean> {
   return (await runSeed(request)).failure !== undefined
 }
 
-export function commandOf({ level, seed, steps, profile, storage, without }: SeedRequest): string {
+export function commandOf({
+  level,
+  seed,
+  steps,
+  profile,
+  storage,
+  without,
+  with: forced = []
+}: SeedRequest): string {
   const parts = [`npm run simulate -- --level ${level} --seed ${seed} --seeds 1 --steps ${steps}`]
   if (profile !== undefined) parts.push(`--profile ${profile}`)
   if (storage !== undefined) parts.push(`--storage ${storage}`)
   if (without !== undefined && without.length > 0) parts.push(`--without ${without.join(',')}`)
+  if (forced.length > 0) parts.push(`--with ${forced.join(',')}`)
   return parts.join(' ')
 }

@@ -1,11 +1,14 @@
 import type { Clock, Timer } from '../../../src/kernel/index.js'
-import type { SimulatedProcess } from './simulated-process.js'
+import type { VirtualClock } from '../world/virtual-clock.js'
 
 const READ_COST_MS = 0.02
 const EPOCH_MS = 1_700_000_000_000
 
 export interface ProcessClockOptions {
-  readonly process: SimulatedProcess
+  readonly process: {
+    readonly world: { readonly clock: VirtualClock }
+    later(delay: number, task: () => void): Timer
+  }
   /** The speed of the clock; 1 is correct. */
   readonly rate: number
   readonly readsTakeTime: boolean

@@ -35,7 +35,8 @@ export interface ConfigRequest {
   readonly steps: number
   /** By default the seed chooses the profile. */
   readonly profile?: Profile
-  readonly without?: readonly Fault[]
+  /** Names of fault classes. */
+  readonly without?: readonly string[]
 }
 
 /** Swarm testing: each run has its own cluster, limits and faults, because one fault could always hide another error. */
@@ -73,7 +74,11 @@ export function drawConfig({
 
 function drawFaults(
   seed: number,
-  { always, never, without }: { always: readonly Fault[]; never: readonly Fault[]; without: readonly Fault[] }
+  {
+    always,
+    never,
+    without
+  }: { always: readonly Fault[]; never: readonly Fault[]; without: readonly string[] }
 ): FaultSet {
   const random = randomFor(seed, 'faults')
   const drawn: Partial<Record<Fault, boolean>> = {}

@@ -58,6 +58,26 @@ export type Rule =
   | 'scan without holes'
   /** The sequence numbers of an aggregate are 0, 1, 2 and so on. */
   | 'sequence without holes'
+  /** An acknowledged event keeps an intact durable copy on some disk, unless an operator's order or policy covers it. */
+  | 'last copy'
+  /** After a restart, a node has all metadata that it had applied before. */
+  | 'durable metadata'
+  /** Only one cluster acknowledges writes. */
+  | 'one cluster'
+  /** A read fails, or returns everything that it asks for, with the content that was stored. */
+  | 'complete answers'
+  /** Content that was erased is not served, and is on no member's disk. */
+  | 'erasure'
+  /** Events are deleted soon after their retention time. */
+  | 'timely deletion'
+  /** While the status is healthy, every replica has its events intact. */
+  | 'truthful status'
+  /** The status advises quorum-loss recovery only when a quorum is lost. */
+  | 'sound advice'
+  /** One context that keeps failing does not block the checkpoints of the metadata. */
+  | 'failure isolation'
+  /** No process exits, fails to start or throws an internal error, unless a fault explains it. */
+  | 'no unexpected error'
 
 /** A rule was broken that every run must keep. */
 export class Violation extends Error {

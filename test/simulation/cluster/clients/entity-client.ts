@@ -1,0 +1,146 @@
+import { isConflict } from '../../../../src/eventstore/parts/dcb/conflicts.js'
+import type { SeededRandom } from '../../../../src/storage/testing.js'
+import { ServerError } from '../../../../src/wire/index.js'
+import { sourceRequest } from '../../../support/dcb-messages.js'
+import { between, pick } from '../../world/randoms.js'
+import { demand } from '../../world/violation.js'
+import type { ClusterWorld } from '../cluster-world.js'
+import { checkEntity, checkEvent } from '../oracle/answers.js'
+import type { EventRecord, History } from '../oracle/history.js'
+import { classicEvent, conditionalAppend, dcbSnapshot } from './messages.js'
+import { type Replica, route } from './routing.js'
+
+const PATIENT = { cancelled: false }
+/** All clients work on the same few entities for this long, so that they conflict. */
+const ENTITY_LIFETIME_MS = 4000
+const INVALID_SEQUENCE = 'AXONIQ-2000'
+
+/** What a command handler knows after it has read an entity. */
+interface Loaded {
+  readonly history: History
+  readonly events: readonly EventRecord[]
+  /** The consistency marker, in a DCB context. */
+  readonly marker: number
+}
+
+/** Works like a command handler: reads an aggregate or a DCB entity from any replica, and appends its next events through the leader. */
+export class EntityClient {
+  constructor(
+    private readonly world: ClusterWorld,
+    private readonly random: SeededRandom
+  ) {}
+
+  async work(context: string): Promise<void> {
+    const { world, random } = this
+    const current = Math.floor(world.clock.now / ENTITY_LIFETIME_MS)
+    const generation = random.chance(0.2) ? random.below(current + 1) : current
+    await this.handleCommand(context, `entity-${generation}-${random.below(2)}`)
+    if (world.has('schedules') && random.chance(0.1)) await this.#schedule(context)
+  }
+
+  /** Resolves with whether events were acknowledged. */
+  async handleCommand(context: string, entity: string): Promise<boolean> {
+    const { world, random } = this
+    const source = route(world, random, context, 'store')
+    const loaded = source && (await this.load(source, entity))
+    const leader = route(world, random, context, 'leader')
+    if (loaded === undefined || leader?.history !== loaded.history) return false
+    const { server, store, history } = leader
+    // Otherwise the entity would seem to be new, and the model would need to know how much of it is deleted.
+    if (history.eventsOf(entity).some(event => event.isDeletable || event.isAbandoned)) return false
+    const events = Array.from({ length: between(random, 1, 3) }, (_, i) =>
+      world.ledger.newEvent(history, entity, loaded.events.length + i)
+    )
+    const answer = await world.request(server, async () => {
+      const firstToken = await append(leader, events, loaded.marker)
+      world.ledger.acknowledgedBy(server.name, server.metadata)
+      for (const [i, event] of events.entries())
+        history.stored(event, firstToken === undefined ? undefined : firstToken + i)
+    })
+    world.hash.add(events[0]!.id, Number(answer.isOk))
+    if (answer.isOk) world.counts.appends++
+    else if (isRejection(answer.error)) {
+      for (const event of events) {
+        demand(event.outcome === 'unknown', 'appended once', () => `${event} was rejected, and is stored`)
+        event.outcome = 'rejected'
+      }
+    }
+    if (answer.isOk && history.isDcb && random.chance(0.1)) {
+      const snapshot = { sequence: BigInt(events[0]!.sequence), snapshot: dcbSnapshot(events[0]!) }
+      await world.request(server, () => store.parts.keyedSnapshots.add(Buffer.from(entity), snapshot, true))
+    }
+    return answer.isOk
+  }
+
+  /** Reads an entity and checks the answer. Undefined: the read has failed. */
+  async load(replica: Replica, entity: string): Promise<Loaded | undefined> {
+    const { world } = this
+    const { server, store, history } = replica
+    const { epoch } = history
+    // By design, a backup without a leader answers from what it has.
+    const mayBeStale = () => server.consensus.isLeftAlone(store.options.group)
+    const known = history.eventsOf(entity).filter(({ outcome }) => outcome === 'acknowledged')
+    const replaced = known.filter(
+      ({ transformation }) => transformation === 'applied' || transformation === 'compacted'
+    )
+    const answer = await world.request(server, async () => {
+      const wasStale = mayBeStale()
+      const { found, marker } = await read(replica, entity)
+      if (history.epoch !== epoch || !world.ledger.isOwnCluster(server.metadata))
+        return { history, events: [], marker }
+      const isCurrent = !wasStale && !mayBeStale()
+      const events = found.map(({ event, token }) =>
+        checkEvent(world, history, event, { token, replaced: isCurrent ? replaced : [] })
+      )
+      const reachesDeleted = history.isDcb && history.eventsOf(entity).some(event => event.isDeletable)
+      if (!reachesDeleted || world.has('readDeleted'))
+        checkEntity(server.name, events, isCurrent ? known : [])
+      return { history, events, marker }
+    })
+    if (answer.isOk) world.counts.reads++
+    return answer.isOk && history.epoch === epoch ? answer.value : undefined
+  }
+
+  async #schedule(context: string): Promise<void> {
+    const { world, random } = this
+    const leader = route(world, random, context, 'leader')
+    if (leader === undefined || leader.history.isDcb) return
+    const event = world.ledger.newEvent(leader.history, '', 0)
+    const dueMs = world.wallMs + pick(random, [0, 500, 3000])
+    const { isOk } = await world.request(leader.server, () =>
+      leader.store.parts.schedules.schedule(dueMs, classicEvent(event))
+    )
+    event.isScheduled = isOk
+  }
+}
+
+async function read({ store, history }: Replica, entity: string) {
+  const found: { event: Buffer; token?: number }[] = []
+  if (!history.isDcb) {
+    const request = { aggregateId: entity, initialSequence: 0, maxSequence: 0, allowSnapshots: false }
+    for await (const events of store.parts.aggregates.events(request))
+      found.push(...events.map(event => ({ event })))
+    return { found, marker: 0 }
+  }
+  const { reads } = store.parts.dcb
+  const selection = reads.selectionOf(sourceRequest({ from: 0, criteria: [{ tags: [`entity=${entity}`] }] }))
+  const marker = await reads.head()
+  for await (const events of reads.source(selection, marker, PATIENT)) found.push(...events)
+  return { found, marker }
+}
+
+/** Resolves with the first token, which only a DCB context tells. */
+async function append(
+  { store, history }: Replica,
+  events: readonly EventRecord[],
+  marker: number
+): Promise<number | undefined> {
+  if (!history.isDcb) return store.parts.aggregates.append(events.map(event => classicEvent(event)))
+  const request = store.parts.dcb.appends.begin()
+  request.add(conditionalAppend(events, marker))
+  return (await store.parts.dcb.appends.commit(request, PATIENT)).firstToken
+}
+
+function isRejection(error: unknown): boolean {
+  return isConflict(error) || (error instanceof ServerError && error.code === INVALID_SEQUENCE)
+}

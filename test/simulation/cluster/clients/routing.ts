@@ -1,0 +1,38 @@
+import type { ContextStore } from '../../../../src/eventstore/index.js'
+import type { SeededRandom } from '../../../../src/storage/testing.js'
+import { pick } from '../../world/randoms.js'
+import type { ClusterWorld } from '../cluster-world.js'
+import type { Server } from '../machines/server.js'
+import type { History } from '../oracle/history.js'
+
+export const CONTEXT_NAMES = ['default', 'seats', 'orders']
+
+/** The replica of a context on one node. */
+export interface Replica {
+  readonly server: Server
+  readonly store: ContextStore
+  readonly history: History
+}
+
+export function replicaOn(server: Server, context: string): Replica | undefined {
+  const record = server.metadata.find(context)
+  const store = record && server.eventStore.find(record)
+  return store && { server, store, history: server.machine.world.ledger.historyOf(record) }
+}
+
+/** Connects to any node that takes clients of the context, and follows its router to the replica that would serve the call. */
+export function route(
+  world: ClusterWorld,
+  random: SeededRandom,
+  context: string,
+  place: 'leader' | 'store'
+): Replica | undefined {
+  const entries = world.servers.filter(
+    ({ metadata, cluster }) =>
+      metadata.find(context) !== undefined && cluster.router.refusal(context, 'messages') === undefined
+  )
+  const node = entries.length === 0 ? undefined : pick(random, entries).cluster.router.nodeFor(context, place)
+  const server = node === undefined ? undefined : world.machine(node).serving
+  if (server === undefined || server.cluster.router.refusal(context, 'events') !== undefined) return undefined
+  return replicaOn(server, context)
+}

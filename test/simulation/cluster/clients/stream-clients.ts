@@ -1,0 +1,96 @@
+import { ReadLimits } from '../../../../plugins/eventstore/read-limits.js'
+import { OpenStreamCall } from '../../../../plugins/eventstore/streams/open-stream-call.js'
+import type { SeededRandom } from '../../../../src/storage/testing.js'
+import { EventWithToken } from '../../../../src/wire/generated/event.js'
+import { StreamSignal } from '../../../../src/wire/generated/persistent-streams.js'
+import { decodeMessage } from '../../../../src/wire/index.js'
+import { Caller } from '../../../peers/caller.js'
+import { StreamClient, streamProperties } from '../../../support/stream-client.js'
+import { between } from '../../world/randoms.js'
+import { demand } from '../../world/violation.js'
+import type { ClusterWorld } from '../cluster-world.js'
+import { checkEvent, checkNoSkip } from '../oracle/answers.js'
+import type { History } from '../oracle/history.js'
+import { type Replica, route } from './routing.js'
+
+const PERMITS = 100_000
+
+/** Event processors: each call of `track` or `consume` is one connection that lasts a few seconds. */
+export class StreamClients {
+  /** The token after the last one that the tracking processor has seen. */
+  readonly #tracked = new Map<History, number>()
+  /** The token after the highest one that was acknowledged on the persistent stream. */
+  readonly #consumed = new Map<History, number>()
+
+  constructor(
+    private readonly world: ClusterWorld,
+    private readonly random: SeededRandom
+  ) {}
+
+  /** ListEvents on any replica, mostly from where it has stopped, sometimes as a replay. */
+  async track(context: string): Promise<void> {
+    const { world, random } = this
+    const replica = route(world, random, context, 'store')
+    if (replica === undefined) return
+    const { server, store, history } = replica
+    const last = this.#tracked.get(history) ?? 0
+    let next = random.chance(0.15) ? random.below(last + 1) : last
+    const receive = this.#checked(replica, (token, message) => {
+      demand(
+        token >= next,
+        'scan without holes',
+        () => `a stream of ${context} on ${server.name} has repeated token ${token}`
+      )
+      checkNoSkip(server.name, history, next, token)
+      checkEvent(world, history, message, { token })
+      next = token + 1
+      this.#tracked.set(history, next)
+    })
+    const answer = await world.request(server, async () => {
+      const send = (message: Buffer) => receive(decodeMessage(EventWithToken, message).token, message)
+      const tracker = store.track(next, { send, end: () => {} })
+      tracker.start(PERMITS)
+      return tracker
+    })
+    await world.sleep(between(random, 500, 4000))
+    if (answer.isOk) server.process.run(() => answer.value.stop())
+  }
+
+  /** A persistent stream with one segment. It may deliver an event again, and must not skip one. */
+  async consume(context: string): Promise<void> {
+    const { world, random } = this
+    const replica = route(world, random, context, 'leader')
+    if (replica === undefined) return
+    const { server, store, history } = replica
+    const receive = this.#checked(replica, (token, signal) => {
+      const next = this.#consumed.get(history) ?? 0
+      checkNoSkip(server.name, history, next, token)
+      checkEvent(world, history, signal, { token })
+      this.#consumed.set(history, Math.max(next, token + 1))
+    })
+    const call = new Caller('', opened => new OpenStreamCall(opened, store, new ReadLimits()))
+    const client = new StreamClient(request => void server.process.later(1, () => call.send(request)))
+    call.write = signal => {
+      const { type } = decodeMessage(StreamSignal, signal)
+      if (type?.$case === 'event') receive(type.value.event!.token, signal)
+      client.receive(signal)
+      client.acknowledgeAll()
+      client.letGo()
+      return true
+    }
+    client.open('projection', streamProperties())
+    await world.sleep(between(random, 500, 4000))
+    server.process.run(() => (random.chance(0.8) ? call.halfClose() : call.cancel()))
+  }
+
+  /** Tokens mean nothing in another cluster, or across a recovery. */
+  #checked({ server, history }: Replica, check: (token: number, message: Buffer) => void) {
+    const { world } = this
+    const { epoch } = history
+    return (token: number, message: Buffer): boolean => {
+      if (history.epoch === epoch && world.ledger.isOwnCluster(server.metadata))
+        world.guard(() => check(token, message))
+      return true
+    }
+  }
+}

@@ -1,0 +1,209 @@
+import { ADMIN_CONTEXT } from '../../../src/cluster/index.js'
+import type { Logger, LogMethod } from '../../../src/kernel/index.js'
+import type { SeededRandom } from '../../../src/storage/testing.js'
+import { SimulatedNetwork } from '../world/network.js'
+import { between, randomFor } from '../world/randoms.js'
+import { TraceHash } from '../world/trace-hash.js'
+import { Violation } from '../world/violation.js'
+import { VirtualClock } from '../world/virtual-clock.js'
+import { type ClusterConfig, STEP_MS } from './cluster-config.js'
+import type { Connection } from './machines/connection.js'
+import { Machine } from './machines/machine.js'
+import type { Server } from './machines/server.js'
+import { CopyOracle } from './oracle/copy-oracle.js'
+import { Ledger } from './oracle/ledger.js'
+import { MetadataOracle } from './oracle/metadata-oracle.js'
+import type { Trigger } from './triggers.js'
+
+const NAMES = ['a', 'b', 'c', 'd', 'e']
+const EPOCH_MS = 1_800_000_000_000
+const REQUEST_TIMEOUT_MS = 75_000
+const BUGS = ['TypeError', 'RangeError', 'ReferenceError', 'AssertionError']
+
+/** Without `value` and `error`, the process has ended before it answered. */
+export type Answer<T> =
+  | { readonly isOk: true; readonly value: T }
+  | { readonly isOk: false; readonly error?: unknown }
+
+/** The machines, the network between them, the true time, and the oracles that watch them. */
+export class ClusterWorld {
+  readonly clock = new VirtualClock()
+  readonly hash = new TraceHash()
+  readonly random: SeededRandom
+  readonly network: SimulatedNetwork
+  readonly connections = new Set<Connection>()
+  readonly ledger = new Ledger(this)
+  readonly copies = new CopyOracle(this)
+  readonly metadata = new MetadataOracle()
+  readonly machines: readonly Machine[]
+  readonly counts = {
+    elections: 0,
+    confChanges: 0,
+    snapshots: 0,
+    crashes: 0,
+    messages: 0,
+    reads: 0,
+    appends: 0,
+    losses: 0
+  }
+  /** No background faults strike at the moment. */
+  isCalm = false
+  /** A quorum was rolled back, so two histories have acknowledged events. Clients and convergence are not checked any more. */
+  isForked = false
+  failure: unknown
+  /** Requests that wait for an answer, and how to end them without one. */
+  readonly #requests = new Map<() => void, { server: Server; sinceMs: number }>()
+  #ids = 0
+
+  /** `print` gets everything that happens, and the logs of the nodes. */
+  constructor(
+    readonly config: ClusterConfig,
+    private readonly print?: (line: string) => void
+  ) {
+    this.random = randomFor(config.seed, 'machines')
+    const random = randomFor(config.seed, 'network')
+    this.network = new SimulatedNetwork({
+      clock: this.clock,
+      random,
+      delayMin: 1,
+      delayMax: this.has('delay') ? 300 : 3,
+      dropShare: this.has('drop') ? random.next() * 0.05 : 0,
+      duplicateShare: this.has('duplicate') ? random.next() * 0.2 : 0
+    })
+    this.machines = NAMES.map((name, i) => new Machine(i + 1, name, this))
+    this.#sweep()
+  }
+
+  /** The true time, in milliseconds since the epoch. */
+  get wallMs(): number {
+    return EPOCH_MS + this.clock.now
+  }
+
+  /** The servers that take requests. */
+  get servers(): Server[] {
+    return this.machines.flatMap(({ serving }) => serving ?? [])
+  }
+
+  /** The serving node with the newest metadata. */
+  get bestInformed(): Server | undefined {
+    const members = this.servers.filter(
+      ({ metadata }) => metadata.initialised && this.ledger.isOwnCluster(metadata)
+    )
+    return members.sort((a, b) => b.cluster.admin.appliedIndex - a.cluster.admin.appliedIndex)[0]
+  }
+
+  has(trigger: Trigger): boolean {
+    return this.config.triggers.has(trigger)
+  }
+
+  machine(name: string): Machine {
+    return this.machines[NAMES.indexOf(name)]!
+  }
+
+  /** The server that believes it leads the context. */
+  leaderOf(context: string): Server | undefined {
+    return this.servers.find(({ metadata, consensus }) => {
+      const record = context === ADMIN_CONTEXT ? metadata.admin : metadata.find(context)
+      return record !== undefined && consensus.status(record.group)?.role === 'leader'
+    })
+  }
+
+  randomId(): string {
+    return `id-${this.#ids++}`
+  }
+
+  networkLatencyMs(): number {
+    const isSlow = this.has('delay') && !this.isCalm && this.random.chance(0.05)
+    return between(this.random, 1, isSlow ? 200 : 3)
+  }
+
+  sleep(durationMs: number): Promise<void> {
+    return new Promise(resolve => this.clock.after(durationMs, resolve))
+  }
+
+  /** Fails the run if the condition does not hold in time. */
+  async until(condition: () => boolean, timeoutMs: number, problem: () => string): Promise<void> {
+    for (const endMs = this.clock.now + timeoutMs; !condition(); await this.sleep(STEP_MS))
+      if (this.clock.now >= endMs) throw new Violation('liveness', problem())
+  }
+
+  /** Sends a request to a server, and runs it in that process. Never rejects. */
+  request<T>(server: Server, task: () => Promise<T>): Promise<Answer<T>> {
+    return new Promise(resolve => {
+      const answer = (result: Answer<T> = { isOk: false }) => {
+        if (this.#requests.delete(answer)) this.clock.after(1, () => resolve(result))
+      }
+      this.#requests.set(answer, { server, sinceMs: this.clock.now })
+      server.process.later(1, async () => {
+        if (!server.isServing) return answer()
+        try {
+          answer({ isOk: true, value: await task() })
+        } catch (error) {
+          if (error instanceof Violation || BUGS.includes((error as Error).name)) this.fail(error)
+          answer({ isOk: false, error })
+        }
+      })
+    })
+  }
+
+  /** Runs a client, the operator or a fault in the background. */
+  spawn(actor: Promise<unknown>): void {
+    actor.catch((error: unknown) => this.fail(error))
+  }
+
+  /** For checks that run inside the product, which must not catch their errors. */
+  guard(check: () => void): void {
+    try {
+      check()
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  fail(error: unknown): void {
+    this.failure ??= error
+  }
+
+  /** Adds a line to the trace. */
+  note(text: string): void {
+    for (let i = 0; i < text.length; i++) this.hash.add(text.charCodeAt(i))
+    this.print?.(`${(this.clock.now / 1000).toFixed(3).padStart(8)} ${text}`)
+  }
+
+  loggerOf(node: string): Logger {
+    const method =
+      (level: string): LogMethod =>
+      (fields: object | string, message?: string) => {
+        const error = Object.values(fields).find(value => BUGS.includes(value?.name))
+        if (error !== undefined)
+          this.fail(new Violation('no unexpected error', `${node}: ${message}: ${error.stack}`))
+        const details = () =>
+          JSON.stringify(fields, (_, value) => (value instanceof Error ? value.message : value))
+        this.print?.(
+          `${(this.clock.now / 1000).toFixed(3).padStart(8)}     ${node} ${level}: ${message ?? ''} ${details()}`
+        )
+      }
+    const logger: Logger = {
+      trace: () => {},
+      debug: (_: object | string, message?: string) => {
+        if (message === 'became leader') this.counts.elections++
+      },
+      info: method('info'),
+      warn: method('warn'),
+      error: method('error'),
+      child: () => logger
+    }
+    return logger
+  }
+
+  #sweep(): void {
+    this.clock.after(2 * STEP_MS, () => this.#sweep())
+    for (const connection of this.connections) connection.closeIfSilent()
+    for (const [abandon, { server, sinceMs }] of this.#requests) {
+      const isGone = server.process.hasEnded || server.machine.server !== server
+      if (isGone) abandon()
+      else if (this.clock.now - sinceMs > REQUEST_TIMEOUT_MS)
+        this.fail(new Violation('liveness', `${server.name} has not answered a request from ${sinceMs} ms`))
+    }
+  }
+}

@@ -1,0 +1,20 @@
+import t from 'tap'
+import { KNOWN_FAILURES, targetOf } from './known-failures.js'
+import { CLUSTER_MUTANTS } from './mutants/mutants.js'
+import { SEARCH_SEEDS, search } from './search.js'
+
+t.setTimeout(3_600_000)
+
+for (const known of KNOWN_FAILURES) {
+  t.test(`still found, and so still listed in known-failures.ts: ${known.description}`, async t => {
+    const { seed, message } = await search(targetOf(known), SEARCH_SEEDS)
+    t.not(seed, undefined, message)
+  })
+}
+
+for (const mutant of CLUSTER_MUTANTS) {
+  t.test(`the mutant is caught: ${mutant.description}`, async t => {
+    const { seed, message } = await search(mutant, SEARCH_SEEDS)
+    t.not(seed, undefined, message)
+  })
+}

@@ -1,0 +1,148 @@
+import type { Rule } from '../world/violation.js'
+import type { Target } from './search.js'
+import type { Trigger } from './triggers.js'
+
+/** A bug of the product that the simulator finds, and that is not fixed yet. */
+export interface KnownFailure {
+  readonly rule: Rule
+  /** Off in default runs for as long as it is listed here. */
+  readonly trigger: Trigger
+  /** Other triggers that it needs, or that make it frequent. */
+  readonly with: readonly Trigger[]
+  /** A seed that showed it when it was listed. Any change of the product shifts traces, so the test searches. */
+  readonly seed: number
+  readonly description: string
+}
+
+export function targetOf(known: KnownFailure): Target {
+  return { ...known, with: [known.trigger, ...known.with] }
+}
+
+/** Whoever fixes one removes it here, which switches its trigger on for all runs, and adds a mutant that undoes the fix. */
+export const KNOWN_FAILURES: readonly KnownFailure[] = [
+  {
+    rule: 'durable metadata',
+    trigger: 'earlyCrash',
+    with: ['crash', 'applications'],
+    seed: 2,
+    description:
+      'After a crash, a node starts without metadata that it had applied, so a revoked token works again'
+  },
+  {
+    rule: 'one cluster',
+    trigger: 'wipeFirst',
+    with: [],
+    seed: 2,
+    description: 'An empty first node founds a second cluster if it or its peers are slow'
+  },
+  {
+    rule: 'last copy',
+    trigger: 'lateVolume',
+    with: ['tiering'],
+    seed: 1,
+    description:
+      'A SECONDARY that has rejoined without its volume deletes the only copy of old events when the volume is back'
+  },
+  {
+    rule: 'last copy',
+    trigger: 'diskRollback',
+    with: [],
+    seed: 2,
+    description: 'A node from a cold copy forms a quorum, and the witness of the newer events overwrites them'
+  },
+  {
+    rule: 'last copy',
+    trigger: 'vmResume',
+    with: [],
+    seed: 2,
+    description:
+      'A node that is resumed from a snapshot forms a quorum, and the witness of the newer events overwrites them'
+  },
+  {
+    rule: 'liveness',
+    trigger: 'stateLoss',
+    with: [],
+    seed: 2,
+    description:
+      'A node that keeps only its event files rejoins, refuses its contexts, and no advice brings them back'
+  },
+  {
+    rule: 'last copy',
+    trigger: 'bitFlips',
+    with: ['members'],
+    seed: 2,
+    description: 'A member that leaves deletes the last intact copy of an event that is corrupt on the others'
+  },
+  {
+    rule: 'truthful status',
+    trigger: 'bitFlips',
+    with: [],
+    seed: 1,
+    description: 'Corruption is neither repaired nor reported'
+  },
+  {
+    rule: 'erasure',
+    trigger: 'staleFile',
+    with: [],
+    seed: 17,
+    description: 'An old event file that is put back is served, with its erased content'
+  },
+  {
+    rule: 'liveness',
+    trigger: 'segmentSizes',
+    with: ['tiering'],
+    seed: 2,
+    description: 'Members whose segments have other boundaries cannot fetch offloaded events from each other'
+  },
+  {
+    rule: 'last copy',
+    trigger: 'clockSteps',
+    with: ['deletion'],
+    seed: 10,
+    description: 'One wrong clock makes every node delete events before their retention time'
+  },
+  {
+    rule: 'last copy',
+    trigger: 'unitlessRetention',
+    with: [],
+    seed: 1,
+    description: 'A retention time without a unit counts as milliseconds, and deletes everything'
+  },
+  {
+    rule: 'timely deletion',
+    trigger: 'awaitExpiry',
+    with: ['deletion'],
+    seed: 1,
+    description: 'A quiet context keeps the expired events of its active segment'
+  },
+  {
+    rule: 'complete answers',
+    trigger: 'readDeleted',
+    with: ['deletion'],
+    seed: 1,
+    description: 'A DCB context serves the rest of an entity whose first events are deleted'
+  },
+  {
+    rule: 'erasure',
+    trigger: 'inspectDeleted',
+    with: ['contexts'],
+    seed: 3,
+    description: 'The content of a deleted context stays in the journal and the state store'
+  },
+  {
+    rule: 'failure isolation',
+    trigger: 'failingPreserve',
+    with: [],
+    seed: 1,
+    description:
+      'A context that cannot be preserved blocks the checkpoints of the metadata, and with them the journal'
+  },
+  {
+    rule: 'sound advice',
+    trigger: 'literalAdvice',
+    with: ['quorumLoss', 'members'],
+    seed: 1,
+    description:
+      'A survivor outside _admin advises continue-alone -c, which it rejects because _admin has no quorum either'
+  }
+]

@@ -1,0 +1,128 @@
+import type { PeerStream } from '../../../../src/consensus/ports.js'
+import type { NodeProcess } from './node-process.js'
+
+/** A connection that carries nothing for this long is closed, as the keep-alive of the product does. */
+const SILENCE_MS_MAX = 2000
+
+/** A TCP connection between two processes: data arrives in order, or the connection breaks. */
+export class Connection {
+  isClosed = false
+  /** Data was lost, so nothing that was sent after it may arrive. */
+  #isStalled = false
+  #healthyAtMs: number
+  #lastArrivalMs = 0
+  readonly #closeListeners: [NodeProcess, () => void][] = []
+
+  constructor(
+    readonly caller: NodeProcess,
+    readonly callee: NodeProcess
+  ) {
+    this.#healthyAtMs = caller.world.clock.now
+    caller.world.connections.add(this)
+  }
+
+  /** Runs `arrive` in the process `to`. */
+  send(to: NodeProcess, arrive: () => void): void {
+    const { world } = to
+    const from = to === this.caller ? this.callee : this.caller
+    if (this.isClosed) return
+    this.#lastArrivalMs = Math.max(this.#lastArrivalMs, world.clock.now + world.networkLatencyMs())
+    world.clock.after(this.#lastArrivalMs - world.clock.now, () => {
+      this.#isStalled ||= world.network.isBlocked(from.machine.id, to.machine.id)
+      if (!this.#isStalled) to.run(() => this.isClosed || arrive())
+    })
+  }
+
+  onClose(side: NodeProcess, listener: () => void): void {
+    this.#closeListeners.push([side, listener])
+  }
+
+  close(): void {
+    if (this.isClosed) return
+    this.isClosed = true
+    this.caller.world.connections.delete(this)
+    for (const [side, listener] of this.#closeListeners) side.later(1, listener)
+  }
+
+  /** Call this regularly. */
+  closeIfSilent(): void {
+    const { caller, callee } = this
+    const { network, clock } = caller.world
+    const isSilent =
+      this.#isStalled ||
+      [caller, callee].some(side => side.isPaused || side.hasEnded) ||
+      network.isBlocked(caller.machine.id, callee.machine.id) ||
+      network.isBlocked(callee.machine.id, caller.machine.id)
+    if (!isSilent) this.#healthyAtMs = clock.now
+    else if (clock.now - this.#healthyAtMs >= SILENCE_MS_MAX) this.close()
+  }
+}
+
+/** One end of the stream of a state transfer. */
+export class StreamEnd implements PeerStream {
+  #link: { connection: Connection; other: StreamEnd } | undefined
+  readonly #linked: Promise<void>
+  #onLinked = () => {}
+  readonly #arrived: Buffer[] = []
+  #hasOtherEnded = false
+  #error: Error | undefined
+  #wake = () => {}
+
+  constructor(private readonly process: NodeProcess) {
+    this.#linked = new Promise(resolve => {
+      this.#onLinked = resolve
+    })
+  }
+
+  link(connection: Connection, other: StreamEnd): void {
+    this.#link = { connection, other }
+    connection.onClose(this.process, () => this.abort(new Error('the connection of the transfer broke')))
+    if (this.#error !== undefined) connection.close()
+    this.#onLinked()
+  }
+
+  async write(piece: Buffer): Promise<void> {
+    const copy = Buffer.from(piece)
+    await this.#send(other => other.#arrived.push(copy))
+    await new Promise<void>(resolve => this.process.later(1, resolve))
+    if (this.#error !== undefined) throw this.#error
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
+    for (;;) {
+      const piece = this.#arrived.shift()
+      if (piece !== undefined) yield piece
+      else if (this.#hasOtherEnded) return
+      else if (this.#error !== undefined) throw this.#error
+      else
+        await new Promise<void>(resolve => {
+          this.#wake = resolve
+        })
+    }
+  }
+
+  end(): void {
+    void this.#send(other => {
+      other.#hasOtherEnded = true
+      if (this.#hasOtherEnded) this.#link!.connection.close()
+    })
+  }
+
+  abort(error: Error): void {
+    this.#error ??= error
+    // What was written before still arrives.
+    this.#link?.connection.send(this.#link.other.process, () => this.#link!.connection.close())
+    this.#onLinked()
+    this.#wake()
+  }
+
+  async #send(arrive: (other: StreamEnd) => void): Promise<void> {
+    if (this.#link === undefined) await this.#linked
+    if (this.#link === undefined || this.#error !== undefined) return
+    const { connection, other } = this.#link
+    connection.send(other.process, () => {
+      arrive(other)
+      other.#wake()
+    })
+  }
+}

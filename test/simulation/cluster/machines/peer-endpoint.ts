@@ -1,0 +1,314 @@
+import type {
+  GroupMessage,
+  PeerStream,
+  Transport,
+  TransportReceiver
+} from '../../../../src/consensus/ports.js'
+import { silentLogger } from '../../../../src/kernel/index.js'
+import {
+  FrameReader,
+  type Greeting,
+  InboundCalls,
+  type NodeCallListener,
+  type NodeCallRequest,
+  type NodeCalls,
+  OutboundCalls,
+  type OutgoingCall,
+  openFrame,
+  type PeerAddress,
+  type PeerInfo,
+  type PeerLink,
+  type PeerTarget,
+  RefusedCall,
+  ServedMethods
+} from '../../../../src/peers/index.js'
+import { ServerError } from '../../../../src/wire/index.js'
+import { Connection, StreamEnd } from './connection.js'
+import type { NodeProcess } from './node-process.js'
+
+export const INTERNAL_PORT = 8224
+const CONNECT_TIMEOUT_MS = 2000
+const RETRY_MS_MIN = 20
+const RETRY_MS_MAX = 1000
+
+/** `ended`: the machine has refused the connection, so no process runs there. */
+type Handshake = { connection: Connection; callee: PeerEndpoint } | 'ended' | 'failed'
+
+/** Another node, to which this one keeps a connection. */
+interface Peer {
+  open: Extract<Handshake, object> | undefined
+  /** Undefined after a failed attempt to connect: calls then fail at once. */
+  calls: OutboundCalls | undefined
+  retryMs: number
+  /** Set while it waits for the next attempt. */
+  retryNow: (() => void) | undefined
+}
+
+/**
+ * Stands in for plugin `peers`, and follows its README: handshakes, reconnecting, refusing other clusters. Calls use the framing of the
+ * product. The host name of a node is its name.
+ */
+export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
+  readonly problem = undefined
+  readonly methods: ServedMethods
+  #receiver: TransportReceiver | undefined
+  #cluster: string | undefined
+  #known: ReadonlyMap<string, PeerAddress> = new Map()
+  readonly #greeted = new Set<string>()
+  readonly #peers = new Map<string, Peer>()
+  /** The cluster that each caller has named in its handshake. */
+  readonly #inbound = new Map<Connection, string | undefined>()
+  readonly #greetingListeners: ((greeting: Greeting) => void)[] = []
+  readonly #connectionListeners: ((peer: PeerInfo) => void)[] = []
+
+  constructor(private readonly process: NodeProcess) {
+    this.methods = new ServedMethods(this.#name)
+    this.methods.serveNodes(() => undefined)
+  }
+
+  know(nodes: ReadonlyMap<string, PeerAddress>): void {
+    const before = this.#known
+    this.#known = nodes
+    for (const node of before.keys()) if (!nodes.has(node)) this.#forget(node)
+    for (const node of nodes.keys()) this.#peer(node)
+  }
+
+  belongTo(cluster: string | undefined): void {
+    this.#cluster = cluster
+    for (const [connection, other] of this.#inbound) if (this.#refuses(other)) connection.close()
+  }
+
+  peers(): readonly PeerInfo[] {
+    return [...this.#peers].map(([node, { open }]) => ({ node, isConnected: open !== undefined }))
+  }
+
+  onGreeting(listener: (greeting: Greeting) => void): void {
+    this.#greetingListeners.push(listener)
+  }
+
+  onConnection(listener: (peer: PeerInfo) => void): void {
+    this.#connectionListeners.push(listener)
+  }
+
+  receive(receiver: TransportReceiver): void {
+    this.#receiver = receiver
+  }
+
+  /** Raft messages bypass the order of the connection, so that they can also be lost, duplicated and reordered. */
+  send(node: string, messages: readonly GroupMessage[]): void {
+    const { open } = this.#peer(node) ?? {}
+    if (open === undefined) return
+    const { world, machine } = this.process
+    const { connection, callee } = open
+    world.counts.messages += messages.length
+    world.network.send(machine.id, callee.process.machine.id, () =>
+      callee.process.run(() => connection.isClosed || callee.#deliver(this, connection, messages))
+    )
+  }
+
+  openStream(node: string, header: Buffer): PeerStream {
+    const near = new StreamEnd(this.process)
+    this.process.world.counts.snapshots++
+    this.#connect(node, this.#cluster, handshake => {
+      if (typeof handshake === 'string') return near.abort(new Error(`${node} cannot be reached`))
+      const { connection, callee } = handshake
+      const far = new StreamEnd(callee.process)
+      connection.send(callee.process, () => callee.#receiver?.streamOpened(this.#name, header, far))
+      near.link(connection, far)
+      far.link(connection, near)
+    })
+    return near
+  }
+
+  async close(): Promise<void> {}
+
+  open(target: PeerTarget, request: NodeCallRequest, listener: NodeCallListener): OutgoingCall {
+    if (typeof target === 'string') {
+      const refusal = () => new ServerError('AXONIQ-1500', `Node ${target} is not connected`)
+      return (
+        this.#peer(target)?.calls?.open(request, listener) ??
+        new RefusedCall(listener, refusal(), this.process.clock)
+      )
+    }
+    let connection: Connection | undefined
+    const calls = this.#connectCalls(
+      target.host,
+      target.inAnyCluster ? undefined : this.#cluster,
+      handshake => {
+        if (typeof handshake === 'object') connection = handshake.connection
+      }
+    )
+    return calls.open(request, {
+      onMessage: message => listener.onMessage(message),
+      onEnd: () => {
+        connection?.close()
+        listener.onEnd()
+      },
+      onFail: (error, isCertain) => {
+        connection?.close()
+        listener.onFail(error, isCertain)
+      }
+    })
+  }
+
+  get #name(): string {
+    return this.process.machine.name
+  }
+
+  #deliver(sender: PeerEndpoint, connection: Connection, messages: readonly GroupMessage[]): void {
+    const accepted = messages.filter(({ group, message }) => {
+      if (this.#receiver?.isMember?.(group, message.to) ?? true) return true
+      connection.send(sender.process, () => sender.#receiver?.unreachable(this.#name, group))
+      return false
+    })
+    this.#receiver?.received(sender.#name, accepted)
+  }
+
+  /** Undefined: this node has no address for that name. */
+  #peer(node: string): Peer | undefined {
+    if (!this.#peers.has(node) && node !== this.#name && (this.#known.has(node) || this.#greeted.has(node))) {
+      const peer: Peer = { open: undefined, calls: undefined, retryMs: RETRY_MS_MIN, retryNow: undefined }
+      this.#peers.set(node, peer)
+      peer.calls = this.#keepConnected(node, peer)
+    }
+    return this.#peers.get(node)
+  }
+
+  #keepConnected(node: string, peer: Peer): OutboundCalls {
+    const isWanted = () => this.#peers.get(node) === peer
+    const calls = this.#connectCalls(node, this.#cluster, handshake => {
+      if (!isWanted()) {
+        if (typeof handshake === 'object') handshake.connection.close()
+      } else if (typeof handshake === 'string') {
+        peer.calls = undefined
+        if (handshake === 'ended') this.#receiver?.ended(node)
+        else this.#receiver?.unreachable(node, undefined)
+        this.#retryLater(node, peer)
+      } else {
+        Object.assign(peer, { open: handshake, calls, retryMs: RETRY_MS_MIN })
+        handshake.connection.onClose(this.process, () => {
+          if (!isWanted()) return
+          peer.open = undefined
+          peer.calls = this.#keepConnected(node, peer)
+          this.#receiver?.unreachable(node, undefined)
+          this.#notify(node, false)
+        })
+        this.#notify(node, true)
+      }
+    })
+    return calls
+  }
+
+  #retryLater(node: string, peer: Peer): void {
+    const retryNow = () => {
+      timer.cancel()
+      peer.retryNow = undefined
+      if (this.#peers.get(node) === peer) this.#keepConnected(node, peer)
+    }
+    const timer = this.process.later(peer.retryMs, retryNow)
+    peer.retryNow = retryNow
+    peer.retryMs = Math.min(2 * peer.retryMs, RETRY_MS_MAX)
+  }
+
+  #forget(node: string): void {
+    const { open } = this.#peers.get(node) ?? {}
+    this.#peers.delete(node)
+    if (open === undefined) return
+    // What was sent before still arrives.
+    open.connection.send(open.callee.process, () => open.connection.close())
+    this.#notify(node, false)
+  }
+
+  #notify(node: string, isConnected: boolean): void {
+    for (const listener of this.#connectionListeners) listener({ node, isConnected })
+  }
+
+  /** Calls can be opened at once. They wait for the handshake. */
+  #connectCalls(
+    node: string,
+    cluster: string | undefined,
+    done: (handshake: Handshake) => void
+  ): OutboundCalls {
+    let carry: (parts: readonly Buffer[]) => boolean
+    const { clock } = this.process
+    const calls = new OutboundCalls(
+      { write: parts => carry(parts) },
+      { node, clock, log: silentLogger },
+      false
+    )
+    this.#connect(node, cluster, handshake => {
+      if (typeof handshake === 'string') calls.onBroken('there is no connection')
+      else {
+        const { connection, callee } = handshake
+        const served = new InboundCalls(
+          { write: carrier(connection, this.process, calls) },
+          {
+            node: this.#name,
+            clock: callee.process.clock,
+            log: callee.process.machine.log,
+            methods: callee.methods
+          }
+        )
+        carry = carrier(connection, callee.process, served)
+        connection.onClose(this.process, () => calls.onBroken('the connection broke'))
+        connection.onClose(callee.process, () => served.onBroken('the connection broke'))
+        calls.onDrain()
+      }
+      done(handshake)
+    })
+    return calls
+  }
+
+  /** Calls `done` once, in this process. */
+  #connect(node: string, cluster: string | undefined, done: (handshake: Handshake) => void): void {
+    const { world, machine } = this.process
+    let isDone = false
+    const finish = (handshake: Handshake) => {
+      if (isDone) return
+      isDone = true
+      timeout.cancel()
+      done(handshake)
+    }
+    const timeout = this.process.later(CONNECT_TIMEOUT_MS, () => finish('failed'))
+    world.clock.after(world.networkLatencyMs(), () => {
+      const target = world.machine(node)
+      const isCut =
+        world.network.isBlocked(machine.id, target.id) || world.network.isBlocked(target.id, machine.id)
+      if (isCut || !target.hasPower) return
+      const callee = target.server?.endpoint
+      if (callee === undefined) return this.process.run(() => finish('ended'))
+      const connection = new Connection(this.process, callee.process)
+      connection.onClose(this.process, () => finish('failed'))
+      callee.process.run(() => {
+        if (connection.isClosed || !callee.#accept(connection, cluster)) return connection.close()
+        connection.send(this.process, () => (isDone ? connection.close() : finish({ connection, callee })))
+      })
+    })
+  }
+
+  #accept(connection: Connection, cluster: string | undefined): boolean {
+    const node = connection.caller.machine.name
+    const greeting = { node, cluster, address: { host: node, port: INTERNAL_PORT }, target: this.#name }
+    this.#greeted.add(node)
+    for (const listener of this.#greetingListeners) listener(greeting)
+    if (this.#refuses(cluster)) return false
+    this.#inbound.set(connection, cluster)
+    connection.onClose(this.process, () => this.#inbound.delete(connection))
+    this.#peers.get(node)?.retryNow?.()
+    return true
+  }
+
+  #refuses(cluster: string | undefined): boolean {
+    return cluster !== undefined && this.#cluster !== undefined && cluster !== this.#cluster
+  }
+}
+
+/** The function that writes frames to the channel at the other end of the connection. */
+function carrier(connection: Connection, to: NodeProcess, channel: InboundCalls | OutboundCalls) {
+  const reader = new FrameReader((bytes, start, end) => channel.onFrame(openFrame(bytes, start, end)))
+  return (parts: readonly Buffer[]): boolean => {
+    const bytes = Buffer.concat(parts)
+    connection.send(to, () => reader.read(bytes))
+    return true
+  }
+}

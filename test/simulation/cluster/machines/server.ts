@@ -1,0 +1,207 @@
+import { startFormation } from '../../../../plugins/cluster/formation.js'
+import { Passwords } from '../../../../src/access/index.js'
+import {
+  Cluster,
+  ClusterAccess,
+  ClusterAdministration,
+  type ClusterWait,
+  Markers,
+  type NodeDescription
+} from '../../../../src/cluster/index.js'
+import { Consensus } from '../../../../src/consensus/index.js'
+import { EventStore } from '../../../../src/eventstore/index.js'
+import { settingsFrom } from '../../../../src/kernel/config/index.js'
+import type { Settings } from '../../../../src/kernel/index.js'
+import { type FileSystem, Journal } from '../../../../src/storage/index.js'
+import { TAG_LIMITS } from '../../../support/tag-limits.js'
+import { EVENTS_DIRECTORY, JOURNAL_DIRECTORY, STATE_DIRECTORY } from './disks.js'
+import type { Machine } from './machine.js'
+import { NodeProcess } from './node-process.js'
+import { INTERNAL_PORT, PeerEndpoint } from './peer-endpoint.js'
+import { slowFileSystem, slowStore } from './slow-disk.js'
+
+const KiB = 1024
+const WAIT_FOR_LEADER_MS = 2000
+const TIMING = {
+  minElectionMs: 800,
+  maxElectionMs: 1500,
+  heartbeatMs: 300,
+  waitForLeaderMs: WAIT_FOR_LEADER_MS
+}
+
+/** The product in one process, wired as the plugins `journal`, `raft`, `eventstore` and `cluster` do it. Files are tiny, so that they fill up. */
+export class Server {
+  readonly process: NodeProcess
+  readonly endpoint: PeerEndpoint
+  readonly consensus: Consensus
+  readonly eventStore: EventStore
+  readonly cluster: Cluster
+  readonly administration: ClusterAdministration
+  readonly access: ClusterAccess
+  /** It has started, and is not shutting down. */
+  isServing = false
+  readonly #journal: Journal
+  readonly #control: FileSystem
+  readonly #wait: ClusterWait = {}
+
+  constructor(readonly machine: Machine) {
+    const { world, disks, log, name } = machine
+    this.process = new NodeProcess(machine)
+    this.endpoint = new PeerEndpoint(this.process)
+    const { clock } = this.process
+    const latency = () => new Promise<void>(resolve => this.process.later(machine.diskLatencyMs(), resolve))
+    const eventsLatency = () => {
+      machine.onEventFileOperation?.()
+      return latency()
+    }
+    const randomId = () => world.randomId()
+    const onFatal = (error: unknown) => machine.exit(this, error)
+    const describe = () => this.#describe()
+    this.#control = slowFileSystem(disks.control.attach(), latency)
+    this.#journal = new Journal({
+      fs: this.#control,
+      directory: JOURNAL_DIRECTORY,
+      log,
+      clock,
+      fileBytes: 16 * KiB,
+      batchBytesMax: 1024 * KiB,
+      queueBytesMax: 4096 * KiB,
+      reserveBytes: 4 * KiB,
+      tailBytesMax: 8 * KiB,
+      fillBytes: 4 * KiB,
+      newIdentity: () => 1 + world.random.below(2 ** 32 - 1),
+      onFatal
+    })
+    this.consensus = new Consensus({
+      node: name,
+      log: this.#journal,
+      clock,
+      runtime: clock,
+      random: () => world.random.next(),
+      logger: log,
+      transport: this.endpoint,
+      onFatal,
+      timing: TIMING
+    })
+    this.eventStore = new EventStore(
+      {
+        directory: EVENTS_DIRECTORY,
+        suffix: '.events',
+        segmentBytesMax: machine.segmentBytes,
+        partBytes: KiB,
+        tailBytesMax: KiB,
+        readCacheBytesMax: 8 * KiB,
+        unwrittenBytesMax: 1024 * KiB,
+        limits: { eventsMax: 1000, transactionBytesMax: 1024 * KiB },
+        tags: TAG_LIMITS,
+        tracker: { newPermitsTimeoutMs: 120_000, blacklistedSendAfter: 1000 },
+        checkSnapshotSequence: true,
+        checkpointIntervalMs: world.config.checkpointIntervalMs,
+        replayBytesMax: 64 * KiB,
+        freeBytesMin: 0,
+        otherDirectories: {}
+      },
+      {
+        fs: slowFileSystem(disks.events.attach(), eventsLatency),
+        store: slowStore(disks.store.attach(), latency),
+        sequencer: this.consensus,
+        clock,
+        log,
+        randomId,
+        onFatal
+      }
+    )
+    this.cluster = new Cluster({
+      describe,
+      eventStore: this.eventStore,
+      sequencer: this.consensus,
+      consensus: this.consensus,
+      calls: this.endpoint,
+      link: this.endpoint,
+      messaging: { closeContext: () => {} },
+      clock,
+      log,
+      randomId,
+      resolve: async () => {},
+      waitForLeaderMs: WAIT_FOR_LEADER_MS,
+      secondaryTimeoutMs: 2000,
+      backupsTakeMessages: false,
+      formsByItself: machine.autoclusterFirst !== undefined,
+      markers: new Markers(this.#control, STATE_DIRECTORY),
+      end: (_reason, error) => onFatal(error)
+    })
+    this.administration = new ClusterAdministration({
+      cluster: this.cluster,
+      describe,
+      randomId,
+      clock,
+      wait: this.#wait
+    })
+    this.access = new ClusterAccess(this.cluster, new Passwords())
+  }
+
+  get name(): string {
+    return this.machine.name
+  }
+
+  get metadata() {
+    return this.cluster.admin.metadata
+  }
+
+  /** `delayMs`: how long other plugins take to start, while the port for other nodes is open already. */
+  async start(delayMs: number): Promise<void> {
+    const { cluster, administration, endpoint, machine, process } = this
+    await new Promise<void>(resolve => process.later(delayMs, resolve))
+    await cluster.open()
+    await startFormation(administration, {
+      applyTemplate: template => administration.applyTemplate(template),
+      settings: settingsOf(machine.autoclusterFirst),
+      fs: this.#control,
+      log: machine.log,
+      clock: process.clock,
+      link: endpoint,
+      own: this.#describe(),
+      hasLeft: cluster.admin.membershipState?.kind === 'left',
+      wait: this.#wait
+    })
+    endpoint.methods.serveNodes(() => [...cluster.service.methods, ...cluster.retention.methods])
+    endpoint.methods.serve([])
+    this.isServing = true
+  }
+
+  async stop(): Promise<void> {
+    this.isServing = false
+    this.cluster.stop()
+    await this.eventStore.close()
+  }
+
+  #describe(): NodeDescription {
+    const { name } = this
+    const disk = this.#journal.identity ?? 0
+    return {
+      name,
+      host: name,
+      grpcPort: 8124,
+      httpPort: 8024,
+      internalHost: name,
+      internalPort: INTERNAL_PORT,
+      tags: {},
+      disk
+    }
+  }
+}
+
+/** Reading properties is slow, and there are only a few combinations. */
+const cachedSettings = new Map<string | undefined, Settings>()
+
+function settingsOf(first: string | undefined): Settings {
+  if (!cachedSettings.has(first)) {
+    const autocluster = first && {
+      'axoniq.axonserver.autocluster.first': first,
+      'axoniq.axonserver.autocluster.contexts': '_admin,default,seats',
+      'axoniq.axonserver.autocluster.dcb': 'seats'
+    }
+    cachedSettings.set(first, settingsFrom({ ...autocluster }, '/'))
+  }
+  return cachedSettings.get(first)!
+}

@@ -1,0 +1,72 @@
+import type { Target } from '../search.js'
+import type { Patch } from './patch-hook.js'
+
+/** A fix or a safety check of the product, taken out again. The simulator must notice. */
+export interface ClusterMutant extends Target {
+  readonly name: string
+  readonly description: string
+  readonly patches: readonly Patch[]
+}
+
+export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
+  {
+    name: 'offload-unconfirmed',
+    description: 'a primary offloads a segment without asking the SECONDARY',
+    patches: [
+      {
+        file: 'src/cluster/tiering/retention-round',
+        find: 'copy.secondaries.map(({ node }) => this.#confirm(node, summary))',
+        replace: '[]'
+      }
+    ],
+    rule: 'last copy',
+    with: ['tiering', 'partition', 'transformations'],
+    seed: 1
+  },
+  {
+    name: 'no-leave-guard',
+    description: 'a SECONDARY is removed although it has the last copy of offloaded events',
+    patches: [
+      { file: 'src/cluster/cluster', find: 'this.retention.guard.needed(context, actual)', replace: '[]' }
+    ],
+    rule: 'last copy',
+    with: ['tiering', 'members'],
+    seed: 1
+  },
+  {
+    name: 'early-deletion',
+    description: 'events are deleted after a quarter of their retention time',
+    patches: [
+      {
+        file: 'src/cluster/tiering/retention-round',
+        find: 'clock.now() - keptMs',
+        replace: 'clock.now() - keptMs / 4'
+      }
+    ],
+    rule: 'scan without holes',
+    with: ['deletion'],
+    seed: 1
+  },
+  {
+    name: 'unsynced-segments',
+    description: 'a checkpoint does not sync the event files before it releases the journal',
+    patches: [{ file: 'src/eventstore/checkpoint/checkpointer', find: 'await cut.sync()', replace: '' }],
+    rule: 'last copy',
+    with: [],
+    seed: 1
+  },
+  {
+    name: 'erasure-skips-journal',
+    description: 'a compaction leaves the old content of transformed events in the journal',
+    patches: [
+      {
+        file: 'src/eventstore/parts/transformations/erasure',
+        find: 'await options.sequencer.beginErasure?.()',
+        replace: 'undefined'
+      }
+    ],
+    rule: 'erasure',
+    with: ['transformations'],
+    seed: 1
+  }
+]

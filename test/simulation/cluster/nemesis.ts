@@ -1,0 +1,156 @@
+import { ADMIN_CONTEXT, ADMIN_GROUP } from '../../../src/cluster/index.js'
+import type { SeededRandom } from '../../../src/storage/testing.js'
+import { PARTITIONS } from '../world/network.js'
+import { between, pick, randomFor } from '../world/randoms.js'
+import { CONTEXT_NAMES } from './clients/routing.js'
+import { STEP_MS } from './cluster-config.js'
+import type { ClusterWorld } from './cluster-world.js'
+import { INJECTED_ERROR, type Machine } from './machines/machine.js'
+import { intactFrames } from './oracle/event-parser.js'
+import type { Trigger } from './triggers.js'
+
+const YEAR_MS = 365 * 24 * 3600 * 1000
+const EMPHASIS = 3
+/** Probability per step that a node that is down is started. */
+const RESTART_CHANCE = 0.12
+
+/** Strikes with the background faults, and restarts nodes as a supervisor would. */
+export class Nemesis {
+  readonly #random: SeededRandom
+  readonly #faults: readonly [Trigger, meanIntervalMs: number, strike: (machine: Machine) => unknown][] = [
+    ['clog', 8000, machine => this.#clog(machine)],
+    ['partition', 15_000, () => this.#partition()],
+    ['pause', 15_000, machine => this.#pause(machine)],
+    ['restart', 20_000, machine => machine.shutDown()],
+    ['kill', 12_000, machine => this.#soon(machine, () => machine.kill())],
+    ['crash', 12_000, machine => this.#soon(machine, () => machine.losePower())],
+    ['powerLoss', 30_000, machine => this.#soon(machine, () => this.#losePowerEverywhere())],
+    ['clockSteps', 30_000, machine => this.#stepClock(machine)],
+    ['failingRenames', 15_000, machine => this.#failRenames(machine)],
+    ['bitFlips', 15_000, machine => this.#flipBit(machine)]
+  ]
+
+  constructor(private readonly world: ClusterWorld) {
+    this.#random = randomFor(world.config.seed, 'nemesis')
+  }
+
+  async run(): Promise<never> {
+    const { world } = this
+    for (;;) {
+      await world.sleep(STEP_MS - between(this.#random, 0, 10))
+      for (const machine of world.machines) {
+        const isWaiting =
+          machine.server === undefined && !machine.isHeldDown && machine.exitReason === undefined
+        if (isWaiting && (world.isCalm || this.#random.chance(RESTART_CHANCE))) machine.start()
+      }
+      if (world.isCalm) world.network.healCut()
+      else this.#strike()
+    }
+  }
+
+  #strike(): void {
+    const { world } = this
+    for (const [trigger, meanIntervalMs, strike] of this.#faults) {
+      const weight = world.config.emphasized.has(trigger) ? EMPHASIS : 1
+      if (!world.has(trigger) || !this.#random.chance((weight * STEP_MS) / meanIntervalMs)) continue
+      const running = world.machines.filter(({ server, isHeldDown }) => server !== undefined && !isHeldDown)
+      if (running.length > 0) world.spawn(Promise.resolve(strike(pick(this.#random, running))))
+    }
+  }
+
+  /** Ends a process at once, or at one of its next operations on event files, where the windows are short. */
+  #soon(machine: Machine, end: () => void): void {
+    const { world } = this
+    const { server } = machine
+    const attempt = () => {
+      if (!world.isCalm && machine.server === server && this.#mayCrash(machine)) end()
+    }
+    let operations = between(this.#random, 1, 12)
+    if (this.#random.chance(0.5)) attempt()
+    else
+      machine.onEventFileOperation = () => {
+        if (--operations === 0) world.clock.after(0, attempt)
+      }
+  }
+
+  #mayCrash({ server }: Machine): boolean {
+    if (server === undefined || this.world.has('earlyCrash')) return true
+    return (
+      server.cluster.admin.appliedIndex <=
+      (server.eventStore.checkpointer.newest(ADMIN_GROUP)?.position.index ?? 0)
+    )
+  }
+
+  #losePowerEverywhere(): void {
+    const machines = this.world.machines.filter(({ isHeldDown }) => !isHeldDown)
+    if (machines.every(machine => this.#mayCrash(machine)))
+      for (const machine of machines) machine.losePower()
+  }
+
+  #clog(machine: Machine): void {
+    const other = pick(this.#random, this.world.machines)
+    this.world.note(`nothing gets from ${machine.name} to ${other.name} for a while`)
+    this.world.network.clog(machine.id, other.id, between(this.#random, 100, 3000))
+  }
+
+  async #partition(): Promise<void> {
+    const { world } = this
+    const kind = pick(this.#random, PARTITIONS)
+    const leader = world.leaderOf(pick(this.#random, [ADMIN_CONTEXT, ...CONTEXT_NAMES]))?.machine
+    const running = world.machines.filter(({ server }) => server !== undefined).map(({ id }) => id)
+    world.note(`partition: ${kind}, leader ${leader?.name}`)
+    world.network.partition(kind, running, leader?.id)
+    await world.sleep(between(this.#random, 300, 6000))
+    world.note('the partition ends')
+    world.network.healCut()
+  }
+
+  async #pause({ server, name }: Machine): Promise<void> {
+    const durationMs = between(this.#random, 50, 4000)
+    this.world.note(`${name} is paused for ${durationMs} ms`)
+    const resume = server!.process.pause()
+    await this.world.sleep(durationMs)
+    resume()
+  }
+
+  /** One wrong clock at a time: a majority with the same wrong time cannot be told from a right one. */
+  async #stepClock(machine: Machine): Promise<void> {
+    const { world } = this
+    const metadata = world.bestInformed?.metadata
+    const isOutvoted = metadata?.contexts.every(
+      context => metadata.membersOf(context).filter(({ role }) => role === 'PRIMARY').length >= 3
+    )
+    if (!isOutvoted || world.machines.some(({ clockOffsetMs }) => clockOffsetMs !== 0)) return
+    machine.clockOffsetMs = pick(this.#random, [YEAR_MS, -YEAR_MS])
+    world.note(`the clock of ${machine.name} is off by ${machine.clockOffsetMs} ms`)
+    await world.sleep(between(this.#random, 1000, 6000))
+    machine.clockOffsetMs = 0
+  }
+
+  async #failRenames(machine: Machine): Promise<void> {
+    const { world } = this
+    const untilMs = world.clock.now + between(this.#random, 500, 6000)
+    world.note(`renames fail on ${machine.name} until ${untilMs} ms`)
+    machine.disks.events.injectFault((operation, path) =>
+      operation === 'rename' && world.clock.now < untilMs
+        ? new Error(`${INJECTED_ERROR}, rename ${path}`)
+        : undefined
+    )
+  }
+
+  #flipBit(machine: Machine): void {
+    const { world } = this
+    const { events } = machine.disks
+    const files = [...events.files].filter(([, file]) => file.content.equals(file.syncedContent))
+    const frames = files.flatMap(([path, file]) =>
+      intactFrames(file.content).map(frame => ({ path, ...frame }))
+    )
+    if (frames.length === 0) return
+    const { path, id, from, to } = pick(this.#random, frames)
+    const event = world.ledger.events[id]!
+    if (!world.copies.isSafeWithout(machine, [event])) return
+    world.note(`a bit flips in ${event} in ${path} on ${machine.name}`)
+    events.flipBit(path, between(this.#random, from, to - 1), this.#random.below(8))
+    world.counts.losses++
+  }
+}

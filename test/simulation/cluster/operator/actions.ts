@@ -1,0 +1,235 @@
+import {
+  ADMIN_CONTEXT,
+  DELETES_LAST_COPY,
+  NODE_ROLES,
+  RETENTION_TIME
+} from '../../../../src/cluster/index.js'
+import type { ClusterMetadata } from '../../../../src/cluster/metadata/cluster-metadata.js'
+import type { ContextRecord } from '../../../../src/cluster/metadata/records.js'
+import { between, pick } from '../../world/randoms.js'
+import { classicEvent } from '../clients/messages.js'
+import { CONTEXT_NAMES, replicaOn } from '../clients/routing.js'
+import type { Server } from '../machines/server.js'
+import type { Trigger } from '../triggers.js'
+import type { Console } from './console.js'
+
+const APPLYING_WAITS_MAX = 16
+const DAY_MS = 24 * 3600 * 1000
+
+/** `metadata` is what some node has at the moment, and may be out of date. */
+export type Action = (console: Console, metadata: ClusterMetadata) => Promise<unknown>
+
+/** Routine administration, with relative frequencies. The operator does not wait for one change to settle before the next. */
+export const ACTIONS: readonly [Trigger, weight: number, Action][] = [
+  ['contexts', 2, createOrDeleteContext],
+  ['preserve', 1, onContext(preserveAndCreate)],
+  ['members', 5, changeMember],
+  ['nodes', 2, registerOrUnregister],
+  ['applications', 2, changeApplication],
+  ['leadership', 1, onContext(transferLeadership)],
+  ['tiering', 2, onContext(addTier)],
+  ['deletion', 1, onContext(changeDeletion)],
+  [
+    'unitlessRetention',
+    1,
+    onContext((console, context) => setRetention(console, context, '90', 90 * DAY_MS))
+  ],
+  ['transformations', 2, onContext(transform)]
+]
+
+function onContext(
+  act: (console: Console, context: ContextRecord, metadata: ClusterMetadata) => Promise<unknown>
+): Action {
+  return async (console, metadata) =>
+    metadata.contexts.length > 0 && act(console, pick(console.random, metadata.contexts), metadata)
+}
+
+async function createOrDeleteContext(console: Console, metadata: ClusterMetadata): Promise<void> {
+  const { world, random } = console
+  const missing = CONTEXT_NAMES.filter(name => metadata.find(name) === undefined)
+  if (missing.length > 0 && random.chance(0.8)) {
+    const context = pick(random, missing)
+    const nodes = metadata.nodes.filter(() => random.chance(0.8))
+    const roles = nodes.map(({ name }, i) => ({
+      node: name,
+      role: i < 3 ? 'PRIMARY' : pick(random, NODE_ROLES)
+    }))
+    const dcbContext = context === 'seats'
+    await console.sendUntilCertain(`create ${context} on ${JSON.stringify(roles)}`, ({ administration }) =>
+      administration.createContext({ context, roles, dcbContext })
+    )
+    return
+  }
+  const name = pick(random, CONTEXT_NAMES)
+  const verb = random.chance(0.7) ? 'deleteContext' : 'purgeContext'
+  const before = (await console.currentMetadata()).find(name)
+  if (before === undefined) return
+  const { retentionMs } = world.ledger.historyOf(before)
+  world.ledger.historyOf(before).isErasureOrdered = true
+  world.ledger.erasing = name
+  const after = (
+    await console.sendUntilCertain(`${verb} ${name}`, ({ administration }) => administration[verb](name))
+  ).find(name)
+  world.ledger.erasing = undefined
+  if (after !== undefined)
+    Object.assign(world.ledger.historyOf(after), { isErasureOrdered: false, retentionMs })
+}
+
+export async function preserveAndCreate(console: Console, { name }: ContextRecord): Promise<void> {
+  const { world, random } = console
+  const metadata = await console.currentMetadata()
+  const context = metadata.find(name)
+  if (context === undefined) return
+  const history = world.ledger.historyOf(context)
+  const roles = metadata.membersOf(context).map(({ node, role }) => ({ node, role }))
+  history.hasDetachedCopies = true
+  const after = await console.sendUntilCertain(`delete ${name} and preserve it`, ({ administration }) =>
+    administration.deleteContext(name, { preserveEventStore: true })
+  )
+  if (after.find(name) !== undefined) return
+  world.ledger.preserved.set(name, history)
+  history.retentionMs = Number.POSITIVE_INFINITY
+  await world.sleep(between(random, 0, 3000))
+  const create = ({ administration }: Server) =>
+    administration.createContext({ context: name, roles, dcbContext: history.isDcb })
+  await console.insist(`create ${name} again`, async () => {
+    return (
+      (await console.sendUntilCertain(`create ${name} again on ${JSON.stringify(roles)}`, create)).find(
+        name
+      ) !== undefined
+    )
+  })
+}
+
+async function changeMember(console: Console, metadata: ClusterMetadata): Promise<unknown> {
+  const { world, random } = console
+  const context = pick(random, [metadata.admin, ...metadata.contexts, ...metadata.contexts])
+  const group = context.replicationGroup
+  const node = pick(random, metadata.nodes).name
+  if (random.chance(0.75)) {
+    const role = group === ADMIN_CONTEXT || random.chance(0.4) ? 'PRIMARY' : pick(random, NODE_ROLES)
+    return console.send(`${node} becomes ${role} of ${group}`, ({ administration }) =>
+      administration.setMember(group, { node, role })
+    )
+  }
+  const preserveEventStore = group !== ADMIN_CONTEXT && world.has('preserve') && random.chance(0.3)
+  if (preserveEventStore) world.ledger.historyOf(context).hasDetachedCopies = true
+  return console.send(
+    `remove ${node} from ${group}${preserveEventStore ? ', preserving' : ''}`,
+    ({ administration }) => administration.removeMember(group, node, { preserveEventStore })
+  )
+}
+
+async function registerOrUnregister(console: Console, metadata: ClusterMetadata): Promise<unknown> {
+  const { world, random } = console
+  const machine = pick(random, world.machines)
+  const { name } = machine
+  if (metadata.nodes.some(node => node.name === name))
+    return (
+      random.chance(0.5) &&
+      console.send(`unregister ${name}`, ({ administration }) => administration.removeNode(name))
+    )
+  if (machine.isLost) return
+  machine.start()
+  await world.sleep(500)
+  return console.register(machine, pick(random, metadata.nodes).name, random.chance(0.7) ? 'all' : [])
+}
+
+function changeApplication(console: Console, { access }: ClusterMetadata): Promise<unknown> {
+  const { world, random } = console
+  const name = pick(random, ['shop', 'billing'])
+  if (access.applications.some(application => application.name === name) && random.chance(0.6))
+    return console.send(`delete application ${name}`, server => server.access.deleteApplication(name))
+  const application = {
+    name,
+    description: '',
+    token: `token-of-some-length-${world.randomId()}`,
+    grants: [],
+    metaData: {}
+  }
+  return console.send(`give application ${name} a token`, server =>
+    server.access.saveApplication(application)
+  )
+}
+
+function transferLeadership(console: Console, { name }: ContextRecord): Promise<unknown> {
+  return console.send(`transfer the leadership of ${name}`, ({ administration }) =>
+    administration.transferLeadership(name)
+  )
+}
+
+async function addTier(console: Console, context: ContextRecord, metadata: ClusterMetadata): Promise<void> {
+  const group = context.replicationGroup
+  const node = pick(console.random, metadata.nodes).name
+  if (metadata.membersOf(context).every(({ role }) => role !== 'SECONDARY'))
+    await console.send(`${node} becomes SECONDARY of ${group}`, ({ administration }) =>
+      administration.setMember(group, { node, role: 'SECONDARY' })
+    )
+  await setRetention(console, context, `${between(console.random, 1, 5)}s`)
+}
+
+function changeDeletion(console: Console, context: ContextRecord): Promise<void> {
+  const seconds = between(console.random, 8, 20)
+  return console.random.chance(0.8)
+    ? setRetention(console, context, `${seconds}s`, seconds * 1000)
+    : setRetention(console, context, '')
+}
+
+/** With `deletesAfterMs`, which is what the operator means by `time`, the last copy may be deleted. */
+async function setRetention(
+  console: Console,
+  { name }: ContextRecord,
+  time: string,
+  deletesAfterMs = Number.POSITIVE_INFINITY
+): Promise<void> {
+  const context = (await console.currentMetadata()).find(name)
+  if (context === undefined) return
+  const history = console.world.ledger.historyOf(context)
+  const properties = { [RETENTION_TIME]: time, [DELETES_LAST_COPY]: String(Number.isFinite(deletesAfterMs)) }
+  history.retentionMs = Math.min(history.retentionMs, deletesAfterMs)
+  const after = await console.sendUntilCertain(
+    `set ${JSON.stringify(properties)} on ${name}`,
+    ({ administration }) => administration.updateContext(name, properties)
+  )
+  const { metaData = {} } = after.find(name) ?? {}
+  if (Object.entries(properties).every(([key, value]) => (metaData[key] ?? '') === value))
+    history.retentionMs = deletesAfterMs
+}
+
+/** Replaces or blanks some events, and compacts. Gives up at the first step that fails. */
+export async function transform(console: Console, { name }: ContextRecord): Promise<void> {
+  const { world, random } = console
+  const server = world.leaderOf(name)
+  const replica = server && replicaOn(server, name)
+  if (replica === undefined || replica.history.isDcb) return
+  const { history } = replica
+  const events = history.events.filter(
+    event => event.mustBeReadable && event.token !== undefined && random.chance(0.15)
+  )
+  if (events.length === 0) return
+  const calls = replica.store.parts.transformations
+  const apply = async () => {
+    for (const { id, state } of await calls.list()) if (state === 'ACTIVE') await calls.cancel(id)
+    const id = await calls.start('erasure')
+    const changes = events.map((event, sequence) => {
+      const replacement = random.chance(0.5)
+        ? undefined
+        : classicEvent(event, Buffer.from('y'.repeat(random.below(200))))
+      return { id, sequence, token: event.token!, replacement }
+    })
+    while (changes.length > 0) changes.splice(0, await calls.change(changes))
+    for (const event of events) if (event.transformation === 'none') event.transformation = 'ordered'
+    await calls.apply(id, events.length - 1, 'operator')
+    // Until then, readers may see old and new events side by side.
+    for (let waits = 0; (await calls.list()).find(each => each.id === id)?.state !== 'APPLIED'; waits++) {
+      if (waits === APPLYING_WAITS_MAX) throw new Error('it is still being applied')
+      await new Promise<void>(resolve => server!.process.later(500, resolve))
+    }
+    for (const event of events) if (event.transformation === 'ordered') event.transformation = 'applied'
+  }
+  if ((await console.send(`transform ${events.length} events of ${name}`, apply, server)) !== 'done') return
+  await world.sleep(between(random, 0, 2000))
+  if ((await console.send(`compact ${name}`, () => calls.compact(), server)) !== 'done') return
+  for (const event of history.events)
+    if (event.transformation === 'applied') event.transformation = 'compacted'
+}

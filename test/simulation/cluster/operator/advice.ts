@@ -1,0 +1,125 @@
+import { ADMIN_CONTEXT, type Finding } from '../../../../src/cluster/index.js'
+import { pick } from '../../world/randoms.js'
+import { demand } from '../../world/violation.js'
+import { Disks } from '../machines/disks.js'
+import type { Machine } from '../machines/machine.js'
+import type { Server } from '../machines/server.js'
+import type { Console } from './console.js'
+
+/** The operator acts on a finding only when it has lasted this long, and waits longer before giving up a quorum. */
+const PATIENCE_MS = 3000
+const RECOVERY_PATIENCE_MS = 10_000
+
+/** Reads the status of any node, and does what its remedies say. It understands their words and commands, not the kinds of findings. */
+export class Advice {
+  /** A fault has destroyed so many nodes that a quorum may be lost for good. */
+  mayHaveLostQuorum = false
+  #sinceMs = new Map<string, number>()
+
+  constructor(private readonly console: Console) {}
+
+  /** Call this regularly. */
+  async follow(): Promise<void> {
+    const { world } = this.console
+    const findings = this.#members().flatMap(({ administration }) => administration.health().findings)
+    const nowMs = world.clock.now
+    this.#sinceMs = new Map(findings.map(({ remedy }) => [remedy, this.#sinceMs.get(remedy) ?? nowMs]))
+    const ageOf = ({ remedy }: Finding) => nowMs - this.#sinceMs.get(remedy)!
+    const lasting = findings.filter(finding => ageOf(finding) >= PATIENCE_MS)
+    if (lasting.length === 0) return
+    const finding = pick(this.console.random, lasting)
+    await this.#follow(finding, ageOf(finding))
+  }
+
+  /** The nodes that the cluster lists, and that know it. */
+  #members(): Server[] {
+    const { servers, bestInformed } = this.console.world
+    const { nodes = [], cluster } = bestInformed?.metadata ?? {}
+    return servers.filter(
+      ({ name, metadata }) => metadata.cluster === cluster && nodes.some(node => node.name === name)
+    )
+  }
+
+  async #follow({ remedy, nodes }: Finding, ageMs: number): Promise<unknown> {
+    const { console } = this
+    const { world } = console
+    const named = nodes.map(node => world.machine(node))
+    if (/^Start .* again/.test(remedy) && !named.every(({ isLost }) => isLost)) return
+    const [, newcomer, through] = /register-node -S http:\/\/(\w+):\d+ -h (\w+)/.exec(remedy) ?? []
+    if (newcomer !== undefined) return console.register(world.machine(newcomer), through!)
+    const [, gone] = /unregister-node -n (\w+)/.exec(remedy) ?? []
+    if (gone !== undefined)
+      return console.send(`unregister ${gone}`, ({ administration }) => administration.removeNode(gone))
+    const [, group, node, role] = /add-node-to-context -c (\S+) -n (\w+) -r (\w+)/.exec(remedy) ?? []
+    if (group !== undefined)
+      return console.send(`${node} becomes ${role} of ${group}`, ({ administration }) =>
+        administration.setMember(group, { node: node!, role: role! })
+      )
+    const [, context, survivor] = /continue-alone(?: -c (\S+))? -S http:\/\/(\w+):/.exec(remedy) ?? []
+    if (survivor !== undefined && ageMs >= RECOVERY_PATIENCE_MS && world.isCalm) {
+      demand(
+        this.mayHaveLostQuorum,
+        'sound advice',
+        () => `no quorum is lost, and the status says: ${remedy}`
+      )
+      return this.#continueAlone(world.machine(survivor), context)
+    }
+    if (/The log of \w+ says why/.test(remedy)) return this.#readLog(named[0]!)
+  }
+
+  /** docs/recovery.md: "With an older or damaged journal the group stops on this node: move the whole journal away". */
+  async #readLog(machine: Machine): Promise<void> {
+    const failures = machine.serving?.administration.replicas().flatMap(({ failure }) => failure ?? []) ?? []
+    if (!machine.mayExit || failures.length === 0) return
+    this.console.world.note(`operator: moves the journal of ${machine.name} away, because ${failures[0]}`)
+    await machine.shutDown()
+    machine.mount(machine.disks.withoutJournal(), { keepsOld: true })
+    machine.start()
+  }
+
+  /** docs/operations.md, "A majority lost for good" and "One context without its majority". */
+  async #continueAlone(survivor: Machine, context: string | undefined): Promise<void> {
+    const { console } = this
+    const { world } = console
+    const { serving: server } = survivor
+    if (server === undefined) return
+    const { metadata } = server
+    const records = metadata.contexts.filter(({ name }) => context === undefined || name === context)
+    const others = world.machines.filter(
+      machine => machine !== survivor && metadata.nodes.some(({ name }) => name === machine.name)
+    )
+    const recover = async () => {
+      const { node, cluster } = await server.cluster.quorumRecovery.preview({ context })
+      for (const record of records) {
+        const history = world.ledger.historyOf(record)
+        const kept = world.copies.readableOn(survivor.disks.events, `/events/${record.directory}`)
+        const lastToken = server.eventStore.find(record)?.lastToken() ?? -1
+        history.abandon(
+          history.events.filter(({ id, token }) => (token === undefined ? !kept.has(id) : token > lastToken))
+        )
+        history.hasDetachedCopies = true
+        // The survivor may lack the newest transformation.
+        for (const event of history.events)
+          if (event.transformation !== 'none') event.transformation = 'ordered'
+      }
+      await server.cluster.quorumRecovery.recover({ context, node, cluster, by: 'operator' })
+      for (const record of records) world.ledger.historyOf(record).epoch++
+    }
+    const outcome = await console.send(`continue ${context ?? ADMIN_CONTEXT} alone`, recover, server)
+    if (outcome === 'rejected' && context !== undefined && console.lastError.includes('leave out -c')) {
+      demand(
+        !world.has('literalAdvice'),
+        'sound advice',
+        () => `the status advises continue-alone -c ${context}: ${console.lastError}`
+      )
+      return this.#continueAlone(survivor, undefined)
+    }
+    if (outcome !== 'done' || context !== undefined) return
+    for (const machine of others) {
+      machine.kill()
+      machine.mount(new Disks(world.random), { keepsOld: true })
+      machine.autoclusterFirst &&= survivor.name
+      if (!machine.isLost) machine.start()
+    }
+  }
+}

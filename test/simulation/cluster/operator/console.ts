@@ -1,0 +1,106 @@
+import { ADMIN_GROUP } from '../../../../src/cluster/index.js'
+import type { ClusterMetadata } from '../../../../src/cluster/metadata/cluster-metadata.js'
+import { reasonOf } from '../../../../src/kernel/index.js'
+import type { SeededRandom } from '../../../../src/storage/testing.js'
+import { ServerError } from '../../../../src/wire/index.js'
+import { pick } from '../../world/randoms.js'
+import { demand } from '../../world/violation.js'
+import type { ClusterWorld } from '../cluster-world.js'
+import type { Machine } from '../machines/machine.js'
+import { INTERNAL_PORT } from '../machines/peer-endpoint.js'
+import type { Server } from '../machines/server.js'
+
+const OUTCOME_UNKNOWN = 'AXONIQ-10003'
+const RETRY_MS = 300
+/** The operator insists for this long under faults, and then for the same time without them. */
+const PATIENCE_MS = 30_000
+
+export type Outcome = 'done' | 'rejected' | 'unknown'
+
+/** How the operator sends commands to the cluster. */
+export class Console {
+  /** The message with which the last command has failed. */
+  lastError = ''
+
+  constructor(
+    readonly world: ClusterWorld,
+    readonly random: SeededRandom
+  ) {}
+
+  /** Sends a command to one node, by default to any node of `_admin`. */
+  async send(
+    description: string,
+    command: (server: Server) => Promise<unknown>,
+    server = this.#anyAdminNode()
+  ): Promise<Outcome> {
+    const { world } = this
+    if (server === undefined) return 'rejected'
+    world.note(`operator, on ${server.name}: ${description}`)
+    const answer = await world.request(server, () => command(server))
+    if (answer.isOk) {
+      world.counts.confChanges++
+      world.note(`operator: done: ${description}`)
+      return 'done'
+    }
+    this.lastError = reasonOf(answer.error ?? 'no answer')
+    world.note(`operator: failed: ${description}: ${this.lastError}`)
+    return answer.error instanceof ServerError && answer.error.code !== OUTCOME_UNKNOWN
+      ? 'rejected'
+      : 'unknown'
+  }
+
+  /** Repeats a command while its outcome is unknown, so that the ledger knows what is in force. Resolves with the metadata afterwards. */
+  async sendUntilCertain(
+    description: string,
+    command: (server: Server) => Promise<unknown>
+  ): Promise<ClusterMetadata> {
+    await this.insist(description, async () => (await this.send(description, command)) !== 'unknown')
+    return this.currentMetadata()
+  }
+
+  /** Metadata that has every change that was committed before this call. */
+  async currentMetadata(): Promise<ClusterMetadata> {
+    let server: Server | undefined
+    await this.insist('read the metadata', async () => {
+      server = this.world.leaderOf('_admin')
+      return (
+        server !== undefined &&
+        (await this.world.request(server, () => server!.consensus.readBarrier(ADMIN_GROUP))).isOk
+      )
+    })
+    return server!.metadata
+  }
+
+  /** Repeats an attempt until it succeeds, and fails the run if it does not although the faults have ended. */
+  async insist(description: string, attempt: () => Promise<boolean>): Promise<void> {
+    const { world } = this
+    const { isCalm } = world
+    const startMs = world.clock.now
+    while (!(await attempt())) {
+      const waitedMs = world.clock.now - startMs
+      world.isCalm ||= waitedMs > PATIENCE_MS
+      demand(waitedMs < 3 * PATIENCE_MS, 'liveness', () => `the operator cannot ${description}`)
+      await world.sleep(RETRY_MS)
+    }
+    world.isCalm = isCalm
+  }
+
+  /** `myelin register-node` */
+  register(machine: Machine, through: string, contexts: 'all' | string[] = 'all'): Promise<Outcome> {
+    const first = { host: through, port: INTERNAL_PORT }
+    if (machine.serving === undefined) return Promise.resolve('rejected')
+    return this.send(
+      `register-node through ${through} for ${contexts}`,
+      ({ administration }) => administration.join({ first, contexts }),
+      machine.serving
+    )
+  }
+
+  #anyAdminNode(): Server | undefined {
+    const { servers, ledger } = this.world
+    const admins = servers.filter(
+      ({ administration, metadata }) => administration.isAdminNode && ledger.isOwnCluster(metadata)
+    )
+    return admins.length === 0 ? undefined : pick(this.random, admins)
+  }
+}

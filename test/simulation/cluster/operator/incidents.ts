@@ -1,0 +1,257 @@
+import { ADMIN_GROUP } from '../../../../src/cluster/index.js'
+import type { ClusterMetadata } from '../../../../src/cluster/metadata/cluster-metadata.js'
+import type { ContextRecord } from '../../../../src/cluster/metadata/records.js'
+import { between, pick } from '../../world/randoms.js'
+import { demand } from '../../world/violation.js'
+import { Disks } from '../machines/disks.js'
+import { INJECTED_ERROR, type Machine } from '../machines/machine.js'
+import { secretsIn } from '../oracle/event-parser.js'
+import type { Trigger } from '../triggers.js'
+import { preserveAndCreate, transform } from './actions.js'
+import type { Operator } from './operator.js'
+
+/** Begins in a healthy cluster without background faults, and does nothing if that cluster could not be expected to survive it. */
+export type Incident = (operator: Operator, metadata: ClusterMetadata) => Promise<void>
+
+export const INCIDENTS: readonly [Trigger, Incident][] = [
+  ['wipe', replacingDisks(({ world }) => new Disks(world.random))],
+  ['journalLoss', replacingDisks(({ disks }) => disks.withoutJournal(), { keepsEvents: true })],
+  ['stateLoss', replacingDisks(({ disks }) => disks.withEventsOnly(), { keepsEvents: true })],
+  ['wipeFirst', wipeFirst],
+  ['lateVolume', lateVolume],
+  ['diskRollback', (operator, metadata) => rollBack(operator, metadata, coldCopy)],
+  ['vmResume', (operator, metadata) => rollBack(operator, metadata, vmSnapshot)],
+  ['staleFile', staleFile],
+  ['failingPreserve', failingPreserve],
+  ['quorumLoss', quorumLoss]
+]
+
+function replacingDisks(replacement: (machine: Machine) => Disks, { keepsEvents = false } = {}): Incident {
+  return async (operator, metadata) => {
+    const machine = dispensableMachine(operator, metadata, { keepsEvents })
+    if (machine === undefined) return
+    machine.kill()
+    machine.mount(replacement(machine))
+    joinThroughOther(machine, metadata)
+    operator.world.counts.losses++
+    machine.start()
+  }
+}
+
+async function wipeFirst(operator: Operator, metadata: ClusterMetadata): Promise<void> {
+  const { world, random } = operator
+  const first = world.machines.find(({ name, autoclusterFirst }) => name === autoclusterFirst)
+  if (first === undefined || !dispensableMachines(operator, metadata).includes(first)) return
+  first.kill()
+  first.mount(new Disks(world.random))
+  world.counts.losses++
+  const arePeersSlow = random.chance(0.5)
+  const resumes = arePeersSlow ? world.servers.map(({ process }) => process.pause()) : []
+  first.start(arePeersSlow ? 1 : between(random, 1, 3000))
+  await world.sleep(between(random, 1000, 5000))
+  for (const resume of resumes) resume()
+}
+
+async function lateVolume(operator: Operator, metadata: ClusterMetadata): Promise<void> {
+  const { world, random } = operator
+  const machine = dispensableMachine(operator, metadata, { keepsEvents: true })
+  if (machine === undefined) return
+  await stop(machine)
+  const { disks } = machine
+  machine.mount(new Disks(world.random), { keepsOld: true })
+  joinThroughOther(machine, metadata)
+  machine.start()
+  await world.sleep(between(random, 1000, 8000))
+  await stop(machine)
+  machine.mayExit = true
+  machine.mount(disks, { keepsOld: true })
+  machine.start()
+}
+
+/** Saves the state of a machine, lets it go on, and returns the function that sets it back. */
+type Snapshot = (machine: Machine) => Promise<() => void>
+
+async function coldCopy(machine: Machine): ReturnType<Snapshot> {
+  await stop(machine)
+  const copy = machine.disks.copy()
+  machine.start()
+  return () => {
+    machine.mount(copy)
+    machine.start()
+  }
+}
+
+/** Memory cannot be copied. So the process is suspended as the snapshot, and a second process on a copy of its disks goes on in its place. */
+async function vmSnapshot(machine: Machine): ReturnType<Snapshot> {
+  const { server, disks } = machine
+  const resume = server!.process.pause()
+  machine.server = undefined
+  machine.mount(disks.copy())
+  machine.start(0)
+  return () => {
+    machine.mount(disks)
+    machine.server = server
+    machine.isHeldDown = false
+    resume()
+  }
+}
+
+/**
+ * A node is set back. In the severe form it has acknowledged events together with one other node only, and forms a quorum with the rest
+ * while that witness is down. The history then forks, which no software can resolve: the run ends, and only the copies are checked.
+ */
+async function rollBack(operator: Operator, metadata: ClusterMetadata, snapshot: Snapshot): Promise<void> {
+  const { world, random } = operator
+  const machine = dispensableMachine(operator, metadata)
+  if (machine === undefined) return
+  const others = world.servers.map(server => server.machine).filter(other => other !== machine)
+  const witness = random.chance(0.6) ? pick(random, others) : undefined
+  const restore = await snapshot(machine)
+  await world.sleep(3000)
+  const lagging = witness === undefined ? [] : others.filter(other => other !== witness)
+  for (const other of lagging) await stop(other)
+  await world.sleep(between(random, 4000, 9000))
+  if (witness !== undefined) await stop(witness)
+  machine.kill()
+  world.note(`${machine.name} is set back`)
+  world.counts.losses++
+  machine.mayExit = true
+  restore()
+  if (witness === undefined) return
+  world.isForked = true
+  for (const history of world.ledger.histories.values()) history.abandon(history.events)
+  for (const other of others) other.mayExit = true
+  for (const other of lagging) other.start()
+  await world.sleep(between(random, 4000, 20_000))
+  witness.start()
+  await world.sleep(15_000)
+}
+
+async function staleFile(operator: Operator, metadata: ClusterMetadata): Promise<void> {
+  const { world, random } = operator
+  const machine = dispensableMachine(operator, metadata)
+  const context = metadata.find('default')
+  if (machine === undefined || context === undefined) return
+  const backup = machine.disks.copy().events
+  await transform(operator.console, context)
+  await world.sleep(8000)
+  await stop(machine)
+  const { events } = machine.disks
+  const isErased = (id: number) => world.ledger.events[id]!.transformation === 'compacted'
+  const candidates = backup.paths.filter(
+    path => events.files.has(path) && secretsIn(backup.contentOf(path)).some(isErased)
+  )
+  // The newest file was still growing, so the copy of it would lack events.
+  if (candidates.length > 1) {
+    const path = pick(random, candidates.slice(0, -1))
+    world.note(`an old ${path} is put back on ${machine.name}`)
+    events.put(path, backup.contentOf(path))
+    world.copies.excuseLosses()
+  }
+  machine.start()
+}
+
+async function failingPreserve(operator: Operator, metadata: ClusterMetadata): Promise<void> {
+  const { world, random, console } = operator
+  if (metadata.contexts.length === 0) return
+  const context = pick(random, metadata.contexts)
+  const { serving: server, disks } = world.machine(pick(random, metadata.membersOf(context)).node)
+  disks.events.injectFault((operation, path) =>
+    operation === 'open' && path.includes(`/${context.directory}/preserved`)
+      ? new Error(`${INJECTED_ERROR}, open ${path}`)
+      : undefined
+  )
+  const preserving = preserveAndCreate(console, context)
+  world.spawn(preserving)
+  await world.sleep(1000)
+  const { appliedIndex } = server!.cluster.admin
+  await world.sleep(3 * world.config.checkpointIntervalMs + 5000)
+  const checkpointed = server!.eventStore.checkpointer.newest(ADMIN_GROUP)?.position.index ?? 0
+  demand(
+    checkpointed >= appliedIndex,
+    'failure isolation',
+    () =>
+      `${server!.name} cannot preserve ${context.name}, and has no checkpoint of the metadata since entry ${checkpointed}`
+  )
+  disks.events.injectFault(undefined)
+  await preserving
+}
+
+/** Each context keeps a replica with all its old events, because no advice can bring those back. */
+async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promise<void> {
+  const { world, random } = operator
+  const members = metadata.nodes.map(({ name }) => world.machine(name))
+  const survivor = pick(random, members)
+  const victims = members.filter(machine => machine !== survivor && random.chance(0.8))
+  const survives = (context: ContextRecord) => {
+    const storing = metadata.membersOf(context).filter(({ role }) => role !== 'MESSAGING_ONLY')
+    const left = storing.filter(({ node }) => !victims.includes(world.machine(node)))
+    const isWhole = ({ node, role }: (typeof left)[number]) =>
+      !world.machine(node).serving?.eventStore.find(context)?.state.segments.old.hasDropped &&
+      (role === 'SECONDARY' || storing.every(other => other.role !== 'SECONDARY'))
+    return left.length > 0 && left.every(isWhole)
+  }
+  if (victims.length === 0 || !metadata.contexts.every(survives)) return
+  operator.advice.mayHaveLostQuorum = true
+  for (const machine of victims) {
+    machine.losePower()
+    Object.assign(machine, { isLost: true, isHeldDown: true })
+    world.counts.losses++
+  }
+  for (const machine of members) machine.mayExit = true
+  for (const machine of victims) machine.mount(new Disks(world.random))
+  await operator.restoreHealth()
+  operator.advice.mayHaveLostQuorum = false
+  for (const machine of world.machines) {
+    Object.assign(machine, { isLost: false, mayExit: false })
+    machine.autoclusterFirst &&= world.bestInformed!.name
+  }
+}
+
+function dispensableMachine(
+  operator: Operator,
+  metadata: ClusterMetadata,
+  options = { keepsEvents: false }
+): Machine | undefined {
+  const machines = dispensableMachines(operator, metadata, options)
+  const machine = machines.length === 0 ? undefined : pick(operator.random, machines)
+  if (machine !== undefined) operator.world.note(`the incident strikes ${machine.name}`)
+  return machine
+}
+
+/** The nodes without which every group has a quorum. Unless they keep their event files, other nodes must have their events too. */
+function dispensableMachines(
+  { world }: Operator,
+  metadata: ClusterMetadata,
+  { keepsEvents } = { keepsEvents: false }
+): Machine[] {
+  const hasQuorumWithout = (name: string, context: ContextRecord) => {
+    const primaries = metadata.membersOf(context).filter(({ role }) => role === 'PRIMARY')
+    return primaries.length >= 3 || primaries.every(({ node }) => node !== name)
+  }
+  return metadata.nodes
+    .map(({ name }) => world.machine(name))
+    .filter(({ name }) =>
+      [metadata.admin, ...metadata.contexts].every(context => hasQuorumWithout(name, context))
+    )
+    .filter(machine => {
+      const ids = [...world.copies.readableOn(machine.disks.events)]
+      return (
+        keepsEvents ||
+        world.copies.isSafeWithout(
+          machine,
+          ids.map(id => world.ledger.events[id]!)
+        )
+      )
+    })
+}
+
+/** As the manual advises once a cluster is formed. The incident `wipeFirst` leaves this out. */
+function joinThroughOther(machine: Machine, { nodes }: ClusterMetadata): void {
+  machine.autoclusterFirst &&= nodes.find(({ name }) => name !== machine.name)!.name
+}
+
+async function stop(machine: Machine): Promise<void> {
+  machine.isHeldDown = true
+  await machine.shutDown()
+}

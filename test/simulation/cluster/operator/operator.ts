@@ -1,0 +1,117 @@
+import type { SeededRandom } from '../../../../src/storage/testing.js'
+import { between, pick, randomFor } from '../../world/randoms.js'
+import { Violation } from '../../world/violation.js'
+import { STEP_MS } from '../cluster-config.js'
+import type { ClusterWorld } from '../cluster-world.js'
+import { statusProblem } from '../oracle/status.js'
+import type { Trigger } from '../triggers.js'
+import { ACTIONS } from './actions.js'
+import { Advice } from './advice.js'
+import { Console } from './console.js'
+import { INCIDENTS } from './incidents.js'
+
+const EMPHASIS = 4
+const POLL_MS = 500
+/** Without faults, the cluster must be healthy within this time. */
+const RECOVERY_MS_MAX = 120_000
+/** Longer than any pause, clog or keep-alive, so that a healthy status is not just out of date. */
+const STABLE_MS = 2500
+
+/** Forms the cluster, changes it at random, and repairs it after incidents. There is one operator, who does one thing at a time. */
+export class Operator {
+  readonly random: SeededRandom
+  readonly console: Console
+  readonly advice: Advice
+
+  constructor(readonly world: ClusterWorld) {
+    this.random = randomFor(world.config.seed, 'operator')
+    this.console = new Console(world, this.random)
+    this.advice = new Advice(this.console)
+  }
+
+  /** The nodes start in any order. */
+  async formCluster(): Promise<void> {
+    const { world, console } = this
+    const { founders, usesAutocluster } = world.config
+    const machines = world.machines.slice(0, founders)
+    const [first, ...others] = machines
+    for (const machine of machines) {
+      if (usesAutocluster) machine.autoclusterFirst = first!.name
+      machine.isHeldDown = false
+    }
+    if (!usesAutocluster) {
+      const initialise = () =>
+        console.send(
+          'init-cluster',
+          ({ administration }) => administration.initialise(['default', 'seats'], ['seats']),
+          first!.serving
+        )
+      await console.insist(
+        'initialise the cluster',
+        async () => first!.serving !== undefined && (await initialise()) === 'done'
+      )
+      for (const other of others)
+        await console.insist(
+          `register ${other.name}`,
+          async () => (await console.register(other, first!.name)) === 'done'
+        )
+    }
+    await console.insist(
+      'see all nodes join',
+      async () => world.bestInformed?.metadata.nodes.length === founders
+    )
+  }
+
+  /** Works for the length of the phase with faults. Waiting for a healthy cluster does not count. */
+  async work(): Promise<void> {
+    const { world, random } = this
+    const actions = ACTIONS.flatMap(([trigger, weight, action]) =>
+      Array(this.#weightOf(trigger) * weight).fill(action)
+    )
+    const incidents = INCIDENTS.filter(([trigger]) => world.has(trigger))
+    const incidentChance = incidents.some(([trigger]) => world.config.emphasized.has(trigger)) ? 0.15 : 0.06
+    for (let leftMs = world.config.steps * STEP_MS; leftMs > 0 && !world.isForked; ) {
+      const startMs = world.clock.now
+      await world.sleep(between(random, 0, 3000))
+      const metadata = world.bestInformed?.metadata
+      if (metadata !== undefined && actions.length > 0) await pick(random, actions)(this.console, metadata)
+      await this.advice.follow()
+      leftMs -= world.clock.now - startMs
+      if (incidents.length > 0 && random.chance(incidentChance))
+        await this.#survive(...pick(random, incidents))
+    }
+  }
+
+  /** Ends the background faults, and follows the advice of the status until every node reports a healthy cluster. */
+  async restoreHealth(): Promise<void> {
+    const { world } = this
+    world.isCalm = true
+    const startMs = world.clock.now
+    let healthySinceMs = startMs
+    while (world.clock.now - healthySinceMs < STABLE_MS) {
+      await world.sleep(POLL_MS)
+      const problem = statusProblem(world)
+      if (problem === undefined) continue
+      if (world.clock.now - startMs > RECOVERY_MS_MAX) throw new Violation('liveness', problem)
+      await this.advice.follow()
+      healthySinceMs = world.clock.now
+    }
+  }
+
+  async #survive(trigger: Trigger, incident: (typeof INCIDENTS)[number][1]): Promise<void> {
+    const { world } = this
+    await this.restoreHealth()
+    world.note(`incident: ${trigger}`)
+    await incident(this, await this.console.currentMetadata())
+    if (world.isForked) return
+    // The repair runs under faults for a while. The operator changes nothing else until it is complete.
+    world.isCalm = trigger === 'wipeFirst'
+    await world.sleep(between(this.random, 0, 6000))
+    await this.restoreHealth()
+    world.isCalm = false
+  }
+
+  #weightOf(trigger: Trigger): number {
+    return this.world.config.emphasized.has(trigger) ? EMPHASIS : Number(this.world.has(trigger))
+  }
+}

@@ -1,0 +1,71 @@
+import { demand } from '../../world/violation.js'
+import type { ClusterWorld } from '../cluster-world.js'
+import { idIn, secretsIn } from './event-parser.js'
+import type { EventRecord, History } from './history.js'
+
+export interface Expectation {
+  readonly token?: number | undefined
+  /** Events whose transformation was acknowledged before the read began. */
+  readonly replaced?: readonly EventRecord[]
+}
+
+/** Checks one event that a node has served, and returns its record. */
+export function checkEvent(
+  world: ClusterWorld,
+  history: History,
+  bytes: Buffer,
+  { token, replaced = [] }: Expectation
+): EventRecord {
+  const event = world.ledger.events[idIn(bytes) ?? -1]
+  demand(
+    event !== undefined,
+    'complete answers',
+    () => `${history.name} has served an event that nobody sent`
+  )
+  history.stored(event, token)
+  const isOriginal = secretsIn(bytes).includes(event.id)
+  demand(
+    isOriginal || event.transformation !== 'none',
+    'complete answers',
+    () => `${event} was served without its content`
+  )
+  demand(
+    !isOriginal || !replaced.includes(event),
+    'erasure',
+    () => `${event} was served with its replaced content`
+  )
+  return event
+}
+
+/** An entity is served from its first event on, without a gap, and with every event in `known` that is not deletable. */
+export function checkEntity(
+  node: string,
+  served: readonly EventRecord[],
+  known: readonly EventRecord[]
+): void {
+  for (const [i, event] of served.entries())
+    demand(
+      event.sequence === i,
+      'complete answers',
+      () => `${node} has served ${event} as event ${i} of its entity`
+    )
+  const missing = known.find(event => event.mustBeReadable && !served.includes(event))
+  demand(
+    missing === undefined,
+    'reads in real time',
+    () => `${node} has served the entity without ${missing}`
+  )
+}
+
+/** A stream that should continue at `expected` may skip only events that are deletable. */
+export function checkNoSkip(node: string, history: History, expected: number, token: number): void {
+  for (let skipped = expected; skipped < token; skipped++) {
+    const event = history.at(skipped)
+    const isAllowed = event === undefined ? history.events[0]?.isDeletable : event.isDeletable
+    demand(
+      isAllowed === true,
+      'scan without holes',
+      () => `a stream of ${history.name} on ${node} has skipped token ${skipped}`
+    )
+  }
+}

@@ -1,0 +1,124 @@
+import type { FaultyFile } from '../../../../src/storage/testing/faulty-file.js'
+import type { Destruction, FaultyFileSystem } from '../../../../src/storage/testing.js'
+import { Violation } from '../../world/violation.js'
+import type { ClusterWorld } from '../cluster-world.js'
+import { type Disks, EVENTS_DIRECTORY } from '../machines/disks.js'
+import type { Machine } from '../machines/machine.js'
+import { intactFrames } from './event-parser.js'
+import type { EventRecord } from './history.js'
+
+interface ParsedFile {
+  readonly version: number
+  /** Events that a reader finds intact. */
+  readonly readable: ReadonlySet<number>
+  /** Those of them that are synced. */
+  readonly durable: ReadonlySet<number>
+}
+
+/**
+ * Checks every unlink, truncate, rename and overwrite on every disk, and every power loss: each acknowledged event still has an intact,
+ * synced copy in some file, unless an operator's order or policy covers it. Names and places of files do not matter.
+ */
+export class CopyOracle {
+  readonly #disks = new Set<Disks>()
+  readonly #parsed = new WeakMap<FaultyFile, ParsedFile>()
+
+  constructor(private readonly world: ClusterWorld) {}
+
+  watch(disks: Disks, node: string): void {
+    this.#disks.add(disks)
+    for (const volume of disks.volumes)
+      volume.onDestruction = destruction => this.#destroyed(node, destruction)
+  }
+
+  /** A fault has destroyed these disks. */
+  forget(disks: Disks): void {
+    this.#disks.delete(disks)
+    this.excuseLosses()
+  }
+
+  /** Call this after a fault has destroyed data: the product is not to blame for events that have no copy now. */
+  excuseLosses(): void {
+    for (const event of this.#withoutCopy(this.world.ledger.events)) {
+      this.world.note(`the fault has destroyed the last copy of ${event}`)
+      event.isDestroyed = true
+    }
+  }
+
+  checkAll(cause: string): void {
+    this.#check(this.world.ledger.events, cause)
+  }
+
+  /** Whether the events would be safe without their copies on this machine: another member has them, and will not offload them. */
+  isSafeWithout(machine: Machine, events: readonly EventRecord[]): boolean {
+    const { world } = this
+    const metadata = world.bestInformed?.metadata
+    return (metadata?.contexts ?? []).every(context => {
+      const members = metadata!.membersOf(context)
+      const isSecondary = members.some(({ node, role }) => node === machine.name && role === 'SECONDARY')
+      const holders = members.filter(
+        ({ node, role }) => node !== machine.name && !(isSecondary && role === 'PRIMARY')
+      )
+      const directory = `${EVENTS_DIRECTORY}/${context.directory}`
+      const copies = holders.map(({ node }) => this.readableOn(world.machine(node).disks.events, directory))
+      const history = world.ledger.historyOf(context)
+      return events.every(
+        ({ id, history: own, isDeletable }) =>
+          own !== history || isDeletable || copies.some(ids => ids.has(id))
+      )
+    })
+  }
+
+  /** The events that are intact in the files of a volume, or in those below a directory. */
+  readableOn(volume: FaultyFileSystem, directory = ''): Set<number> {
+    const files = [...volume.files].filter(([path]) => path.startsWith(`${directory}/`))
+    return new Set(files.flatMap(([, file]) => [...this.#parse(file).readable]))
+  }
+
+  #destroyed(node: string, { operation, path, content, from, to }: Destruction): void {
+    const frames = intactFrames(content).filter(frame => frame.from < to && frame.to > from)
+    const events = frames.map(({ id }) => this.world.ledger.events[id]!)
+    if (operation !== 'write' && events.length > 0) this.world.note(`  ${node}: ${operation} ${path}`)
+    this.#check(events, `${operation} of ${path} on ${node}`)
+  }
+
+  #check(events: readonly EventRecord[], cause: string): void {
+    const lost = this.#withoutCopy(events)
+    if (lost.length > 0)
+      this.world.fail(
+        new Violation(
+          'last copy',
+          `${cause} has left no intact copy of ${lost.length} acknowledged events, such as ${lost[0]}`
+        )
+      )
+  }
+
+  #withoutCopy(events: readonly EventRecord[]): EventRecord[] {
+    let missing = events.filter(event => event.needsCopy)
+    // Event files come first: they seldom change, so they are seldom parsed.
+    const volumes = [
+      ...[...this.#disks].map(({ events }) => events),
+      ...[...this.#disks].map(({ control }) => control)
+    ]
+    for (const volume of volumes) {
+      for (const file of volume.files.values()) {
+        if (missing.length === 0) return missing
+        const { durable } = this.#parse(file)
+        if (durable.size > 0) missing = missing.filter(({ id }) => !durable.has(id))
+      }
+    }
+    return missing
+  }
+
+  #parse(file: FaultyFile): ParsedFile {
+    const cached = this.#parsed.get(file)
+    if (cached?.version === file.version) return cached
+    const idsIn = (bytes: Buffer) => intactFrames(bytes).map(({ id }) => id)
+    const readable = new Set(idsIn(file.content))
+    const isSynced = file.content.equals(file.syncedContent)
+    const durable = isSynced ? readable : new Set(idsIn(file.syncedContent).filter(id => readable.has(id)))
+    const parsed = { version: file.version, readable, durable }
+    this.#parsed.set(file, parsed)
+    return parsed
+  }
+}

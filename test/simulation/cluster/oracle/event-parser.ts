@@ -1,0 +1,55 @@
+import { crc32 } from 'node:zlib'
+
+/**
+ * Finds the clients' events in any bytes, without the product's readers and without knowing the kind of file. Segments, the journal and
+ * preserved logs all frame an event as `u32 length, u32 crc32, bytes`, and every event begins with its identifier.
+ */
+
+const FRAME_HEADER_BYTES = 8
+const CRC_SEED = 0x4d79656c
+/** The stored forms of an event have a few bytes before its identifier. */
+const PREFIX_BYTES_MAX = 16
+const IDENTIFIER = /event#(\d+)#/g
+const SECRET = /secret#(\d+)#/g
+
+export function identifierOf(id: number): string {
+  return `event#${id}#`
+}
+
+/** The content of an event that erasure must remove. */
+export function secretOf(id: number): string {
+  return `secret#${id}#`
+}
+
+export interface Frame {
+  readonly id: number
+  readonly from: number
+  readonly to: number
+}
+
+/** The events whose frames match their checksums. */
+export function intactFrames(bytes: Buffer): Frame[] {
+  const frames: Frame[] = []
+  for (const { index, 1: id } of bytes.toString('latin1').matchAll(IDENTIFIER)) {
+    for (let start = index; start >= Math.max(FRAME_HEADER_BYTES, index - PREFIX_BYTES_MAX); start--) {
+      const from = start - FRAME_HEADER_BYTES
+      const to = start + bytes.readUInt32BE(from)
+      if (to <= index || to > bytes.length) continue
+      if (crc32(bytes.subarray(start, to), CRC_SEED) !== bytes.readUInt32BE(from + 4)) continue
+      frames.push({ id: Number(id), from, to })
+      break
+    }
+  }
+  return frames
+}
+
+/** The id of an event in any encoding. */
+export function idIn(event: Buffer): number | undefined {
+  const [match] = event.toString('latin1').matchAll(IDENTIFIER)
+  return match && Number(match[1])
+}
+
+/** The ids of the events whose original content is in these bytes, intact or not. */
+export function secretsIn(bytes: Buffer): number[] {
+  return [...bytes.toString('latin1').matchAll(SECRET)].map(([, id]) => Number(id))
+}

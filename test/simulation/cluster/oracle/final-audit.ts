@@ -1,0 +1,167 @@
+import type { ContextRecord } from '../../../../src/cluster/metadata/records.js'
+import { reasonOf } from '../../../../src/kernel/index.js'
+import { randomFor } from '../../world/randoms.js'
+import { type Rule, Violation } from '../../world/violation.js'
+import { EntityClient } from '../clients/entity-client.js'
+import { type Replica, replicaOn } from '../clients/routing.js'
+import type { ClusterWorld } from '../cluster-world.js'
+import { EVENTS_DIRECTORY } from '../machines/disks.js'
+import type { Machine } from '../machines/machine.js'
+import { checkEvent, checkNoSkip } from './answers.js'
+import { secretsIn } from './event-parser.js'
+import type { EventRecord } from './history.js'
+import { statusProblem } from './status.js'
+
+const RETRY_MS = 3000
+const AUDIT_MS_MAX = 60_000
+
+/** Something that is wrong now, and that the cluster may still put right by itself. */
+type Problem = readonly [Rule, string] | undefined
+
+/** Checks a cluster whose faults have ended and whose status was healthy: everything converges, and the status is true. */
+export class FinalAudit {
+  readonly #client: EntityClient
+
+  constructor(private readonly world: ClusterWorld) {
+    this.#client = new EntityClient(world, randomFor(world.config.seed, 'audit'))
+  }
+
+  async run(): Promise<void> {
+    const { world } = this
+    for (const { name } of world.bestInformed!.metadata.contexts)
+      await this.#eventually(async () =>
+        (await this.#client.handleCommand(name, world.randomId()))
+          ? undefined
+          : ['liveness', `${name} stores nothing`]
+      )
+    await this.#eventually(() => this.#audit())
+    world.copies.checkAll('the run')
+  }
+
+  async #eventually(find: () => Promise<Problem>): Promise<void> {
+    const { world } = this
+    const endMs = world.clock.now + AUDIT_MS_MAX
+    for (let problem = await find(); problem !== undefined; problem = await find()) {
+      const [rule, description] = problem
+      const status = statusProblem(world)
+      if (world.clock.now >= endMs)
+        throw new Violation(
+          rule === 'truthful status' && status !== undefined ? 'liveness' : rule,
+          `${description}; ${status ?? 'the status is healthy'}`
+        )
+      await world.sleep(RETRY_MS)
+    }
+  }
+
+  async #audit(): Promise<Problem> {
+    const { world } = this
+    const { metadata } = world.bestInformed!
+    for (const context of metadata.contexts) {
+      for (const { node, role } of metadata.membersOf(context)) {
+        if (role === 'MESSAGING_ONLY') continue
+        const server = world.machine(node).serving
+        const replica = server && replicaOn(server, context.name)
+        if (replica === undefined) return ['truthful status', `${node} has no replica of ${context.name}`]
+        const mayOffload =
+          role === 'PRIMARY' && metadata.membersOf(context).some(other => other.role === 'SECONDARY')
+        const problem =
+          (mayOffload ? undefined : this.#auditFiles(replica, context)) ??
+          (await this.#auditReads(replica)) ??
+          this.#auditErasure(replica) ??
+          (world.has('awaitExpiry') && metadata.membersOf(context).every(other => other.role !== 'SECONDARY')
+            ? this.#auditExpiry(replica, context)
+            : undefined)
+        if (problem !== undefined) return problem
+      }
+    }
+    const existing = new Set(metadata.contexts.map(context => world.ledger.historyOf(context)))
+    const isDeleted = ({ history }: EventRecord) =>
+      history.isErasureOrdered && !history.hasDetachedCopies && !existing.has(history)
+    for (const { name } of metadata.nodes) {
+      const problem = this.#findContent(world.machine(name), isDeleted, world.has('inspectDeleted'))
+      if (problem !== undefined) return problem
+    }
+    const status = statusProblem(world)
+    return status === undefined ? undefined : ['liveness', 'the cluster does not stay healthy']
+  }
+
+  #auditFiles({ server, history }: Replica, { directory }: ContextRecord): Problem {
+    const intact = this.world.copies.readableOn(
+      server.machine.disks.events,
+      `${EVENTS_DIRECTORY}/${directory}`
+    )
+    const missing = history.events.find(event => event.mustBeReadable && !intact.has(event.id))
+    return missing && ['truthful status', `the files of ${server.name} have no intact copy of ${missing}`]
+  }
+
+  /** Replays the context, and reads some entities through the indexes. */
+  async #auditReads(replica: Replica): Promise<Problem> {
+    const { world } = this
+    const { server, store, history } = replica
+    const replaced = history.events.filter(
+      ({ transformation }) => transformation === 'applied' || transformation === 'compacted'
+    )
+    const served = new Set<EventRecord>()
+    const answer = await world.request(server, async () => {
+      await store.caughtUp()
+      const cursor = store.state.segments.cursor(store.firstToken())
+      for (let next = 0; ; ) {
+        const { firstToken, events } = await cursor.next(1000, 1024 * 1024)
+        if (events.length === 0) return cursor.close()
+        checkNoSkip(server.name, history, next, firstToken)
+        for (const [i, bytes] of events.entries())
+          served.add(checkEvent(world, history, bytes, { token: firstToken + i, replaced }))
+        next = firstToken + events.length
+      }
+    })
+    if (!answer.isOk)
+      return ['truthful status', `${server.name} cannot replay ${history.name}: ${reasonOf(answer.error)}`]
+    const isDue = (event: EventRecord) =>
+      event.isScheduled && event.outcome === 'unknown' && !event.isAbandoned && !event.isDeletable
+    const missing = history.events.find(event => (event.mustBeReadable || isDue(event)) && !served.has(event))
+    if (missing !== undefined) return ['truthful status', `a replay on ${server.name} lacks ${missing}`]
+    for (const { entity } of [...served].filter(({ id, entity }) => id % 16 === 0 && entity !== '')) {
+      const isWhole = () => history.eventsOf(entity).every(event => !event.isDeletable)
+      if ((await this.#client.load(replica, entity)) === undefined && isWhole())
+        return ['truthful status', `${server.name} cannot read ${entity} of ${history.name}`]
+    }
+    return undefined
+  }
+
+  #auditErasure({ server, history }: Replica): Problem {
+    if (history.hasDetachedCopies) return undefined
+    return this.#findContent(
+      server.machine,
+      event => event.history === history && event.transformation === 'compacted',
+      true
+    )
+  }
+
+  #auditExpiry({ server, store, history }: Replica, { metaData }: ContextRecord): Problem {
+    const first = history.at(store.firstToken())
+    const isDeleting =
+      metaData['event.retention-deletes-last-copy'] === 'true' && Number.isFinite(history.retentionMs)
+    if (!isDeleting || first === undefined || history.retentionMs > AUDIT_MS_MAX / 2) return undefined
+    return [
+      'timely deletion',
+      `${server.name} still has ${first}, ${this.world.clock.now - first.sentAtMs} ms after it was sent`
+    ]
+  }
+
+  #findContent(
+    { name, disks }: Machine,
+    isErased: (event: EventRecord) => boolean,
+    isThorough: boolean
+  ): Problem {
+    const files = (isThorough ? disks.volumes : [disks.events]).flatMap(volume => [...volume.files])
+    const places: [string, Buffer][] = files.map(([path, { content }]) => [path, content])
+    if (isThorough) places.push(['the state store', Buffer.concat(disks.store.storedValues)])
+    for (const [place, content] of places) {
+      const event = secretsIn(content)
+        .map(id => this.world.ledger.events[id])
+        .find(each => each !== undefined && isErased(each))
+      if (event !== undefined) return ['erasure', `${place} on ${name} still has the content of ${event}`]
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,25 @@
+import type { ClusterWorld } from '../cluster-world.js'
+
+/** What an operator who asks every node sees to be wrong or unfinished. Undefined: the cluster is healthy, and all changes are in force. */
+export function statusProblem(world: ClusterWorld): string | undefined {
+  const best = world.bestInformed
+  if (best === undefined) return 'no node of the cluster runs'
+  for (const { name } of best.metadata.nodes) {
+    const { serving: server, exitReason } = world.machine(name)
+    if (server === undefined)
+      return `${name} does not run${exitReason === undefined ? '' : `: ${exitReason}`}`
+    const { administration, cluster, process } = server
+    if (process.isPaused) return `${name} does not answer`
+    const [finding] = administration.health().findings
+    if (finding !== undefined)
+      return `${name} reports: ${finding.title}. ${finding.meaning}. ${finding.remedy}`
+    const pending = administration.contexts().find(({ changePending }) => changePending)
+    if (pending !== undefined)
+      return `${name} reports a pending change of ${pending.context}: ${pending.waitsFor}`
+    if (administration.cluster !== best.metadata.cluster) return `${name} is not in the cluster that lists it`
+    if (administration.isRejoining) return `${name} is rejoining`
+    if (cluster.admin.appliedIndex < best.cluster.admin.appliedIndex)
+      return `${name} lacks the newest metadata`
+  }
+  return undefined
+}

@@ -1,0 +1,52 @@
+import { runActions } from '../world/event-loop.js'
+import type { RunResult } from '../world/run-result.js'
+import { startWorkload } from './clients/workload.js'
+import { type ClusterRequest, drawClusterConfig, STEP_MS } from './cluster-config.js'
+import { ClusterWorld } from './cluster-world.js'
+import { Nemesis } from './nemesis.js'
+import { Operator } from './operator/operator.js'
+import { FinalAudit } from './oracle/final-audit.js'
+
+/** Runs whole nodes with clients, an operator and faults. `print` gets the trace. */
+export async function runCluster(
+  request: ClusterRequest,
+  print?: (line: string) => void
+): Promise<RunResult> {
+  const world = new ClusterWorld(drawClusterConfig(request), print)
+  // A real process would end.
+  const onRejection = (error: unknown) => world.fail(error)
+  let isOver = false
+  process.on('unhandledRejection', onRejection)
+  try {
+    world.spawn(
+      play(world).then(() => {
+        isOver = true
+      })
+    )
+    await runActions(world.clock, () => isOver || world.failure !== undefined)
+  } catch (error) {
+    world.fail(error)
+  } finally {
+    process.off('unhandledRejection', onRejection)
+  }
+  const { failure, clock, hash, counts, ledger } = world
+  const commits = ledger.events.filter(({ outcome }) => outcome === 'acknowledged').length
+  return { failure, atTick: Math.floor(clock.now / STEP_MS), hash: hash.hex, counts: { ...counts, commits } }
+}
+
+async function play(world: ClusterWorld): Promise<void> {
+  const operator = new Operator(world)
+  world.note(
+    `${JSON.stringify({ ...world.config, triggers: [...world.config.triggers].join(), emphasized: undefined })}`
+  )
+  world.spawn(new Nemesis(world).run())
+  const stopWorkload = startWorkload(world)
+  await operator.formCluster()
+  await operator.work()
+  if (world.isForked) return
+  world.note('the faults end')
+  world.network.heal()
+  await operator.restoreHealth()
+  await stopWorkload()
+  await new FinalAudit(world).run()
+}

@@ -1,0 +1,25 @@
+import { register } from 'node:module'
+import type { SearchResult, Target } from './search.js'
+
+const target = JSON.parse(process.argv[2]!) as Target
+const seeds = new Set([target.seed, ...Array.from({ length: Number(process.argv[3]) }, (_, i) => i + 1)])
+
+// The product may be imported only after this.
+if (target.patches !== undefined)
+  register('./mutants/patch-hook.js', import.meta.url, { data: target.patches })
+const { runCluster } = await import('./run-cluster.js')
+const { CLUSTER_STEPS } = await import('./cluster-config.js')
+
+async function find(): Promise<SearchResult> {
+  let message = 'every run has passed'
+  for (const seed of seeds) {
+    const { failure } = await runCluster({ seed, steps: CLUSTER_STEPS, with: target.with })
+    if (!(failure instanceof Error)) continue
+    const [line = ''] = failure.message.split('\n')
+    if (line.startsWith(`${target.rule}:`)) return { seed, message: line }
+    message = `only other rules were broken, by seed ${seed} for example: ${line}`
+  }
+  return { message }
+}
+
+console.log(JSON.stringify(await find()))

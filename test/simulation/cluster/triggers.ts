@@ -1,0 +1,71 @@
+/** Faults that strike at random moments, whatever the cluster is doing. */
+const BACKGROUND_FAULTS = {
+  drop: 'Raft messages are lost',
+  duplicate: 'Raft messages arrive twice',
+  delay: 'messages are slow, and Raft messages overtake each other',
+  clog: 'one direction between two nodes is blocked for a while',
+  partition: 'the network is partitioned',
+  pause: 'a process is paused for up to several seconds',
+  slowDisk: 'disk operations are slow',
+  drift: 'clocks run up to 10 % too fast or too slow',
+  restart: 'a node is shut down and started again',
+  kill: 'a process is killed; its unsynced writes stay in the page cache',
+  crash: 'a machine loses power, often in the middle of a sequence of file operations',
+  powerLoss: 'all machines lose power at once',
+  earlyCrash: 'nodes also crash before a checkpoint has their newest metadata',
+  clockSteps: 'the wall clock of one machine is a year ahead or behind for some seconds',
+  segmentSizes: 'nodes have different segment sizes, which change at restarts',
+  failingRenames: 'renames of event files fail on one node for some seconds',
+  bitFlips: 'bits flip in the event files of several nodes, never in the last intact copy of an event'
+} as const
+
+/** Faults that strike a healthy cluster, one at a time. The operator repairs what the status reports. */
+const INCIDENTS = {
+  wipe: 'a node restarts with empty disks',
+  wipeFirst: 'the node named in autocluster.first restarts with empty disks, while it or its peers are slow',
+  journalLoss: 'a node loses its journal',
+  stateLoss: 'a node loses its journal and its state store, and keeps its event files',
+  lateVolume: 'a node starts once without its volumes, and later with them',
+  diskRollback: 'a node is restored from a cold copy of its disks',
+  vmResume: 'a node is resumed from an earlier snapshot of its memory and disks',
+  staleFile: 'one event file is put back from a copy that was made before a transformation',
+  failingPreserve: 'a node cannot write the files that preserve a deleted context',
+  quorumLoss: 'a majority of the nodes is lost for good'
+} as const
+
+const OPERATOR_ACTIONS = {
+  contexts: 'contexts are created, deleted and purged',
+  preserve: 'a context is deleted with its event store preserved, and created again',
+  members: 'members are added and removed, and change their roles',
+  nodes: 'nodes are registered and unregistered',
+  applications: 'applications are created and deleted, and their tokens replaced',
+  leadership: 'leadership is transferred',
+  tiering: 'a context gets a SECONDARY and a retention time, so that its primaries offload segments',
+  deletion: 'a context gets a retention time that deletes the last copy',
+  unitlessRetention: 'the operator means a retention time of 90 days, and writes 90',
+  transformations: 'events are replaced or blanked, and the context is compacted',
+  inspectDeleted: 'journals and state stores are searched for the content of deleted contexts',
+  literalAdvice:
+    'the operator expects that the recovery command which the status names is accepted as it stands',
+  awaitExpiry: 'the operator expects a quiet context to delete its expired events'
+} as const
+
+const CLIENT_ACTIONS = {
+  schedules: 'clients schedule events',
+  streams: 'clients consume persistent streams',
+  readDeleted: 'clients of DCB contexts read entities whose first events may be deleted'
+} as const
+
+/** Everything that can be switched on and off for a run at level `cluster`. */
+export const TRIGGER_DESCRIPTIONS = {
+  ...BACKGROUND_FAULTS,
+  ...INCIDENTS,
+  ...OPERATOR_ACTIONS,
+  ...CLIENT_ACTIONS
+}
+export type Trigger = keyof typeof TRIGGER_DESCRIPTIONS
+export const TRIGGERS = Object.keys(TRIGGER_DESCRIPTIONS) as Trigger[]
+
+export function isIncident(trigger: Trigger): boolean {
+  return trigger in INCIDENTS
+}
