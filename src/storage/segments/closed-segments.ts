@@ -26,7 +26,9 @@ export class ClosedSegments {
   /** Syncs what the files hold beyond the checkpoint, and describes all of them. A file with a damaged footer is left out. */
   async describe(checkpoint: SegmentCheckpoint): Promise<ClosedSegment[]> {
     const later = await findLaterTransactions(this.place, checkpoint, () => {})
-    for (const segment of later?.segments ?? []) await this.#withFile(segment, file => file.sync(), 'write')
+    // The segment of the checkpoint may have got nothing but its footer since.
+    const unsynced = (await this.#firstTokens()).filter(token => token >= checkpoint.segment)
+    for (const segment of unsynced) await this.#withFile(segment, file => file.sync(), 'write')
     const { segment, length, nextToken, recordsCrc = 0 } = later?.end ?? checkpoint
     const full: ClosedSegment[] = []
     for (const token of (await this.#firstTokens()).filter(token => token < segment)) {
