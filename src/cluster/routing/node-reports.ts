@@ -128,8 +128,9 @@ export class NodeReports {
     return this.#older.has(node)
   }
 
-  received(node: string, { groups, isFull, rulesMax = 1, held = [], failing = [] }: NodeReport): void {
+  received(node: string, { groups, isFull, rulesMax = 1, held = [], failing = [], lacksReport }: NodeReport): void {
     this.#failing.set(node, failing)
+    if (lacksReport) this.#sent.delete(node)
     this.#held.set(node, held)
     if (rulesMax < this.options.rulesMax) this.#older.add(node)
     else this.#older.delete(node)
@@ -212,7 +213,7 @@ export class NodeReports {
     for (const node of connected()) {
       if (this.#sent.get(node) === text) continue
       this.#sent.set(node, text)
-      void this.#send(node, report)
+      void this.#send(node, this.#reports.has(node) ? report : { ...report, lacksReport: true })
     }
   }
 

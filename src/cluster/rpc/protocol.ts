@@ -189,6 +189,8 @@ export interface NodeReport {
   readonly isFull?: true | undefined
   readonly held?: readonly HeldStore[]
   readonly failing?: readonly FailingChange[]
+  /** The sender has no report of the receiver. It forgets one when its own connection breaks, which the receiver may not notice. */
+  readonly lacksReport?: true
 }
 
 export interface ReportAnswer {
