@@ -21,14 +21,6 @@ export function targetOf(known: KnownFailure): Target {
 /** Whoever fixes one removes it here, which switches its trigger on for all runs, and adds a mutant that undoes the fix. */
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
-    rule: 'durable metadata',
-    trigger: 'earlyCrash',
-    with: ['crash', 'applications'],
-    seed: 2,
-    description:
-      'After a crash, a node starts without metadata that it had applied, so a revoked token works again'
-  },
-  {
     rule: 'one cluster',
     trigger: 'wipeFirst',
     with: [],

@@ -1,4 +1,4 @@
-import { ADMIN_CONTEXT, ADMIN_GROUP } from '../../../src/cluster/index.js'
+import { ADMIN_CONTEXT } from '../../../src/cluster/index.js'
 import type { SeededRandom } from '../../../src/storage/testing.js'
 import { PARTITIONS } from '../world/network.js'
 import { between, pick, randomFor } from '../world/randoms.js'
@@ -25,6 +25,7 @@ export class Nemesis {
     ['kill', 12_000, machine => this.#soon(machine, () => machine.kill())],
     ['crash', 12_000, machine => this.#soon(machine, () => machine.losePower())],
     ['powerLoss', 30_000, machine => this.#soon(machine, () => this.#losePowerEverywhere())],
+    ['earlyCrash', 10_000, machine => this.#losePowerAfterChange(machine)],
     ['clockSteps', 30_000, machine => this.#stepClock(machine)],
     ['failingRenames', 15_000, machine => this.#failRenames(machine)],
     ['bitFlips', 15_000, machine => this.#flipBit(machine)]
@@ -63,7 +64,7 @@ export class Nemesis {
     const { world } = this
     const { server } = machine
     const attempt = () => {
-      if (!world.isCalm && machine.server === server && this.#mayCrash(machine)) end()
+      if (!world.isCalm && machine.server === server) end()
     }
     let operations = between(this.#random, 1, 12)
     if (this.#random.chance(0.5)) attempt()
@@ -73,18 +74,20 @@ export class Nemesis {
       }
   }
 
-  #mayCrash({ server }: Machine): boolean {
-    if (server === undefined || this.world.has('earlyCrash')) return true
-    return (
-      server.cluster.admin.appliedIndex <=
-      (server.eventStore.checkpointer.newest(ADMIN_GROUP)?.position.index ?? 0)
-    )
+  #losePowerAfterChange(machine: Machine): void {
+    const { world } = this
+    const server = machine.server!
+    const { appliedIndex } = server.cluster.admin
+    server.administration.onChange(() => {
+      if (!server.isServing || server.cluster.admin.appliedIndex === appliedIndex) return
+      world.clock.after(between(this.#random, 0, 30), () => {
+        if (!world.isCalm && machine.server === server) machine.losePower()
+      })
+    })
   }
 
   #losePowerEverywhere(): void {
-    const machines = this.world.machines.filter(({ isHeldDown }) => !isHeldDown)
-    if (machines.every(machine => this.#mayCrash(machine)))
-      for (const machine of machines) machine.losePower()
+    for (const machine of this.world.machines) if (!machine.isHeldDown) machine.losePower()
   }
 
   #clog(machine: Machine): void {

@@ -12,7 +12,7 @@ const BACKGROUND_FAULTS = {
   kill: 'a process is killed; its unsynced writes stay in the page cache',
   crash: 'a machine loses power, often in the middle of a sequence of file operations',
   powerLoss: 'all machines lose power at once',
-  earlyCrash: 'nodes also crash before a checkpoint has their newest metadata',
+  earlyCrash: 'a machine loses power just after it has applied a change of the metadata',
   clockSteps: 'the wall clock of one machine is a year ahead or behind for some seconds',
   segmentSizes: 'nodes have different segment sizes, which change at restarts',
   failingRenames: 'renames of event files fail on one node for some seconds',

@@ -10,6 +10,56 @@ export interface ClusterMutant extends Target {
 
 export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   {
+    name: 'report-not-repeated',
+    description: 'a node does not repeat its report for a peer that has forgotten it',
+    patches: [{ file: 'src/cluster/routing/node-reports', find: 'if (lacksReport)', replace: 'if (false)' }],
+    rule: 'liveness',
+    with: ['members', 'clog', 'partition', 'pause'],
+    seed: 1
+  },
+  {
+    name: 'preserve-unsynced-footer',
+    description: 'a context is preserved without syncing the newest footer',
+    patches: [
+      {
+        file: 'src/storage/segments/closed-segments',
+        find: 'of unsynced)',
+        replace: 'of later?.segments ?? [])'
+      }
+    ],
+    rule: 'liveness',
+    with: ['preserve', 'earlyCrash', 'powerLoss'],
+    seed: 1
+  },
+  {
+    name: 'preserve-unsynced-directory',
+    description: 'a context is preserved without syncing its directory',
+    patches: [
+      {
+        file: 'src/eventstore/preserved/preserve',
+        find: 'await place.fs.syncDirectory(place.directory)',
+        replace: ''
+      }
+    ],
+    rule: 'liveness',
+    with: ['preserve', 'tiering', 'earlyCrash', 'powerLoss'],
+    seed: 1
+  },
+  {
+    name: 'volatile-commit',
+    description: '_admin applies entries before its commit index is durable',
+    patches: [
+      {
+        file: 'src/cluster/metadata/admin-group',
+        find: 'needsDurableCommit: true',
+        replace: 'needsDurableCommit: false'
+      }
+    ],
+    rule: 'durable metadata',
+    with: ['earlyCrash', 'applications'],
+    seed: 1
+  },
+  {
     name: 'offload-unconfirmed',
     description: 'a primary offloads a segment without asking the SECONDARY',
     patches: [

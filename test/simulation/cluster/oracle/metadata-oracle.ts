@@ -15,8 +15,7 @@ export class MetadataOracle {
 
   ending(server: Server): void {
     const { membershipState, isJournalLost } = server.cluster.admin
-    if (membershipState !== undefined || isJournalLost || !server.machine.world.has('earlyCrash'))
-      this.#before.delete(server.machine.disks)
+    if (membershipState !== undefined || isJournalLost) this.#before.delete(server.machine.disks)
     else this.#before.set(server.machine.disks, appliedOn(server))
   }
 
