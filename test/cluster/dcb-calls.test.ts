@@ -1,5 +1,4 @@
 import t, { type Test } from 'tap'
-import { systemClock } from '../../src/kernel/index.js'
 import { Forwarding } from '../../src/peers/index.js'
 import { AppendEventsResponse } from '../../src/wire/generated/dcb.js'
 import { decodeMessage } from '../../src/wire/index.js'
@@ -8,6 +7,7 @@ import { appendRequest, sourceRequest, tagsRequest } from '../support/dcb-messag
 import { DcbPort, dcbServiceOf } from '../support/dcb-port.js'
 import { becomes } from '../support/repeated.js'
 import { join, nodesOf, until } from './memory/memory-nodes.js'
+import { virtualTime } from './memory/virtual-time.js'
 
 const ALL = { from: 0, criteria: [] }
 const NOT_MET = {
@@ -31,7 +31,7 @@ async function cluster(t: Test) {
   const forwarding = new Forwarding({
     places: follower.cluster.router,
     calls: nodes.links.callsOf(follower.name),
-    clock: systemClock,
+    clock: virtualTime,
     waitForLeaderMs: 20_000
   })
   return { nodes, leader, follower, port: new DcbPort(forwarding.apply(dcbServiceOf(follower.eventStore))) }
@@ -51,7 +51,7 @@ for (const [when, isConditional] of [
     const propose = store.propose.bind(store)
     store.propose = async entry => {
       if (when === 'after') await propose(entry)
-      setImmediate(() => nodes.crash(leader.name))
+      virtualTime.defer(() => nodes.crash(leader.name))
       return new Promise(() => {})
     }
     if (isConditional) {

@@ -1,7 +1,6 @@
 import t from 'tap'
 import { eventService } from '../../plugins/eventstore/event-service.js'
 import { ReadLimits } from '../../plugins/eventstore/read-limits.js'
-import { systemClock } from '../../src/kernel/index.js'
 import { Forwarding } from '../../src/peers/index.js'
 import {
   EventWithToken,
@@ -15,6 +14,7 @@ import { event } from '../eventstore/store-fixture.js'
 import { Caller } from '../peers/caller.js'
 import type { MemoryNode } from './memory/memory-node.js'
 import { type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
+import { virtualTime } from './memory/virtual-time.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
 const WAIT_MS = 3000
@@ -30,7 +30,7 @@ class EventPort {
     const { router: places } = node.cluster
     const service = eventService(node.eventStore, {
       readLimits: new ReadLimits(),
-      clock: systemClock,
+      clock: virtualTime,
       stallTimeoutMs: 30_000,
       budget: new SharedBytes(1024 * 1024),
       limits: { eventsMax: 1000, transactionBytesMax: 1024 * 1024 },
@@ -39,7 +39,7 @@ class EventPort {
     const forwarding = new Forwarding({
       places,
       calls: nodes.links.callsOf(node.name),
-      clock: systemClock,
+      clock: virtualTime,
       waitForLeaderMs: WAIT_MS
     })
     nodes.links.methodsOf(node.name).serve(service.methods, places)

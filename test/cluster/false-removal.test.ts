@@ -3,14 +3,14 @@ import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
 import { FOUNDER } from '../../src/cluster/metadata/records.js'
 import { Removals } from '../../src/cluster/replicas/removals.js'
 import { ClusterCalls } from '../../src/cluster/rpc/protocol.js'
-import { systemClock } from '../../src/kernel/index.js'
 import { nodesOf } from './memory/memory-nodes.js'
+import { virtualTime } from './memory/virtual-time.js'
 
 t.test('a node without the configuration does not tell the founder that it was removed', async t => {
   const nodes = nodesOf(t)
   await nodes.form('a')
   await nodes.start('b')
-  const calls = new ClusterCalls(nodes.links.callsOf('a'), systemClock)
+  const calls = new ClusterCalls(nodes.links.callsOf('a'), virtualTime)
   t.match(await calls.standing('b', { group: ADMIN_GROUP, member: FOUNDER }), { isRemoved: false })
 })
 

@@ -1,19 +1,15 @@
 import t from 'tap'
 import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
 import { StoreSurvey } from '../../src/cluster/replicas/preserved/store-survey.js'
-import { systemClock } from '../../src/kernel/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { beginApplying, isFinished } from '../eventstore/transformations/transformation-fixture.js'
-import { until } from '../support/cluster-processes.js'
 import type { MemoryNode } from './memory/memory-node.js'
-import { checkpointed, type MemoryNodes, nodesOf } from './memory/memory-nodes.js'
+import { checkpointed, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
+import { virtualTime } from './memory/virtual-time.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
 
 const KEEP = { preserveEventStore: true }
 const FIRST = '00000000000000000000.events'
-
-// The cases spend their time waiting for timers.
-t.jobs = 3
 
 t.test('a node that comes back receives only what it lacks, and a damaged store is refused', async t => {
   const nodes = nodesOf(t)
@@ -211,7 +207,7 @@ t.test('a longer log on a node that was no primary any more does not begin the c
     node: 'primary',
     metadata: () => metadata,
     connected: () => names.slice(1),
-    clock: systemClock,
+    clock: virtualTime,
     ask: async (node, { contextId }) =>
       contextId === 1 ? { store: { contextId, dcb: false, logEnd: { term: 1, index: lengths[node]! } } } : {}
   })

@@ -2,9 +2,8 @@ import assert from 'node:assert/strict'
 import t, { type Test } from 'tap'
 import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
 import type { RecoveryScope } from '../../src/cluster/recovery/quorum-recovery.js'
-import { until } from '../support/cluster-processes.js'
 import type { MemoryNode } from './memory/memory-node.js'
-import { checkpointed, join, type MemoryNodes, nodesOf, rolesOf } from './memory/memory-nodes.js'
+import { checkpointed, join, type MemoryNodes, nodesOf, rolesOf, until } from './memory/memory-nodes.js'
 import { DELETING, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
 
 const ORDERS = { context: 'orders' }

@@ -1,15 +1,11 @@
 import t, { type Test } from 'tap'
 import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
-import { until } from '../support/cluster-processes.js'
 import type { MemoryDisk, MemoryNode } from './memory/memory-node.js'
-import { checkpointed, join, type MemoryNodes, nodesOf } from './memory/memory-nodes.js'
+import { checkpointed, join, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
 import { eventually } from './retention/tiered-nodes.js'
 
 const KEEP = { preserveEventStore: true }
 const MANIFEST = '/events/orders/preserved/manifest'
-
-// The cases spend their time waiting for timers.
-t.jobs = 4
 
 t.test('a new member keeps its copy if it crashes right after it was added', async t => {
   const { nodes, a, b } = await ordersOnB(t)

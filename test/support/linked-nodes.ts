@@ -1,4 +1,4 @@
-import { silentLogger } from '../../src/kernel/index.js'
+import { type Clock, silentLogger, systemClock } from '../../src/kernel/index.js'
 import {
   type CallCounters,
   type CallLimits,
@@ -26,7 +26,8 @@ export class LinkedNodes {
 
   constructor(
     names: readonly string[],
-    private readonly limits: Partial<CallLimits> = {}
+    private readonly limits: Partial<CallLimits> = {},
+    private readonly clock: Clock = systemClock
   ) {
     for (const name of names) this.add(name)
   }
@@ -91,7 +92,7 @@ export class LinkedNodes {
     const key = `${to}/${lane}`
     let pipe = pipes.get(key)
     if (pipe === undefined) {
-      pipe = new MemoryPipe(from, to, this.nodeOf(to).methods, this.limits)
+      pipe = new MemoryPipe(from, to, this.nodeOf(to).methods, { ...this.limits, clock: this.clock })
       pipes.set(key, pipe)
     }
     return pipe
@@ -112,7 +113,11 @@ export class LinkedNodes {
     const to = typeof target === 'string' ? target : target.host
     const isLost = typeof target !== 'string' && target.inAnyCluster && !this.reachesOtherClusters
     if (isLost || !this.#nodes.has(to) || this.#cuts.has(pairOf(from, to)))
-      return new RefusedCall(listener, new ServerError('AXONIQ-1500', `Node ${to} is not connected`))
+      return new RefusedCall(
+        listener,
+        new ServerError('AXONIQ-1500', `Node ${to} is not connected`),
+        this.clock
+      )
     return this.pipeOf(from, to, request.lane).calls.open(request, listener)
   }
 }
@@ -148,7 +153,12 @@ export class MemoryPipe {
   #isBroken = false
   readonly #waiting: (() => void)[] = []
 
-  constructor(from: string, to: string, methods: ServedMethods, limits: Partial<CallLimits>) {
+  constructor(
+    from: string,
+    to: string,
+    methods: ServedMethods,
+    limits: Partial<CallLimits> & { clock: Clock }
+  ) {
     const log = silentLogger
     const there = this.#reader(() => this.served)
     const back = this.#reader(() => this.calls)
@@ -190,7 +200,7 @@ export class MemoryPipe {
       reader.read(bytes)
       if (isBehind) sender().onDrain()
     }
-    setImmediate(() => (this.isStuck ? this.#waiting.push(arrive) : arrive()))
+    this.calls.clock.defer(() => (this.isStuck ? this.#waiting.push(arrive) : arrive()))
     return !isBehind
   }
 }

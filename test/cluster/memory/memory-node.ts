@@ -1,4 +1,3 @@
-import { randomInt } from 'node:crypto'
 import {
   type Administration,
   Cluster,
@@ -8,14 +7,14 @@ import {
 } from '../../../src/cluster/index.js'
 import { Consensus } from '../../../src/consensus/index.js'
 import { EventStore } from '../../../src/eventstore/index.js'
-import { type Logger, silentLogger, systemClock } from '../../../src/kernel/index.js'
+import { type Logger, silentLogger } from '../../../src/kernel/index.js'
 import type { Greeting, PeerAddress, PeerInfo, PeerLink } from '../../../src/peers/index.js'
 import { Journal } from '../../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../../src/storage/testing.js'
 import { TAG_LIMITS } from '../../support/tag-limits.js'
 import type { MemoryNodes } from './memory-nodes.js'
+import { virtualTime } from './virtual-time.js'
 
-/** Short enough for a test, long enough for a busy machine. */
 const TIMING = { minElectionMs: 150, maxElectionMs: 300, heartbeatMs: 30, waitForLeaderMs: 3000 }
 const PORT = 8224
 
@@ -53,7 +52,7 @@ export class MemoryNode implements PeerLink {
     log: Logger = silentLogger,
     continueAlone?: string
   ) {
-    const clock = systemClock
+    const clock = virtualTime
     const onFatal = (error: unknown) => {
       // Errors after a crash are ignored: a real process would have ended.
       if (!this.isCrashed) nodes.fatal(name, error)
@@ -63,19 +62,20 @@ export class MemoryNode implements PeerLink {
       fs,
       directory: '/log',
       log,
+      clock,
       fileBytes: 1024 * 1024,
       batchBytesMax: 4 * 1024 * 1024,
       queueBytesMax: 64 * 1024 * 1024,
       reserveBytes: 64 * 1024,
-      newIdentity: () => randomInt(1, 2 ** 32),
+      newIdentity: () => 1 + nodes.random.below(2 ** 32 - 1),
       onFatal
     })
     this.consensus = new Consensus({
       node: name,
       log: this.journal,
       clock,
-      runtime: { defer: task => void setImmediate(task) },
-      random: Math.random,
+      runtime: clock,
+      random: () => nodes.random.next(),
       logger: log,
       transport: nodes.network.transport(name),
       onFatal,

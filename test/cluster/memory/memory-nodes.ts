@@ -2,17 +2,20 @@ import type { Test } from 'tap'
 import type { Administration } from '../../../src/cluster/index.js'
 import type { ChangeSchema } from '../../../src/cluster/metadata/schema.js'
 import type { Logger } from '../../../src/kernel/index.js'
+import { SeededRandom } from '../../../src/storage/testing.js'
 import { MemoryNetwork } from '../../consensus/driver/memory-network.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { LinkedNodes } from '../../support/linked-nodes.js'
 import { MemoryDisk, MemoryNode } from './memory-node.js'
+import { virtualTime } from './virtual-time.js'
 
 const DEADLINE_MS = 60_000
 
-/** Nodes in one process that form clusters as real ones do. Each can crash, lose its disk, and be disconnected. */
+/** Nodes in one process that form clusters as real ones do, in virtual time. Each can crash, lose its disk, and be disconnected. */
 export class MemoryNodes {
-  readonly network = new MemoryNetwork()
-  readonly links = new LinkedNodes([])
+  readonly network = new MemoryNetwork(virtualTime)
+  readonly links = new LinkedNodes([], {}, virtualTime)
+  readonly random = new SeededRandom(1)
   readonly fatals: string[] = []
   /** Nodes that play another version of the server from their next start on. */
   readonly schemas = new Map<string, ChangeSchema>()
@@ -165,11 +168,13 @@ export function join(newcomer: MemoryNode, member: MemoryNode, contexts: 'all' |
   return newcomer.administration.join({ first: { host: member.name, port: 8224 }, contexts })
 }
 
+/** Lets virtual time pass until the condition holds. It may also depend on real work, so the deadline must have passed in both times. */
 export async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
-  const endMs = performance.now() + DEADLINE_MS
+  const [endMs, realEndMs] = [virtualTime.monotonicMs() + DEADLINE_MS, performance.now() + DEADLINE_MS]
   while (!(await condition())) {
-    if (performance.now() > endMs) throw new Error(`not within ${DEADLINE_MS} ms: ${what}`)
-    await new Promise(resolve => setTimeout(resolve, 10))
+    if (virtualTime.monotonicMs() > endMs && performance.now() > realEndMs)
+      throw new Error(`not within ${DEADLINE_MS} ms: ${what}`)
+    await virtualTime.sleep(10)
   }
 }
 

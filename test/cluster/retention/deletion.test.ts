@@ -2,11 +2,8 @@ import t from 'tap'
 import { RETENTION_TIME } from '../../../src/cluster/index.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../memory/memory-nodes.js'
 import { CONTEXT, DELETING, eventually, range, TieredNodes } from './tiered-nodes.js'
-
-// The cases spend their time waiting for timers.
-t.jobs = 4
 
 t.test('deleted events leave all members, and sequence numbers still count them', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP', b: '' })

@@ -3,13 +3,9 @@ import { writeSynced } from '../../../src/storage/segments/segment-stub.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { connectTo } from '../../eventstore/streams/stream-fixture.js'
-import { until } from '../../support/cluster-processes.js'
 import { streamProperties } from '../../support/stream-client.js'
-import { withoutJournal } from '../memory/memory-nodes.js'
+import { until, withoutJournal } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, DELETING, eventually, range, TieredNodes } from './tiered-nodes.js'
-
-// The cases spend their time waiting for timers.
-t.jobs = 4
 
 const ALL = range(0, 35)
 

@@ -4,8 +4,7 @@ import type { ContextStore } from '../../../src/eventstore/index.js'
 import { scanEvent } from '../../../src/wire/index.js'
 import { append } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
-import { until } from '../../support/cluster-processes.js'
-import { checkpointed, join, type MemoryNodes, nodesOf } from '../memory/memory-nodes.js'
+import { checkpointed, join, type MemoryNodes, nodesOf, until } from '../memory/memory-nodes.js'
 
 export const CONTEXT = 'orders'
 export const AT_ONCE = { [RETENTION_TIME]: '1ms' }

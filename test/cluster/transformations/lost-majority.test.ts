@@ -8,12 +8,9 @@ import {
   isFinished,
   SECRET
 } from '../../eventstore/transformations/transformation-fixture.js'
-import { until } from '../../support/cluster-processes.js'
 import { streamProperties } from '../../support/stream-client.js'
+import { until } from '../memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../retention/tiered-nodes.js'
-
-// The cases spend their time waiting for timers. There is only one primary at a time, so no call meets an election.
-t.jobs = 2
 
 const BLANKED = { from: 0, criteria: [{ tags: ['Order=jane'], names: ['empty'] }] }
 

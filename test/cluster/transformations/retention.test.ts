@@ -6,11 +6,8 @@ import {
   collect,
   isFinished
 } from '../../eventstore/transformations/transformation-fixture.js'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, DELETING, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
-
-// The cases spend their time waiting for timers. Node `a` is the only primary, so there are no elections.
-t.jobs = 3
 
 const COUNT = 35
 const ALL_NEW = new Map(range(0, COUNT).map(n => [n, event('long', n, 1000 + n, 'new'.repeat(n))]))

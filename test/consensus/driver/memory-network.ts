@@ -1,4 +1,5 @@
 import type { GroupMessage, PeerStream, Transport, TransportReceiver } from '../../../src/consensus/index.js'
+import { type Clock, systemClock } from '../../../src/kernel/index.js'
 
 /** Connects nodes of one process. Messages arrive on a later turn of the event loop, in order; links can be cut one way. */
 export class MemoryNetwork {
@@ -15,6 +16,8 @@ export class MemoryNetwork {
   /** Return false to break a stream as it begins. */
   streamFilter: (from: string, to: string) => boolean = () => true
   inFlight = 0
+
+  constructor(private readonly clock: Clock = systemClock) {}
 
   transport(node: string): Transport {
     let own: TransportReceiver | undefined
@@ -66,7 +69,7 @@ export class MemoryNetwork {
     const passing = messages.filter(message => this.filter(from, to, message))
     if (passing.length === 0) return
     this.inFlight++
-    setImmediate(() => {
+    this.clock.defer(() => {
       this.inFlight--
       if (!this.#cut.has(`${from}>${to}`)) this.#receivers.get(to)?.received(from, passing)
     })
@@ -77,7 +80,7 @@ export class MemoryNetwork {
     this.#streams.add({ ends: [from, to], stream: here })
     if (this.#cut.has(`${from}>${to}`) || !this.streamFilter(from, to)) here.abort(new Error('cut'))
     else
-      setImmediate(() => {
+      this.clock.defer(() => {
         const receiver = this.#receivers.get(to)
         if (receiver === undefined) here.abort(new Error(`${to} is gone`))
         else receiver.streamOpened(from, header, there)
