@@ -296,7 +296,8 @@ export class FaultyFileSystem implements FileSystem {
   ): (() => void) | undefined {
     const listener = this.onDestruction
     if (listener === undefined || file === undefined) return undefined
-    if (file.content.subarray(from, to).every(byte => byte === 0)) return undefined
+    const old = file.content.subarray(from, to)
+    if (old.equals(Buffer.alloc(old.length))) return undefined
     const content = Buffer.from(file.content)
     return () => listener({ operation, path, content, from, to: Math.min(to, content.length) })
   }

@@ -16,7 +16,7 @@ async function find(): Promise<SearchResult> {
     const { failure } = await runCluster({ seed, steps: CLUSTER_STEPS, with: target.with })
     if (!(failure instanceof Error)) continue
     const [line = ''] = failure.message.split('\n')
-    if (line.startsWith(`${target.rule}:`)) return { seed, message: line }
+    if (target.rule === undefined || line.startsWith(`${target.rule}:`)) return { seed, message: line }
     message = `only other rules were broken, by seed ${seed} for example: ${line}`
   }
   return { message }

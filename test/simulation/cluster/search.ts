@@ -10,7 +10,8 @@ export const SEARCH_SEEDS = 100
 
 /** A bug that the simulator must find. */
 export interface Target {
-  readonly rule: Rule
+  /** Absent: any rule. */
+  readonly rule?: Rule
   /** Triggers that it needs, or that make it frequent. */
   readonly with: readonly Trigger[]
   /** A seed that has shown it. It is only tried first, because any change of the product shifts the traces. */
@@ -24,8 +25,18 @@ export interface SearchResult {
   readonly message: string
 }
 
-/** Tries the seed of the target, and then the seeds from 1 to `seeds`. Runs in a process of its own, which loads the patched product. */
+/** Tries the seed of the target, and then the seeds from 1 to `seeds`. A seed that fails with patches must pass without them. */
 export async function search(target: Target, seeds: number): Promise<SearchResult> {
+  const result = await searchInProcess(target, seeds)
+  if (result.seed === undefined || target.patches === undefined) return result
+  const control = await searchInProcess({ with: target.with, seed: result.seed }, 0)
+  return control.seed === undefined
+    ? result
+    : { message: `seed ${control.seed} also fails without the patches: ${control.message}` }
+}
+
+/** A process of its own can load the patched product. */
+async function searchInProcess(target: Target, seeds: number): Promise<SearchResult> {
   const main = fileURLToPath(new URL('search-main.js', import.meta.url))
   // Without the loaders of the test runner, whose hooks make promises several times slower.
   const env = { ...process.env, NODE_OPTIONS: '' }

@@ -63,7 +63,8 @@ export class Server {
       directory: JOURNAL_DIRECTORY,
       log,
       clock,
-      fileBytes: 16 * KiB,
+      // The last block of a file, 32 KiB, stays free.
+      fileBytes: 40 * KiB,
       batchBytesMax: 1024 * KiB,
       queueBytesMax: 4096 * KiB,
       reserveBytes: 4 * KiB,

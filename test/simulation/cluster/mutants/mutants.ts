@@ -13,7 +13,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     name: 'report-not-repeated',
     description: 'a node does not repeat its report for a peer that has forgotten it',
     patches: [{ file: 'src/cluster/routing/node-reports', find: 'if (lacksReport)', replace: 'if (false)' }],
-    rule: 'liveness',
     with: ['members', 'clog', 'partition', 'pause'],
     seed: 1
   },
@@ -27,7 +26,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         replace: 'of later?.segments ?? [])'
       }
     ],
-    rule: 'liveness',
     with: ['preserve', 'earlyCrash', 'powerLoss'],
     seed: 1
   },
@@ -41,7 +39,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         replace: ''
       }
     ],
-    rule: 'liveness',
     with: ['preserve', 'tiering', 'earlyCrash', 'powerLoss'],
     seed: 1
   },
@@ -55,7 +52,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         replace: 'needsDurableCommit: false'
       }
     ],
-    rule: 'durable metadata',
     with: ['earlyCrash', 'applications'],
     seed: 1
   },
@@ -69,7 +65,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         replace: '[]'
       }
     ],
-    rule: 'last copy',
     with: ['tiering', 'partition', 'transformations'],
     seed: 1
   },
@@ -79,7 +74,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       { file: 'src/cluster/cluster', find: 'this.retention.guard.needed(context, actual)', replace: '[]' }
     ],
-    rule: 'last copy',
     with: ['tiering', 'members'],
     seed: 1
   },
@@ -93,7 +87,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         replace: 'clock.now() - keptMs / 4'
       }
     ],
-    rule: 'scan without holes',
     with: ['deletion'],
     seed: 1
   },
@@ -101,7 +94,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     name: 'unsynced-segments',
     description: 'a checkpoint does not sync the event files before it releases the journal',
     patches: [{ file: 'src/eventstore/checkpoint/checkpointer', find: 'await cut.sync()', replace: '' }],
-    rule: 'last copy',
     with: [],
     seed: 1
   },
@@ -115,7 +107,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         replace: 'undefined'
       }
     ],
-    rule: 'erasure',
     with: ['transformations'],
     seed: 1
   }

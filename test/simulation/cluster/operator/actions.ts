@@ -10,6 +10,7 @@ import { between, pick } from '../../world/randoms.js'
 import { classicEvent } from '../clients/messages.js'
 import { CONTEXT_NAMES, replicaOn } from '../clients/routing.js'
 import type { Server } from '../machines/server.js'
+import { watchCompaction } from '../oracle/erasure.js'
 import type { Trigger } from '../triggers.js'
 import type { Console } from './console.js'
 
@@ -232,4 +233,5 @@ export async function transform(console: Console, { name }: ContextRecord): Prom
   if ((await console.send(`compact ${name}`, () => calls.compact(), server)) !== 'done') return
   for (const event of history.events)
     if (event.transformation === 'applied') event.transformation = 'compacted'
+  world.spawn(watchCompaction(world, history, replica.store.state.parts.transformations.saved.compactions))
 }

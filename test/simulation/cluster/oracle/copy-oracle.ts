@@ -7,6 +7,9 @@ import type { Machine } from '../machines/machine.js'
 import { intactFrames } from './event-parser.js'
 import type { EventRecord } from './history.js'
 
+/** No event of the clients is larger. */
+const FRAME_BYTES_MAX = 1024
+
 interface ParsedFile {
   readonly version: number
   /** Events that a reader finds intact. */
@@ -76,7 +79,9 @@ export class CopyOracle {
   }
 
   #destroyed(node: string, { operation, path, content, from, to }: Destruction): void {
-    const frames = intactFrames(content).filter(frame => frame.from < to && frame.to > from)
+    const start = Math.max(0, from - FRAME_BYTES_MAX)
+    const near = intactFrames(content.subarray(start, to + FRAME_BYTES_MAX))
+    const frames = near.filter(frame => start + frame.from < to && start + frame.to > from)
     const events = frames.map(({ id }) => this.world.ledger.events[id]!)
     if (operation !== 'write' && events.length > 0) this.world.note(`  ${node}: ${operation} ${path}`)
     this.#check(events, `${operation} of ${path} on ${node}`)

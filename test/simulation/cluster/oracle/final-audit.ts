@@ -6,9 +6,8 @@ import { EntityClient } from '../clients/entity-client.js'
 import { type Replica, replicaOn } from '../clients/routing.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import { EVENTS_DIRECTORY } from '../machines/disks.js'
-import type { Machine } from '../machines/machine.js'
 import { checkEvent, checkNoSkip } from './answers.js'
-import { secretsIn } from './event-parser.js'
+import { findErasedContent } from './erasure.js'
 import type { EventRecord } from './history.js'
 import { statusProblem } from './status.js'
 
@@ -78,8 +77,8 @@ export class FinalAudit {
     const isDeleted = ({ history }: EventRecord) =>
       history.isErasureOrdered && !history.hasDetachedCopies && !existing.has(history)
     for (const { name } of metadata.nodes) {
-      const problem = this.#findContent(world.machine(name), isDeleted, world.has('inspectDeleted'))
-      if (problem !== undefined) return problem
+      const found = findErasedContent(world.machine(name), isDeleted, world.has('inspectDeleted'))
+      if (found !== undefined) return ['erasure', found]
     }
     const status = statusProblem(world)
     return status === undefined ? undefined : ['liveness', 'the cluster does not stay healthy']
@@ -130,11 +129,11 @@ export class FinalAudit {
 
   #auditErasure({ server, history }: Replica): Problem {
     if (history.hasDetachedCopies) return undefined
-    return this.#findContent(
+    const found = findErasedContent(
       server.machine,
-      event => event.history === history && event.transformation === 'compacted',
-      true
+      event => event.history === history && event.transformation === 'compacted'
     )
+    return found === undefined ? undefined : ['erasure', found]
   }
 
   #auditExpiry({ server, store, history }: Replica, { metaData }: ContextRecord): Problem {
@@ -146,22 +145,5 @@ export class FinalAudit {
       'timely deletion',
       `${server.name} still has ${first}, ${this.world.clock.now - first.sentAtMs} ms after it was sent`
     ]
-  }
-
-  #findContent(
-    { name, disks }: Machine,
-    isErased: (event: EventRecord) => boolean,
-    isThorough: boolean
-  ): Problem {
-    const files = (isThorough ? disks.volumes : [disks.events]).flatMap(volume => [...volume.files])
-    const places: [string, Buffer][] = files.map(([path, { content }]) => [path, content])
-    if (isThorough) places.push(['the state store', Buffer.concat(disks.store.storedValues)])
-    for (const [place, content] of places) {
-      const event = secretsIn(content)
-        .map(id => this.world.ledger.events[id])
-        .find(each => each !== undefined && isErased(each))
-      if (event !== undefined) return ['erasure', `${place} on ${name} still has the content of ${event}`]
-    }
-    return undefined
   }
 }

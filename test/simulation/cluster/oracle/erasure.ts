@@ -1,0 +1,54 @@
+import { demand } from '../../world/violation.js'
+import { replicaOn } from '../clients/routing.js'
+import { STEP_MS } from '../cluster-config.js'
+import type { ClusterWorld } from '../cluster-world.js'
+import type { Machine } from '../machines/machine.js'
+import { secretsIn } from './event-parser.js'
+import type { EventRecord, History } from './history.js'
+
+const WATCH_MS = 15_000
+
+/** Says where the machine still has the original content of an erased event. Unless `isThorough`, it searches only the event volume. */
+export function findErasedContent(
+  machine: Machine,
+  isErased: (event: EventRecord) => boolean,
+  isThorough = true
+): string | undefined {
+  const { name, disks, world } = machine
+  const files = (isThorough ? disks.volumes : [disks.events]).flatMap(volume => [...volume.files])
+  const places: [string, Buffer][] = files.map(([path, { content }]) => [path, content])
+  if (isThorough) places.push(['the state store', Buffer.concat(disks.store.storedValues)])
+  for (const [place, content] of places) {
+    const event = secretsIn(content)
+      .map(id => world.ledger.events[id])
+      .find(each => each !== undefined && isErased(each))
+    if (event !== undefined) return `${place} on ${name} still has the content of ${event}`
+  }
+  return undefined
+}
+
+/** Searches the disks of each member as soon as it claims to have finished this compaction, before new writes can hide what it has left. */
+export async function watchCompaction(
+  world: ClusterWorld,
+  history: History,
+  compaction: number
+): Promise<void> {
+  const erased = new Set(history.events.filter(({ transformation }) => transformation === 'compacted'))
+  const checked = new Set<Machine>()
+  const { epoch } = history
+  for (
+    let waitedMs = 0;
+    waitedMs < WATCH_MS && history.epoch === epoch && !history.hasDetachedCopies;
+    waitedMs += STEP_MS
+  ) {
+    for (const server of world.servers.filter(({ machine }) => !checked.has(machine))) {
+      const replica = replicaOn(server, history.name)
+      if (replica?.history !== history || replica.store.state.parts.transformations.erased < compaction)
+        continue
+      checked.add(server.machine)
+      const found = findErasedContent(server.machine, event => erased.has(event))
+      demand(found === undefined, 'erasure', () => `${found}, although it has finished the compaction`)
+    }
+    await world.sleep(STEP_MS)
+  }
+}
