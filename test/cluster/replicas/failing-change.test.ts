@@ -3,8 +3,6 @@ import { ADMIN_GROUP } from '../../../src/cluster/metadata/names.js'
 import type { MemoryNode } from '../memory/memory-node.js'
 import { checkpointed, nodesOf, until } from '../memory/memory-nodes.js'
 
-t.jobs = 2
-
 const findingsOf = ({ administration }: MemoryNode) => administration.health().findings
 
 t.test(

@@ -5,9 +5,6 @@ import type { MemoryDisk } from '../memory/memory-node.js'
 import { checkpointed, until, withoutJournal } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 
-// The cases spend their time waiting for timers.
-t.jobs = 4
-
 const KEEP = { preserveEventStore: true }
 const FIRST_FILE = `/events/${CONTEXT}/00000000000000000000.events`
 const eventFiles = ({ fs }: MemoryDisk) => fs.paths.filter(path => path.endsWith('.events'))

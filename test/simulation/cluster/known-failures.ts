@@ -21,21 +21,6 @@ export function targetOf(known: KnownFailure): Target {
 /** Whoever fixes one removes it here, which switches its trigger on for all runs, and adds a mutant that undoes the fix. */
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
-    rule: 'one cluster',
-    trigger: 'wipeFirst',
-    with: [],
-    seed: 2,
-    description: 'An empty first node founds a second cluster if it or its peers are slow'
-  },
-  {
-    rule: 'last copy',
-    trigger: 'lateVolume',
-    with: ['tiering'],
-    seed: 1,
-    description:
-      'A SECONDARY that has rejoined without its volume deletes the only copy of old events when the volume is back'
-  },
-  {
     rule: 'last copy',
     trigger: 'diskRollback',
     with: [],
@@ -57,13 +42,6 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     seed: 2,
     description:
       'A node that keeps only its event files rejoins, refuses its contexts, and no advice brings them back'
-  },
-  {
-    rule: 'last copy',
-    trigger: 'bitFlips',
-    with: ['members'],
-    seed: 2,
-    description: 'A member that leaves deletes the last intact copy of an event that is corrupt on the others'
   },
   {
     rule: 'truthful status',
@@ -113,21 +91,6 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     with: ['deletion'],
     seed: 1,
     description: 'A DCB context serves the rest of an entity whose first events are deleted'
-  },
-  {
-    rule: 'erasure',
-    trigger: 'inspectDeleted',
-    with: ['contexts'],
-    seed: 3,
-    description: 'The content of a deleted context stays in the journal and the state store'
-  },
-  {
-    rule: 'failure isolation',
-    trigger: 'failingPreserve',
-    with: [],
-    seed: 1,
-    description:
-      'A context that cannot be preserved blocks the checkpoints of the metadata, and with them the journal'
   },
   {
     rule: 'sound advice',

@@ -44,7 +44,6 @@ const OPERATOR_ACTIONS = {
   deletion: 'a context gets a retention time that deletes the last copy',
   unitlessRetention: 'the operator means a retention time of 90 days, and writes 90',
   transformations: 'events are replaced or blanked, and the context is compacted',
-  inspectDeleted: 'journals and state stores are searched for the content of deleted contexts',
   literalAdvice:
     'the operator expects that the recovery command which the status names is accepted as it stands',
   awaitExpiry: 'the operator expects a quiet context to delete its expired events'

@@ -22,6 +22,7 @@ export class Machine {
   /** Why its last process has refused to run. It is not started again automatically then. */
   exitReason: string | undefined
   autoclusterFirst: string | undefined
+  autoclusterPeers: readonly string[] = []
   clockOffsetMs = 0
   segmentBytes: number
   onEventFileOperation: (() => void) | undefined

@@ -53,6 +53,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
   readonly methods: ServedMethods
   #receiver: TransportReceiver | undefined
   #cluster: string | undefined
+  #lastFromMember: Greeting | undefined
   #known: ReadonlyMap<string, PeerAddress> = new Map()
   readonly #greeted = new Set<string>()
   readonly #peers = new Map<string, Peer>()
@@ -84,6 +85,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
 
   onGreeting(listener: (greeting: Greeting) => void): void {
     this.#greetingListeners.push(listener)
+    if (this.#lastFromMember !== undefined) listener(this.#lastFromMember)
   }
 
   onConnection(listener: (peer: PeerInfo) => void): void {
@@ -290,6 +292,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
     const node = connection.caller.machine.name
     const greeting = { node, cluster, address: { host: node, port: INTERNAL_PORT }, target: this.#name }
     this.#greeted.add(node)
+    if (cluster !== undefined) this.#lastFromMember = greeting
     for (const listener of this.#greetingListeners) listener(greeting)
     if (this.#refuses(cluster)) return false
     this.#inbound.set(connection, cluster)

@@ -156,11 +156,11 @@ export class Server {
     await cluster.open()
     await startFormation(administration, {
       applyTemplate: template => administration.applyTemplate(template),
-      settings: settingsOf(machine.autoclusterFirst),
+      settings: settingsOf(machine),
       fs: this.#control,
       log: machine.log,
       clock: process.clock,
-      link: endpoint,
+      guard: cluster.founding,
       own: this.#describe(),
       hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: this.#wait
@@ -193,16 +193,18 @@ export class Server {
 }
 
 /** Reading properties is slow, and there are only a few combinations. */
-const cachedSettings = new Map<string | undefined, Settings>()
+const cachedSettings = new Map<string, Settings>()
 
-function settingsOf(first: string | undefined): Settings {
-  if (!cachedSettings.has(first)) {
+function settingsOf({ autoclusterFirst: first, autoclusterPeers: peers }: Machine): Settings {
+  const key = `${first} ${peers}`
+  if (!cachedSettings.has(key)) {
     const autocluster = first && {
       'axoniq.axonserver.autocluster.first': first,
       'axoniq.axonserver.autocluster.contexts': '_admin,default,seats',
-      'axoniq.axonserver.autocluster.dcb': 'seats'
+      'axoniq.axonserver.autocluster.dcb': 'seats',
+      'myelin.autocluster.peers': peers.join()
     }
-    cachedSettings.set(first, settingsFrom({ ...autocluster }, '/'))
+    cachedSettings.set(key, settingsFrom({ ...autocluster }, '/'))
   }
-  return cachedSettings.get(first)!
+  return cachedSettings.get(key)!
 }

@@ -46,6 +46,10 @@ async function wipeFirst(operator: Operator, metadata: ClusterMetadata): Promise
   first.mount(new Disks(world.random))
   world.counts.losses++
   const arePeersSlow = random.chance(0.5)
+  // Without a list of peers, silent ones cannot be told from none (ADR 26).
+  first.autoclusterPeers = arePeersSlow
+    ? metadata.nodes.map(({ name }) => name).filter(name => name !== first.name)
+    : []
   const resumes = arePeersSlow ? world.servers.map(({ process }) => process.pause()) : []
   first.start(arePeersSlow ? 1 : between(random, 1, 3000))
   await world.sleep(between(random, 1000, 5000))

@@ -37,6 +37,8 @@ export class Operator {
     const [first, ...others] = machines
     for (const machine of machines) {
       if (usesAutocluster) machine.autoclusterFirst = first!.name
+      if (this.random.chance(0.5))
+        machine.autoclusterPeers = machines.filter(other => other !== machine).map(({ name }) => name)
       machine.isHeldDown = false
     }
     if (!usesAutocluster) {

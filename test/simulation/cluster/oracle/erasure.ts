@@ -8,16 +8,15 @@ import type { EventRecord, History } from './history.js'
 
 const WATCH_MS = 15_000
 
-/** Says where the machine still has the original content of an erased event. Unless `isThorough`, it searches only the event volume. */
+/** Says where the machine still has the original content of an erased event. */
 export function findErasedContent(
   machine: Machine,
-  isErased: (event: EventRecord) => boolean,
-  isThorough = true
+  isErased: (event: EventRecord) => boolean
 ): string | undefined {
   const { name, disks, world } = machine
-  const files = (isThorough ? disks.volumes : [disks.events]).flatMap(volume => [...volume.files])
+  const files = disks.volumes.flatMap(volume => [...volume.files])
   const places: [string, Buffer][] = files.map(([path, { content }]) => [path, content])
-  if (isThorough) places.push(['the state store', Buffer.concat(disks.store.storedValues)])
+  places.push(['the state store', Buffer.concat(disks.store.storedValues)])
   for (const [place, content] of places) {
     const event = secretsIn(content)
       .map(id => world.ledger.events[id])

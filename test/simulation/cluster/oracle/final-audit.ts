@@ -66,7 +66,6 @@ export class FinalAudit {
         const problem =
           (mayOffload ? undefined : this.#auditFiles(replica, context)) ??
           (await this.#auditReads(replica)) ??
-          this.#auditErasure(replica) ??
           (world.has('awaitExpiry') && metadata.membersOf(context).every(other => other.role !== 'SECONDARY')
             ? this.#auditExpiry(replica, context)
             : undefined)
@@ -74,10 +73,11 @@ export class FinalAudit {
       }
     }
     const existing = new Set(metadata.contexts.map(context => world.ledger.historyOf(context)))
-    const isDeleted = ({ history }: EventRecord) =>
-      history.isErasureOrdered && !history.hasDetachedCopies && !existing.has(history)
+    const isErased = ({ history, transformation }: EventRecord) =>
+      !history.hasDetachedCopies &&
+      (existing.has(history) ? transformation === 'compacted' : history.isErasureOrdered)
     for (const { name } of metadata.nodes) {
-      const found = findErasedContent(world.machine(name), isDeleted, world.has('inspectDeleted'))
+      const found = findErasedContent(world.machine(name), isErased)
       if (found !== undefined) return ['erasure', found]
     }
     const status = statusProblem(world)
@@ -125,15 +125,6 @@ export class FinalAudit {
         return ['truthful status', `${server.name} cannot read ${entity} of ${history.name}`]
     }
     return undefined
-  }
-
-  #auditErasure({ server, history }: Replica): Problem {
-    if (history.hasDetachedCopies) return undefined
-    const found = findErasedContent(
-      server.machine,
-      event => event.history === history && event.transformation === 'compacted'
-    )
-    return found === undefined ? undefined : ['erasure', found]
   }
 
   #auditExpiry({ server, store, history }: Replica, { metaData }: ContextRecord): Problem {
