@@ -49,7 +49,7 @@ assert(new Set(ENTRY_KINDS).size === ENTRY_KINDS.length, 'two parts use the same
 
 /** Every kind whose keys carry a key space, ascending. */
 export const CONTEXT_KEY_KINDS: readonly number[] = KEY_KINDS.filter(
-  kind => kind !== KeyKind.checkpoint && kind !== KeyKind.log
+  kind => kind !== KeyKind.checkpoint && kind !== KeyKind.log && kind !== KeyKind.erasure
 ).sort((a, b) => a - b)
 
 /** The values of all parts in a checkpoint or a manifest, without its other fields. */
