@@ -21,6 +21,22 @@ export function targetOf(known: KnownFailure): Target {
 /** Whoever fixes one removes it here, which switches its trigger on for all runs, and adds a mutant that undoes the fix. */
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
+    rule: 'liveness',
+    trigger: 'earlyMemberChange',
+    with: ['failingRenames', 'slowDisk'],
+    seed: 1,
+    description:
+      'A context whose founder is removed before it has opened its preserved store never gets a leader'
+  },
+  {
+    rule: 'sound advice',
+    trigger: 'hastyRecovery',
+    with: ['members', 'powerLoss', 'partition', 'crash'],
+    seed: 1,
+    description:
+      'While members change and nodes are merely down, the status says that waiting does not help and advises continue-alone'
+  },
+  {
     rule: 'last copy',
     trigger: 'diskRollback',
     with: [],

@@ -37,6 +37,7 @@ const OPERATOR_ACTIONS = {
   contexts: 'contexts are created, deleted and purged',
   preserve: 'a context is deleted with its event store preserved, and created again',
   members: 'members are added and removed, and change their roles',
+  earlyMemberChange: 'the members of a context change before it has had its first leader',
   nodes: 'nodes are registered and unregistered',
   applications: 'applications are created and deleted, and their tokens replaced',
   leadership: 'leadership is transferred',
@@ -46,6 +47,8 @@ const OPERATOR_ACTIONS = {
   transformations: 'events are replaced or blanked, and the context is compacted',
   literalAdvice:
     'the operator expects that the recovery command which the status names is accepted as it stands',
+  hastyRecovery:
+    'the operator believes a status that says waiting does not help, even while nodes are down for a while',
   awaitExpiry: 'the operator expects a quiet context to delete its expired events'
 } as const
 

@@ -10,6 +10,50 @@ export interface ClusterMutant extends Target {
 
 export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   {
+    name: 'erasure-forgotten',
+    description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
+    patches: [{ file: 'src/eventstore/parts/all-parts', find: ' && kind !== KeyKind.erasure', replace: '' }],
+    with: ['contexts', 'earlyCrash', 'schedules'],
+    seed: 1
+  },
+  {
+    name: 'no-residue-erasure',
+    description: 'a deleted context is not erased from the journal and the state store',
+    patches: [
+      {
+        file: 'src/eventstore/removal/residue-eraser',
+        find: 'task.isReady = true',
+        replace: 'this.#tasks.clear()'
+      }
+    ],
+    with: ['contexts', 'schedules'],
+    seed: 1
+  },
+  {
+    name: 'founding-ignores-callers',
+    description:
+      'an empty first node founds a cluster although a member has called, or a listed peer is silent',
+    patches: [
+      {
+        file: 'src/cluster/membership/founding-guard',
+        find: 'if (member !== undefined)',
+        replace: 'if (false)'
+      },
+      { file: 'src/cluster/membership/founding-guard', find: 'if (silent.length > 0)', replace: 'if (false)' }
+    ],
+    with: ['wipeFirst'],
+    seed: 1
+  },
+  {
+    name: 'no-quarantine',
+    description: 'a replica that has to leave its node is erased instead of quarantined',
+    patches: [
+      { file: 'src/cluster/replicas/plan', find: 'if (isErased)', replace: 'if (!desired.isPreserved)' }
+    ],
+    with: ['lateVolume', 'tiering'],
+    seed: 1
+  },
+  {
     name: 'report-not-repeated',
     description: 'a node does not repeat its report for a peer that has forgotten it',
     patches: [{ file: 'src/cluster/routing/node-reports', find: 'if (lacksReport)', replace: 'if (false)' }],

@@ -24,11 +24,12 @@ export type Action = (console: Console, metadata: ClusterMetadata) => Promise<un
 export const ACTIONS: readonly [Trigger, weight: number, Action][] = [
   ['contexts', 2, createOrDeleteContext],
   ['preserve', 1, onContext(preserveAndCreate)],
-  ['members', 5, changeMember],
-  ['nodes', 2, registerOrUnregister],
+  ['earlyMemberChange', 1, onContext(removeFounder)],
+  ['members', 5, onceFounded(changeMember)],
+  ['nodes', 2, onceFounded(registerOrUnregister)],
   ['applications', 2, changeApplication],
   ['leadership', 1, onContext(transferLeadership)],
-  ['tiering', 2, onContext(addTier)],
+  ['tiering', 2, onceFounded(onContext(addTier))],
   ['deletion', 1, onContext(changeDeletion)],
   [
     'unitlessRetention',
@@ -43,6 +44,28 @@ function onContext(
 ): Action {
   return async (console, metadata) =>
     metadata.contexts.length > 0 && act(console, pick(console.random, metadata.contexts), metadata)
+}
+
+/** Skips the action while a context has no leader, and so may not have had its first one. */
+function onceFounded(action: Action): Action {
+  return async (console, metadata) => {
+    const { world } = console
+    const isFounded = ({ group }: ContextRecord) =>
+      world.servers.some(({ consensus }) => consensus.leaderOf(group) !== undefined)
+    return (world.has('earlyMemberChange') || metadata.contexts.every(isFounded)) && action(console, metadata)
+  }
+}
+
+async function removeFounder(console: Console, context: ContextRecord): Promise<unknown> {
+  await preserveAndCreate(console, context)
+  const { founders: [founder] = [], replicationGroup: group = '' } =
+    (await console.currentMetadata()).find(context.name) ?? {}
+  return (
+    founder &&
+    console.send(`remove ${founder.node} from ${group}`, ({ administration }) =>
+      administration.removeMember(group, founder.node)
+    )
+  )
 }
 
 async function createOrDeleteContext(console: Console, metadata: ClusterMetadata): Promise<void> {

@@ -15,14 +15,17 @@ export class Advice {
   /** A fault has destroyed so many nodes that a quorum may be lost for good. */
   mayHaveLostQuorum = false
   #sinceMs = new Map<string, number>()
+  /** When background faults were last seen to be on. */
+  #troubledAtMs = 0
 
   constructor(private readonly console: Console) {}
 
-  /** Call this regularly. */
+  /** Call this regularly, and just before the background faults end. */
   async follow(): Promise<void> {
     const { world } = this.console
     const findings = this.#members().flatMap(({ administration }) => administration.health().findings)
     const nowMs = world.clock.now
+    if (!world.isCalm) this.#troubledAtMs = nowMs
     this.#sinceMs = new Map(findings.map(({ remedy }) => [remedy, this.#sinceMs.get(remedy) ?? nowMs]))
     const ageOf = ({ remedy }: Finding) => nowMs - this.#sinceMs.get(remedy)!
     const lasting = findings.filter(finding => ageOf(finding) >= PATIENCE_MS)
@@ -56,7 +59,9 @@ export class Advice {
         administration.setMember(group, { node: node!, role: role! })
       )
     const [, context, survivor] = /continue-alone(?: -c (\S+))? -S http:\/\/(\w+):/.exec(remedy) ?? []
-    if (survivor !== undefined && ageMs >= RECOVERY_PATIENCE_MS && world.isCalm) {
+    const isCertain =
+      world.isCalm && Math.min(ageMs, world.clock.now - this.#troubledAtMs) >= RECOVERY_PATIENCE_MS
+    if (survivor !== undefined && (isCertain || (world.has('hastyRecovery') && !this.mayHaveLostQuorum))) {
       demand(
         this.mayHaveLostQuorum,
         'sound advice',
@@ -68,7 +73,10 @@ export class Advice {
   }
 
   /** docs/recovery.md: "With an older or damaged journal the group stops on this node: move the whole journal away". */
-  async #readLog(machine: Machine): Promise<void> {
+  async #readLog(machine: Machine): Promise<unknown> {
+    // Its log says "this node was removed from its cluster [...] Register it again".
+    if (machine.serving?.administration.isInitialised === false)
+      return this.console.register(machine, this.console.world.bestInformed!.name)
     const failures = machine.serving?.administration.replicas().flatMap(({ failure }) => failure ?? []) ?? []
     if (!machine.mayExit || failures.length === 0) return
     this.console.world.note(`operator: moves the journal of ${machine.name} away, because ${failures[0]}`)

@@ -87,6 +87,7 @@ export class Operator {
   /** Ends the background faults, and follows the advice of the status until every node reports a healthy cluster. */
   async restoreHealth(): Promise<void> {
     const { world } = this
+    await this.advice.follow()
     world.isCalm = true
     const startMs = world.clock.now
     let healthySinceMs = startMs

@@ -8,7 +8,7 @@ export function statusProblem(world: ClusterWorld): string | undefined {
     const { serving: server, exitReason } = world.machine(name)
     if (server === undefined)
       return `${name} does not run${exitReason === undefined ? '' : `: ${exitReason}`}`
-    const { administration, cluster, process } = server
+    const { administration, process } = server
     if (process.isPaused) return `${name} does not answer`
     const [finding] = administration.health().findings
     if (finding !== undefined)
@@ -16,6 +16,9 @@ export function statusProblem(world: ClusterWorld): string | undefined {
     const pending = administration.contexts().find(({ changePending }) => changePending)
     if (pending !== undefined)
       return `${name} reports a pending change of ${pending.context}: ${pending.waitsFor}`
+  }
+  for (const { name } of best.metadata.nodes) {
+    const { administration, cluster } = world.machine(name).serving!
     if (administration.cluster !== best.metadata.cluster) return `${name} is not in the cluster that lists it`
     if (administration.isRejoining) return `${name} is rejoining`
     if (cluster.admin.appliedIndex < best.cluster.admin.appliedIndex)
