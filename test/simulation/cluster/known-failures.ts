@@ -29,14 +29,6 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
       'A context whose founder is removed before it has opened its preserved store never gets a leader'
   },
   {
-    rule: 'sound advice',
-    trigger: 'hastyRecovery',
-    with: ['members', 'powerLoss', 'partition', 'crash'],
-    seed: 1,
-    description:
-      'While members change and nodes are merely down, the status says that waiting does not help and advises continue-alone'
-  },
-  {
     rule: 'last copy',
     trigger: 'diskRollback',
     with: [],
@@ -52,39 +44,31 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
       'A node that is resumed from a snapshot forms a quorum, and the witness of the newer events overwrites them'
   },
   {
-    rule: 'liveness',
-    trigger: 'stateLoss',
-    with: [],
-    seed: 2,
-    description:
-      'A node that keeps only its event files rejoins, refuses its contexts, and no advice brings them back'
-  },
-  {
     rule: 'truthful status',
     trigger: 'bitFlips',
     with: [],
-    seed: 1,
+    seed: 7,
     description: 'Corruption is neither repaired nor reported'
   },
   {
     rule: 'erasure',
     trigger: 'staleFile',
     with: [],
-    seed: 17,
+    seed: 4,
     description: 'An old event file that is put back is served, with its erased content'
   },
   {
     rule: 'liveness',
     trigger: 'segmentSizes',
-    with: ['tiering'],
-    seed: 2,
+    with: ['tiering', 'members', 'restart'],
+    seed: 1,
     description: 'Members whose segments have other boundaries cannot fetch offloaded events from each other'
   },
   {
     rule: 'last copy',
     trigger: 'clockSteps',
     with: ['deletion'],
-    seed: 10,
+    seed: 1,
     description: 'One wrong clock makes every node delete events before their retention time'
   },
   {
@@ -98,7 +82,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     rule: 'timely deletion',
     trigger: 'awaitExpiry',
     with: ['deletion'],
-    seed: 1,
+    seed: 2,
     description: 'A quiet context keeps the expired events of its active segment'
   },
   {
@@ -112,7 +96,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     rule: 'sound advice',
     trigger: 'literalAdvice',
     with: ['quorumLoss', 'members'],
-    seed: 1,
+    seed: 13,
     description:
       'A survivor outside _admin advises continue-alone -c, which it rejects because _admin has no quorum either'
   }

@@ -117,13 +117,21 @@ export class Nemesis {
   }
 
   /** One wrong clock at a time: a majority with the same wrong time cannot be told from a right one. */
-  async #stepClock(machine: Machine): Promise<void> {
+  async #stepClock(anyMachine: Machine): Promise<void> {
     const { world } = this
     const metadata = world.bestInformed?.metadata
-    const isOutvoted = metadata?.contexts.every(
-      context => metadata.membersOf(context).filter(({ role }) => role === 'PRIMARY').length >= 3
+    const deleting =
+      metadata?.contexts.filter(context => Number.isFinite(world.ledger.historyOf(context).retentionMs)) ?? []
+    const isOutvoted = deleting.every(
+      context => metadata!.membersOf(context).filter(({ role }) => role === 'PRIMARY').length >= 3
     )
-    if (!isOutvoted || world.machines.some(({ clockOffsetMs }) => clockOffsetMs !== 0)) return
+    if (
+      deleting.length === 0 ||
+      !isOutvoted ||
+      world.machines.some(({ clockOffsetMs }) => clockOffsetMs !== 0)
+    )
+      return
+    const machine = world.leaderOf(deleting[0]!.name)?.machine ?? anyMachine
     machine.clockOffsetMs = pick(this.#random, [YEAR_MS, -YEAR_MS])
     world.note(`the clock of ${machine.name} is off by ${machine.clockOffsetMs} ms`)
     await world.sleep(between(this.#random, 1000, 6000))

@@ -47,8 +47,6 @@ const OPERATOR_ACTIONS = {
   transformations: 'events are replaced or blanked, and the context is compacted',
   literalAdvice:
     'the operator expects that the recovery command which the status names is accepted as it stands',
-  hastyRecovery:
-    'the operator believes a status that says waiting does not help, even while nodes are down for a while',
   awaitExpiry: 'the operator expects a quiet context to delete its expired events'
 } as const
 

@@ -35,6 +35,7 @@ export class EntityClient {
     const current = Math.floor(world.clock.now / ENTITY_LIFETIME_MS)
     const generation = random.chance(0.2) ? random.below(current + 1) : current
     await this.handleCommand(context, `entity-${generation}-${random.below(2)}`)
+    if (world.has('readDeleted')) await this.#readOldest(context)
     if (world.has('schedules') && random.chance(0.1)) await this.#schedule(context)
   }
 
@@ -99,6 +100,14 @@ export class EntityClient {
     })
     if (answer.isOk) world.counts.reads++
     return answer.isOk && history.epoch === epoch ? answer.value : undefined
+  }
+
+  /** The entity of the oldest remaining event is the one most likely to have lost its beginning. */
+  async #readOldest(context: string): Promise<void> {
+    const replica = route(this.world, this.random, context, 'store')
+    const firstToken = replica?.store.firstToken() ?? 0
+    const entity = firstToken > 0 && replica!.history.at(firstToken)?.entity
+    if (entity) await this.load(replica!, entity)
   }
 
   async #schedule(context: string): Promise<void> {

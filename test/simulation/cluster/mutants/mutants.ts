@@ -58,7 +58,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a node does not repeat its report for a peer that has forgotten it',
     patches: [{ file: 'src/cluster/routing/node-reports', find: 'if (lacksReport)', replace: 'if (false)' }],
     with: ['members', 'clog', 'partition', 'pause'],
-    seed: 1
+    seed: 11
   },
   {
     name: 'preserve-unsynced-footer',
@@ -84,7 +84,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['preserve', 'tiering', 'earlyCrash', 'powerLoss'],
-    seed: 1
+    seed: 4
   },
   {
     name: 'volatile-commit',
@@ -132,7 +132,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['deletion'],
-    seed: 1
+    seed: 2
   },
   {
     name: 'unsynced-segments',

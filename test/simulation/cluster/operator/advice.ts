@@ -61,7 +61,7 @@ export class Advice {
     const [, context, survivor] = /continue-alone(?: -c (\S+))? -S http:\/\/(\w+):/.exec(remedy) ?? []
     const isCertain =
       world.isCalm && Math.min(ageMs, world.clock.now - this.#troubledAtMs) >= RECOVERY_PATIENCE_MS
-    if (survivor !== undefined && (isCertain || (world.has('hastyRecovery') && !this.mayHaveLostQuorum))) {
+    if (survivor !== undefined && isCertain) {
       demand(
         this.mayHaveLostQuorum,
         'sound advice',

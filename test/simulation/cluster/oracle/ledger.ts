@@ -32,6 +32,7 @@ export class Ledger {
 
   newEvent(history: History, entity: string, sequence: number): EventRecord {
     const event = new EventRecord(this.events.length, history, entity, sequence, this.world.clock.now)
+    event.isAbandoned = this.world.isForked
     this.events.push(event)
     history.add(event)
     return event
