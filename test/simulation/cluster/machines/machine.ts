@@ -1,3 +1,4 @@
+import assert from 'node:assert'
 import { type Logger, reasonOf } from '../../../../src/kernel/index.js'
 import { between, pick } from '../../world/randoms.js'
 import { Violation } from '../../world/violation.js'
@@ -49,6 +50,7 @@ export class Machine {
 
   /** Replaces the disks of a machine that is down. The old ones cease to exist, unless `keepsOld`. */
   mount(disks: Disks, { keepsOld = false } = {}): void {
+    assert(this.server === undefined, 'disks are exchanged only while the machine is down')
     const old = this.#disks
     this.#disks = disks
     this.world.copies.watch(disks, this.name)

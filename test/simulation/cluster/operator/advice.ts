@@ -80,6 +80,7 @@ export class Advice {
     const failures = machine.serving?.administration.replicas().flatMap(({ failure }) => failure ?? []) ?? []
     if (!machine.mayExit || failures.length === 0) return
     this.console.world.note(`operator: moves the journal of ${machine.name} away, because ${failures[0]}`)
+    machine.isHeldDown = true
     await machine.shutDown()
     machine.mount(machine.disks.withoutJournal(), { keepsOld: true })
     machine.start()
