@@ -3,9 +3,8 @@ import t, { type Test } from 'tap'
 import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
 import type { RecoveryScope } from '../../src/cluster/recovery/quorum-recovery.js'
 import { filesDigest } from '../eventstore/files-digest.js'
-import { until } from '../support/cluster-processes.js'
 import type { MemoryNode } from './memory/memory-node.js'
-import { checkpointed, join, type MemoryNodes, nodesOf, rolesOf } from './memory/memory-nodes.js'
+import { checkpointed, join, type MemoryNodes, nodesOf, rolesOf, until } from './memory/memory-nodes.js'
 import { DELETING_AT_ONCE, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
 
 const ORDERS = { context: 'orders' }

@@ -146,11 +146,12 @@ export class NodeReports {
 
   received(
     node: string,
-    { groups, isFull, rulesMax = 1, held = [], failing = [], integrity }: NodeReport
+    { groups, isFull, rulesMax = 1, held = [], failing = [], integrity, lacksReport }: NodeReport
   ): void {
     this.#failing.set(node, failing)
     if (corruptEvents(integrity) < corruptEvents(this.#integrity.get(node))) this.options.peerHealed()
     this.#integrity.set(node, integrity)
+    if (lacksReport) this.#sent.delete(node)
     this.#held.set(node, held)
     if (rulesMax < this.options.rulesMax) this.#older.add(node)
     else this.#older.delete(node)
@@ -235,7 +236,7 @@ export class NodeReports {
     for (const node of connected()) {
       if (this.#sent.get(node) === text) continue
       this.#sent.set(node, text)
-      void this.#send(node, report)
+      void this.#send(node, this.#reports.has(node) ? report : { ...report, lacksReport: true })
     }
   }
 

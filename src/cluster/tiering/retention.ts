@@ -71,13 +71,13 @@ export class Retention {
     )
   }
 
-  /** The contexts whose rounds keep failing. */
+  /** The contexts whose rounds keep failing. A suspended deletion has a finding of its own. */
   get failures(): FailingChange[] {
     return this.#copies().flatMap(copy => {
-      const { problem } = this.#progressOf(copy)
+      const { problem, suspension } = this.#progressOf(copy)
       // A new SECONDARY confirms nothing before it has its copy. If that does not advance, the change of members is reported.
       const awaitsMember = copy.wantedRole === 'PRIMARY' && copy.record.settled < copy.wanted.revision
-      if (problem === undefined || awaitsMember) return []
+      if (problem === undefined || suspension !== undefined || awaitsMember) return []
       return [{ context: copy.record.name, work: 'retention', reason: problem, remedy: 'Remove the cause' }]
     })
   }

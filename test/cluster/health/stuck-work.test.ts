@@ -3,8 +3,6 @@ import { event } from '../../eventstore/store-fixture.js'
 import type { MemoryNode } from '../memory/memory-node.js'
 import { join, nodesOf, until } from '../memory/memory-nodes.js'
 
-t.jobs = 2
-
 const failing = ({ administration }: MemoryNode) =>
   administration.health().findings.find(({ kind }) => kind === 'changeFailing')
 

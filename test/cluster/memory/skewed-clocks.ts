@@ -1,6 +1,7 @@
-import { type Clock, systemClock } from '../../../src/kernel/index.js'
+import type { Clock } from '../../../src/kernel/index.js'
+import { virtualTime } from './virtual-time.js'
 
-/** The clocks of nodes in memory. Timers run in real time, but a test can let time pass at once, and set the wall clock of a node wrong. */
+/** The clocks of nodes in memory. A test can let time pass without running the timers, and set the wall clock of a node wrong. */
 export class SkewedClocks {
   /** By node: how far its wall clock is ahead. */
   readonly aheadMs = new Map<string, number>()
@@ -13,9 +14,11 @@ export class SkewedClocks {
 
   of(node: string): Clock {
     return {
-      ...systemClock,
-      now: () => systemClock.now() + this.#passedMs + (this.aheadMs.get(node) ?? 0),
-      monotonicMs: () => systemClock.monotonicMs() + this.#passedMs
+      after: (delayMs, task) => virtualTime.after(delayMs, task),
+      every: (intervalMs, task) => virtualTime.every(intervalMs, task),
+      defer: task => virtualTime.defer(task),
+      now: () => virtualTime.now() + this.#passedMs + (this.aheadMs.get(node) ?? 0),
+      monotonicMs: () => virtualTime.monotonicMs() + this.#passedMs
     }
   }
 }

@@ -1,7 +1,6 @@
 import { segmentFileName } from '../../../src/storage/index.js'
-import { until } from '../../support/cluster-processes.js'
 import type { MemoryDisk } from '../memory/memory-node.js'
-import { checkpointed } from '../memory/memory-nodes.js'
+import { checkpointed, until } from '../memory/memory-nodes.js'
 import { CONTEXT, type TieredNodes } from '../retention/tiered-nodes.js'
 
 type Disk = MemoryDisk['fs']

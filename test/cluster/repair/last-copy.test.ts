@@ -8,9 +8,6 @@ import { checkpointed } from '../memory/memory-nodes.js'
 import { CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, flip, recordOf, scrub, untilFinding, untilHealed, whileDown, write } from './corruption.js'
 
-// The cases spend their time waiting for timers.
-t.jobs = 3
-
 const COUNT = 35
 const ALL = range(0, COUNT)
 

@@ -8,8 +8,7 @@ import {
   isFinished,
   transform
 } from '../../eventstore/transformations/transformation-fixture.js'
-import { until } from '../../support/cluster-processes.js'
-import { checkpointed } from '../memory/memory-nodes.js'
+import { checkpointed, until } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 import {
   eventFiles,
@@ -22,9 +21,6 @@ import {
   whileDown,
   write
 } from './corruption.js'
-
-// The cases spend their time waiting for timers.
-t.jobs = 3
 
 const COUNT = 35
 const ALL = range(0, COUNT)

@@ -5,8 +5,6 @@ import type { MemoryDisk, MemoryNode } from '../memory/memory-node.js'
 import { checkpointed, join, nodesOf, until } from '../memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../retention/tiered-nodes.js'
 
-t.jobs = 3
-
 const eventFiles = ({ fs }: MemoryDisk, below = '/events/') =>
   fs.paths.filter(path => path.startsWith(below) && path.endsWith('.events'))
 const groupOf = ({ cluster }: MemoryNode, name: string) => cluster.admin.metadata.find(name)!.group

@@ -1,10 +1,7 @@
 import t from 'tap'
 import { DELETES_LAST_COPY, RETENTION_TIME } from '../../../src/cluster/index.js'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../memory/memory-nodes.js'
 import { CONTEXT, DAY_MS, DELETING, HOUR_MS, TieredNodes } from './tiered-nodes.js'
-
-// The cases spend their time waiting for timers.
-t.jobs = 8
 
 /** Lets time pass, and waits until node `a` has acted on it. */
 async function pass(tiered: TieredNodes, ms: number): Promise<void> {

@@ -6,12 +6,8 @@ import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event, StoreFixture } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { transform } from '../../eventstore/transformations/transformation-fixture.js'
-import { until } from '../../support/cluster-processes.js'
-import { checkpointed } from '../memory/memory-nodes.js'
+import { checkpointed, until } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, DELETING, TieredNodes } from './tiered-nodes.js'
-
-// "The state is lost or wrong" in docs/recovery.md, and the remedies that its messages name, with every feature that shapes event files.
-t.jobs = 6
 
 const file = (token: number, directory = 'orders') =>
   `/events/${directory}/${String(token).padStart(20, '0')}.events`

@@ -12,9 +12,6 @@ import { checkpointed, nodesOf, until } from '../../cluster/memory/memory-nodes.
 import { AT_ONCE, CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { BackupVolume, gapsIn } from './memory-backups.js'
 
-// The cases spend their time waiting for timers.
-t.jobs = 6
-
 const FIRST = '/events/orders/00000000000000000000.events'
 
 for (const role of ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY'])

@@ -12,9 +12,6 @@ import { tagsRequest } from '../../support/dcb-messages.js'
 import { streamProperties } from '../../support/stream-client.js'
 import { BackupVolume, gapsIn } from './memory-backups.js'
 
-// The cases spend their time waiting for timers. Node `a` is the only primary, so there are no elections.
-t.jobs = 5
-
 const KEY = Buffer.from('key')
 const IN_A_YEAR_MS = Date.now() + 365 * 86_400_000
 const ROLES = { a: 'PRIMARY', active: 'ACTIVE_BACKUP', passive: 'PASSIVE_BACKUP' }

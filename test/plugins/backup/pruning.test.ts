@@ -7,9 +7,6 @@ import { event } from '../../eventstore/store-fixture.js'
 import { transform } from '../../eventstore/transformations/transformation-fixture.js'
 import { BackupVolume } from './memory-backups.js'
 
-// The cases spend their time waiting for timers.
-t.jobs = 6
-
 const FIRST = 'orders/00000000000000000000.events'
 
 /** A cluster with 15 events, and the backups `1` and `2` of its last node. */

@@ -105,7 +105,7 @@ export class DcbReads {
         }
         const until = new Promise<void>(resolve => {
           // The appends that brought the new events are answered first.
-          wake = () => setImmediate(resolve)
+          wake = () => store.options.clock.defer(resolve)
           store.options.tail.wait(wake)
         })
         yield { until }
@@ -122,7 +122,7 @@ export class DcbReads {
     caller: Caller,
     deleted: 'fail' | 'skip'
   ): AsyncGenerator<FoundEvent[]> {
-    const pace = new Pace(caller, this.turns)
+    const pace = new Pace(caller, this.store.options.clock, this.turns)
     let next = from
     for await (const events of this.store.readPieces(({ parts }) =>
       new TagSearch(parts.dcb, criteria, pace).events(next, head, async at => {

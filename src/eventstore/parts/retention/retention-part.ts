@@ -46,13 +46,15 @@ export class RetentionCalls {
 
   /** A bounded step towards deleting the events before this token. Changes nothing. Rejects if the events cannot be read. */
   prepareDeletion(before: number): Promise<Deletion> {
-    const { streamsEnded, parts } = this.store
+    const { streamsEnded, parts, options } = this.store
     const caller = {
       get cancelled() {
         return streamsEnded.aborted
       }
     }
-    return this.store.read(state => prepareDeletion(state, before, new Pace(caller, parts.dcb.turns)))
+    return this.store.read(state =>
+      prepareDeletion(state, before, new Pace(caller, options.clock, parts.dcb.turns))
+    )
   }
 
   /** Deletes events on all members, for good. False: they have changed since `prepareDeletion`, and nothing was deleted. */

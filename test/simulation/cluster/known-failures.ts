@@ -1,0 +1,103 @@
+import type { Rule } from '../world/violation.js'
+import type { Target } from './search.js'
+import type { Trigger } from './triggers.js'
+
+/** A bug of the product that the simulator finds, and that is not fixed yet. */
+export interface KnownFailure {
+  readonly rule: Rule
+  /** Off in default runs for as long as it is listed here. */
+  readonly trigger: Trigger
+  /** Other triggers that it needs, or that make it frequent. */
+  readonly with: readonly Trigger[]
+  /** A seed that showed it when it was listed. Any change of the product shifts traces, so the test searches. */
+  readonly seed: number
+  readonly description: string
+}
+
+export function targetOf(known: KnownFailure): Target {
+  return { ...known, with: [known.trigger, ...known.with] }
+}
+
+/** Whoever fixes one removes it here, which switches its trigger on for all runs, and adds a mutant that undoes the fix. */
+export const KNOWN_FAILURES: readonly KnownFailure[] = [
+  {
+    rule: 'liveness',
+    trigger: 'earlyMemberChange',
+    with: ['failingRenames', 'slowDisk'],
+    seed: 1,
+    description:
+      'A context whose founder is removed before it has opened its preserved store never gets a leader'
+  },
+  {
+    rule: 'last copy',
+    trigger: 'diskRollback',
+    with: [],
+    seed: 2,
+    description: 'A node from a cold copy forms a quorum, and the witness of the newer events overwrites them'
+  },
+  {
+    rule: 'last copy',
+    trigger: 'vmResume',
+    with: [],
+    seed: 2,
+    description:
+      'A node that is resumed from a snapshot forms a quorum, and the witness of the newer events overwrites them'
+  },
+  {
+    rule: 'truthful status',
+    trigger: 'bitFlips',
+    with: [],
+    seed: 7,
+    description: 'Corruption is neither repaired nor reported'
+  },
+  {
+    rule: 'erasure',
+    trigger: 'staleFile',
+    with: [],
+    seed: 4,
+    description: 'An old event file that is put back is served, with its erased content'
+  },
+  {
+    rule: 'liveness',
+    trigger: 'segmentSizes',
+    with: ['tiering', 'members', 'restart'],
+    seed: 1,
+    description: 'Members whose segments have other boundaries cannot fetch offloaded events from each other'
+  },
+  {
+    rule: 'last copy',
+    trigger: 'clockSteps',
+    with: ['deletion'],
+    seed: 1,
+    description: 'One wrong clock makes every node delete events before their retention time'
+  },
+  {
+    rule: 'last copy',
+    trigger: 'unitlessRetention',
+    with: [],
+    seed: 1,
+    description: 'A retention time without a unit counts as milliseconds, and deletes everything'
+  },
+  {
+    rule: 'timely deletion',
+    trigger: 'awaitExpiry',
+    with: ['deletion'],
+    seed: 2,
+    description: 'A quiet context keeps the expired events of its active segment'
+  },
+  {
+    rule: 'complete answers',
+    trigger: 'readDeleted',
+    with: ['deletion'],
+    seed: 1,
+    description: 'A DCB context serves the rest of an entity whose first events are deleted'
+  },
+  {
+    rule: 'sound advice',
+    trigger: 'literalAdvice',
+    with: ['quorumLoss', 'members'],
+    seed: 13,
+    description:
+      'A survivor outside _admin advises continue-alone -c, which it rejects because _admin has no quorum either'
+  }
+]

@@ -1,0 +1,157 @@
+import type { Target } from '../search.js'
+import type { Patch } from './patch-hook.js'
+
+/** A fix or a safety check of the product, taken out again. The simulator must notice. */
+export interface ClusterMutant extends Target {
+  readonly name: string
+  readonly description: string
+  readonly patches: readonly Patch[]
+}
+
+export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
+  {
+    name: 'erasure-forgotten',
+    description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
+    patches: [{ file: 'src/eventstore/parts/all-parts', find: ' && kind !== KeyKind.erasure', replace: '' }],
+    with: ['contexts', 'earlyCrash', 'schedules'],
+    seed: 1
+  },
+  {
+    name: 'no-residue-erasure',
+    description: 'a deleted context is not erased from the journal and the state store',
+    patches: [
+      {
+        file: 'src/eventstore/removal/residue-eraser',
+        find: 'task.isReady = true',
+        replace: 'this.#tasks.clear()'
+      }
+    ],
+    with: ['contexts', 'schedules'],
+    seed: 1
+  },
+  {
+    name: 'founding-ignores-callers',
+    description:
+      'an empty first node founds a cluster although a member has called, or a listed peer is silent',
+    patches: [
+      {
+        file: 'src/cluster/membership/founding-guard',
+        find: 'if (member !== undefined)',
+        replace: 'if (false)'
+      },
+      { file: 'src/cluster/membership/founding-guard', find: 'if (silent.length > 0)', replace: 'if (false)' }
+    ],
+    with: ['wipeFirst'],
+    seed: 1
+  },
+  {
+    name: 'no-quarantine',
+    description: 'a replica that has to leave its node is erased instead of quarantined',
+    patches: [
+      { file: 'src/cluster/replicas/plan', find: 'if (isErased)', replace: 'if (!desired.isPreserved)' }
+    ],
+    with: ['lateVolume', 'tiering'],
+    seed: 1
+  },
+  {
+    name: 'report-not-repeated',
+    description: 'a node does not repeat its report for a peer that has forgotten it',
+    patches: [{ file: 'src/cluster/routing/node-reports', find: 'if (lacksReport)', replace: 'if (false)' }],
+    with: ['members', 'clog', 'partition', 'pause'],
+    seed: 11
+  },
+  {
+    name: 'preserve-unsynced-footer',
+    description: 'a context is preserved without syncing the newest footer',
+    patches: [
+      {
+        file: 'src/storage/segments/closed-segments',
+        find: 'of unsynced)',
+        replace: 'of later?.segments ?? [])'
+      }
+    ],
+    with: ['preserve', 'earlyCrash', 'powerLoss'],
+    seed: 1
+  },
+  {
+    name: 'preserve-unsynced-directory',
+    description: 'a context is preserved without syncing its directory',
+    patches: [
+      {
+        file: 'src/eventstore/preserved/preserve',
+        find: 'await place.fs.syncDirectory(place.directory)',
+        replace: ''
+      }
+    ],
+    with: ['preserve', 'tiering', 'earlyCrash', 'powerLoss'],
+    seed: 4
+  },
+  {
+    name: 'volatile-commit',
+    description: '_admin applies entries before its commit index is durable',
+    patches: [
+      {
+        file: 'src/cluster/metadata/admin-group',
+        find: 'needsDurableCommit: true',
+        replace: 'needsDurableCommit: false'
+      }
+    ],
+    with: ['earlyCrash', 'applications'],
+    seed: 1
+  },
+  {
+    name: 'offload-unconfirmed',
+    description: 'a primary offloads a segment without asking the SECONDARY',
+    patches: [
+      {
+        file: 'src/cluster/tiering/retention-round',
+        find: 'copy.secondaries.map(({ node }) => this.#confirm(node, summary))',
+        replace: '[]'
+      }
+    ],
+    with: ['tiering', 'partition', 'transformations'],
+    seed: 1
+  },
+  {
+    name: 'no-leave-guard',
+    description: 'a SECONDARY is removed although it has the last copy of offloaded events',
+    patches: [
+      { file: 'src/cluster/cluster', find: 'this.retention.guard.needed(context, actual)', replace: '[]' }
+    ],
+    with: ['tiering', 'members'],
+    seed: 1
+  },
+  {
+    name: 'early-deletion',
+    description: 'events are deleted after a quarter of their retention time',
+    patches: [
+      {
+        file: 'src/cluster/tiering/retention-round',
+        find: 'clock.now() - keptMs',
+        replace: 'clock.now() - keptMs / 4'
+      }
+    ],
+    with: ['deletion'],
+    seed: 2
+  },
+  {
+    name: 'unsynced-segments',
+    description: 'a checkpoint does not sync the event files before it releases the journal',
+    patches: [{ file: 'src/eventstore/checkpoint/checkpointer', find: 'await cut.sync()', replace: '' }],
+    with: [],
+    seed: 1
+  },
+  {
+    name: 'erasure-skips-journal',
+    description: 'a compaction leaves the old content of transformed events in the journal',
+    patches: [
+      {
+        file: 'src/eventstore/parts/transformations/erasure',
+        find: 'await options.sequencer.beginErasure?.()',
+        replace: 'undefined'
+      }
+    ],
+    with: ['transformations'],
+    seed: 1
+  }
+]
