@@ -77,7 +77,7 @@ export function untilHealed({ nodes, admin }: TieredNodes, ...names: string[]): 
 
 export async function untilFinding({ admin }: TieredNodes, title: RegExp) {
   const find = () => admin.health().findings.find(finding => title.test(finding.title))
-  await until(`the status says ${title}`, () => find() !== undefined, 20_000).catch((error: Error) => {
+  await until(`the status says ${title}`, () => find() !== undefined).catch((error: Error) => {
     throw new Error(`${error.message}, but ${JSON.stringify(admin.health())}`)
   })
   return find()!

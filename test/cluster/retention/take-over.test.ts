@@ -7,7 +7,7 @@ import { event, StoreFixture } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { transform } from '../../eventstore/transformations/transformation-fixture.js'
 import { checkpointed, until } from '../memory/memory-nodes.js'
-import { AT_ONCE, CONTEXT, DELETING, TieredNodes } from './tiered-nodes.js'
+import { AT_ONCE, CONTEXT, TieredNodes } from './tiered-nodes.js'
 
 const file = (token: number, directory = 'orders') =>
   `/events/${directory}/${String(token).padStart(20, '0')}.events`
@@ -72,9 +72,8 @@ for (const preserved of [true, false])
 t.test('transformed events go on, from the first one that retention has left', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(35)
-  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await tiered.deleteFullSegments()
   await tiered.untilFiles({ a: 'E' })
-  await tiered.admin.updateContext(CONTEXT, { 'event.retention-time': '1d' })
   await transform(
     tiered.store('a'),
     new Map([
@@ -94,7 +93,7 @@ t.test('transformed events go on, from the first one that retention has left', a
 t.test('a DCB context goes on after a deletion, with its tags', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' }, { dcb: true })
   await tiered.fill(35)
-  await tiered.admin.updateContext(CONTEXT, DELETING)
+  await tiered.deleteFullSegments()
   await tiered.untilFiles({ a: 'E' })
   const store = await takeOver(t, await loseState(tiered), { dcb: true })
   t.same(await source(store, { from: 30, criteria: [{ tags: ['n=33'] }] }), ['33'])

@@ -3,7 +3,7 @@ import { verifyCommand } from '../../../plugins/backup/commands/verify-command.j
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
 import type { ContextStore } from '../../../src/eventstore/index.js'
 import { join, nodesOf, until } from '../../cluster/memory/memory-nodes.js'
-import { AT_ONCE, CONTEXT, DELETING, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
+import { AT_ONCE, CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
@@ -119,7 +119,7 @@ for (const kind of ['classic', 'converted', 'DCB'] as const) {
   t.test(`a ${kind} context with deleted segments comes back from every role`, async t => {
     const tiered = await TieredNodes.form(t, ROLES, { dcb: kind === 'DCB' })
     await useEverything(tiered, kind)
-    await tiered.admin.updateContext(CONTEXT, DELETING)
+    await tiered.deleteFullSegments()
     await until('segments are deleted', () => tiered.store('a').firstToken() >= 30)
     await roundTrips(t, tiered, Object.keys(ROLES))
   })

@@ -2,7 +2,7 @@ import t, { type Test } from 'tap'
 import type { BackupRequest } from '../../../plugins/backup/backups.js'
 import { readFile, writeFile } from '../../../plugins/backup/files.js'
 import { checkpointed, until } from '../../cluster/memory/memory-nodes.js'
-import { CONTEXT, DELETING, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
+import { CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { transform } from '../../eventstore/transformations/transformation-fixture.js'
 import { BackupVolume } from './memory-backups.js'
@@ -79,7 +79,7 @@ t.test(
     const { tiered, volume, node, create } = await withBackups(t)
     await tiered.fill(35)
     await create('3', {})
-    await tiered.admin.updateContext(CONTEXT, DELETING)
+    await tiered.deleteFullSegments()
     await until('events are deleted', () => node().eventStore.durableRange(tiered.group).firstToken === 30)
     t.match((await create('4')).kept, [{ reasons: ['no other backup has the events 0 to 29 of orders'] }])
     t.same(await volume.folders, ['3', '4'])
