@@ -2,7 +2,6 @@ export { ConsensusToken, TransportToken } from './consensus-token.js'
 export { MessageType } from './core/message.js'
 export { Consensus, type OpenedGroup } from './driver/consensus.js'
 export {
-  ForkedStateError,
   GroupFailedError,
   MembershipError,
   NotLeaderError,

@@ -22,6 +22,7 @@ export {
   StoreClosedError
 } from './key-value-store.js'
 export {
+  ForkedStateError,
   type GroupAppend,
   type HardState,
   type LogCheckpoint,

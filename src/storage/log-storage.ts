@@ -120,4 +120,9 @@ export class StorageDamagedError extends Error {
   override readonly name = 'StorageDamagedError'
 }
 
+/** A state from the leader lacks something that this replica has applied. The replica stops, and keeps its own state. */
+export class ForkedStateError extends Error {
+  override readonly name = 'ForkedStateError'
+}
+
 export const LogStorage = token<LogStorage>('storage/LogStorage@1')

@@ -1,6 +1,5 @@
 import t from 'tap'
-import { ForkedStateError } from '../../src/consensus/index.js'
-import { StorageDamagedError } from '../../src/storage/index.js'
+import { ForkedStateError, StorageDamagedError } from '../../src/storage/index.js'
 import { filesDigest } from './files-digest.js'
 import { event } from './store-fixture.js'
 import { GroupHistory, Member, move, work } from './transfer-fixture.js'

@@ -17,11 +17,6 @@ export class GroupFailedError extends ServerError {
   }
 }
 
-/** A state from the leader lacks something that this replica has applied. The replica stops, and keeps its own state. */
-export class ForkedStateError extends Error {
-  override readonly name = 'ForkedStateError'
-}
-
 /** The proposal was not accepted here: it is certainly not stored, and may be repeated at the leader. */
 export class NotLeaderError extends ServerError {
   constructor(

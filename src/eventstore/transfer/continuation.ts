@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ForkedStateError } from '../../consensus/index.js'
 import {
   ClosedSegments,
+  ForkedStateError,
   type SegmentSummary,
   StorageDamagedError,
   stampAt,

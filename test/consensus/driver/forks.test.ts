@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap'
 import { MessageType } from '../../../src/consensus/core/index.js'
-import { ForkedStateError, type GroupRole } from '../../../src/consensus/index.js'
+import type { GroupRole } from '../../../src/consensus/index.js'
+import { ForkedStateError } from '../../../src/storage/index.js'
 import { RollbackCluster, type RollbackOptions, recorderOf, texts } from './rollback-cluster.js'
 import { GROUP, outcome, type TestNode } from './test-cluster.js'
 
