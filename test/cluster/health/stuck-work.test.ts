@@ -1,7 +1,8 @@
 import t from 'tap'
+import { DELETES_LAST_COPY, RETENTION_TIME } from '../../../src/cluster/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import type { MemoryNode } from '../memory/memory-node.js'
-import { join, nodesOf, until } from '../memory/memory-nodes.js'
+import { checkpointed, join, nodesOf, until } from '../memory/memory-nodes.js'
 
 t.jobs = 2
 
@@ -12,6 +13,7 @@ async function withNewcomer(t: Parameters<typeof nodesOf>[0]) {
   const nodes = nodesOf(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   await nodes.append()
+  await checkpointed(a, ...a.consensus.groups())
   const b = await nodes.start('b')
   await join(b, a, [])
   await nodes.settled()
@@ -58,7 +60,7 @@ t.test('retention that keeps failing is reported', async t => {
   await until('a segment is full', () => store.state.segments.activeSegment > 0)
   const { old } = store.state.segments
   old.endOfFullAt = () => Promise.reject(new Error('EIO'))
-  await a.administration.updateContext('default', { 'event.retention-time': '1h' })
+  await a.administration.updateContext('default', { [RETENTION_TIME]: '1h', [DELETES_LAST_COPY]: 'true' })
   await until('it is reported', () => failing(a) !== undefined)
   t.match(failing(a), { title: 'a cannot carry out the retention of default', meaning: /EIO/ })
 })
