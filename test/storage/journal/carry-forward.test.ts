@@ -88,11 +88,11 @@ for (const [name, log] of Object.entries({ short: SHORT, long: LONG })) {
   })
 }
 
-t.test('a large log is not copied more often than the traffic of other groups pays for', async t => {
+t.test('copies of a large log are at most half of all that is written', async t => {
   const { fs, journal } = await withStuckLog(entries(1, 1000, 1, 1000))
   await keepBusy(journal, 500)
-  const { carriedBytes = 0, fileBytes = 0 } = journal.stats
-  t.ok(carriedBytes > 1_000_000 && carriedBytes < 500 * 16_000, `${carriedBytes} bytes were carried`)
+  const { carriedBytes = 0, fileBytes = 0, writtenBytes } = journal.stats
+  t.ok(carriedBytes > 1_000_000 && 2 * carriedBytes < writtenBytes, `${carriedBytes} bytes were carried`)
   t.ok(fileBytes > 1_000_000 && journalFiles(fs).length < 35, `${fileBytes} bytes in files`)
 })
 
