@@ -1,8 +1,7 @@
 import t from 'tap'
-import { DELETES_LAST_COPY, RETENTION_TIME } from '../../../src/cluster/index.js'
-import { event } from '../../eventstore/store-fixture.js'
 import type { MemoryNode } from '../memory/memory-node.js'
 import { checkpointed, join, nodesOf, until } from '../memory/memory-nodes.js'
+import { AT_ONCE, CONTEXT, TieredNodes } from '../retention/tiered-nodes.js'
 
 const failing = ({ administration }: MemoryNode) =>
   administration.health().findings.find(({ kind }) => kind === 'changeFailing')
@@ -50,15 +49,11 @@ t.test('proposals that keep failing are reported, and the change can be taken ba
 })
 
 t.test('retention that keeps failing is reported', async t => {
-  const nodes = nodesOf(t)
-  const [a] = (await nodes.form('a')) as [MemoryNode]
-  const store = a.eventStore.get('default')
-  for (let n = 0; n < 4; n++)
-    await store.parts.aggregates.append([event(`large-${n}`, 0, 1000, 'x'.repeat(40_000))])
-  await until('a segment is full', () => store.state.segments.activeSegment > 0)
-  const { old } = store.state.segments
-  old.endOfFullAt = () => Promise.reject(new Error('EIO'))
-  await a.administration.updateContext('default', { [RETENTION_TIME]: '1h', [DELETES_LAST_COPY]: 'true' })
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
+  await tiered.fill(15)
+  tiered.store('a').state.segments.old.endOfFullAt = () => Promise.reject(new Error('EIO'))
+  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+  const a = tiered.nodes.node('a')
   await until('it is reported', () => failing(a) !== undefined)
-  t.match(failing(a), { title: 'a cannot carry out the retention of default', meaning: /EIO/ })
+  t.match(failing(a), { title: 'a cannot carry out the retention of orders', meaning: /EIO/ })
 })
