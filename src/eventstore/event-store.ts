@@ -38,9 +38,9 @@ import { type QuarantinedRemoval, ReplicaFiles } from './removal/replica-files.j
 import { readLabel } from './removal/replica-label.js'
 import { ResidueEraser } from './removal/residue-eraser.js'
 import { RunningContext } from './running-context.js'
-import { firstKeySpace, KeyKind, otherKeySpace } from './state/keys.js'
-import { hasKeys, purgeKeySpaces } from './state/purge.js'
-import { sharedTurn } from './state/shared-turn.js'
+import { KeySpacePurger } from './state/key-space-purger.js'
+import { firstKeySpace, KeyKind } from './state/keys.js'
+import { hasKeys } from './state/purge.js'
 
 /** All contexts together cache as many of their newest events as so many contexts may. */
 const FULL_TAILS_MAX = 16
@@ -65,11 +65,7 @@ export class EventStore {
   readonly #pinned = new Set<PinnedState>()
   readonly #guard: DiskGuard
   readonly #directories: ContextDirectories
-  #purging: Promise<void> = Promise.resolve()
-  readonly #purge = sharedTurn<number>(
-    task => this.#afterPurges(task),
-    keySpaces => purgeKeySpaces(this.ports.store, keySpaces)
-  )
+  readonly #purger: KeySpacePurger
 
   constructor(
     private readonly options: EventStoreOptions,
@@ -77,6 +73,7 @@ export class EventStore {
   ) {
     const ports = { ...unprotected, fs: protectEventFiles(unprotected.fs, options.suffix) }
     this.ports = ports
+    this.#purger = new KeySpacePurger(ports.store)
     this.cache = new ReadCache({
       bytesMax: options.readCacheBytesMax,
       tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax
@@ -356,7 +353,7 @@ export class EventStore {
     await this.checkpointer.run()
     await this.ports.sequencer.close()
     for (const context of this.#open.values()) await context.close()
-    await this.#purging
+    await this.#purger.idle()
     await this.ports.store.close()
   }
 
@@ -402,7 +399,7 @@ export class EventStore {
       integrity: this.integrity,
       isCopying: () => this.#isCopying,
       refuseWrites: () => this.#guard.refusal ?? this.writesSuspended,
-      purge: (keySpace: number) => this.#purge(keySpace),
+      purge: (keySpace: number) => this.#purger.purge(keySpace),
       onDamaged: (words: string) => {
         this.#open.get(definition.name)?.stop()
         this.#open.delete(definition.name)
@@ -473,7 +470,7 @@ export class EventStore {
     if (this.#hasState(group)) await this.checkpointer.beginRemoval(group)
     sequencer.remove(group)
     await disposeOfFiles()
-    await this.#purgeKeys(contextId)
+    await this.#purger.purgeContext(contextId)
     this.checkpointer.remove(group)
   }
 
@@ -483,19 +480,6 @@ export class EventStore {
       { context: definition.name, reason: words },
       'the context refuses all calls, because its data is damaged'
     )
-  }
-
-  #afterPurges(task: () => Promise<void>): Promise<void> {
-    const purging = this.#purging.then(task)
-    this.#purging = purging.catch(() => {})
-    return purging
-  }
-
-  /** Context ids are never reused. So keys that a crash leaves behind take disk space, but are never read. */
-  async #purgeKeys(contextId: number): Promise<void> {
-    const keySpace = firstKeySpace(contextId)
-    await this.#purge(keySpace)
-    await this.#purge(otherKeySpace(keySpace))
   }
 }
 
