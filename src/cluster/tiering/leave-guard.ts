@@ -53,8 +53,10 @@ export class LeaveGuard {
   async #inquire(copy: LocalReplica, leaving: readonly Member[]): Promise<void> {
     const inquiry: Inquiry = { revision: copy.wanted.revision }
     this.#inquiries.set(copy.store, inquiry)
-    // Fails when this node loses the leadership. Nobody leaves then.
-    const free = await this.#findFree(copy, leaving).catch(() => [])
+    // Fails when this node loses the leadership, and while an active backup that has lost its log keeps a new leader from committing.
+    // Only the removal of that backup ends the latter, and its files stay or go to quarantine. Nobody else leaves.
+    const lostBackups = leaving.filter(member => member.role === 'ACTIVE_BACKUP' && copy.hasLostLog(member))
+    const free = await this.#findFree(copy, leaving).catch(() => lostBackups.map(({ id }) => id))
     inquiry.answer = { atMs: this.options.clock.monotonicMs(), free }
   }
 

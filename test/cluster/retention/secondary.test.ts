@@ -223,6 +223,17 @@ t.test('the only SECONDARY keeps its events when it loses its journal', async t 
   t.same(await tiered.read('a'), range(0, 45))
 })
 
+t.test('the only active backup is replaced, although a new leader cannot commit without it', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY', k: 'ACTIVE_BACKUP' })
+  await tiered.fill(5)
+  const disk = await withoutJournal(tiered.nodes, 'k')
+  await tiered.restart('a')
+  await tiered.nodes.start('k', disk)
+  await until('all is well', () => tiered.admin.health().severity === 'works')
+  await tiered.fill(6)
+  t.same(await tiered.read('a'), range(0, 6))
+})
+
 t.test('a wiped SECONDARY reports what it lacks, and takes the files of a backup', async t => {
   const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
   const { fs: backup } = tiered.nodes.crash('s')
