@@ -21,6 +21,14 @@ export function targetOf(known: KnownFailure): Target {
 /** Whoever fixes one removes it here, which switches its trigger on for all runs, and adds a mutant that undoes the fix. */
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
+    rule: 'erasure',
+    trigger: 'inspectReturned',
+    with: ['wipeFirst'],
+    seed: 10,
+    description:
+      'A node that was unregistered while a context was deleted joins again with its snapshots still in the state store'
+  },
+  {
     rule: 'liveness',
     trigger: 'earlyMemberChange',
     with: ['failingRenames', 'slowDisk'],
@@ -68,7 +76,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     rule: 'last copy',
     trigger: 'clockSteps',
     with: ['deletion'],
-    seed: 1,
+    seed: 7,
     description: 'One wrong clock makes every node delete events before their retention time'
   },
   {
@@ -89,7 +97,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     rule: 'complete answers',
     trigger: 'readDeleted',
     with: ['deletion'],
-    seed: 1,
+    seed: 4,
     description: 'A DCB context serves the rest of an entity whose first events are deleted'
   },
   {

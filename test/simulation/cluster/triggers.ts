@@ -47,6 +47,8 @@ const OPERATOR_ACTIONS = {
   transformations: 'events are replaced or blanked, and the context is compacted',
   literalAdvice:
     'the operator expects that the recovery command which the status names is accepted as it stands',
+  inspectReturned:
+    'the search for erased content includes nodes that were unregistered, and have joined again',
   awaitExpiry: 'the operator expects a quiet context to delete its expired events'
 } as const
 

@@ -27,19 +27,23 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['contexts', 'schedules'],
-    seed: 1
+    seed: 2
   },
   {
     name: 'founding-ignores-callers',
-    description:
-      'an empty first node founds a cluster although a member has called, or a listed peer is silent',
+    description: 'an empty first node founds a cluster and keeps it, whatever it hears from its peers',
     patches: [
       {
         file: 'src/cluster/membership/founding-guard',
         find: 'if (member !== undefined)',
         replace: 'if (false)'
       },
-      { file: 'src/cluster/membership/founding-guard', find: 'if (silent.length > 0)', replace: 'if (false)' }
+      {
+        file: 'src/cluster/membership/founding-guard',
+        find: 'if (silent.length > 0)',
+        replace: 'if (false)'
+      },
+      { file: 'src/cluster/membership/founding-guard', find: 'this.rival === undefined', replace: 'true' }
     ],
     with: ['wipeFirst'],
     seed: 1

@@ -148,11 +148,7 @@ async function registerOrUnregister(console: Console, metadata: ClusterMetadata)
   const { world, random } = console
   const machine = pick(random, world.machines)
   const { name } = machine
-  if (metadata.nodes.some(node => node.name === name))
-    return (
-      random.chance(0.5) &&
-      console.send(`unregister ${name}`, ({ administration }) => administration.removeNode(name))
-    )
+  if (metadata.nodes.some(node => node.name === name)) return random.chance(0.5) && console.unregister(name)
   if (machine.isLost) return
   machine.start()
   await world.sleep(500)

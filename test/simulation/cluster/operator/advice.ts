@@ -51,8 +51,7 @@ export class Advice {
     const [, newcomer, through] = /register-node -S http:\/\/(\w+):\d+ -h (\w+)/.exec(remedy) ?? []
     if (newcomer !== undefined) return console.register(world.machine(newcomer), through!)
     const [, gone] = /unregister-node -n (\w+)/.exec(remedy) ?? []
-    if (gone !== undefined)
-      return console.send(`unregister ${gone}`, ({ administration }) => administration.removeNode(gone))
+    if (gone !== undefined) return console.unregister(gone)
     const [, group, node, role] = /add-node-to-context -c (\S+) -n (\w+) -r (\w+)/.exec(remedy) ?? []
     if (group !== undefined)
       return console.send(`${node} becomes ${role} of ${group}`, ({ administration }) =>

@@ -96,6 +96,12 @@ export class Console {
     )
   }
 
+  /** `myelin unregister-node` */
+  unregister(name: string): Promise<Outcome> {
+    this.world.machine(name).wasUnregistered = true
+    return this.send(`unregister ${name}`, ({ administration }) => administration.removeNode(name))
+  }
+
   #anyAdminNode(): Server | undefined {
     const { servers, ledger } = this.world
     const admins = servers.filter(
