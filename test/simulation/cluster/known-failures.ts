@@ -21,6 +21,14 @@ export function targetOf(known: KnownFailure): Target {
 /** Whoever fixes one removes it here, which switches its trigger on for all runs, and adds a mutant that undoes the fix. */
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
+    rule: 'liveness',
+    trigger: 'awaitElection',
+    with: ['members', 'clog', 'partition', 'pause'],
+    seed: 11,
+    description:
+      'The last PRIMARY crashes before it has stored that the removal of the other one is committed, and then waits for that vote for ever'
+  },
+  {
     rule: 'erasure',
     trigger: 'inspectReturned',
     with: ['wipeFirst'],

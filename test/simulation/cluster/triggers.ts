@@ -49,6 +49,8 @@ const OPERATOR_ACTIONS = {
     'the operator expects that the recovery command which the status names is accepted as it stands',
   inspectReturned:
     'the search for erased content includes nodes that were unregistered, and have joined again',
+  awaitElection:
+    'the operator waits, instead of continuing alone, when a context needs the vote of a member that was removed',
   awaitExpiry: 'the operator expects a quiet context to delete its expired events'
 } as const
 

@@ -43,11 +43,13 @@ export class Advice {
     )
   }
 
-  async #follow({ remedy, nodes }: Finding, ageMs: number): Promise<unknown> {
+  async #follow({ remedy, nodes, contexts }: Finding, ageMs: number): Promise<unknown> {
     const { console } = this
     const { world } = console
     const named = nodes.map(node => world.machine(node))
-    if (/^Start .* again/.test(remedy) && !named.every(({ isLost }) => isLost)) return
+    const needsRemoved =
+      !world.has('awaitElection') && nodes.every(node => this.#isRemoved(node, contexts[0]))
+    if (/^Start .* again/.test(remedy) && !needsRemoved && !named.every(({ isLost }) => isLost)) return
     const [, newcomer, through] = /register-node -S http:\/\/(\w+):\d+ -h (\w+)/.exec(remedy) ?? []
     if (newcomer !== undefined) return console.register(world.machine(newcomer), through!)
     const [, gone] = /unregister-node -n (\w+)/.exec(remedy) ?? []
@@ -62,13 +64,22 @@ export class Advice {
       world.isCalm && Math.min(ageMs, world.clock.now - this.#troubledAtMs) >= RECOVERY_PATIENCE_MS
     if (survivor !== undefined && isCertain) {
       demand(
-        this.mayHaveLostQuorum,
+        this.mayHaveLostQuorum || needsRemoved,
         'sound advice',
         () => `no quorum is lost, and the status says: ${remedy}`
       )
       return this.#continueAlone(world.machine(survivor), context)
     }
     if (/The log of \w+ says why/.test(remedy)) return this.#readLog(named[0]!)
+  }
+
+  #isRemoved(node: string, context: string | undefined): boolean {
+    const metadata = this.console.world.bestInformed?.metadata
+    const record = context === undefined ? undefined : metadata?.find(context)
+    return (
+      record !== undefined &&
+      !metadata!.membersOf(record).some(member => member.node === node && member.role !== 'MESSAGING_ONLY')
+    )
   }
 
   /** docs/recovery.md: "With an older or damaged journal the group stops on this node: move the whole journal away". */
