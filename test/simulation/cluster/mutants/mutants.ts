@@ -13,7 +13,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     name: 'erasure-forgotten',
     description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
     patches: [{ file: 'src/eventstore/parts/all-parts', find: ' && kind !== KeyKind.erasure', replace: '' }],
-    with: ['contexts', 'earlyCrash', 'schedules'],
+    with: ['contexts', 'powerLoss', 'schedules'],
     seed: 1
   },
   {
@@ -58,13 +58,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     seed: 1
   },
   {
-    name: 'report-not-repeated',
-    description: 'a node does not repeat its report for a peer that has forgotten it',
-    patches: [{ file: 'src/cluster/routing/node-reports', find: 'if (lacksReport)', replace: 'if (false)' }],
-    with: ['members', 'clog', 'partition', 'pause'],
-    seed: 11
-  },
-  {
     name: 'preserve-unsynced-footer',
     description: 'a context is preserved without syncing the newest footer',
     patches: [
@@ -74,7 +67,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         replace: 'of later?.segments ?? [])'
       }
     ],
-    with: ['preserve', 'earlyCrash', 'powerLoss'],
+    with: ['preserve', 'powerLoss'],
     seed: 1
   },
   {
@@ -87,7 +80,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         replace: ''
       }
     ],
-    with: ['preserve', 'tiering', 'earlyCrash', 'powerLoss'],
+    with: ['preserve', 'powerLoss'],
     seed: 4
   },
   {

@@ -95,6 +95,7 @@ async function createOrDeleteContext(console: Console, metadata: ClusterMetadata
     await console.sendUntilCertain(`${verb} ${name}`, ({ administration }) => administration[verb](name))
   ).find(name)
   world.ledger.erasing = undefined
+  await provokePowerLoss(console)
   if (after !== undefined)
     Object.assign(world.ledger.historyOf(after), { isErasureOrdered: false, retentionMs })
 }
@@ -113,6 +114,7 @@ export async function preserveAndCreate(console: Console, { name }: ContextRecor
   if (after.find(name) !== undefined) return
   world.ledger.preserved.set(name, history)
   history.retentionMs = Number.POSITIVE_INFINITY
+  await provokePowerLoss(console)
   await world.sleep(between(random, 0, 3000))
   const create = ({ administration }: Server) =>
     administration.createContext({ context: name, roles, dcbContext: history.isDcb })
@@ -123,6 +125,13 @@ export async function preserveAndCreate(console: Console, { name }: ContextRecor
       ) !== undefined
     )
   })
+}
+
+/** In runs `--with powerLoss`, it also strikes while the nodes clean up after a deletion, where chance seldom hits. */
+async function provokePowerLoss({ world, random }: Console): Promise<void> {
+  if (!world.config.emphasized.has('powerLoss') || world.isCalm) return
+  await world.sleep(between(random, 0, 200))
+  for (const machine of world.machines) if (!machine.isHeldDown) machine.losePower()
 }
 
 async function changeMember(console: Console, metadata: ClusterMetadata): Promise<unknown> {
