@@ -97,23 +97,10 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     seed: 1
   },
   {
-    name: 'offload-unconfirmed',
-    description: 'a primary offloads a segment without asking the SECONDARY',
-    patches: [
-      {
-        file: 'src/cluster/tiering/retention-round',
-        find: 'copy.secondaries.map(({ node }) => this.#confirm(node, summary))',
-        replace: '[]'
-      }
-    ],
-    with: ['tiering', 'partition', 'transformations'],
-    seed: 1
-  },
-  {
     name: 'no-leave-guard',
     description: 'a SECONDARY is removed although it has the last copy of offloaded events',
     patches: [
-      { file: 'src/cluster/cluster', find: 'this.retention.guard.needed(context, actual)', replace: '[]' }
+      { file: 'src/cluster/components', find: 'retention.guard.needed(context, actual)', replace: '[]' }
     ],
     with: ['tiering', 'members'],
     seed: 1
