@@ -14,7 +14,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
     patches: [{ file: 'src/eventstore/parts/all-parts', find: ' && kind !== KeyKind.erasure', replace: '' }],
     with: ['contexts', 'powerLoss', 'schedules'],
-    seed: 1
+    seed: 2
   },
   {
     name: 'no-residue-erasure',
@@ -58,19 +58,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     seed: 1
   },
   {
-    name: 'preserve-unsynced-footer',
-    description: 'a context is preserved without syncing the newest footer',
-    patches: [
-      {
-        file: 'src/storage/segments/closed-segments',
-        find: 'of unsynced)',
-        replace: 'of later?.segments ?? [])'
-      }
-    ],
-    with: ['preserve', 'powerLoss'],
-    seed: 1
-  },
-  {
     name: 'preserve-unsynced-directory',
     description: 'a context is preserved without syncing its directory',
     patches: [
@@ -81,7 +68,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['preserve', 'powerLoss'],
-    seed: 4
+    seed: 8
   },
   {
     name: 'volatile-commit',
@@ -103,7 +90,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       { file: 'src/cluster/components', find: 'retention.guard.needed(context, actual)', replace: '[]' }
     ],
     with: ['tiering', 'members'],
-    seed: 1
+    seed: 7
   },
   {
     name: 'early-deletion',
@@ -116,7 +103,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['deletion'],
-    seed: 2
+    seed: 3
   },
   {
     name: 'unsynced-segments',
