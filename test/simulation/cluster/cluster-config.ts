@@ -1,6 +1,6 @@
 import { pick, randomFor } from '../world/randoms.js'
 import { KNOWN_FAILURES } from './known-failures.js'
-import { isIncident, TRIGGERS, type Trigger } from './triggers.js'
+import { isIncident, isVariant, TRIGGERS, type Trigger } from './triggers.js'
 
 export const STEP_MS = 100
 /** The default length of the phase with faults. */
@@ -35,7 +35,7 @@ export function drawClusterConfig(request: ClusterRequest): ClusterConfig {
   const { seed, steps, without = [], with: forced = [] } = request
   const isDrawn = (trigger: Trigger) =>
     KNOWN_FAILURES.every(known => known.trigger !== trigger) &&
-    !(forced.length > 0 && isIncident(trigger)) &&
+    !(!forced.every(isVariant) && isIncident(trigger)) &&
     randomFor(seed, trigger).chance(0.5)
   const triggers = TRIGGERS.filter(
     each => !without.includes(each) && (forced.includes(each) || isDrawn(each))

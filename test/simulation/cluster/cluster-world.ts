@@ -50,6 +50,7 @@ export class ClusterWorld {
   isCalm = false
   /** A quorum was rolled back, so two histories have acknowledged events. Clients and convergence are not checked any more. */
   isForked = false
+  isOver = false
   failure: unknown
   /** Requests that wait for an answer, and how to end them without one. */
   readonly #requests = new Map<() => void, { server: Server; sinceMs: number }>()

@@ -22,6 +22,14 @@ export function targetOf(known: KnownFailure): Target {
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
     rule: 'liveness',
+    trigger: 'lostBackup',
+    with: [],
+    seed: 5,
+    description:
+      'Quorum-loss recovery waits for ever for a proposal of a sole PRIMARY whose ACTIVE_BACKUP is gone'
+  },
+  {
+    rule: 'liveness',
     trigger: 'awaitElection',
     with: ['members', 'clog', 'partition', 'pause'],
     seed: 11,

@@ -15,15 +15,14 @@ export async function runCluster(
   const world = new ClusterWorld(drawClusterConfig(request), print)
   // A real process would end.
   const onRejection = (error: unknown) => world.fail(error)
-  let isOver = false
   process.on('unhandledRejection', onRejection)
   try {
     world.spawn(
       play(world).then(() => {
-        isOver = true
+        world.isOver = true
       })
     )
-    await runActions(world.clock, () => isOver || world.failure !== undefined)
+    await runActions(world.clock, () => world.isOver || world.failure !== undefined)
   } catch (error) {
     world.fail(error)
   } finally {

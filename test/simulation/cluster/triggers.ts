@@ -50,7 +50,7 @@ const OPERATOR_ACTIONS = {
   inspectReturned:
     'the search for erased content includes nodes that were unregistered, and have joined again',
   awaitElection:
-    'the operator waits, instead of continuing alone, when a context needs the vote of a member that was removed',
+    'the run goes on, instead of ending early, when a context needs the vote of a member that was removed',
   awaitExpiry: 'the operator expects a quiet context to delete its expired events'
 } as const
 
@@ -60,15 +60,25 @@ const CLIENT_ACTIONS = {
   readDeleted: 'clients of DCB contexts read entities whose first events may be deleted'
 } as const
 
+/** These only widen another trigger, so switching one on leaves the rest of a run as it is. */
+const VARIANTS = {
+  lostBackup: 'the nodes that are lost for good may include an ACTIVE_BACKUP'
+} as const
+
 /** Everything that can be switched on and off for a run at level `cluster`. */
 export const TRIGGER_DESCRIPTIONS = {
   ...BACKGROUND_FAULTS,
   ...INCIDENTS,
+  ...VARIANTS,
   ...OPERATOR_ACTIONS,
   ...CLIENT_ACTIONS
 }
 export type Trigger = keyof typeof TRIGGER_DESCRIPTIONS
 export const TRIGGERS = Object.keys(TRIGGER_DESCRIPTIONS) as Trigger[]
+
+export function isVariant(trigger: string): boolean {
+  return trigger in VARIANTS
+}
 
 export function isIncident(trigger: Trigger): boolean {
   return trigger in INCIDENTS

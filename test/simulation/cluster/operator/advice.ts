@@ -48,8 +48,11 @@ export class Advice {
     const { world } = console
     const named = nodes.map(node => world.machine(node))
     const needsRemoved =
-      !world.has('awaitElection') && nodes.every(node => this.#isRemoved(node, contexts[0]))
-    if (/^Start .* again/.test(remedy) && !needsRemoved && !named.every(({ isLost }) => isLost)) return
+      /^Start .* again/.test(remedy) && nodes.every(node => this.#isRemoved(node, contexts[0]))
+    // A known failure, with no safe way on.
+    world.isOver ||=
+      needsRemoved && !this.mayHaveLostQuorum && this.#isCertain(ageMs) && !world.has('awaitElection')
+    if (/^Start .* again/.test(remedy) && !named.every(({ isLost }) => isLost)) return
     const [, newcomer, through] = /register-node -S http:\/\/(\w+):\d+ -h (\w+)/.exec(remedy) ?? []
     if (newcomer !== undefined) return console.register(world.machine(newcomer), through!)
     const [, gone] = /unregister-node -n (\w+)/.exec(remedy) ?? []
@@ -60,17 +63,21 @@ export class Advice {
         administration.setMember(group, { node: node!, role: role! })
       )
     const [, context, survivor] = /continue-alone(?: -c (\S+))? -S http:\/\/(\w+):/.exec(remedy) ?? []
-    const isCertain =
-      world.isCalm && Math.min(ageMs, world.clock.now - this.#troubledAtMs) >= RECOVERY_PATIENCE_MS
-    if (survivor !== undefined && isCertain) {
+    if (survivor !== undefined && this.#isCertain(ageMs)) {
       demand(
-        this.mayHaveLostQuorum || needsRemoved,
+        this.mayHaveLostQuorum,
         'sound advice',
         () => `no quorum is lost, and the status says: ${remedy}`
       )
       return this.#continueAlone(world.machine(survivor), context)
     }
     if (/The log of \w+ says why/.test(remedy)) return this.#readLog(named[0]!)
+  }
+
+  /** The finding has lasted long enough without background faults. */
+  #isCertain(ageMs: number): boolean {
+    const { isCalm, clock } = this.console.world
+    return isCalm && Math.min(ageMs, clock.now - this.#troubledAtMs) >= RECOVERY_PATIENCE_MS
   }
 
   #isRemoved(node: string, context: string | undefined): boolean {

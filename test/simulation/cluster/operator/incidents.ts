@@ -196,6 +196,11 @@ async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promis
     return left.length > 0 && left.every(isWhole)
   }
   if (victims.length === 0 || !metadata.contexts.every(survives)) return
+  const roles = metadata.groups.flatMap(group => group.members)
+  const losesBackup = roles.some(
+    ({ node, role }) => role === 'ACTIVE_BACKUP' && victims.includes(world.machine(node))
+  )
+  if (losesBackup && !world.has('lostBackup')) return
   operator.advice.mayHaveLostQuorum = true
   for (const machine of victims) {
     machine.losePower()
