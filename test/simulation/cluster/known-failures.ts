@@ -82,11 +82,11 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     description: 'An old event file that is put back is served, with its erased content'
   },
   {
-    rule: 'liveness',
+    rule: 'truthful status',
     trigger: 'segmentSizes',
-    with: ['tiering', 'members', 'restart'],
-    seed: 1,
-    description: 'Members whose segments have other boundaries cannot fetch offloaded events from each other'
+    with: ['tiering', 'restart', 'kill'],
+    seed: 10,
+    description: 'Members whose segments have other boundaries cannot read offloaded events from each other'
   },
   {
     rule: 'last copy',

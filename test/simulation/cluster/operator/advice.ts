@@ -48,10 +48,11 @@ export class Advice {
     const { world } = console
     const named = nodes.map(node => world.machine(node))
     const needsRemoved =
-      /^Start .* again/.test(remedy) && nodes.every(node => this.#isRemoved(node, contexts[0]))
+      remedy.includes('continue-alone') && nodes.every(node => this.#isRemoved(node, contexts[0]))
     // A known failure, with no safe way on.
     world.isOver ||=
       needsRemoved && !this.mayHaveLostQuorum && this.#isCertain(ageMs) && !world.has('awaitElection')
+    if (world.isOver) return
     if (/^Start .* again/.test(remedy) && !named.every(({ isLost }) => isLost)) return
     const [, newcomer, through] = /register-node -S http:\/\/(\w+):\d+ -h (\w+)/.exec(remedy) ?? []
     if (newcomer !== undefined) return console.register(world.machine(newcomer), through!)
