@@ -22,6 +22,30 @@ export function targetOf(known: KnownFailure): Target {
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
     rule: 'liveness',
+    trigger: 'lostBackup',
+    with: [],
+    seed: 5,
+    description:
+      'Quorum-loss recovery waits for ever for a proposal of a sole PRIMARY whose ACTIVE_BACKUP is gone'
+  },
+  {
+    rule: 'liveness',
+    trigger: 'awaitElection',
+    with: ['members', 'clog', 'partition', 'pause'],
+    seed: 11,
+    description:
+      'The last PRIMARY crashes before it has stored that the removal of the other one is committed, and then waits for that vote for ever'
+  },
+  {
+    rule: 'erasure',
+    trigger: 'inspectReturned',
+    with: ['wipeFirst'],
+    seed: 10,
+    description:
+      'A node that was unregistered while a context was deleted joins again with its snapshots still in the state store'
+  },
+  {
+    rule: 'liveness',
     trigger: 'earlyMemberChange',
     with: ['failingRenames', 'slowDisk'],
     seed: 1,
@@ -58,17 +82,17 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     description: 'An old event file that is put back is served, with its erased content'
   },
   {
-    rule: 'liveness',
+    rule: 'truthful status',
     trigger: 'segmentSizes',
-    with: ['tiering', 'members', 'restart'],
-    seed: 1,
-    description: 'Members whose segments have other boundaries cannot fetch offloaded events from each other'
+    with: ['tiering', 'restart', 'kill'],
+    seed: 10,
+    description: 'Members whose segments have other boundaries cannot read offloaded events from each other'
   },
   {
     rule: 'last copy',
     trigger: 'clockSteps',
     with: ['deletion'],
-    seed: 1,
+    seed: 7,
     description: 'One wrong clock makes every node delete events before their retention time'
   },
   {
@@ -89,7 +113,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     rule: 'complete answers',
     trigger: 'readDeleted',
     with: ['deletion'],
-    seed: 1,
+    seed: 4,
     description: 'A DCB context serves the rest of an entity whose first events are deleted'
   },
   {

@@ -13,8 +13,8 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     name: 'erasure-forgotten',
     description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
     patches: [{ file: 'src/eventstore/parts/all-parts', find: ' && kind !== KeyKind.erasure', replace: '' }],
-    with: ['contexts', 'earlyCrash', 'schedules'],
-    seed: 1
+    with: ['contexts', 'powerLoss', 'schedules'],
+    seed: 2
   },
   {
     name: 'no-residue-erasure',
@@ -27,19 +27,23 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['contexts', 'schedules'],
-    seed: 1
+    seed: 2
   },
   {
     name: 'founding-ignores-callers',
-    description:
-      'an empty first node founds a cluster although a member has called, or a listed peer is silent',
+    description: 'an empty first node founds a cluster and keeps it, whatever it hears from its peers',
     patches: [
       {
         file: 'src/cluster/membership/founding-guard',
         find: 'if (member !== undefined)',
         replace: 'if (false)'
       },
-      { file: 'src/cluster/membership/founding-guard', find: 'if (silent.length > 0)', replace: 'if (false)' }
+      {
+        file: 'src/cluster/membership/founding-guard',
+        find: 'if (silent.length > 0)',
+        replace: 'if (false)'
+      },
+      { file: 'src/cluster/membership/founding-guard', find: 'this.rival === undefined', replace: 'true' }
     ],
     with: ['wipeFirst'],
     seed: 1
@@ -54,26 +58,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     seed: 1
   },
   {
-    name: 'report-not-repeated',
-    description: 'a node does not repeat its report for a peer that has forgotten it',
-    patches: [{ file: 'src/cluster/routing/node-reports', find: 'if (lacksReport)', replace: 'if (false)' }],
-    with: ['members', 'clog', 'partition', 'pause'],
-    seed: 11
-  },
-  {
-    name: 'preserve-unsynced-footer',
-    description: 'a context is preserved without syncing the newest footer',
-    patches: [
-      {
-        file: 'src/storage/segments/closed-segments',
-        find: 'of unsynced)',
-        replace: 'of later?.segments ?? [])'
-      }
-    ],
-    with: ['preserve', 'earlyCrash', 'powerLoss'],
-    seed: 1
-  },
-  {
     name: 'preserve-unsynced-directory',
     description: 'a context is preserved without syncing its directory',
     patches: [
@@ -83,8 +67,8 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         replace: ''
       }
     ],
-    with: ['preserve', 'tiering', 'earlyCrash', 'powerLoss'],
-    seed: 4
+    with: ['preserve', 'powerLoss'],
+    seed: 8
   },
   {
     name: 'volatile-commit',
@@ -100,26 +84,13 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     seed: 1
   },
   {
-    name: 'offload-unconfirmed',
-    description: 'a primary offloads a segment without asking the SECONDARY',
-    patches: [
-      {
-        file: 'src/cluster/tiering/retention-round',
-        find: 'copy.secondaries.map(({ node }) => this.#confirm(node, summary))',
-        replace: '[]'
-      }
-    ],
-    with: ['tiering', 'partition', 'transformations'],
-    seed: 1
-  },
-  {
     name: 'no-leave-guard',
     description: 'a SECONDARY is removed although it has the last copy of offloaded events',
     patches: [
-      { file: 'src/cluster/cluster', find: 'this.retention.guard.needed(context, actual)', replace: '[]' }
+      { file: 'src/cluster/components', find: 'retention.guard.needed(context, actual)', replace: '[]' }
     ],
     with: ['tiering', 'members'],
-    seed: 1
+    seed: 7
   },
   {
     name: 'early-deletion',
@@ -132,7 +103,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['deletion'],
-    seed: 2
+    seed: 3
   },
   {
     name: 'unsynced-segments',

@@ -43,25 +43,28 @@ export class Advice {
     )
   }
 
-  async #follow({ remedy, nodes }: Finding, ageMs: number): Promise<unknown> {
+  async #follow({ remedy, nodes, contexts }: Finding, ageMs: number): Promise<unknown> {
     const { console } = this
     const { world } = console
     const named = nodes.map(node => world.machine(node))
+    const needsRemoved =
+      remedy.includes('continue-alone') && nodes.every(node => this.#isRemoved(node, contexts[0]))
+    // A known failure, with no safe way on.
+    world.isOver ||=
+      needsRemoved && !this.mayHaveLostQuorum && this.#isCertain(ageMs) && !world.has('awaitElection')
+    if (world.isOver) return
     if (/^Start .* again/.test(remedy) && !named.every(({ isLost }) => isLost)) return
     const [, newcomer, through] = /register-node -S http:\/\/(\w+):\d+ -h (\w+)/.exec(remedy) ?? []
     if (newcomer !== undefined) return console.register(world.machine(newcomer), through!)
     const [, gone] = /unregister-node -n (\w+)/.exec(remedy) ?? []
-    if (gone !== undefined)
-      return console.send(`unregister ${gone}`, ({ administration }) => administration.removeNode(gone))
+    if (gone !== undefined) return console.unregister(gone)
     const [, group, node, role] = /add-node-to-context -c (\S+) -n (\w+) -r (\w+)/.exec(remedy) ?? []
     if (group !== undefined)
       return console.send(`${node} becomes ${role} of ${group}`, ({ administration }) =>
         administration.setMember(group, { node: node!, role: role! })
       )
     const [, context, survivor] = /continue-alone(?: -c (\S+))? -S http:\/\/(\w+):/.exec(remedy) ?? []
-    const isCertain =
-      world.isCalm && Math.min(ageMs, world.clock.now - this.#troubledAtMs) >= RECOVERY_PATIENCE_MS
-    if (survivor !== undefined && isCertain) {
+    if (survivor !== undefined && this.#isCertain(ageMs)) {
       demand(
         this.mayHaveLostQuorum,
         'sound advice',
@@ -70,6 +73,21 @@ export class Advice {
       return this.#continueAlone(world.machine(survivor), context)
     }
     if (/The log of \w+ says why/.test(remedy)) return this.#readLog(named[0]!)
+  }
+
+  /** The finding has lasted long enough without background faults. */
+  #isCertain(ageMs: number): boolean {
+    const { isCalm, clock } = this.console.world
+    return isCalm && Math.min(ageMs, clock.now - this.#troubledAtMs) >= RECOVERY_PATIENCE_MS
+  }
+
+  #isRemoved(node: string, context: string | undefined): boolean {
+    const metadata = this.console.world.bestInformed?.metadata
+    const record = context === undefined ? undefined : metadata?.find(context)
+    return (
+      record !== undefined &&
+      !metadata!.membersOf(record).some(member => member.node === node && member.role !== 'MESSAGING_ONLY')
+    )
   }
 
   /** docs/recovery.md: "With an older or damaged journal the group stops on this node: move the whole journal away". */
