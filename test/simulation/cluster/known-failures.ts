@@ -48,7 +48,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     rule: 'liveness',
     trigger: 'earlyMemberChange',
     with: ['failingRenames', 'slowDisk'],
-    seed: 1,
+    seed: 3,
     description:
       'A context whose founder is removed before it has opened its preserved store never gets a leader'
   },
@@ -71,7 +71,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     rule: 'truthful status',
     trigger: 'bitFlips',
     with: [],
-    seed: 7,
+    seed: 2,
     description: 'Corruption is neither repaired nor reported'
   },
   {
