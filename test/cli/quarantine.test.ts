@@ -1,5 +1,3 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import t from 'tap'
 import type { QuarantineStatus } from '../../src/cluster/index.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
@@ -8,7 +6,11 @@ import { EventClient } from '../support/event-client.js'
 t.test('an operator lists, restores and purges what an unregistered node has kept', async t => {
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
-  const [first, second] = await Promise.all([nodes.start('node-1'), nodes.start('node-2')])
+  const [first, second] = await Promise.all([
+    nodes.start('node-1'),
+    nodes.start('node-2'),
+    nodes.start('node-3')
+  ])
   const run = async (node: string, line: string) => {
     const { exitCode, output, errors } = await nodes.run(node, ...line.split(' '))
     t.equal(exitCode, 0, `${line} ${errors}`)
@@ -16,19 +18,17 @@ t.test('an operator lists, restores and purges what an unregistered node has kep
   }
   await run('node-1', 'init-cluster')
   await run('node-1', 'register-context -c orders')
-  await run('node-2', `register-node -h localhost -p ${(await nodes.ports('node-1')).internal}`)
-  await nodes.settled('node-1')
+  const through = `-h localhost -p ${(await nodes.ports('node-1')).internal}`
+  await run('node-2', `register-node ${through}`)
+  await run('node-3', `register-node ${through} --no-contexts`)
   for (const context of ['default', 'orders']) {
+    await run('node-1', `add-node-to-context -c ${context} -n node-3 -r PASSIVE_BACKUP`)
+    await nodes.settled('node-1')
     const client = new EventClient(first.address, context)
     await client.append('a', 0, 3).finally(() => client.close())
-    // Corruption in the files of node-1 keeps it from vouching for those of node-2.
-    const file = join(first.directory, 'data', context, '00000000000000000000.events')
-    await until('the events are in their file', () => existsSync(file) && readFileSync(file).includes('a/2'))
-    writeFileSync(file, readFileSync(file, 'latin1').replace('a/1', 'b/1'), {
-      flag: 'r+',
-      encoding: 'latin1'
-    })
   }
+  // A purge needs the word of both remaining members.
+  await nodes.kill('node-3')
   await run('node-1', 'unregister-node -n node-2')
 
   const list = async () =>

@@ -15,8 +15,9 @@ t.test('a node refuses a damaged context, keeps its log, and still carries out l
   await checkpointed(b!, group)
   const lastIndex = b!.journal.lastIndex(group)
   const disk = nodes.crash('b')
-  const file = disk.fs.paths.find(path => path.startsWith('/events/orders/') && path.endsWith('.events'))!
-  disk.fs.zero(file, 0, disk.fs.contentOf(file).length)
+  // Unlike a corrupt file, an empty directory is not repaired.
+  for (const path of disk.fs.paths.filter(path => path.startsWith('/events/orders/')))
+    await disk.fs.remove(path)
   const again = await nodes.start('b', disk)
   await a!.administration.createContext({ context: 'later' })
   await until('b has carried out a later change', () => again.eventStore.has('later'))
