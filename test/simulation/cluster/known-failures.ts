@@ -22,6 +22,29 @@ export function targetOf(known: KnownFailure): Target {
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
     rule: 'liveness',
+    trigger: 'preserveOffloaded',
+    with: ['tiering', 'preserve', 'members'],
+    seed: 126,
+    description:
+      'A context is created again, and the offloaded events stay in the preserved or quarantined files of its SECONDARY'
+  },
+  {
+    rule: 'liveness',
+    trigger: 'corruptSurvivor',
+    with: ['bitFlips', 'quorumLoss'],
+    seed: 1,
+    description:
+      'A survivor with corrupt events continues alone, and the status does not lead to the intact files of the other nodes'
+  },
+  {
+    rule: 'liveness',
+    trigger: 'corruptPreserved',
+    with: ['bitFlips', 'preserve'],
+    seed: 6,
+    description: 'A member refuses its corrupt preserved store, instead of repairing it from the others'
+  },
+  {
+    rule: 'liveness',
     trigger: 'lostBackup',
     with: [],
     seed: 5,
@@ -53,75 +76,11 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
       'A context whose founder is removed before it has opened its preserved store never gets a leader'
   },
   {
-    rule: 'last copy',
-    trigger: 'diskRollback',
-    with: [],
-    seed: 2,
-    description: 'A node from a cold copy forms a quorum, and the witness of the newer events overwrites them'
-  },
-  {
-    rule: 'last copy',
-    trigger: 'vmResume',
-    with: [],
-    seed: 2,
-    description:
-      'A node that is resumed from a snapshot forms a quorum, and the witness of the newer events overwrites them'
-  },
-  {
-    rule: 'truthful status',
-    trigger: 'bitFlips',
-    with: [],
-    seed: 2,
-    description: 'Corruption is neither repaired nor reported'
-  },
-  {
-    rule: 'erasure',
-    trigger: 'staleFile',
-    with: [],
-    seed: 4,
-    description: 'An old event file that is put back is served, with its erased content'
-  },
-  {
-    rule: 'truthful status',
+    rule: 'liveness',
     trigger: 'segmentSizes',
     with: ['tiering', 'restart', 'kill'],
-    seed: 10,
-    description: 'Members whose segments have other boundaries cannot read offloaded events from each other'
-  },
-  {
-    rule: 'last copy',
-    trigger: 'clockSteps',
-    with: ['deletion'],
-    seed: 7,
-    description: 'One wrong clock makes every node delete events before their retention time'
-  },
-  {
-    rule: 'last copy',
-    trigger: 'unitlessRetention',
-    with: [],
     seed: 1,
-    description: 'A retention time without a unit counts as milliseconds, and deletes everything'
-  },
-  {
-    rule: 'timely deletion',
-    trigger: 'awaitExpiry',
-    with: ['deletion'],
-    seed: 2,
-    description: 'A quiet context keeps the expired events of its active segment'
-  },
-  {
-    rule: 'complete answers',
-    trigger: 'readDeleted',
-    with: ['deletion'],
-    seed: 4,
-    description: 'A DCB context serves the rest of an entity whose first events are deleted'
-  },
-  {
-    rule: 'sound advice',
-    trigger: 'literalAdvice',
-    with: ['quorumLoss', 'members'],
-    seed: 13,
     description:
-      'A survivor outside _admin advises continue-alone -c, which it rejects because _admin has no quorum either'
+      'A primary cannot offload a segment that has other boundaries on a SECONDARY, and the status stays degraded'
   }
 ]

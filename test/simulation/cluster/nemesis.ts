@@ -151,6 +151,8 @@ export class Nemesis {
 
   #flipBit(machine: Machine): void {
     const { world } = this
+    if ((world.has('preserve') || world.has('failingPreserve')) && !world.has('corruptPreserved')) return
+    if (world.has('quorumLoss') && !world.has('corruptSurvivor')) return
     const { events } = machine.disks
     const files = [...events.files].filter(([, file]) => file.content.equals(file.syncedContent))
     const frames = files.flatMap(([path, file]) =>

@@ -62,7 +62,10 @@ const CLIENT_ACTIONS = {
 
 /** These only widen another trigger, so switching one on leaves the rest of a run as it is. */
 const VARIANTS = {
-  lostBackup: 'the nodes that are lost for good may include an ACTIVE_BACKUP'
+  lostBackup: 'the nodes that are lost for good may include an ACTIVE_BACKUP',
+  corruptPreserved: 'bits also flip in runs that preserve event stores',
+  corruptSurvivor: 'bits also flip in runs that lose a quorum',
+  preserveOffloaded: 'contexts with a SECONDARY are preserved and created again too'
 } as const
 
 /** Everything that can be switched on and off for a run at level `cluster`. */

@@ -100,6 +100,7 @@ export class Server {
         checkpointIntervalMs: world.config.checkpointIntervalMs,
         replayBytesMax: 64 * KiB,
         freeBytesMin: 0,
+        scrub: { intervalMs: 10_000, bytesPerSecondMax: 1024 * KiB },
         otherDirectories: {}
       },
       {
@@ -165,7 +166,11 @@ export class Server {
       hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: this.#wait
     })
-    endpoint.methods.serveNodes(() => [...cluster.service.methods, ...cluster.retention.methods])
+    endpoint.methods.serveNodes(() => [
+      ...cluster.service.methods,
+      ...cluster.retention.methods,
+      ...cluster.repair.methods
+    ])
     endpoint.methods.serve([])
     this.isServing = true
   }

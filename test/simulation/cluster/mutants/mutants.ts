@@ -12,7 +12,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'erasure-forgotten',
     description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
-    patches: [{ file: 'src/eventstore/parts/all-parts', find: ' && kind !== KeyKind.erasure', replace: '' }],
+    patches: [{ file: 'src/eventstore/parts/all-parts', find: 'KeyKind.erasure,', replace: '' }],
     with: ['contexts', 'powerLoss', 'schedules'],
     seed: 2
   },
@@ -97,9 +97,9 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'events are deleted after a quarter of their retention time',
     patches: [
       {
-        file: 'src/cluster/tiering/retention-round',
-        find: 'clock.now() - keptMs',
-        replace: 'clock.now() - keptMs / 4'
+        file: 'src/cluster/tiering/deletion-plan',
+        find: 'oldestMark.atMs >= keptMs && facts.policyAgeMs >= holdMs(keptMs)',
+        replace: 'oldestMark.atMs >= keptMs / 4'
       }
     ],
     with: ['deletion'],
@@ -118,7 +118,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       {
         file: 'src/eventstore/parts/transformations/erasure',
-        find: 'await options.sequencer.beginErasure?.()',
+        find: 'await options.sequencer.beginErasure?.(options.group)',
         replace: 'undefined'
       }
     ],

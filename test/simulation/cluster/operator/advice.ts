@@ -72,6 +72,12 @@ export class Advice {
       )
       return this.#continueAlone(world.machine(survivor), context)
     }
+    const [, rolledBack] = /^Stop (\w+), move only its journal away/.exec(remedy) ?? []
+    if (rolledBack !== undefined) {
+      const machine = world.machine(rolledBack)
+      demand(machine.mayExit, 'sound advice', () => `no disk was rolled back, and the status says: ${remedy}`)
+      return this.#moveJournalAway(machine, 'the status says so')
+    }
     if (/The log of \w+ says why/.test(remedy)) return this.#readLog(named[0]!)
   }
 
@@ -97,7 +103,11 @@ export class Advice {
       return this.console.register(machine, this.console.world.bestInformed!.name)
     const failures = machine.serving?.administration.replicas().flatMap(({ failure }) => failure ?? []) ?? []
     if (!machine.mayExit || failures.length === 0) return
-    this.console.world.note(`operator: moves the journal of ${machine.name} away, because ${failures[0]}`)
+    return this.#moveJournalAway(machine, failures[0]!)
+  }
+
+  async #moveJournalAway(machine: Machine, reason: string): Promise<void> {
+    this.console.world.note(`operator: moves the journal of ${machine.name} away, because ${reason}`)
     machine.isHeldDown = true
     await machine.shutDown()
     machine.mount(machine.disks.withoutJournal(), { keepsOld: true })
