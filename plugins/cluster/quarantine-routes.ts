@@ -10,7 +10,8 @@ const ID = {
   in: 'path',
   description: 'The id of the entry',
   required: true,
-  schema: TEXT
+  schema: TEXT,
+  example: EXAMPLE_ID
 } as const
 
 /** The routes of `myelin quarantine`. Each node has its own quarantine. */

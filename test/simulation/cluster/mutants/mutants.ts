@@ -14,7 +14,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
     patches: [{ file: 'src/eventstore/parts/all-parts', find: 'KeyKind.erasure,', replace: '' }],
     with: ['contexts', 'powerLoss', 'schedules'],
-    seed: 2
+    seed: 4
   },
   {
     name: 'no-residue-erasure',
@@ -46,7 +46,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       { file: 'src/cluster/membership/founding-guard', find: 'this.rival === undefined', replace: 'true' }
     ],
     with: ['wipeFirst'],
-    seed: 1
+    seed: 10
   },
   {
     name: 'no-quarantine',
@@ -54,8 +54,9 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       { file: 'src/cluster/replicas/plan', find: 'if (isErased)', replace: 'if (!desired.isPreserved)' }
     ],
+    rule: 'last copy',
     with: ['lateVolume', 'tiering'],
-    seed: 1
+    seed: 5
   },
   {
     name: 'preserve-unsynced-directory',
@@ -68,7 +69,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['preserve', 'powerLoss'],
-    seed: 8
+    seed: 50
   },
   {
     name: 'volatile-commit',
@@ -90,7 +91,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       { file: 'src/cluster/components', find: 'retention.guard.needed(context, actual)', replace: '[]' }
     ],
     with: ['tiering', 'members'],
-    seed: 7
+    seed: 4
   },
   {
     name: 'early-deletion',
@@ -103,7 +104,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['deletion'],
-    seed: 3
+    seed: 1
   },
   {
     name: 'unsynced-segments',
@@ -123,6 +124,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['transformations'],
-    seed: 1
+    seed: 12
   }
 ]
