@@ -7,7 +7,12 @@ import { fileURLToPath } from 'node:url'
 const root = fileURLToPath(new URL('../', import.meta.url))
 const compiled = /(\.d)?\.(js|ts)(\.map)?$/
 
-for (const entry of readdirSync(join(root, 'dist'), { recursive: true, withFileTypes: true })) {
+// The bundle and the engines are not compiled file by file, so they have no source of the same name.
+const entries = ['src', 'plugins', 'test', 'bench'].flatMap(folder =>
+  readdirSync(join(root, 'dist', folder), { recursive: true, withFileTypes: true })
+)
+
+for (const entry of entries) {
   const file = join(entry.parentPath ?? entry.path, entry.name)
   if (!entry.isFile() || !compiled.test(file)) continue
   const source = file.replace(join(root, 'dist'), root).replace(compiled, '')
