@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { chromium } from 'playwright-core'
 import t from 'tap'
 import { findProgram, missingProgram } from '../../support/client-checks.js'
+import { until } from '../../support/cluster-processes.js'
 import { ServerProcess } from '../../support/server-process.js'
 
 t.test(
@@ -35,12 +36,24 @@ t.test(
     page.on('console', message => message.type() === 'error' && faults.push(message.text()))
     page.on('request', sent => sent.url().startsWith(root) || faults.push(sent.url()))
 
+    // From 150 rows on, Swagger UI renders only those near the viewport.
+    const scrollTo = async (selector: string) => {
+      const target = page.locator(selector)
+      await until(`${selector} is rendered`, async () => {
+        if ((await target.count()) > 0) return true
+        await page.mouse.wheel(0, 300)
+        return false
+      })
+      return target
+    }
+
     await page.goto(`${root}swagger-ui.html`)
-    t.match(await page.locator('h3[data-tag="Internal"]').textContent(), /No public API/)
-    await page.locator('[data-path="/v1/context"]').click()
+    await page.locator('h3[data-tag]').first().waitFor()
+    await (await scrollTo('[data-path="/v1/context"]')).click()
     await page.locator('.try-out__btn').click()
     await page.locator('.execute').click()
     t.match(await page.locator('.live-responses-table').textContent(), /202.*Context orders created/s)
+    t.match(await (await scrollTo('h3[data-tag="Internal"]')).textContent(), /No public API/)
     t.same(faults, [], 'no breach of the policy, no error, no request elsewhere')
   }
 )
