@@ -11,11 +11,18 @@ const skip = missingProgram('openssl') ?? false
 /** A certificate with this subject and these alternative names, in the notation of openssl. */
 function certificate(t: Test, subject: string, alternativeNames = ''): X509Certificate {
   const directory = t.testdir()
-  writeFileSync(
-    join(directory, 'config'),
-    `[req]\ndistinguished_name=subject\n[subject]\n[other]\nCN=x, URI:spiffe://shop/orders\n`
-  )
-  const names = alternativeNames === '' ? [] : ['-addext', `subjectAltName=${alternativeNames}`]
+  // The names are in the file: with OpenSSL 4, an extension given by -addext cannot refer to a section.
+  const config = [
+    '[req]',
+    'distinguished_name=subject',
+    '[subject]',
+    '[extensions]',
+    `subjectAltName=${alternativeNames}`,
+    '[other]',
+    'CN=x, URI:spiffe://shop/orders'
+  ]
+  writeFileSync(join(directory, 'config'), `${config.join('\n')}\n`)
+  const names = alternativeNames === '' ? [] : ['-extensions', 'extensions']
   const options = [
     '-x509',
     '-newkey',
