@@ -131,3 +131,16 @@ t.test(
     t.equal(floor(), third, 'at least one secondary must be connected')
   }
 )
+
+t.test('a sole primary stops although a proposal waits for its lost active backup', async t => {
+  const cluster = await TestCluster.start({ roles: ['PRIMARY', 'ACTIVE_BACKUP'] })
+  cluster.crash(cluster.b)
+  const proposed = outcome(cluster.propose(cluster.a, 'x'))
+  await cluster.settle()
+  let isStopped = false
+  void cluster.a.consensus.stop(GROUP).then(() => {
+    isStopped = true
+  })
+  await cluster.until(() => isStopped, 8000)
+  t.match(await proposed, { message: /this node stopped before it was committed/ })
+})

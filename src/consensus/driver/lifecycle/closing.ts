@@ -3,13 +3,15 @@ import { beingStopped, GroupFailedError, OutcomeUnknownError } from '../errors.j
 import type { Replica } from '../group/replica.js'
 import type { Leadership } from '../leadership/leadership.js'
 import type { LogWriter } from '../log/log-writer.js'
+import type { CommitGate } from '../members/commit-gate.js'
 import type { PendingProposals } from '../requests/pending-proposals.js'
 import type { Timing } from '../timing.js'
 
 export interface ClosingGroup {
   readonly id: number
   readonly parts: {
-    readonly replica: Pick<Replica, 'isSoleVoter' | 'failure' | 'until'>
+    readonly replica: Pick<Replica, 'failure' | 'until'>
+    readonly gate: Pick<CommitGate, 'isDecidedHere'>
     readonly pending: Pick<PendingProposals, 'count' | 'refuseWaiting' | 'rejectInLog'>
     readonly leadership: Pick<Leadership, 'handOverToAnyone'>
   }
@@ -48,12 +50,12 @@ export async function finishGroups(groups: readonly ClosingGroup[], needs: Closi
 }
 
 /**
- * Waits up to `closeTimeoutMs` until nothing is pending. A sole voter waits longer, as long as its log has space: no other node
- * can finish its work.
+ * Waits up to `closeTimeoutMs` until nothing is pending. A member that commits by itself waits longer, as long as its log has
+ * space: no other node can finish its work. One that needs an active backup does not, because the backup may be gone for good.
  */
 async function settle(group: ClosingGroup, { writer, timing }: ClosingNeeds): Promise<void> {
-  const { replica, pending } = group.parts
+  const { replica, pending, gate } = group.parts
   const isSettled = () => replica.failure !== undefined || (pending.count === 0 && !group.isBusy)
-  const isAlone = () => replica.isSoleVoter && writer.refusal === undefined
+  const isAlone = () => gate.isDecidedHere && writer.refusal === undefined
   while (!(await replica.until(timing.closeTimeoutMs, isSettled)) && isAlone());
 }

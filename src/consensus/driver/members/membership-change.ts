@@ -60,10 +60,15 @@ export class MembershipChange {
     const plan = planOf(replica.membership, changes)
     const planned = plan.staged === undefined ? replica.membership : await this.#propose(plan, plan.staged)
     for (const id of plan.mustCatchUp) await this.#catchUp(id)
+    const demoted = plan.demoted === undefined ? planned : await this.#step(plan, planned, plan.demoted)
+    return this.#step(plan, demoted, plan.final)
+  }
+
+  async #step(plan: ChangePlan, from: Membership, to: Membership): Promise<Membership> {
     // `Agreements` may just have proposed a fact, which also is a configuration change.
     await this.#previousIsOver(plan)
-    this.#checkUnchanged(planned)
-    return this.#propose(plan, plan.final)
+    this.#checkUnchanged(from)
+    return this.#propose(plan, to)
   }
 
   #checkUnchanged({ members, removed }: Membership): void {

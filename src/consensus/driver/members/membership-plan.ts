@@ -17,6 +17,14 @@ export interface ChangePlan {
   readonly staged: Membership | undefined
   /** Members that must have the log before they count. */
   readonly mustCatchUp: readonly MemberId[]
+  /**
+   * A step before the last, if the primaries that remain are no quorum of the present ones. Those that leave only lose their votes in it.
+   *
+   * The commit index is stored with the next entry. A member that restarts without it still has the old configuration, and needs the votes
+   * of the old quorum. The last step is that next entry, so nobody is removed, and no change is reported as done, before those who remain
+   * can hold an election among themselves.
+   */
+  readonly demoted: Membership | undefined
   readonly final: Membership
   /** Primaries and active backups that are removed or get another role. */
   readonly leavers: ReadonlySet<MemberId>
@@ -48,9 +56,21 @@ export function planOf(before: Membership, changes: readonly MemberChange[]): Ch
             members: [...before.members, ...newcomers.map(member => ({ ...member, role: LEARNING }))]
           },
     mustCatchUp: counting.map(({ id }) => id),
+    demoted: demotionOf(before, members),
     final: { ...before, members, removed },
     leavers: leaversOf(before, members)
   }
+}
+
+function demotionOf(before: Membership, after: readonly Member[]): Membership | undefined {
+  const voters = before.members.filter(({ role }) => role === 'PRIMARY')
+  const roleAfter = ({ id }: Member) => after.find(member => member.id === id)?.role
+  if (voters.filter(voter => roleAfter(voter) === 'PRIMARY').length * 2 > voters.length) return undefined
+  const going = before.members.filter(member => roleAfter(member) === undefined)
+  // A node has one member at a time, so its successor is added in the last step.
+  const others = after.filter(({ node }) => !going.some(member => member.node === node))
+  const learners = going.map(member => (isCounting(member) ? { ...member, role: LEARNING } : member))
+  return { ...before, members: [...others, ...learners] }
 }
 
 /** The configuration change from the current members to the wanted ones. */
