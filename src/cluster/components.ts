@@ -106,10 +106,11 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const removals = new Removals(calls, consensus)
 
   // The replicas on this node.
-  const orphans = new OrphanedReplicas(common)
+  const leaderOf = (group: number) => reports.leaderOf(group)
+  const orphans: OrphanedReplicas = new OrphanedReplicas({ ...common, leaderOf })
   const returning: ReturningStores = new ReturningStores({
     ...common,
-    leaderOf: group => reports.leaderOf(group),
+    leaderOf,
     reconcile: () => void local.reconcile()
   })
   const local: LocalReplicas = new LocalReplicas({

@@ -4,11 +4,13 @@ import { token } from '../kernel/index.js'
 import {
   CheckpointChain,
   type DroppedRead,
+  findLaterTransactions,
   protectEventFiles,
   REPLACE_ADVICE,
   ReadCache,
   StorageDamagedError,
   StorageFullError,
+  type TransactionStamp,
   UnreadableSegmentError
 } from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
@@ -116,8 +118,13 @@ export class EventStore {
       ports,
       checkpointer,
       open: () => [...this.#open.values()].map(({ files }) => files),
-      spareDirectories: async context =>
-        (await this.quarantine.entriesOf(context)).map(entry => entry.directory)
+      spareDirectories: async name => [
+        ...(await preserved.all(name)),
+        ...(await this.quarantine.list())
+          .filter(({ context }) => context === name)
+          .sort((a, b) => b.atMs - a.atMs)
+          .map(({ directory }) => directory)
+      ]
     })
     this.erasure = new ResidueEraser({ ...ports, checkpointer, isCopying: () => this.#isCopying })
   }
@@ -199,9 +206,7 @@ export class EventStore {
    */
   async eraseContext(definition: ContextDefinition): Promise<void> {
     const isCertain = await this.#ownsFiles(definition)
-    await this.erasure.after(definition.contextId, definition.name, () =>
-      this.#remove(definition, () => this.#files.erase(definition, isCertain))
-    )
+    await this.#remove(definition, () => this.#files.erase(definition, isCertain))
   }
 
   /** Removes a context, and leaves all its data in its directory, as a preserved store. */
@@ -244,6 +249,20 @@ export class EventStore {
   /** Reads the labels in the event storage, except in the directories with these names. */
   labels(except: ReadonlySet<string> = new Set()): ReturnType<ContextDirectories['labels']> {
     return this.#directories.labels(except)
+  }
+
+  /** Returns the newest transaction that the files of a closed replica hold beyond its checkpoint; undefined if they hold none. */
+  async newestAfterCheckpoint(definition: ContextDefinition): Promise<TransactionStamp | undefined> {
+    const checkpoint = this.checkpointer.newest(definition.group)?.payload as ContextCheckpoint | undefined
+    let newest: TransactionStamp | undefined
+    await findLaterTransactions(
+      await this.#files.locate(definition),
+      checkpoint?.segments,
+      ({ events: _, ...stamp }) => {
+        newest = stamp
+      }
+    )
+    return newest
   }
 
   /** Finds out which events a quarantine entry holds. */
@@ -453,11 +472,13 @@ export class EventStore {
   }
 
   async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
-    const open = this.#running(definition)
-    open?.store.closeStreams()
-    await this.closeContext(definition, async () => this.ports.sequencer.halt?.(definition.group))
-    await this.#files.returnUnused(definition)
-    await this.#removeState(definition, disposeOfFiles)
+    // Also if the context lives on: it may be deleted at a time when this node is in no cluster, and then no order reaches the remains.
+    await this.erasure.after(definition.contextId, definition.name, async () => {
+      this.#running(definition)?.store.closeStreams()
+      await this.closeContext(definition, async () => this.ports.sequencer.halt?.(definition.group))
+      await this.#files.returnUnused(definition)
+      await this.#removeState(definition, disposeOfFiles)
+    })
     if (this.#isRefused(definition)) this.#refused.delete(definition.name)
   }
 

@@ -113,6 +113,30 @@ t.test('all nodes report a fork as critical, the witness keeps its events, and t
   await healthy(a, empty)
 })
 
+t.test('a witness that has lost its journal keeps the events after its checkpoint', async t => {
+  const nodes = nodesOf(t)
+  await withBackup(nodes)
+  const b = nodes.node('b')
+  await checkpointed(b, ADMIN_GROUP, groupOf(b))
+  const copy = await coldCopy(nodes, 'a')
+  await b.eventStore.checkpointer.stop()
+  for (let i = 0; i < 3; i++) await nodes.append()
+  await until('b has the events', () => eventsOn(b) === 3)
+  const { segments } = b.eventStore.get('default').state
+  await segments.sync(segments.checkpointPosition())
+  const witness = nodes.crash('b')
+  for (const path of witness.fs.paths.filter(path => path.startsWith('/log/'))) await witness.fs.remove(path)
+  nodes.crash('a')
+  await nodes.start('a', copy)
+  for (let i = 0; i < 8; i++) await nodes.append()
+
+  const returned = await nodes.start('b', witness)
+  await until('b has the events of a', () => eventsOn(returned) === 8)
+  const [entry] = await returned.eventStore.quarantine.list()
+  t.equal(entry?.reason, 'superseded')
+  t.strictSame((await returned.eventStore.quarantinedEvents(entry!)).ranges, [{ from: 0, to: 3 }])
+})
+
 t.test('a forked active backup is replaced, although its leader has committed nothing', async t => {
   const nodes = nodesOf(t)
   await withBackup(nodes, 'ACTIVE_BACKUP')

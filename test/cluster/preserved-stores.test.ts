@@ -3,15 +3,17 @@ import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
 import { StoreSurvey } from '../../src/cluster/replicas/preserved/store-survey.js'
 import { event } from '../eventstore/store-fixture.js'
 import { beginApplying, isFinished } from '../eventstore/transformations/transformation-fixture.js'
+import { Gate } from './memory/gate.js'
 import type { MemoryNode } from './memory/memory-node.js'
 import { checkpointed, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
+import { fileOf, flip, scrub, untilFinding, untilHealed } from './repair/corruption.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './retention/tiered-nodes.js'
 
 const KEEP = { preserveEventStore: true }
 const FIRST = '00000000000000000000.events'
 
-t.test('a node that comes back receives only what it lacks, and a damaged store is refused', async t => {
+t.test('a node that comes back receives only what it lacks, and repairs a corrupt store', async t => {
   const nodes = nodesOf(t)
   const [a, b] = await withBackup(nodes)
   await fill(a, 20)
@@ -26,7 +28,95 @@ t.test('a node that comes back receives only what it lacks, and a damaged store 
   await leave(a, b)
   b.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
   await comeBack(a)
-  t.match(await refusal(a), { meaning: /0\.events is damaged/ })
+  await until('b has the same files', () => filesOf(b) === filesOf(a))
+})
+
+t.test('a corrupt store that nobody can repair is kept, and taken up once somebody can', async t => {
+  const [a, b] = await withBackup(nodesOf(t))
+  await fill(a, 20)
+  await leave(a, b)
+  for (const { disk } of [a, b]) disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
+  const kept = filesOf(b)
+  await comeBack(a)
+  t.match(await refusal(a), {
+    meaning: /is corrupt, and cannot be repaired yet: no source has an intact copy of event 0/
+  })
+  t.ok(filesOf(b) === kept, 'the files are unchanged')
+  a.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
+  await until('b has the same files', () => filesOf(b) === filesOf(a))
+})
+
+for (const when of ['before', 'after'])
+  t.test(`stores that are all corrupted ${when} the deletion repair each other`, async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', c: 'PRIMARY' })
+    const names = ['a', 'b', 'c']
+    await tiered.fill(35)
+    await tiered.untilEvent(34, ...names)
+    const nodes = names.map(name => tiered.nodes.node(name))
+    for (const node of nodes) await checkpointed(node, tiered.group)
+    const corrupt = async () => {
+      for (const [
+        i,
+        {
+          disk: { fs }
+        }
+      ] of nodes.entries()) {
+        flip(fs, i, 31 + i)
+        const path = fileOf(i === 1 ? 20 : 10)
+        if (i === 2) await fs.remove(path)
+        else fs.flipBit(path, fs.contentOf(path).length - 10, 0)
+      }
+    }
+    if (when === 'before') await corrupt()
+    await tiered.admin.deleteContext(CONTEXT, KEEP)
+    for (const { name, disk } of nodes)
+      await until(`${name} has preserved its store`, () =>
+        disk.fs.exists(`/events/${CONTEXT}/preserved/manifest`)
+      )
+    if (when === 'after') await corrupt()
+    await eventually(() =>
+      tiered.admin.createContext({ context: CONTEXT, roles: names.map(node => ({ node, role: 'PRIMARY' })) })
+    )
+    await tiered.untilEvent(34, ...names)
+    await untilHealed(tiered, ...names)
+    for (const name of names) {
+      t.same(await scrub(tiered, name), [])
+      t.same(await eventually(() => tiered.read(name)), range(0, 35))
+    }
+  })
+
+t.test('the only store comes back although it is corrupt, and the status names the event', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  await tiered.fill(35)
+  await tiered.admin.deleteContext(CONTEXT, KEEP)
+  flip(tiered.nodes.node('a').disk.fs, 12)
+  await tiered.admin.createContext({ context: CONTEXT })
+  t.match(await untilFinding(tiered, /^Event 12 of orders: no replica is intact/), {
+    remedy: /--accept-loss/
+  })
+  t.same(await eventually(() => tiered.read('a', 13)), range(13, 35))
+})
+
+t.test('the node with which a context begins cannot be removed before it has opened its store', async t => {
+  const tiered = await TieredNodes.form(t, { a: '', b: 'PRIMARY' })
+  await tiered.fill(5)
+  await tiered.admin.deleteContext(CONTEXT, KEEP)
+  const gate = new Gate()
+  const { preserved } = tiered.nodes.node('b').eventStore
+  preserved.verifyState = () => gate.opened
+  await eventually(() =>
+    tiered.admin.createContext({
+      context: CONTEXT,
+      roles: ['a', 'b'].map(node => ({ node, role: 'PRIMARY' }))
+    })
+  )
+  await t.rejects(
+    tiered.admin.removeMember(CONTEXT, 'b'),
+    /begins with the preserved event store of b, and no node runs it yet/
+  )
+  gate.open()
+  await eventually(() => tiered.admin.removeMember(CONTEXT, 'b'))
+  await tiered.untilEvent(4, 'a')
 })
 
 t.test(

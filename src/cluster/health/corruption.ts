@@ -64,7 +64,11 @@ export function corruptionTexts(
       meaning: details.join('. '),
       remedy: `Wait: the nodes repair their files from the intact replicas. Check the disk of ${formatList(nodes)}, and ${MANUAL}`
     }
-  const away = context.members.filter(member => isReplica(member) && !canBeRead(member))
+  // A member that is empty, or still waits for these very events, has nothing to give.
+  const away = context.members.filter(
+    member =>
+      isReplica(member) && !canBeRead(member) && (member.state === 'silent' || member.state === 'stopped')
+  )
   const node = facts.nodes.find(other => other.name === nodes[0])
   const server = node === undefined ? '' : ` -S ${urlOf(node, facts)}`
   const command = `myelin repair -c ${name}${server}`
@@ -76,7 +80,7 @@ export function corruptionTexts(
     remedy:
       away.length > 0
         ? `Bring ${formatList(away.map(({ node }) => node))} back, which may have them intact. Otherwise ${MANUAL}`
-        : `Repair them from a backup: ${command} --from FOLDER. Without a backup, give them up: ${command} --accept-loss`
+        : `Repair them from a backup, or from the old directory of another node: ${command} --from FOLDER. If there is none, give them up: ${command} --accept-loss`
   }
 }
 

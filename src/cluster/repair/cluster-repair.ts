@@ -46,6 +46,9 @@ export interface ScrubStatus extends ScrubProgress {
 /** Keeps node reports small when a disk has thousands of bad sectors. The last range then covers intact events too. */
 const REPORTED_RANGES_MAX = 64
 
+/** How many of its preserved stores and quarantine entries each other node is asked for. */
+const SPARES_PER_NODE = 3
+
 /** Connects the repairs of this node with the replicas on other nodes, and takes the commands of operators (ADR 28). */
 export class ClusterRepair {
   readonly methods: readonly GrpcMethod[]
@@ -148,8 +151,14 @@ export class ClusterRepair {
     const records = this.#members(context)
     for (const source of records)
       if (!connected().includes(source.node)) source.failure = 'it is not connected'
+    const spares = connected().flatMap(node =>
+      Array.from(
+        { length: SPARES_PER_NODE },
+        (_, spare) => new MemberSource(this.options, node, { ...context, spare })
+      )
+    )
     return {
-      records,
+      records: [...records, ...spares],
       unavailable: () => records.flatMap(({ node, failure }) => (failure ? `${node}: ${failure}` : [])),
       summaries: (segment, nextToken) => findCopies(context, segment, nextToken)
     }

@@ -11,13 +11,18 @@ import { type GrpcMethod, unaryMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ContextName } from '../tiering/local-replica.js'
 
-interface RecordsCall extends ContextName {
+interface SourceName extends ContextName {
+  /** A position among the node's spare directories. Absent: its replica. */
+  readonly spare?: number | undefined
+}
+
+interface RecordsCall extends SourceName {
   readonly token: number
   readonly offset: number
   readonly length: number
 }
 
-interface ShiftsCall extends ContextName, Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'> {}
+interface ShiftsCall extends SourceName, Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'> {}
 
 const RepairMethod = {
   records: '/myelin.Repair/ReadRecords',
@@ -30,7 +35,7 @@ const TIMEOUT_MS = 30_000
 const ACCEPT_LOSS_TIMEOUT_MS = 10 * 60_000
 const NOTHING = Buffer.alloc(0)
 
-/** The records of another member, for one attempt to repair a segment. After its first failure it gives nothing. Requests are JSON. */
+/** The records of another node's replica or spare directory, for one attempt to repair a segment. After its first failure it gives nothing. Requests are JSON. */
 export class MemberSource implements RecordSource {
   /** Why the member cannot be asked. */
   failure: string | undefined
@@ -38,15 +43,19 @@ export class MemberSource implements RecordSource {
   constructor(
     private readonly options: { readonly calls: NodeCalls; readonly clock: Clock },
     readonly node: string,
-    private readonly context: ContextName
+    private readonly context: SourceName
   ) {}
+
+  get isSpare(): boolean {
+    return this.context.spare !== undefined
+  }
 
   records(token: number, offset: number, length: number): Promise<Buffer> {
     const call = { token, offset, length: Math.min(length, RECORDS_BYTES_MAX) }
     return this.#read(RepairMethod.records, call)
   }
 
-  shifts({ segment, nextToken, version }: Omit<ShiftsCall, keyof ContextName>): Promise<Buffer> {
+  shifts({ segment, nextToken, version }: Omit<ShiftsCall, keyof SourceName>): Promise<Buffer> {
     return this.#read(RepairMethod.shifts, { segment, nextToken, version })
   }
 
@@ -74,15 +83,15 @@ export class MemberSource implements RecordSource {
 
   #call(path: string, call: object, timeoutMs: number): Promise<Buffer> {
     const { calls, clock } = this.options
-    const { name, group } = this.context
-    const request = Buffer.from(JSON.stringify({ name, group, ...call }))
+    const { name, group, spare } = this.context
+    const request = Buffer.from(JSON.stringify({ name, group, spare, ...call }))
     return callNode(calls, this.node, { path, lane: 'data' }, request, { clock, timeoutMs })
   }
 }
 
 /** Answers `MemberSource`. A replica needs no leader for this, and need not even be open. */
 export function repairMethods({ integrity }: Pick<EventStore, 'integrity'>): GrpcMethod[] {
-  const method = <Call extends ContextName>(
+  const method = <Call extends SourceName>(
     path: string,
     answer: (source: RecordSource, call: Call) => Promise<Buffer>
   ) =>
@@ -90,6 +99,10 @@ export function repairMethods({ integrity }: Pick<EventStore, 'integrity'>): Grp
       path,
       async request => {
         const call = JSON.parse(String(request)) as Call
+        if (call.spare !== undefined) {
+          const spare = await integrity.spares.at(call.name, call.spare)
+          return spare === undefined ? NOTHING : answer(spare, call)
+        }
         const source = integrity.sourceOf(call)
         if (source === undefined) throw new ServerError('AXONIQ-7000', 'its replica is not open')
         return answer(source, call)
@@ -106,7 +119,7 @@ export function repairMethods({ integrity }: Pick<EventStore, 'integrity'>): Grp
       throw new ServerError('AXONIQ-7000', `${length} bytes at ${offset} cannot be read at once`)
     }),
     method<ShiftsCall>(RepairMethod.shifts, (source, call) => source.shifts(call)),
-    method<ContextName>(RepairMethod.acceptLoss, async (_source, call) =>
+    method<SourceName>(RepairMethod.acceptLoss, async (_source, call) =>
       Buffer.from(JSON.stringify(await integrity.acceptLoss(call)))
     )
   ]

@@ -27,7 +27,7 @@ export interface LocalReplicasOptions extends Pick<FactSources, 'isFenced'> {
   readonly clock: Clock
   readonly log: Logger
   readonly orphans: OrphanedReplicas
-  readonly returning: Pick<ReturningStores, 'isReady' | 'keepOnly'>
+  readonly returning: Pick<ReturningStores, 'isReady' | 'created' | 'keepOnly'>
   /** Lets the replica continue alone if quorum-loss recovery has chosen it. Resolves with true if it was opened anew. */
   readonly continueReplica: (record: ContextRecord, desired: Member | undefined) => Promise<boolean>
   readonly stopGroup: (group: number) => Promise<void>
@@ -327,6 +327,7 @@ export class LocalReplicas {
     const membership = firstMembership(record, member)
     await eventStore.createContext({ ...record, ...(membership && { membership }) })
     this.#opened(id)
+    returning.created(record, member)
     created(record, member)
     // Test containers wait for the beginning of this line.
     log.info(`${record.replicationGroup}: context ${record.name} created, my role ${member.role}`)
@@ -346,9 +347,9 @@ export class LocalReplicas {
         this.#replicas.get(id)!.damage
       )
     } else if (how === 'openAlone') await orphans.openAlone(record, member!)
-    else if (!(await orphans.openAsSuccessor(record, member!))) {
-      await this.#remove(id, { kind: 'quarantine', reason: 'removed' })
-      return undefined
+    else {
+      const reason = await orphans.openAsSuccessor(record, member!)
+      if (reason !== undefined) return void (await this.#remove(id, { kind: 'quarantine', reason }))
     }
     this.#opened(id)
     return undefined

@@ -1,12 +1,13 @@
 import type { Consensus, GroupPosition, Member } from '../../consensus/index.js'
-import type { EventStore } from '../../eventstore/index.js'
+import type { EventStore, QuarantineReason } from '../../eventstore/index.js'
 import type { Logger } from '../../kernel/index.js'
 import { isOfLostJournal } from '../metadata/admin-checkpoint.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { asOnlyMember, asSuccessor, isOwnMember } from '../metadata/positions.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
+import { askLeader, type LeaderHistoryOptions, relationTo } from './leader-history.js'
 
-export interface OrphanedReplicasOptions {
+export interface OrphanedReplicasOptions extends LeaderHistoryOptions {
   readonly admin: Pick<AdminGroup, 'isJournalLost' | 'ownId'>
   readonly eventStore: EventStore
   readonly consensus: Pick<Consensus, 'found'>
@@ -55,14 +56,27 @@ export class OrphanedReplicas {
     await eventStore.openContext(record)
   }
 
-  /** Only after the group has removed the old member, which proves that it has all events. False: the copy is of no use. */
-  async openAsSuccessor(record: ContextRecord, { id }: Member): Promise<boolean> {
+  /**
+   * Opens the replica as a new member. Call it only after the group has removed the old one. Resolves with the reason to quarantine the
+   * replica if it is of no use.
+   */
+  async openAsSuccessor(record: ContextRecord, { id }: Member): Promise<QuarantineReason | undefined> {
     const { eventStore, consensus } = this.options
     const position = this.#positionOf(record.group)!
-    if (position.index === 0) return false
+    if (position.index === 0) return 'removed'
+    if (await this.#hasForked(record)) return 'superseded'
     await consensus.found.resumeAt(record.group, position)
     await eventStore.openContext({ ...record, resumeAt: asSuccessor(position, id) })
-    return !eventStore.refused.has(record.name)
+    return eventStore.refused.has(record.name) ? 'removed' : undefined
+  }
+
+  /** Opening cuts the files back to the checkpoint, and the leader sends the later events again. After a fork, it would send others. */
+  async #hasForked(record: ContextRecord): Promise<boolean> {
+    const last = await this.options.eventStore.newestAfterCheckpoint(record)
+    if (last === undefined) return false
+    const token = last.firstToken + last.count - 1
+    const relation = relationTo(await askLeader(record, token, this.options), token, last)
+    return relation === 'longer' || relation === 'different'
   }
 
   #positionOf(group: number): GroupPosition | undefined {

@@ -16,6 +16,7 @@ import type { OpenFiles } from './open-files.js'
 import { Repairer } from './repairer.js'
 import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-files.js'
 import { Scrubber } from './scrubber.js'
+import { SpareSources, type SpareSourcesOptions } from './spare-sources.js'
 import { formatRanges, joinRanges } from './token-ranges.js'
 
 type ContextName = Pick<ContextDefinition, 'name' | 'group'>
@@ -23,8 +24,7 @@ type ContextName = Pick<ContextDefinition, 'name' | 'group'>
 export interface IntegrityOptions extends Pick<EventStoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
   readonly ports: EventStorePorts
   readonly checkpointer: Checkpointer
-  /** Local directories that may hold event files of a context, such as quarantined replicas. They are asked before the members. */
-  readonly spareDirectories: (context: ContextDefinition) => Promise<readonly string[]>
+  readonly spareDirectories: SpareSourcesOptions['directoriesOf']
   /** The files of the running replicas. */
   readonly open: () => OpenFiles[]
 }
@@ -43,6 +43,7 @@ const BACKUP_SUFFIX = '.events'
 export class Integrity {
   readonly scrubber: Scrubber
   readonly repairer: Repairer
+  readonly spares: SpareSources
   /** The other members of a context, as sources for one attempt. The cluster sets it. */
   peers: (context: ContextName) => RepairSources = () => NO_SOURCES
   /** Called when `corrupt` may have changed. */
@@ -57,6 +58,11 @@ export class Integrity {
       intervalMs: scrub?.intervalMs ?? defaultNumber('myelin.scrub.interval'),
       bytesPerSecondMax: scrub?.bytesPerSecondMax ?? defaultNumber('myelin.scrub.rate-max'),
       stores: () => options.open().map(({ store }) => store)
+    })
+    this.spares = new SpareSources({
+      ...ports,
+      suffixes: [options.suffix, BACKUP_SUFFIX],
+      directoriesOf: options.spareDirectories
     })
     this.repairer = new Repairer({
       ...ports,
@@ -85,15 +91,15 @@ export class Integrity {
   }
 
   /** Everything that a repair of the context can use now, beginning with the event files in these directories. */
-  async sourcesOf(context: ContextDefinition, directories: readonly string[] = []): Promise<RepairSources> {
-    const spare = await this.options.spareDirectories(context).catch((error: unknown) => {
+  async sourcesOf(context: ContextName, directories: readonly string[] = []): Promise<RepairSources> {
+    const spare = await this.spares.list(context.name).catch((error: unknown) => {
       this.options.ports.log.warn(
         { context: context.name, error },
         'a repair cannot look for spare event files'
       )
       return []
     })
-    return this.#withPeers(context, [...directories, ...spare])
+    return this.#withPeers(context, directories, spare)
   }
 
   async hasEventFiles(directories: readonly string[]): Promise<boolean> {
@@ -174,7 +180,9 @@ export class Integrity {
       for (const { segment } of replica.corrupt) {
         // No checksum proves the result, so spare directories, which may hold another history, count only if the operator names them.
         const sources = this.#withPeers(context, directories)
-        const records = sources.records.map(source => completeOnly(source, sources))
+        const records = sources.records
+          .filter(({ isSpare }) => !isSpare)
+          .map(source => completeOnly(source, sources))
         lost.push(...(await replica.acceptLoss(segment, { ...sources, records })))
       }
       if (lost.length > 0)
@@ -193,13 +201,17 @@ export class Integrity {
     for (const group of [...this.#closed.keys()]) await this.release(group)
   }
 
-  #withPeers(context: ContextName, directories: readonly string[]): RepairSources {
+  #withPeers(
+    context: ContextName,
+    directories: readonly string[],
+    spare: readonly RecordSource[] = []
+  ): RepairSources {
     const { ports, suffix } = this.options
     const local = directories.map(directory =>
       LocalRecordSource.inDirectory(ports.fs, directory, [suffix, BACKUP_SUFFIX])
     )
     const peers = this.peers(context)
-    return { ...peers, records: [...local, ...peers.records] }
+    return { ...peers, records: [...local, ...spare, ...peers.records] }
   }
 
   #corruptReplicas(): ReplicaFiles[] {

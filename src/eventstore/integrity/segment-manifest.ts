@@ -42,6 +42,11 @@ export class SegmentManifest {
     return manifest
   }
 
+  /** Durably writes the first entries of a context that has never run. */
+  static create(place: ManifestPlace, keySpace: number, sealed: readonly SegmentSummary[]): Promise<void> {
+    return new SegmentManifest(place, keySpace, 0).#write(new Map(sealed.map(one => [one.segment, [one]])))
+  }
+
   get entries(): SegmentSummary[] {
     return [...this.#stored.values()].flat()
   }

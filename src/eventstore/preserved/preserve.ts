@@ -3,7 +3,9 @@ import { ClosedSegments, type KeyValueStore, StorageDamagedError } from '../../s
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint } from '../context-state.js'
 import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
+import { SegmentManifest } from '../integrity/segment-manifest.js'
 import { CONTEXT_KEY_KINDS } from '../parts/all-parts.js'
+import { firstTokenOf } from '../parts/retention/retention-state.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
 import { contextBucket, firstKeySpace, prefixEnd } from '../state/keys.js'
 import { encodeItem } from '../transfer/pieces.js'
@@ -39,7 +41,10 @@ export async function preserve(
   await new ReturnedSegments(place).release()
   // Retention puts stubs in place without syncing the directory, and the manifest must still fit the files after a power loss.
   if (await place.fs.exists(place.directory)) await place.fs.syncDirectory(place.directory)
-  const segments = await new ClosedSegments(place).describe(checkpoint.segments)
+  const { entries } = await SegmentManifest.read(place, keySpace, checkpoint.segments.segment)
+  // The entries of deleted segments stay until the next one is sealed.
+  const expected = entries.filter(({ segment }) => segment >= firstTokenOf(payload))
+  const segments = await new ClosedSegments(place).describe(checkpoint.segments, expected)
   await folder.write(
     { contextId, dcb, position, checkpoint, logEnd, segments },
     {

@@ -1,14 +1,16 @@
 import { dirname } from 'node:path'
 import type { GroupPosition } from '../../consensus/index.js'
-import { ClosedSegments, type TransactionStamp } from '../../storage/index.js'
+import { ClosedSegments, type RecordSource, type TransactionStamp } from '../../storage/index.js'
 import { importKeys } from '../backup/state-import.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../entry.js'
 import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
+import { SegmentManifest } from '../integrity/segment-manifest.js'
 import { PARTS } from '../parts/all-parts.js'
-import type { ReplicaDirectory } from '../removal/quarantine.js'
+import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import { removeLabel } from '../removal/replica-label.js'
+import { firstKeySpace } from '../state/keys.js'
 import { PreservedFolder, type PreservedManifest } from './preserved-folder.js'
 import { ReturnedSegments } from './returned-segments.js'
 
@@ -35,6 +37,14 @@ export class PreservedStores {
     return restored ?? this.#firstOf(await this.options.directories.allOf(name))
   }
 
+  /** All stores of contexts with this name, the newest first. */
+  async all(name: string): Promise<string[]> {
+    const stores: string[] = []
+    for (const directory of await this.options.directories.allOf(name))
+      if (await this.#folder(directory).isComplete()) stores.push(directory)
+    return stores
+  }
+
   restored(name: string): Promise<string | undefined> {
     return this.#firstOf([this.options.directories.restored(name)])
   }
@@ -49,23 +59,45 @@ export class PreservedStores {
     return this.#folder(directory).manifest()
   }
 
-  /** Reads all files of a store. Throws a StorageDamagedError. */
-  async verify(directory: string): Promise<StoreEnd> {
+  /** Reads the keys and the log of a store. Throws a StorageDamagedError. */
+  verifyState(directory: string): Promise<void> {
+    return this.#folder(directory).verify()
+  }
+
+  /** Reads the event files of a store. Throws a StorageDamagedError. */
+  async verifyEvents(directory: string): Promise<StoreEnd> {
     const { segments, checkpoint } = await this.manifest(directory)
     const files = new ClosedSegments(this.#place(directory))
-    await this.#folder(directory).verify()
     await files.verify(segments, checkpoint.segments)
     const token = (segments.findLast(({ dataLength }) => dataLength > 0)?.nextToken ?? 0) - 1
     return { token, last: await files.lastStamp(segments) }
   }
 
-  /** Makes a verified store the first state of a context, at this position. The context must be opened next. */
+  /** Restores the event files to what the manifest of the store says. Throws a StorageDamagedError if the sources lack an event. */
+  async repair(directory: string, sources: readonly RecordSource[]): Promise<void> {
+    const place = this.#place(directory)
+    await new ClosedSegments(place).repair((await this.manifest(directory)).segments, {
+      sources,
+      quarantineFile: path => quarantineFiles(place, 'unclaimed', [path])
+    })
+  }
+
+  /** Makes a store whose state is verified the first state of a context, at this position. The context must be opened next. */
   async beginWith(directory: string, definition: ContextDefinition, position: GroupPosition): Promise<void> {
     const { store, checkpointer, sequencer } = this.options
-    const folder = new PreservedFolder(await this.#moveTo(definition, directory))
+    const place = await this.#moveTo(definition, directory)
+    const folder = new PreservedFolder(place)
+    const { checkpoint, segments } = await folder.manifest()
     await sequencer.found?.reuse?.(definition.group)
     for await (const items of folder.read('keys')) await importKeys(store, definition.contextId, items)
-    await checkpointer.put(definition.group, { position, payload: (await folder.manifest()).checkpoint }, [])
+    await SegmentManifest.create(
+      { ...place, store },
+      firstKeySpace(definition.contextId),
+      segments
+        .filter(({ segment }) => segment < checkpoint.segments.segment)
+        .map(({ isDropped: _, ...summary }) => summary)
+    )
+    await checkpointer.put(definition.group, { position, payload: checkpoint }, [])
     sequencer.checkpointed(definition.group, position)
   }
 

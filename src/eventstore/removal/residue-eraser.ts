@@ -28,7 +28,7 @@ const PAUSE_MS = 5000
 const REPORT_AFTER_MS = 30_000
 
 /**
- * Removes what deleted contexts leave behind in files that all contexts share: their entries in the journal, and their deleted values in
+ * Removes what removed replicas leave behind in files that all contexts share: their entries in the journal, and their deleted values in
  * the state store. The list of these contexts is in the state store, so a start goes on where a crash has interrupted it.
  */
 export class ResidueEraser {
@@ -45,7 +45,7 @@ export class ResidueEraser {
 
   constructor(private readonly options: ResidueEraserOptions) {}
 
-  /** The number of deleted contexts of which this node may still have bytes. */
+  /** The number of removed replicas of which this node may still have bytes. */
   get pendingCount(): number {
     return this.#tasks.size
   }
@@ -53,7 +53,7 @@ export class ResidueEraser {
   /** Those contexts, if their erasure has been waiting for unusually long. */
   get overdue(): { readonly context: string; readonly reason: string }[] {
     if (this.#obstacle === undefined) return []
-    const reason = `it is deleted, but not completely erased yet, because ${this.#obstacle}`
+    const reason = `its replica is removed, but not completely erased yet, because ${this.#obstacle}`
     return [...this.#tasks.values()].map(({ name }) => ({ context: name, reason }))
   }
 
@@ -74,7 +74,7 @@ export class ResidueEraser {
     this.#tasks.set(contextId, task)
     const batch = this.options.store.batch()
     batch.put(contextBucket(KeyKind.erasure, contextId), Buffer.from(name, 'utf8'))
-    // The next checkpoint syncs it. Until then, a start finds the deletion in the log of _admin.
+    // The next checkpoint syncs it. Until then, a start finds the removal in the log of _admin.
     await batch.write({ sync: false }).catch((error: unknown) => {
       // On a full disk the removal goes on, because it frees space.
       if (!(error instanceof StorageFullError)) throw error
@@ -103,7 +103,7 @@ export class ResidueEraser {
     this.#waitingSinceMs = obstacle === undefined ? undefined : (this.#waitingSinceMs ?? clock.monotonicMs())
     const isLate = clock.monotonicMs() - (this.#waitingSinceMs ?? Infinity) >= REPORT_AFTER_MS
     if (isLate && obstacle !== this.#obstacle)
-      log.warn({ reason: obstacle }, 'deleted contexts are not completely erased yet')
+      log.warn({ reason: obstacle }, 'removed replicas are not completely erased yet')
     this.#obstacle = isLate ? obstacle : undefined
     this.#timer = undefined
     if (obstacle !== undefined) this.#schedule(POLL_MS)
@@ -144,6 +144,9 @@ export class ResidueEraser {
     const batch = store.batch()
     batch.delete(contextBucket(KeyKind.erasure, contextId))
     await batch.write({ sync: false })
-    log.info({ context: task.name }, 'nothing of the deleted context is left on this node')
+    log.info(
+      { context: task.name },
+      'nothing of the removed replica is left in the journal and the state store'
+    )
   }
 }

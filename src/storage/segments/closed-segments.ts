@@ -4,12 +4,21 @@ import type { OpenFile } from '../file-system.js'
 import { StorageDamagedError } from '../log-storage.js'
 import { findLaterTransactions, type SegmentDirectory } from './later-transactions.js'
 import { type RecordVisitor, scanRecords } from './record-scan.js'
-import { parseSegmentFileName, segmentFileName } from './segment.js'
+import { LocalRecordSource } from './record-source.js'
+import { parseSegmentFileName, REPAIR_FILE, segmentFileName } from './segment.js'
 import { damaged } from './segment-damage.js'
 import { TRAILER_BYTES } from './segment-footer.js'
+import { installRebuilt, rebuildSegment } from './segment-repair.js'
 import { decodeStub } from './segment-stub.js'
-import { reader, summaryInTrailer, verifySegment } from './segment-summary.js'
-import type { SegmentCheckpoint, SegmentSummary, TransactionRecord } from './types.js'
+import { reader, sameSegment, summaryInTrailer, verifySegment } from './segment-summary.js'
+import { surveySegment } from './segment-survey.js'
+import type {
+  QuarantineFile,
+  RecordSource,
+  SegmentCheckpoint,
+  SegmentSummary,
+  TransactionRecord
+} from './types.js'
 
 /** Identifies a transaction by its log entry. Two stores with the same one have the same history up to it (Raft 5.3). */
 export type TransactionStamp = Omit<TransactionRecord, 'events'>
@@ -23,16 +32,26 @@ export interface ClosedSegment extends SegmentSummary {
 export class ClosedSegments {
   constructor(private readonly place: SegmentDirectory) {}
 
-  /** Syncs what the files hold beyond the checkpoint, and describes all of them. A file with a damaged footer is left out. */
-  async describe(checkpoint: SegmentCheckpoint): Promise<ClosedSegment[]> {
+  /**
+   * Syncs what the files hold beyond the checkpoint, and describes all of them. `expected` is what the sealed files should hold, as far as
+   * that is known. It overrides a file that is missing, corrupt or outdated. Any other file with a corrupt footer is left out.
+   */
+  async describe(
+    checkpoint: SegmentCheckpoint,
+    expected: readonly SegmentSummary[] = []
+  ): Promise<ClosedSegment[]> {
     const later = await findLaterTransactions(this.place, checkpoint, () => {})
     // The segment of the checkpoint may have got nothing but its footer since.
     const unsynced = (await this.#firstTokens()).filter(token => token >= checkpoint.segment)
     for (const segment of unsynced) await this.#withFile(segment, file => file.sync(), 'write')
     const { segment, length, nextToken, recordsCrc = 0 } = later?.end ?? checkpoint
     const full: ClosedSegment[] = []
-    for (const token of (await this.#firstTokens()).filter(token => token < segment)) {
-      const summary = await this.#withFile(token, fromFooter)
+    const present = await this.#firstTokens()
+    const tokens = [...new Set([...present, ...expected.map(one => one.segment)])].sort((a, b) => a - b)
+    for (const token of tokens.filter(token => token < segment)) {
+      const found = present.includes(token) ? await this.#withFile(token, fromFooter) : undefined
+      const valid = expected.filter(one => one.segment === token)
+      const summary = found && valid.some(one => sameSegment(one, found)) ? found : (valid[0] ?? found)
       if (summary === undefined) continue
       // A power cut may have torn a footer that no checkpoint had synced.
       const isTorn = token >= checkpoint.segment && !(await this.#isIntact(summary))
@@ -58,6 +77,26 @@ export class ClosedSegments {
     }
     if ((await this.describe(checkpoint)).at(-1)!.nextToken !== last.nextToken)
       throw this.#damaged(last.segment, 'the files hold more events than they did')
+  }
+
+  /** Rebuilds the files that are corrupt or missing. Throws a StorageDamagedError unless each event is intact in them, or in a source. */
+  async repair(
+    summaries: readonly ClosedSegment[],
+    {
+      sources,
+      quarantineFile
+    }: { readonly sources: readonly RecordSource[]; readonly quarantineFile: QuarantineFile }
+  ): Promise<void> {
+    const { fs, directory, suffix } = this.place
+    const from = join(directory, REPAIR_FILE)
+    for (const expected of summaries.filter(({ dataLength, isDropped }) => dataLength > 0 && !isDropped)) {
+      const path = this.#path(expected.segment)
+      if ((await surveySegment(fs, path, expected)) === undefined) continue
+      const own = LocalRecordSource.inDirectory(fs, directory, [suffix])
+      await rebuildSegment(fs, { wanted: expected, path: from, sources: [own, ...sources] })
+      await installRebuilt({ fs, quarantineFile }, { from, path, expected })
+      await fs.remove(from)
+    }
   }
 
   /** Undefined: the segments hold no event, or the last one is dropped. */

@@ -24,7 +24,9 @@ const PATCH_BYTES = 64 * 1024
  * it is asked before one with the right version, so each source gets a turn as the first.
  */
 export async function rebuildSegment(fs: FileSystem, options: RebuildOptions): Promise<SegmentSummary> {
-  const { sources, path } = options
+  const { wanted, fill, path } = options
+  const isProven = wanted.recordsCrc !== undefined && fill === undefined
+  const sources = options.sources.filter(({ isSpare }) => isProven || !isSpare)
   for (let first = 0; ; first++) {
     try {
       const rotated = [...sources.slice(first), ...sources.slice(0, first)]

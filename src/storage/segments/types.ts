@@ -140,6 +140,8 @@ export const RECORDS_BYTES_MAX = 256 * 1024
  * no bytes.
  */
 export interface RecordSource {
+  /** Its files belong to no replica, and may hold another history or erased content. It is asked only if a checksum proves the result. */
+  readonly isSpare?: boolean
   /** At most `length` bytes, from `offset` bytes after the beginning of the record whose first event has this token. */
   records(token: number, offset: number, length: number): Promise<Buffer>
   /** The encoded table of shifts that a rewritten segment with these bounds has. */

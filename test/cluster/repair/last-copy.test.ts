@@ -4,7 +4,7 @@ import { settled, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { transform } from '../../eventstore/transformations/transformation-fixture.js'
-import { checkpointed } from '../memory/memory-nodes.js'
+import { checkpointed, until } from '../memory/memory-nodes.js'
 import { CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, flip, recordOf, scrub, untilFinding, untilHealed, whileDown, write } from './corruption.js'
 
@@ -152,4 +152,17 @@ t.test('one command gives an event up on all members, with equal files', async t
       .equals(diskOf('b').contentOf(fileOf(10)))
   )
   await goesOn(t, tiered)
+})
+
+t.test('the quarantine of a former member repairs the only replica', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+  await tiered.fill(COUNT)
+  await tiered.untilEvent(COUNT - 1, 'b')
+  await checkpointed(tiered.nodes.node('a'), tiered.group)
+  flip(tiered.nodes.node('a').disk.fs, 12)
+  await tiered.admin.removeMember(CONTEXT, 'b')
+  const { quarantine } = tiered.nodes.node('b').eventStore
+  await until('b has left', async () => (await quarantine.list()).some(({ isComplete }) => isComplete))
+  t.same(await scrub(tiered, 'a'), [])
+  t.same(await eventually(() => tiered.read('a')), ALL)
 })

@@ -304,14 +304,17 @@ for (const change of [
   { kind: 'remove', id: 2 },
   { kind: 'role', id: 2, role: 'PASSIVE_BACKUP' }
 ] as const)
-  t.test(`the last primary leads after a crash, without the one that has left by "${change.kind}"`, async t => {
-    const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY'] })
-    const changed = cluster.a.consensus.proposeMembership(GROUP, [change])
-    await cluster.settle()
-    t.strictSame((await changed).conf.voters, [1])
-    cluster.crash(cluster.b)
-    cluster.crash(cluster.a)
-    await cluster.restart(cluster.a)
-    await cluster.until(() => cluster.leader === cluster.a)
-    t.strictSame(cluster.a.status.membership.conf.voters, [1])
-  })
+  t.test(
+    `the last primary leads after a crash, without the one that has left by "${change.kind}"`,
+    async t => {
+      const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY'] })
+      const changed = cluster.a.consensus.proposeMembership(GROUP, [change])
+      await cluster.settle()
+      t.strictSame((await changed).conf.voters, [1])
+      cluster.crash(cluster.b)
+      cluster.crash(cluster.a)
+      await cluster.restart(cluster.a)
+      await cluster.until(() => cluster.leader === cluster.a)
+      t.strictSame(cluster.a.status.membership.conf.voters, [1])
+    }
+  )

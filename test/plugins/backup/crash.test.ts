@@ -115,7 +115,7 @@ t.test('power cuts', async t => {
           t.notOk(hasEnded)
           await restore()
         }
-        t.equal((await preserved.verify((await preserved.restored(CONTEXT))!)).token, 14)
+        t.equal((await preserved.verifyEvents((await preserved.restored(CONTEXT))!)).token, 14)
         await nodes.remove()
       }
     }

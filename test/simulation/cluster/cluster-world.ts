@@ -51,6 +51,8 @@ export class ClusterWorld {
   /** A quorum was rolled back, so two histories have acknowledged events. Clients and convergence are not checked any more. */
   isForked = false
   isOver = false
+  /** The ids of the events in which a bit has flipped on some disk. */
+  readonly flipped = new Set<number>()
   failure: unknown
   /** Requests that wait for an answer, and how to end them without one. */
   readonly #requests = new Map<() => void, { server: Server; sinceMs: number }>()

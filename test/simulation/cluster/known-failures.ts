@@ -33,51 +33,6 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
   },
   {
     rule: 'liveness',
-    trigger: 'corruptSurvivor',
-    with: ['bitFlips', 'quorumLoss'],
-    seed: 2,
-    description:
-      'A survivor with corrupt events continues alone, and the status does not lead to the intact files of the other nodes'
-  },
-  {
-    rule: 'liveness',
-    trigger: 'corruptPreserved',
-    with: ['bitFlips', 'preserve'],
-    seed: 6,
-    description: 'A member refuses its corrupt preserved store, instead of repairing it from the others'
-  },
-  {
-    rule: 'liveness',
-    trigger: 'lostBackup',
-    with: [],
-    description:
-      'Quorum-loss recovery waits for ever for a proposal of a sole PRIMARY whose ACTIVE_BACKUP is gone'
-  },
-  {
-    rule: 'liveness',
-    trigger: 'awaitElection',
-    with: ['members', 'clog', 'partition', 'pause'],
-    description:
-      'The last PRIMARY crashes before it has stored that the removal of the other one is committed, and then waits for that vote for ever'
-  },
-  {
-    rule: 'erasure',
-    trigger: 'inspectReturned',
-    with: ['wipeFirst'],
-    seed: 40,
-    description:
-      'A node that was unregistered while a context was deleted joins again with its snapshots still in the state store'
-  },
-  {
-    rule: 'liveness',
-    trigger: 'earlyMemberChange',
-    with: ['failingRenames', 'slowDisk'],
-    seed: 1,
-    description:
-      'A context whose founder is removed before it has opened its preserved store never gets a leader'
-  },
-  {
-    rule: 'liveness',
     trigger: 'segmentSizes',
     with: ['tiering', 'restart', 'kill'],
     seed: 2,

@@ -151,8 +151,6 @@ export class Nemesis {
 
   #flipBit(machine: Machine): void {
     const { world } = this
-    if ((world.has('preserve') || world.has('failingPreserve')) && !world.has('corruptPreserved')) return
-    if (world.has('quorumLoss') && !world.has('corruptSurvivor')) return
     const { events } = machine.disks
     const files = [...events.files].filter(([, file]) => file.content.equals(file.syncedContent))
     const frames = files.flatMap(([path, file]) =>
@@ -163,6 +161,7 @@ export class Nemesis {
     const event = world.ledger.events[id]!
     if (!world.copies.isSafeWithout(machine, [event])) return
     world.note(`a bit flips in ${event} in ${path} on ${machine.name}`)
+    world.flipped.add(id)
     events.flipBit(path, between(this.#random, from, to - 1), this.#random.below(8))
     world.counts.losses++
   }

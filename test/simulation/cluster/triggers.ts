@@ -37,7 +37,7 @@ const OPERATOR_ACTIONS = {
   contexts: 'contexts are created, deleted and purged',
   preserve: 'a context is deleted with its event store preserved, and created again',
   members: 'members are added and removed, and change their roles',
-  earlyMemberChange: 'the members of a context change before it has had its first leader',
+  earlyMemberChange: 'a context is created again, and its founder is removed at once',
   nodes: 'nodes are registered and unregistered',
   applications: 'applications are created and deleted, and their tokens replaced',
   leadership: 'leadership is transferred',
@@ -47,10 +47,6 @@ const OPERATOR_ACTIONS = {
   transformations: 'events are replaced or blanked, and the context is compacted',
   literalAdvice:
     'the operator expects that the recovery command which the status names is accepted as it stands',
-  inspectReturned:
-    'the search for erased content includes nodes that were unregistered, and have joined again',
-  awaitElection:
-    'the run goes on, instead of ending early, when a context needs the vote of a member that was removed',
   awaitExpiry: 'the operator expects a quiet context to delete its expired events'
 } as const
 
@@ -62,9 +58,6 @@ const CLIENT_ACTIONS = {
 
 /** These only widen another trigger, so switching one on leaves the rest of a run as it is. */
 const VARIANTS = {
-  lostBackup: 'the nodes that are lost for good may include an ACTIVE_BACKUP',
-  corruptPreserved: 'bits also flip in runs that preserve event stores',
-  corruptSurvivor: 'bits also flip in runs that lose a quorum',
   preserveOffloaded: 'contexts with a SECONDARY are preserved and created again too'
 } as const
 

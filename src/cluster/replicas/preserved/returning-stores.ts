@@ -1,16 +1,14 @@
-import { isDeepStrictEqual } from 'node:util'
 import type { Member } from '../../../consensus/index.js'
 import { type EventStore, FROM_BACKUP, type StoreEnd } from '../../../eventstore/index.js'
 import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
 import { StorageDamagedError } from '../../../storage/index.js'
 import { asOnlyMember, firstMembership } from '../../metadata/positions.js'
 import type { ContextRecord } from '../../metadata/records.js'
-import type { ClusterCalls, HeldStore } from '../../rpc/protocol.js'
+import type { HeldStore } from '../../rpc/protocol.js'
+import { askLeader, type LeaderHistoryOptions, relationTo } from '../leader-history.js'
 
-export interface ReturningStoresOptions {
+export interface ReturningStoresOptions extends LeaderHistoryOptions {
   readonly eventStore: EventStore
-  readonly calls: Pick<ClusterCalls, 'history'>
-  readonly leaderOf: (group: number) => string | undefined
   /** Lets `isReady` be asked again for the contexts that are missing. */
   readonly reconcile: () => void
   readonly clock: Clock
@@ -23,13 +21,19 @@ interface Check {
   verified?: StoreEnd
   state: 'due' | 'running' | 'fits' | 'refused'
   report: HeldStore
+  /** Monotonic. Set after a failed repair. */
+  retryAtMs?: number
 }
 
+class RepairError extends Error {}
+
 const POLL_MS = 1000
+/** Each attempt reads all files. */
+const REPAIR_RETRY_MS = 15_000
 
 /**
  * Holds the creation of a context on this node back until its preserved store has proved that it fits. The files are read in the
- * background, because that may take minutes. A store that does not fit is never changed.
+ * background, because that may take minutes. Corrupt event files are repaired; otherwise, a store that does not fit is never changed.
  */
 export class ReturningStores {
   readonly #checks = new Map<number, Check>()
@@ -61,13 +65,21 @@ export class ReturningStores {
       (await preserved.inPlace(record)) ?? (await preserved.find(name, firstStore === FROM_BACKUP))
     if (directory !== undefined || isFounder) {
       const check = this.#checkOf(group, directory, isFounder)
-      if (check.state === 'due') void this.#run(check, record)
+      const isDue =
+        check.state === 'due' && this.options.clock.monotonicMs() >= (check.retryAtMs ?? -Infinity)
+      if (isDue) void this.#run(check, record)
       if (check.state !== 'fits') return false
       await (isFounder ? this.#beginWith(directory!, record, member) : preserved.offer(directory!, record))
       this.options.log.info({ context: name, directory }, 'the preserved event store is taken up')
     }
     this.#checks.delete(group)
     return true
+  }
+
+  /** Call this when the replica of a context has been created. */
+  created({ name, firstStore, founders }: ContextRecord, member: Member): void {
+    if (firstStore !== undefined && founders?.[0]?.id === member.id)
+      void this.options.eventStore.integrity.scrubber.scrubNow(name)
   }
 
   stop(): void {
@@ -95,37 +107,58 @@ export class ReturningStores {
       this.options.reconcile()
     } catch (error) {
       if (error instanceof StorageDamagedError) return this.#refuse(check, record, error.message)
-      check.report = {
-        ...check.report,
-        reason: `${check.directory} could not be checked yet: ${reasonOf(error)}`
-      }
+      const { group, isFirst } = check.report
+      if (error instanceof RepairError) {
+        this.#refuse(check, record, error.message)
+        check.retryAtMs = this.options.clock.monotonicMs() + REPAIR_RETRY_MS
+      } else
+        check.report = {
+          group,
+          isFirst,
+          reason: `${check.directory} could not be checked yet: ${reasonOf(error)}`
+        }
       check.state = 'due'
     }
   }
 
   /** Why the store cannot be taken up; undefined: it fits. */
   async #misfit(check: Check, record: ContextRecord): Promise<string | undefined> {
-    const { eventStore, calls, leaderOf } = this.options
+    const { eventStore } = this.options
     const { directory, report } = check
-    const { name, group, firstStore } = record
+    const { firstStore } = record
     if (
       directory === undefined ||
       (report.isFirst && (await eventStore.preserved.manifest(directory)).contextId !== firstStore)
     )
       return 'The directory with which the context was created is gone'
-    check.verified ??= await eventStore.preserved.verify(directory)
-    const { token, last } = check.verified
+    if (check.verified === undefined) await eventStore.preserved.verifyState(directory)
+    // The founder's event files are scrubbed once it runs: a running replica serves its intact events, and has all means to repair the others.
     if (report.isFirst) return undefined
-    const leader = leaderOf(group)
-    if (leader === undefined) throw new Error(`${name} has no leader`)
-    const { nextToken, stamp } = await calls.history(leader, { name, group, token })
-    if (token >= nextToken)
-      return `${directory} is longer than the leader's store: it has ${token + 1} events, and the leader ${nextToken}`
-    if (token >= 0 && (stamp === undefined || last === undefined))
-      return `${directory} cannot be compared, because retention has removed its last event, with token ${token}`
-    return isDeepStrictEqual(stamp, last)
-      ? undefined
-      : `${directory} differs from the leader's store, which has another event with token ${token}`
+    check.verified ??= await this.#verifyOrRepair(directory, record)
+    const { token, last } = check.verified
+    const answer = await askLeader(record, token, this.options)
+    return {
+      contained: undefined,
+      longer: `${directory} is longer than the leader's store: it has ${token + 1} events, and the leader ${answer.nextToken}`,
+      unknown: `${directory} cannot be compared, because retention has removed its last event, with token ${token}`,
+      different: `${directory} differs from the leader's store, which has another event with token ${token}`
+    }[relationTo(answer, token, last)]
+  }
+
+  async #verifyOrRepair(directory: string, record: ContextRecord): Promise<StoreEnd> {
+    const { preserved, integrity } = this.options.eventStore
+    try {
+      return await preserved.verifyEvents(directory)
+    } catch (error) {
+      if (!(error instanceof StorageDamagedError)) throw error
+      const sources = await integrity.sourcesOf(record)
+      await preserved.repair(directory, sources.records).catch((cause: unknown) => {
+        const reason = [reasonOf(cause), ...sources.unavailable()].join('; ')
+        throw new RepairError(`${directory} is corrupt, and cannot be repaired yet: ${reason}`)
+      })
+      this.options.log.info({ context: record.name, directory }, 'a preserved event store is repaired')
+      return preserved.verifyEvents(directory)
+    }
   }
 
   #refuse(check: Check, { name }: ContextRecord, reason: string): void {

@@ -16,8 +16,6 @@ export class Machine {
   hasPower = true
   /** It is not started again automatically: it is a spare, is lost, or an incident needs it to stay down. */
   isHeldDown = true
-  /** The operator has tried to unregister it at some time. */
-  wasUnregistered = false
   /** Lost for good, with its disks. */
   isLost = false
   /** Its disks are in a state in which the server may refuse to run. */

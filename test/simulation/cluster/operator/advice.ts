@@ -1,7 +1,7 @@
 import { ADMIN_CONTEXT, type Finding } from '../../../../src/cluster/index.js'
 import { pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
-import { Disks } from '../machines/disks.js'
+import { Disks, EVENTS_DIRECTORY } from '../machines/disks.js'
 import type { Machine } from '../machines/machine.js'
 import type { Server } from '../machines/server.js'
 import type { Console } from './console.js'
@@ -17,6 +17,7 @@ export class Advice {
   #sinceMs = new Map<string, number>()
   /** When background faults were last seen to be on. */
   #troubledAtMs = 0
+  readonly #setAside: Disks[] = []
 
   constructor(private readonly console: Console) {}
 
@@ -43,16 +44,10 @@ export class Advice {
     )
   }
 
-  async #follow({ remedy, nodes, contexts }: Finding, ageMs: number): Promise<unknown> {
+  async #follow({ remedy, nodes }: Finding, ageMs: number): Promise<unknown> {
     const { console } = this
     const { world } = console
     const named = nodes.map(node => world.machine(node))
-    const needsRemoved =
-      remedy.includes('continue-alone') && nodes.every(node => this.#isRemoved(node, contexts[0]))
-    // A known failure, with no safe way on.
-    world.isOver ||=
-      needsRemoved && !this.mayHaveLostQuorum && this.#isCertain(ageMs) && !world.has('awaitElection')
-    if (world.isOver) return
     if (/^Start .* again/.test(remedy) && !named.every(({ isLost }) => isLost)) return
     const [, newcomer, through] = /register-node -S http:\/\/(\w+):\d+ -h (\w+)/.exec(remedy) ?? []
     if (newcomer !== undefined) return console.register(world.machine(newcomer), through!)
@@ -72,6 +67,8 @@ export class Advice {
       )
       return this.#continueAlone(world.machine(survivor), context)
     }
+    const [, corrupt, holder] = /myelin repair -c (\S+) -S http:\/\/(\w+):\d+ --from/.exec(remedy) ?? []
+    if (holder !== undefined) return this.#repairFromOldDisk(world.machine(holder), corrupt!)
     const [, rolledBack] = /^Stop (\w+), move only its journal away/.exec(remedy) ?? []
     if (rolledBack !== undefined) {
       const machine = world.machine(rolledBack)
@@ -87,13 +84,21 @@ export class Advice {
     return isCalm && Math.min(ageMs, clock.now - this.#troubledAtMs) >= RECOVERY_PATIENCE_MS
   }
 
-  #isRemoved(node: string, context: string | undefined): boolean {
-    const metadata = this.console.world.bestInformed?.metadata
-    const record = context === undefined ? undefined : metadata?.find(context)
-    return (
-      record !== undefined &&
-      !metadata!.membersOf(record).some(member => member.node === node && member.role !== 'MESSAGING_ONLY')
+  /** docs/operations.md, "Corruption": the directories that quorum-loss recovery has set aside may have the events intact. */
+  async #repairFromOldDisk({ serving: server, disks }: Machine, context: string): Promise<void> {
+    const record = server?.metadata.find(context)
+    if (record === undefined || this.#setAside.length === 0) return
+    const { events } = pick(this.console.random, this.#setAside)
+    const directory = `${EVENTS_DIRECTORY}/${record.directory}`
+    const paths = events.paths.filter(path => path.startsWith(`${directory}/`))
+    const copyOf = (path: string) => path.replace(directory, '/import')
+    for (const path of paths) disks.events.put(copyOf(path), events.contentOf(path))
+    await this.console.send(
+      `repair ${context} from an old disk`,
+      ({ cluster }) => cluster.repair.repair(context, '/import'),
+      server
     )
+    for (const path of paths) disks.events.put(copyOf(path), undefined)
   }
 
   /** docs/recovery.md: "With an older or damaged journal the group stops on this node: move the whole journal away". */
@@ -154,6 +159,7 @@ export class Advice {
     if (outcome !== 'done' || context !== undefined) return
     for (const machine of others) {
       machine.kill()
+      this.#setAside.push(machine.disks)
       machine.mount(new Disks(world.random), { keepsOld: true })
       machine.autoclusterFirst &&= survivor.name
       if (!machine.isLost) machine.start()

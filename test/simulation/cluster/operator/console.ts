@@ -98,7 +98,6 @@ export class Console {
 
   /** `myelin unregister-node` */
   unregister(name: string): Promise<Outcome> {
-    this.world.machine(name).wasUnregistered = true
     return this.send(`unregister ${name}`, ({ administration }) => administration.removeNode(name))
   }
 

@@ -3,9 +3,10 @@ import type { ClusterMetadata } from '../../../../src/cluster/metadata/cluster-m
 import type { ContextRecord } from '../../../../src/cluster/metadata/records.js'
 import { between, pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
-import { Disks } from '../machines/disks.js'
+import { Disks, EVENTS_DIRECTORY } from '../machines/disks.js'
 import { INJECTED_ERROR, type Machine } from '../machines/machine.js'
 import { secretsIn } from '../oracle/event-parser.js'
+import type { EventRecord } from '../oracle/history.js'
 import type { Trigger } from '../triggers.js'
 import { preserveAndCreate, transform } from './actions.js'
 import type { Operator } from './operator.js'
@@ -181,7 +182,7 @@ async function failingPreserve(operator: Operator, metadata: ClusterMetadata): P
   await preserving
 }
 
-/** Each context keeps a replica with all its old events, because no advice can bring those back. */
+/** Each context keeps a replica with all its old events, and an intact copy of each, because no advice can bring those back. */
 async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promise<void> {
   const { world, random } = operator
   const members = metadata.nodes.map(({ name }) => world.machine(name))
@@ -193,14 +194,16 @@ async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promis
     const isWhole = ({ node, role }: (typeof left)[number]) =>
       !world.machine(node).serving?.eventStore.find(context)?.state.segments.old.hasDropped &&
       (role === 'SECONDARY' || storing.every(other => other.role !== 'SECONDARY'))
-    return left.length > 0 && left.every(isWhole)
+    const intact = left.map(({ node }) =>
+      world.copies.readableOn(world.machine(node).disks.events, `${EVENTS_DIRECTORY}/${context.directory}`)
+    )
+    const isCorruptOnAll = ({ id, mustBeReadable }: EventRecord) =>
+      mustBeReadable && !intact.some(ids => ids.has(id)) && world.flipped.has(id)
+    return (
+      left.length > 0 && left.every(isWhole) && !world.ledger.historyOf(context).events.some(isCorruptOnAll)
+    )
   }
   if (victims.length === 0 || !metadata.contexts.every(survives)) return
-  const roles = metadata.groups.flatMap(group => group.members)
-  const losesBackup = roles.some(
-    ({ node, role }) => role === 'ACTIVE_BACKUP' && victims.includes(world.machine(node))
-  )
-  if (losesBackup && !world.has('lostBackup')) return
   operator.advice.mayHaveLostQuorum = true
   for (const machine of victims) {
     machine.losePower()

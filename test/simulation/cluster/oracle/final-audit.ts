@@ -77,7 +77,6 @@ export class FinalAudit {
       !history.hasDetachedCopies &&
       (existing.has(history) ? transformation === 'compacted' : history.isErasureOrdered)
     for (const { name } of metadata.nodes) {
-      if (world.machine(name).wasUnregistered && !world.has('inspectReturned')) continue
       const found = findErasedContent(world.machine(name), isErased)
       if (found !== undefined) return ['erasure', found]
     }
