@@ -10,6 +10,7 @@ import { Relocation } from './membership/relocation.js'
 import { Topology } from './membership/topology.js'
 import { ownIdAt } from './metadata/admin-checkpoint.js'
 import { AdminGroup } from './metadata/admin-group.js'
+import { ADMIN_GROUP } from './metadata/names.js'
 import type { RecoveryOrder } from './metadata/records.js'
 import { CHANGE_SCHEMA } from './metadata/schema.js'
 import { clusterService } from './peer-service.js'
@@ -166,7 +167,17 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   })
 
   const formsByItself = options.formsByItself ?? false
-  const service = clusterService({ ...common, attester, stores, copies, changes, reports, formsByItself })
+  const caughtUp = async () => options.sequencer.readBarrier?.(ADMIN_GROUP)
+  const service = clusterService({
+    ...common,
+    caughtUp,
+    attester,
+    stores,
+    copies,
+    changes,
+    reports,
+    formsByItself
+  })
   /** Everything with a timer. */
   const running = [
     rejoiner,

@@ -32,6 +32,8 @@ export interface ClusterServiceOptions {
   readonly admin: AdminGroup
   readonly attester: Attester
   readonly changes: MetadataWriter
+  /** Resolves when this node has applied all committed changes of the metadata. */
+  readonly caughtUp: () => Promise<unknown>
   readonly stores: StoreAnswers
   readonly reports: NodeReports
   readonly consensus: Pick<Consensus, 'status' | 'transferLeadership'>
@@ -43,14 +45,14 @@ export interface ClusterServiceOptions {
 
 /** Answers the calls of `ClusterCalls`. */
 export function clusterService(options: ClusterServiceOptions): NodeService {
-  const { admin, changes, reports, consensus, clock, log } = options
+  const { admin, changes, caughtUp, reports, consensus, clock, log } = options
   const refusals = new RefusalLog(log, clock, 'a node that wants to join is refused')
   const isForming = () =>
     !admin.metadata.initialised &&
     (!admin.isOpen ||
       admin.membershipState?.kind === 'joining' ||
       (options.formsByItself && admin.membershipState === undefined))
-  const admission = new Admission({ isForming, admin, changes, now: () => clock.now(), refusals })
+  const admission = new Admission({ isForming, admin, changes, caughtUp, now: () => clock.now(), refusals })
   const self = () => {
     const { metadata, membershipState, isOpen } = admin
     const joining = membershipState?.kind === 'joining' ? membershipState.cluster : null

@@ -333,6 +333,11 @@ export class EventStore {
     return new Map([...this.#refused].map(([name, { words }]) => [name, words]))
   }
 
+  /** Tells whether a context is closed because its directory is missing or empty, as it is while its volume is not mounted. */
+  async lacksDirectory(definition: ContextDefinition): Promise<boolean> {
+    return this.#isRefused(definition) && (await this.#directories.inspect(definition.directory)).isEmpty
+  }
+
   get writesRefused(): string | undefined {
     return this.#guard.refusal
   }

@@ -227,7 +227,7 @@ function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, fact
       return {
         title: `${node} runs without its data, and is in no cluster`,
         meaning: risk,
-        remedy: `${isWorse ? 'When a majority answers again, let it join' : 'Let it join again'}: ${registration(node, facts)}`
+        remedy: `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, let it join ${isWorse ? 'when a majority answers ' : ''}again: ${registration(node, facts)}`
       }
     case 'copyStopped':
       return {

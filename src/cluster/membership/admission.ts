@@ -1,7 +1,8 @@
-import { formatAddress, reasonOf } from '../../kernel/index.js'
+import { formatAddress, formatList, reasonOf } from '../../kernel/index.js'
 import type { RefusalLog } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
+import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import {
   CLUSTER_PROTOCOL,
@@ -15,6 +16,8 @@ export interface AdmissionOptions {
   readonly admin: AdminGroup
   readonly changes: MetadataWriter
   readonly now: () => number
+  /** Resolves when this node has applied all committed changes of the metadata. */
+  readonly caughtUp: () => Promise<unknown>
   /** This node is on its way into a cluster, and needs no command for that. */
   readonly isForming: () => boolean
   readonly refusals: Pick<RefusalLog, 'refused'>
@@ -55,8 +58,8 @@ export class Admission {
 }
 
 async function admit(
-  { protocol, rulesMax = 1, node, contexts, cluster: itsCluster }: JoinCall,
-  { admin, changes, now, isForming }: AdmissionOptions
+  { protocol, rulesMax = 1, node, contexts, cluster: itsCluster, isAutomatic }: JoinCall,
+  { admin, changes, now, caughtUp, isForming }: AdmissionOptions
 ): Promise<JoinAnswer> {
   const { cluster, initialised } = admin.metadata
   if (!initialised || cluster === undefined)
@@ -81,6 +84,11 @@ async function admit(
       'AXONIQ-2306',
       `${node.name} belongs to another cluster, and event stores are never merged. To let it join this one, start it with new, empty directories. Keep the old ones, which may hold the only copy of its events`
     )
+  const isReplaced = admin.metadata.nodes.some(({ name, disk }) => name === node.name && disk !== node.disk)
+  if (itsCluster === undefined && isAutomatic && isReplaced) {
+    await caughtUp()
+    refuseEmptySecondary(admin.metadata, node.name)
+  }
   // This node must have applied the registration: an older record has an id that was removed, or whose votes the node has lost.
   if (
     itsCluster === undefined &&
@@ -105,4 +113,21 @@ async function admit(
       others.map(({ name, internalHost, internalPort }) => [name, { host: internalHost, port: internalPort }])
     )
   }
+}
+
+/**
+ * A bare mount point looks like a new disk. Primaries would offload to it, and mounting the volume would then hide the only copy of those
+ * events. Only an operator can tell the two apart (ADR 25).
+ */
+function refuseEmptySecondary(metadata: ClusterMetadata, name: string): void {
+  const contexts = metadata.contexts
+    .filter(context =>
+      metadata.membersOf(context).some(({ node, role }) => node === name && role === 'SECONDARY')
+    )
+    .map(context => context.name)
+  if (contexts.length > 0)
+    throw new ServerError(
+      'AXONIQ-2502',
+      `${name} is a SECONDARY of ${formatList(contexts)} and has started without its data, so it does not join by itself. If a volume is not mounted, mount it and restart ${name}. If the data is lost, let it join with "myelin register-node"`
+    )
 }

@@ -41,8 +41,9 @@ const REPEAT_LOG_MS = 60_000
 export async function autocluster(options: AutoclusterOptions): Promise<void> {
   const { first, own, contexts, administration, guard, clock, log } = options
   const isOwn = ({ host, port }: PeerAddress) => isSameHost(host, own.host) && port === own.port
+  const join = (through: PeerAddress) => administration.join({ first: through, contexts, isAutomatic: true })
   // Nodes that are started together wait for each other at first, which is no reason for a warning.
-  if (!isOwn(first)) return untilInside(options, 'info', () => administration.join({ first, contexts }))
+  if (!isOwn(first)) return untilInside(options, 'info', () => join(first))
   const rules = { ...options.rules, peers: options.rules.peers.filter(peer => !isOwn(peer)) }
   await new Promise<void>(resolve => clock.after(LISTEN_MS, resolve))
   // All others wait for this node, so it tries again after a failure: its disk may be full for a while.
@@ -50,7 +51,7 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
     const member = await guard.findCluster(rules)
     if (administration.isInitialised) return
     if (member !== undefined) {
-      await administration.join({ first: member, contexts })
+      await join(member)
       log.warn(
         { through: formatAddress(member.host, member.port) },
         'this node was empty, and its cluster still lives: it joins again instead of beginning another one'

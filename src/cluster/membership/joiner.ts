@@ -10,6 +10,8 @@ export interface JoinRequest {
   readonly first: PeerAddress
   /** `all` includes `_admin`. With an empty list, the node joins the cluster and no context. */
   readonly contexts: 'all' | readonly string[]
+  /** No operator has ordered it, so nobody has looked at why the node is empty. */
+  readonly isAutomatic?: boolean
 }
 
 export interface JoinerOptions {
@@ -49,7 +51,7 @@ export class Joiner {
     }
   }
 
-  async #ask({ first, contexts }: JoinRequest): Promise<void> {
+  async #ask({ first, contexts, isAutomatic }: JoinRequest): Promise<void> {
     const { admin, calls, describe, log, admitted } = this.options
     const node = describe()
     const place = formatAddress(first.host, first.port)
@@ -67,7 +69,8 @@ export class Joiner {
         rulesMax: admin.featureVersionMax,
         node,
         contexts,
-        cluster: own
+        cluster: own,
+        isAutomatic
       })
       .catch((error: unknown) => {
         throw own === undefined && !initialised ? notAdmitted(place, error) : hasCluster(error)

@@ -31,6 +31,8 @@ export interface JoinCall {
   readonly contexts: 'all' | readonly string[]
   /** The cluster that the calling node belongs to already. It only asks whether it is this one. */
   readonly cluster?: string | undefined
+  /** The node asks by itself, and not on an operator's command. Release 0.3.0 ignores it. */
+  readonly isAutomatic?: boolean | undefined
 }
 
 export interface JoinAnswer {

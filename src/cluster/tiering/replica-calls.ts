@@ -87,6 +87,7 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
       const copy = copyWith(options, call)
       if (copy.wanted.revision !== call.revision || !copy.is('SECONDARY'))
         throw new Error('its role is changing')
+      await requireVolume(options)
       await copy.makeDurable(call.summary)
       const { old, integrity } = copy.state.segments
       await old.verify(call.summary).catch(async (error: unknown) => {
@@ -114,6 +115,15 @@ async function summaryFor(copy: LocalReplica | undefined, { segment, nextToken }
   return parts.transformations.backlog.eventsLeft > 0
     ? undefined
     : segments.views.describe(segment, nextToken)
+}
+
+/** A context without events opens on a bare mount point too. Mounting the volume would hide what is offloaded to it. */
+async function requireVolume({ metadata, eventStore }: RetentionOptions): Promise<void> {
+  for (const name of eventStore.refused.keys()) {
+    const record = metadata().find(name)
+    if (record !== undefined && (await eventStore.lacksDirectory(record)))
+      throw new Error(`it lacks the directory of context ${name}, so its volume may not be mounted`)
+  }
 }
 
 function runningCopy(options: RetentionOptions, context: ContextName): LocalReplica {

@@ -85,7 +85,7 @@ t.test('with a lost majority it names the nodes that can bring it back', async t
   })
   const [first, second] = verdict(context('x', null, p('a'), p('b', 'silent'), p('c', 'empty'))).findings
   t.match(first, { kind: 'noMajority', nodes: ['b'], remedy: /^Start b again/ })
-  t.match(second, { kind: 'nodeEmpty', nodes: ['c'], remedy: /^When a majority answers again, let it join/ })
+  t.match(second, { kind: 'nodeEmpty', nodes: ['c'], remedy: /let it join when a majority answers again/ })
 })
 
 t.test('it offers to continue a single context only while _admin has its majority', async t => {

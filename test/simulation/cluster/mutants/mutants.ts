@@ -94,6 +94,13 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     seed: 4
   },
   {
+    name: 'secondary-on-bare-mount',
+    description: 'a SECONDARY that starts without its volumes joins by itself, and primaries offload to it',
+    patches: [{ file: 'src/cluster/membership/admission', find: 'contexts.length > 0', replace: 'false' }],
+    with: ['lateVolume', 'tiering'],
+    seed: 1
+  },
+  {
     name: 'early-deletion',
     description: 'events are deleted after a quarter of their retention time',
     patches: [
