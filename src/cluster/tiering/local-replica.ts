@@ -75,10 +75,10 @@ export class LocalReplica {
     return eventStore.durableRange(group)
   }
 
-  /** Rejects unless a checkpoint has the whole segment, or one can be taken that has it. */
-  async makeDurable({ segment, nextToken }: SegmentSummary): Promise<void> {
-    if (this.options.eventStore.durableRange(this.record.group).fullBefore >= nextToken) return
-    if ((await this.checkpoint()).fullBefore < nextToken)
+  /** Rejects unless a checkpoint has the events of the segment, or one can be taken. `fullBefore`: they must be in sealed files. */
+  async makeDurable({ segment, nextToken }: SegmentSummary, end: 'fullBefore' | 'nextToken'): Promise<void> {
+    if (this.options.eventStore.durableRange(this.record.group)[end] >= nextToken) return
+    if ((await this.checkpoint())[end] < nextToken)
       throw new Error(`no checkpoint has event segment ${segment} yet: see whether the disk is full`)
   }
 

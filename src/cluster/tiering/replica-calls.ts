@@ -1,6 +1,6 @@
 import { reasonOf } from '../../kernel/index.js'
 import { callNode } from '../../peers/index.js'
-import type { SegmentSummary } from '../../storage/index.js'
+import { type SegmentSummary, StorageDamagedError } from '../../storage/index.js'
 import { type GrpcMethod, unaryMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import { type ContextName, LocalReplica } from './local-replica.js'
@@ -46,7 +46,7 @@ export class ReplicaCalls {
     return this.#call(node, ReplicaMethod.read, call)
   }
 
-  /** Resolves if the node is a SECONDARY in the same revision, has the segment durably, and has just read it without finding damage. */
+  /** Resolves if the node is a SECONDARY in the same revision, has the events of the segment durably, and has just read them intact. */
   async confirm(node: string, call: ConfirmCall): Promise<void> {
     await this.#call(node, ReplicaMethod.confirm, call)
   }
@@ -84,16 +84,13 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
       return (old.has(summary) ? old : views).read(summary, position, length)
     }),
     method(ReplicaMethod.confirm, async (call: ConfirmCall) => {
-      const copy = copyWith(options, call)
+      const copy = runningCopy(options, call)
       if (copy.wanted.revision !== call.revision || !copy.is('SECONDARY'))
         throw new Error('its role is changing')
       await requireVolume(options)
-      await copy.makeDurable(call.summary)
-      const { old, integrity } = copy.state.segments
-      await old.verify(call.summary).catch(async (error: unknown) => {
-        await integrity.check(call.summary.segment)
-        throw error
-      })
+      if (copy.state.segments.nextToken < call.summary.nextToken) throw new Error('it does not have the segment')
+      await copy.makeDurable(call.summary, 'nextToken')
+      await verifyRecords(copy, call.summary)
       if (!copy.isCurrent) throw new Error('its role is changing')
       return Buffer.alloc(0)
     }),
@@ -132,19 +129,17 @@ function runningCopy(options: RetentionOptions, context: ContextName): LocalRepl
   return copy
 }
 
-function copyWith(options: RetentionOptions, call: ConfirmCall): LocalReplica {
-  const { summary } = call
-  const copy = runningCopy(options, call)
-  const { segments } = copy.state
-  if (segments.old.has(summary)) return copy
-  const isCutElsewhere =
-    segments.nextToken > summary.nextToken &&
-    segments.segmentOf(summary.segment).nextToken !== summary.nextToken
-  throw new Error(
-    isCutElsewhere
-      ? 'its segments end at other events: give all nodes the same axoniq.axonserver.event.segment-size, then remove and add the member that differs'
-      : 'it does not have the segment'
-  )
+/** Reads the events of the segment from this node's disk, whichever files hold them. Starts a repair if one is corrupt. */
+async function verifyRecords({ state }: LocalReplica, summary: SegmentSummary): Promise<void> {
+  const { old, views, integrity } = state.segments
+  try {
+    await (old.has(summary) ? old : views).verify(summary)
+  } catch (error) {
+    if (!(error instanceof StorageDamagedError)) throw error
+    for (const { segment, nextToken } of state.segments.summaries())
+      if (segment < summary.nextToken && nextToken > summary.segment) await integrity.check(segment)
+    throw error
+  }
 }
 
 function method<Call>(path: string, answer: (call: Call) => Promise<Buffer>): GrpcMethod {

@@ -55,9 +55,11 @@ export class RetentionRound {
 
   async #drop(token: number): Promise<void> {
     const { copy } = this
-    for (const summary of this.#old.storedBefore(token).slice(0, SEGMENTS_MAX)) {
+    // A SECONDARY with other boundaries may have removed the deleted events of a segment, and could not serve it.
+    const whole = this.#old.storedBefore(token).filter(({ segment }) => segment >= copy.state.segments.firstToken)
+    for (const summary of whole.slice(0, SEGMENTS_MAX)) {
       if (this.#old.isHeld || !copy.isCurrent) return
-      await copy.makeDurable(summary)
+      await copy.makeDurable(summary, 'fullBefore')
       const nodes = await Promise.all(copy.secondaries.map(({ node }) => this.#confirm(node, summary)))
       const evidence = { kind: 'attested', nodes, required: copy.secondaries.length } as const
       if (

@@ -115,22 +115,24 @@ export class ContextSink implements StateSink {
 
 /**
  * First tokens of the segments that this node takes as stubs; a member that has to keep them fetches them later. A full file of this node
- * never gives way to a stub, even if it differs or is damaged, because it may be the last copy.
+ * never gives way to a stub, even if it differs or is damaged, because it may be the last copy. The same holds for a segment of the peer
+ * that ends within this node's active one. The boundaries of the two nodes may differ.
  */
 function stubsOf(
   manifest: Manifest,
   own: readonly SegmentSummary[],
   isDropped: (segment: number) => boolean
 ): Set<number> {
-  const active = own.at(-1)?.segment ?? 0
+  const { segment: active = 0, nextToken: end = 0 } = own.at(-1) ?? {}
   const ownStubs = new Map(own.filter(({ segment }) => isDropped(segment)).map(stub => [stub.segment, stub]))
+  const full = own.slice(0, -1).filter(({ segment }) => !isDropped(segment))
   const theirs = new Set(manifest.dropped)
   const replacesNoEvents = (wanted: SegmentSummary) => {
     const stub = ownStubs.get(wanted.segment)
     // An equal stub stays as it is: this node may be fetching its segment right now.
-    return stub === undefined
-      ? wanted.segment >= active
-      : stub.nextToken === wanted.nextToken && !sameSegment(stub, wanted)
+    if (stub !== undefined && sameSegment(stub, wanted)) return false
+    if (wanted.nextToken > active && wanted.nextToken <= end) return false
+    return !full.some(({ segment, nextToken }) => segment < wanted.nextToken && nextToken > wanted.segment)
   }
   return new Set(
     manifest.segments

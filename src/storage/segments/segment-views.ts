@@ -4,7 +4,7 @@ import { Segment } from './segment.js'
 import { SegmentAssembly, type WantedSegment } from './segment-assembly.js'
 import type { SegmentList } from './segment-list.js'
 import { summaryOf } from './segment-summary.js'
-import type { SegmentSummary } from './types.js'
+import type { RecordSource, SegmentSummary } from './types.js'
 
 interface View {
   readonly summary: SegmentSummary
@@ -34,6 +34,11 @@ export class SegmentViews {
     const slices = (await this.source.slices(segment, nextToken)) ?? []
     const version = Math.max(0, ...slices.map(({ file }) => file.extent.version))
     return (await this.#view({ segment, nextToken, version })).summary
+  }
+
+  /** Reads the records from disk. Rejects unless they are intact, and make exactly this segment. */
+  async verify(summary: SegmentSummary): Promise<void> {
+    await this.#build(summary)
   }
 
   /** Unverified bytes of the file. Rejects unless the records of this replica make exactly this segment. */
@@ -73,7 +78,13 @@ export class SegmentViews {
     if (slices === undefined) throw new Error('it does not have the segment')
     const next = new Segment(this.segments.active.fs, '', '', wanted.segment, 0)
     const write = async () => this.blocks.closing.signal.throwIfAborted()
-    const footer = await new SegmentAssembly(next, { wanted, sources: [this.source], write }).run()
+    // The same records may have a lower version here, because a transformation changed only their neighbours in the other layout.
+    // The checksum of the records proves that they are the right ones, and the table comes from the same files.
+    const source: RecordSource = {
+      records: (...range) => this.source.records(...range),
+      shifts: range => this.source.shifts({ ...range, version: 0 })
+    }
+    const footer = await new SegmentAssembly(next, { wanted, sources: [source], write }).run()
     return { summary: summaryOf(next)!, slices, footer }
   }
 }

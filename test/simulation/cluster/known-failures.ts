@@ -75,13 +75,5 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     seed: 1,
     description:
       'A context whose founder is removed before it has opened its preserved store never gets a leader'
-  },
-  {
-    rule: 'liveness',
-    trigger: 'segmentSizes',
-    with: ['tiering', 'restart', 'kill'],
-    seed: 2,
-    description:
-      'A primary cannot offload a segment that has other boundaries on a SECONDARY, and the status stays degraded'
   }
 ]
