@@ -37,6 +37,7 @@ import {
 import { type QuarantinedRemoval, ReplicaFiles } from './removal/replica-files.js'
 import { readLabel } from './removal/replica-label.js'
 import { ResidueEraser } from './removal/residue-eraser.js'
+import { SpareSegments } from './removal/spare-segments.js'
 import { RunningContext } from './running-context.js'
 import { KeySpacePurger } from './state/key-space-purger.js'
 import { firstKeySpace, KeyKind } from './state/keys.js'
@@ -55,6 +56,7 @@ export class EventStore {
   readonly preserved: PreservedStores
   readonly integrity: Integrity
   readonly quarantine: Quarantine
+  readonly spare: SpareSegments
   readonly erasure: ResidueEraser
   /** While this is set, all contexts refuse writes with it as the reason. */
   writesSuspended: string | undefined
@@ -103,14 +105,17 @@ export class EventStore {
     })
     const { checkpointer, preserved } = this
     this.quarantine = new Quarantine({ ...ports, directory: options.directory, suffix: options.suffix })
-    this.#files = new ReplicaFiles({
+    const places = {
       ...ports,
       suffix: options.suffix,
       directories: this.#directories,
-      quarantine: this.quarantine,
-      checkpointer,
-      preserved
+      quarantine: this.quarantine
+    }
+    this.spare = new SpareSegments({
+      ...places,
+      inUse: context => this.#open.get(context)?.state.options.directory
     })
+    this.#files = new ReplicaFiles({ ...places, checkpointer, preserved })
     this.integrity = new Integrity({
       ...options,
       ports,

@@ -68,6 +68,7 @@ export { installRebuilt, type RebuildOptions, rebuildSegment } from './segments/
 export { isStubFile, writeStub, writeSynced } from './segments/segment-stub.js'
 export { sameSegment, scanFile, verifySegment } from './segments/segment-summary.js'
 export { surveySegment, type Throttle } from './segments/segment-survey.js'
+export { SegmentViews } from './segments/segment-views.js'
 export type {
   Corrections,
   Corruption,

@@ -154,18 +154,27 @@ function quorumRecovery(contexts: readonly string[], facts: ClusterFacts): strin
   const admin = facts.admin ?? facts.contexts.find(({ context }) => context === ADMIN_CONTEXT)
   const isAdminLost = admin !== undefined && hasLostMajority(admin)
   const continued = facts.contexts.filter(({ context }) => isAdminLost || context === contexts[0])
-  const node = bestSurvivor(continued, facts)
+  const node = bestSurvivor(continued, facts, isAdminLost)
   const server = node === undefined ? '' : ` -S ${urlOf(node, facts)}`
   return `(${LOST_MAJORITY}): myelin continue-alone${isAdminLost ? '' : ` -c ${contexts[0]}`}${server}`
 }
 
-/** The node with the most working replicas of these contexts. Every node has the metadata, so `_admin` only breaks a tie. */
-function bestSurvivor(contexts: readonly ContextFacts[], facts: ClusterFacts): NodeInfo | undefined {
+/**
+ * The node with the most working replicas of these contexts. Every node has the metadata, so `_admin` only breaks a tie. If the other nodes
+ * leave the cluster, their offloaded events are out of reach, so a replica that lacks them counts half.
+ */
+function bestSurvivor(
+  contexts: readonly ContextFacts[],
+  facts: ClusterFacts,
+  othersLeave: boolean
+): NodeInfo | undefined {
   const scores = new Map<string, number>()
   for (const { context, members } of contexts)
-    for (const { node, role, state } of members)
-      if (role !== 'MESSAGING_ONLY' && state === 'works')
-        scores.set(node, (scores.get(node) ?? 0) + (context === ADMIN_CONTEXT ? 1 : 2))
+    for (const { node, role, state, offloadedBefore } of members) {
+      if (role === 'MESSAGING_ONLY' || state !== 'works') continue
+      const score = context === ADMIN_CONTEXT ? 1 : othersLeave && offloadedBefore !== undefined ? 2 : 4
+      scores.set(node, (scores.get(node) ?? 0) + score)
+    }
   const [best] = [...scores].sort(([, a], [, b]) => b - a)
   return facts.nodes.find(({ name }) => name === best?.[0])
 }

@@ -53,11 +53,22 @@ export class LeaveGuard {
   async #inquire(copy: LocalReplica, leaving: readonly Member[]): Promise<void> {
     const inquiry: Inquiry = { revision: copy.wanted.revision }
     this.#inquiries.set(copy.store, inquiry)
-    // Fails when this node loses the leadership, and while an active backup that has lost its log keeps a new leader from committing.
+    // Fails when this node loses the leadership, and while an active backup without a replica keeps a new leader from committing.
     // Only the removal of that backup ends the latter, and its files stay or go to quarantine. Nobody else leaves.
-    const lostBackups = leaving.filter(member => member.role === 'ACTIVE_BACKUP' && copy.hasLostLog(member))
-    const free = await this.#findFree(copy, leaving).catch(() => lostBackups.map(({ id }) => id))
+    const free = await this.#findFree(copy, leaving).catch(() => this.#lostBackups(copy, leaving))
     inquiry.answer = { atMs: this.options.clock.monotonicMs(), free }
+  }
+
+  /** The active backups whose node has lost its log, or says that it has no such replica any more. */
+  async #lostBackups(copy: LocalReplica, leaving: readonly Member[]): Promise<number[]> {
+    const lost: number[] = []
+    for (const backup of leaving.filter(({ role }) => role === 'ACTIVE_BACKUP')) {
+      const holding = copy.hasLostLog(backup)
+        ? null
+        : await this.calls.holding(backup.node, copy.record).catch(() => undefined)
+      if (holding !== undefined && holding?.member !== backup.id) lost.push(backup.id)
+    }
+    return lost
   }
 
   async #findFree(copy: LocalReplica, leaving: readonly Member[]): Promise<number[]> {

@@ -9,7 +9,10 @@ import type { RetentionOptions } from './retention-options.js'
 const RETRY_MS = 250
 const READS_MAX = 32
 
-/** Reads dropped segments from the members that have them. A read waits for one of them, so that clients do not notice a restart. */
+/**
+ * Reads dropped segments from the members that have them, or else from the spare files of any node. A read waits for one of them, so that
+ * clients do not notice a restart.
+ */
 export class RemoteReads {
   readonly stats = { bytes: 0, active: 0, failures: 0 }
   readonly #slots = new ReadSlots(READS_MAX)
@@ -56,21 +59,27 @@ export class RemoteReads {
     const {
       clock,
       connected,
+      node: self,
+      eventStore,
       secondaryTimeoutMs = defaultNumber('myelin.event.secondary-timeout')
     } = this.options
     const call = { name, group, summary, position, length: target.length }
     const untilMs = clock.monotonicMs() + secondaryTimeoutMs
     const reasons = new Map<string, string>()
     do {
-      const nodes = this.#candidates(group)
-      for (const i of nodes.keys()) {
-        const node = nodes[(firstCopy + i) % nodes.length]!
+      const members = this.#candidates(group)
+      const rotated = members.map((_, i) => members[(firstCopy + i) % members.length]!)
+      for (const node of new Set([...rotated, self, ...connected()])) {
         try {
-          if (!connected().includes(node)) throw new Error('it is not connected')
-          const bytes = await this.#slots.run(() => this.calls.read(node, call))
-          if (bytes.copy(target) === target.length) return
+          if (node !== self && !connected().includes(node)) throw new Error('it is not connected')
+          const bytes = await this.#slots.run(() =>
+            node === self
+              ? eventStore.spare.read(name, summary, position, target.length)
+              : this.calls.read(node, call)
+          )
+          if (bytes?.copy(target) === target.length) return
         } catch (error) {
-          reasons.set(node, `${node}: ${reasonOf(error)}`)
+          if (members.includes(node)) reasons.set(node, `${node}: ${reasonOf(error)}`)
         }
       }
       await new Promise<void>(resolve => clock.after(RETRY_MS, resolve))

@@ -41,7 +41,7 @@ const CONFIRM_TIMEOUT_MS = 10 * 60_000
 export class ReplicaCalls {
   constructor(private readonly options: Pick<RetentionOptions, 'calls' | 'clock'>) {}
 
-  /** Bytes of a segment file. Rejects unless the node has exactly its records, in whichever files. */
+  /** Bytes of a segment file. Rejects unless the node has exactly its records, in whichever files, also spare ones. */
   read(node: string, call: ReadCall): Promise<Buffer> {
     return this.#call(node, ReplicaMethod.read, call)
   }
@@ -77,18 +77,25 @@ export class ReplicaCalls {
 export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
   return [
     method(ReplicaMethod.read, async (call: ReadCall) => {
-      const { old, views } = runningCopy(options, call).state.segments
-      const { summary, position, length } = call
+      const { name, summary, position, length } = call
       if (!(position >= 0 && length <= READ_BYTES_MAX && position + length <= summary.fileLength))
         throw new Error(`${length} bytes at ${position} cannot be read at once`)
-      return (old.has(summary) ? old : views).read(summary, position, length)
+      try {
+        const { old, views } = runningCopy(options, call).state.segments
+        return await (old.has(summary) ? old : views).read(summary, position, length)
+      } catch (error) {
+        const bytes = await options.eventStore.spare.read(name, summary, position, length)
+        if (bytes === undefined) throw error
+        return bytes
+      }
     }),
     method(ReplicaMethod.confirm, async (call: ConfirmCall) => {
       const copy = runningCopy(options, call)
       if (copy.wanted.revision !== call.revision || !copy.is('SECONDARY'))
         throw new Error('its role is changing')
       await requireVolume(options)
-      if (copy.state.segments.nextToken < call.summary.nextToken) throw new Error('it does not have the segment')
+      if (copy.state.segments.nextToken < call.summary.nextToken)
+        throw new Error('it does not have the segment')
       await copy.makeDurable(call.summary, 'nextToken')
       await verifyRecords(copy, call.summary)
       if (!copy.isCurrent) throw new Error('its role is changing')

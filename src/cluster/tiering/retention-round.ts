@@ -4,7 +4,6 @@ import type { RetentionPolicy } from '../metadata/context-properties.js'
 import type { LocalReplica } from './local-replica.js'
 import type { ReplicaCalls } from './replica-calls.js'
 import type { RetentionOptions } from './retention-options.js'
-import { spareFiles } from './spare-files.js'
 
 /** A round drops or fetches at most this many segments, so that other contexts get their turn. */
 const SEGMENTS_MAX = 64
@@ -56,7 +55,9 @@ export class RetentionRound {
   async #drop(token: number): Promise<void> {
     const { copy } = this
     // A SECONDARY with other boundaries may have removed the deleted events of a segment, and could not serve it.
-    const whole = this.#old.storedBefore(token).filter(({ segment }) => segment >= copy.state.segments.firstToken)
+    const whole = this.#old
+      .storedBefore(token)
+      .filter(({ segment }) => segment >= copy.state.segments.firstToken)
     for (const summary of whole.slice(0, SEGMENTS_MAX)) {
       if (this.#old.isHeld || !copy.isCurrent) return
       await copy.makeDurable(summary, 'fullBefore')
@@ -109,7 +110,7 @@ export class RetentionRound {
   async #takeBack(): Promise<void> {
     const dropped = new Map(this.#old.dropped.map(summary => [summary.segment, summary]))
     if (dropped.size === 0) return
-    for (const { segment, path } of await spareFiles(this.copy.store, this.options.eventStore.quarantine)) {
+    for (const { segment, path } of await this.options.eventStore.spare.movable(this.copy.record.name)) {
       const summary = dropped.get(segment)
       if (summary === undefined) continue
       try {

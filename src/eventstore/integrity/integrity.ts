@@ -11,6 +11,7 @@ import { ServerError } from '../../wire/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from '../event-store-options.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
+import { BACKUP_SUFFIX } from '../removal/spare-segments.js'
 import { ClosedFiles, type ClosedFilesOptions } from './closed-files.js'
 import type { OpenFiles } from './open-files.js'
 import { Repairer } from './repairer.js'
@@ -35,9 +36,6 @@ export interface CorruptReplica extends ContextName {
   /** `problem`: why the last attempt to repair the file has failed. */
   readonly segments: readonly (CorruptSegment & { readonly problem: string | undefined })[]
 }
-
-/** Backups name their event files like this, whatever the node's suffix is. */
-const BACKUP_SUFFIX = '.events'
 
 /** Finds and repairs corruption in the replicas of one node (ADR 28). */
 export class Integrity {

@@ -17,9 +17,7 @@ import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { removeIncoming } from '../transfer/segment-install.js'
 import type { Quarantine, QuarantineNote, ReplicaDirectory } from './quarantine.js'
 import { readLabel, removeLabel, writeLabel } from './replica-label.js'
-
-/** Below the directory of a context. Operators copy event files of a backup there, to replace offloaded ones that are lost. */
-export const RESTORED = 'restored'
+import { RESTORED } from './spare-segments.js'
 
 export type QuarantinedRemoval = Pick<QuarantineNote, 'reason' | 'member' | 'peers'>
 

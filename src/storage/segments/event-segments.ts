@@ -118,7 +118,7 @@ export class EventSegments {
       flush: () => this.flush(),
       reopenWriter: segment => this.#writer.reopen(segment)
     })
-    this.views = new SegmentViews(this.#list, this.#blocks, this.integrity.source)
+    this.views = SegmentViews.of(this.#list, this.#blocks, this.integrity.source)
   }
 
   /**

@@ -1,5 +1,6 @@
+import type { FileSystem } from '../file-system.js'
 import type { BlockReader } from './block-reader.js'
-import type { FileSlice, LocalRecordSource } from './record-source.js'
+import { type FileSlice, LocalRecordSource, type RecordFile } from './record-source.js'
 import { Segment } from './segment.js'
 import { SegmentAssembly, type WantedSegment } from './segment-assembly.js'
 import type { SegmentList } from './segment-list.js'
@@ -12,26 +13,60 @@ interface View {
   readonly footer: Buffer
 }
 
+interface ViewedFiles {
+  readonly fs: FileSystem
+  readonly source: LocalRecordSource
+  /** Changes whenever a file gets other records. */
+  generation(): number
+  /** Fills the target. Rejects if the file is not the one that it was. */
+  read(file: RecordFile, target: Buffer, position: number): Promise<void>
+  readonly closing?: AbortSignal
+}
+
+const CHANGED = 'its files have changed meanwhile'
 /** A view holds its footer in memory: 24 KiB for 256 MiB of records, plus the table of shifts. */
 const VIEWS_MAX = 64
 
 /**
- * Presents records of this replica as the file of a member whose segments begin and end elsewhere. Records are equal on all replicas, so
+ * Presents records of this node as the file of a member whose segments begin and end elsewhere. Records are equal on all replicas, so
  * only the footer has to be computed. That reads and verifies the range once.
  */
 export class SegmentViews {
   /** The least recently used first. */
   readonly #views = new Map<string, Promise<View>>()
 
-  constructor(
-    private readonly segments: SegmentList,
-    private readonly blocks: BlockReader,
-    private readonly source: LocalRecordSource
-  ) {}
+  private constructor(private readonly files: ViewedFiles) {}
+
+  /** For the files of a running replica. */
+  static of(segments: SegmentList, blocks: BlockReader, source: LocalRecordSource): SegmentViews {
+    return new SegmentViews({
+      fs: segments.active.fs,
+      source,
+      generation: () => segments.replacements,
+      closing: blocks.closing.signal,
+      read: async ({ extent }, target, position) => {
+        const segment = segments.find(extent.firstToken)
+        if (segment !== extent || segment.isDropped) throw new Error(CHANGED)
+        await blocks.slotsOf(segment).run(() => blocks.readFully(segment, target, position))
+      }
+    })
+  }
+
+  /** For the event files that are in a directory at the first read. */
+  static inDirectory(fs: FileSystem, directory: string, suffixes: readonly string[]): SegmentViews {
+    return new SegmentViews({
+      fs,
+      source: LocalRecordSource.inDirectory(fs, directory, suffixes),
+      generation: () => 0,
+      read: async (file, target, position) => {
+        if ((await file.read(position, target.length)).copy(target) < target.length) throw new Error(CHANGED)
+      }
+    })
+  }
 
   /** The file that these tokens would make now. Rejects unless this replica has all of them intact. */
   async describe(segment: number, nextToken: number): Promise<SegmentSummary> {
-    const slices = (await this.source.slices(segment, nextToken)) ?? []
+    const slices = (await this.files.source.slices(segment, nextToken)) ?? []
     const version = Math.max(0, ...slices.map(({ file }) => file.extent.version))
     return (await this.#view({ segment, nextToken, version })).summary
   }
@@ -48,12 +83,7 @@ export class SegmentViews {
     let start = -position
     for (const { file, from, to } of slices) {
       const target = bytes.subarray(Math.max(0, start), Math.max(0, start + to - from))
-      const segment = this.segments.find(file.extent.firstToken)
-      if (segment !== file.extent || segment.isDropped) throw new Error('its files have changed meanwhile')
-      if (target.length > 0)
-        await this.blocks
-          .slotsOf(segment)
-          .run(() => this.blocks.readFully(segment, target, from + Math.max(0, -start)))
+      if (target.length > 0) await this.files.read(file, target, from + Math.max(0, -start))
       start += to - from
     }
     if (start < length) footer.copy(bytes, Math.max(0, start), Math.max(0, -start))
@@ -62,7 +92,7 @@ export class SegmentViews {
 
   #view(wanted: WantedSegment): Promise<View> {
     const { segment, nextToken, version = 0, recordsCrc } = wanted
-    const key = [segment, nextToken, version, recordsCrc, this.segments.replacements].join()
+    const key = [segment, nextToken, version, recordsCrc, this.files.generation()].join()
     const view = this.#views.get(key) ?? this.#build(wanted)
     this.#views.delete(key)
     this.#views.set(key, view)
@@ -74,15 +104,15 @@ export class SegmentViews {
   }
 
   async #build(wanted: WantedSegment): Promise<View> {
-    const slices = await this.source.slices(wanted.segment, wanted.nextToken)
+    const slices = await this.files.source.slices(wanted.segment, wanted.nextToken)
     if (slices === undefined) throw new Error('it does not have the segment')
-    const next = new Segment(this.segments.active.fs, '', '', wanted.segment, 0)
-    const write = async () => this.blocks.closing.signal.throwIfAborted()
+    const next = new Segment(this.files.fs, '', '', wanted.segment, 0)
+    const write = async () => this.files.closing?.throwIfAborted()
     // The same records may have a lower version here, because a transformation changed only their neighbours in the other layout.
     // The checksum of the records proves that they are the right ones, and the table comes from the same files.
     const source: RecordSource = {
-      records: (...range) => this.source.records(...range),
-      shifts: range => this.source.shifts({ ...range, version: 0 })
+      records: (...range) => this.files.source.records(...range),
+      shifts: range => this.files.source.shifts({ ...range, version: 0 })
     }
     const footer = await new SegmentAssembly(next, { wanted, sources: [source], write }).run()
     return { summary: summaryOf(next)!, slices, footer }

@@ -110,6 +110,13 @@ t.test(
   }
 )
 
+t.test('the survivor of a cluster is a node that has the offloaded events', async t => {
+  const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'works' }
+  const lost = context('x', null, { ...p('a'), offloadedBefore: 30 }, p('b', 'silent'), secondary)
+  const { findings } = verdict(context('_admin', null, p('a'), p('b', 'silent')), lost)
+  t.match(findings[0]?.remedy, /continue-alone -S http:\/\/s:8024$/)
+})
+
 t.test('nodes that have no copy cannot bring a majority back, also if all are connected', async t => {
   const two = { ...context('x', null, p('a'), p('b', 'empty'), p('c', 'incomplete')), primaries: 2 }
   t.match(verdict(two).findings[0], {

@@ -25,14 +25,6 @@ export function targetOf(known: KnownFailure): Target {
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
     rule: 'liveness',
-    trigger: 'preserveOffloaded',
-    with: ['tiering', 'preserve', 'members'],
-    seed: 40,
-    description:
-      'A context is created again, and the offloaded events stay in the preserved or quarantined files of its SECONDARY'
-  },
-  {
-    rule: 'liveness',
     trigger: 'corruptSurvivor',
     with: ['bitFlips', 'quorumLoss'],
     seed: 2,

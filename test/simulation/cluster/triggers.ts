@@ -64,8 +64,7 @@ const CLIENT_ACTIONS = {
 const VARIANTS = {
   lostBackup: 'the nodes that are lost for good may include an ACTIVE_BACKUP',
   corruptPreserved: 'bits also flip in runs that preserve event stores',
-  corruptSurvivor: 'bits also flip in runs that lose a quorum',
-  preserveOffloaded: 'contexts with a SECONDARY are preserved and created again too'
+  corruptSurvivor: 'bits also flip in runs that lose a quorum'
 } as const
 
 /** Everything that can be switched on and off for a run at level `cluster`. */

@@ -52,7 +52,9 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     name: 'no-quarantine',
     description: 'a replica that has to leave its node is erased instead of quarantined',
     patches: [
-      { file: 'src/cluster/replicas/plan', find: 'if (isErased)', replace: 'if (!desired.isPreserved)' }
+      { file: 'src/cluster/replicas/plan', find: 'if (isErased)', replace: 'if (!desired.isPreserved)' },
+      // Without this, no SECONDARY has to leave with the last copy, and quarantine is only a second line of defence.
+      { file: 'src/cluster/membership/admission', find: 'contexts.length > 0', replace: 'false' }
     ],
     rule: 'last copy',
     with: ['lateVolume', 'tiering'],
@@ -98,6 +100,32 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a SECONDARY that starts without its volumes joins by itself, and primaries offload to it',
     patches: [{ file: 'src/cluster/membership/admission', find: 'contexts.length > 0', replace: 'false' }],
     with: ['lateVolume', 'tiering'],
+    seed: 55
+  },
+  {
+    name: 'confirms-only-equal-files',
+    description: 'a SECONDARY confirms a segment only if it has a file with the same boundaries',
+    patches: [
+      {
+        file: 'src/cluster/tiering/replica-calls',
+        find: '(old.has(summary) ? old : views).verify',
+        replace: 'old.verify'
+      }
+    ],
+    with: ['segmentSizes', 'tiering', 'restart', 'kill'],
+    seed: 2
+  },
+  {
+    name: 'no-spare-segments',
+    description: 'offloaded events are not read from preserved stores or from quarantine',
+    patches: [
+      {
+        file: 'src/eventstore/removal/spare-segments',
+        find: 'await this.#directoriesOf(context)',
+        replace: '[]'
+      }
+    ],
+    with: ['tiering', 'preserve', 'segmentSizes'],
     seed: 1
   },
   {

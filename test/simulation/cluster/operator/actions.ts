@@ -107,7 +107,6 @@ export async function preserveAndCreate(console: Console, { name }: ContextRecor
   if (context === undefined) return
   const history = world.ledger.historyOf(context)
   const roles = metadata.membersOf(context).map(({ node, role }) => ({ node, role }))
-  if (roles.some(({ role }) => role === 'SECONDARY') && !world.has('preserveOffloaded')) return
   history.hasDetachedCopies = true
   const after = await console.sendUntilCertain(`delete ${name} and preserve it`, ({ administration }) =>
     administration.deleteContext(name, { preserveEventStore: true })

@@ -187,15 +187,17 @@ async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promis
   const members = metadata.nodes.map(({ name }) => world.machine(name))
   const survivor = pick(random, members)
   const victims = members.filter(machine => machine !== survivor && random.chance(0.8))
-  const survives = (context: ContextRecord) => {
+  const replicas = metadata.contexts.map(context => {
     const storing = metadata.membersOf(context).filter(({ role }) => role !== 'MESSAGING_ONLY')
     const left = storing.filter(({ node }) => !victims.includes(world.machine(node)))
     const isWhole = ({ node, role }: (typeof left)[number]) =>
       !world.machine(node).serving?.eventStore.find(context)?.state.segments.old.hasDropped &&
       (role === 'SECONDARY' || storing.every(other => other.role !== 'SECONDARY'))
-    return left.length > 0 && left.every(isWhole)
-  }
-  if (victims.length === 0 || !metadata.contexts.every(survives)) return
+    return { left, whole: left.filter(isWhole).map(({ node }) => node) }
+  })
+  const isAnyChoiceGood = replicas.every(({ left, whole }) => left.length > 0 && whole.length === left.length)
+  const isOneChoiceGood = members.some(({ name }) => replicas.every(({ whole }) => whole.includes(name)))
+  if (victims.length === 0 || !(isAnyChoiceGood || isOneChoiceGood)) return
   const roles = metadata.groups.flatMap(group => group.members)
   const losesBackup = roles.some(
     ({ node, role }) => role === 'ACTIVE_BACKUP' && victims.includes(world.machine(node))

@@ -65,9 +65,10 @@ export class CopyOracle {
       const directory = `${EVENTS_DIRECTORY}/${context.directory}`
       const copies = holders.map(({ node }) => this.readableOn(world.machine(node).disks.events, directory))
       const history = world.ledger.historyOf(context)
+      // A context with a SECONDARY deletes nothing, so it still has to serve the events that it was once allowed to delete.
       return events.every(
         ({ id, history: own, isDeletable }) =>
-          own !== history || isDeletable || copies.some(ids => ids.has(id))
+          own !== history || (isDeletable && !isSecondary) || copies.some(ids => ids.has(id))
       )
     })
   }

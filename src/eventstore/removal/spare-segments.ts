@@ -1,0 +1,86 @@
+import { join } from 'node:path'
+import {
+  type FileSystem,
+  parseSegmentFileName,
+  type SegmentSummary,
+  SegmentViews
+} from '../../storage/index.js'
+import type { ContextDirectories } from '../context-directories.js'
+import { RETURNED } from '../transfer/segment-install.js'
+import type { Quarantine } from './quarantine.js'
+
+/** Below the directory of a context. Operators copy event files of a backup there, to replace offloaded ones that are lost. */
+export const RESTORED = 'restored'
+/** Backups name their event files like this, whatever the node's suffix is. */
+export const BACKUP_SUFFIX = '.events'
+
+export interface SpareSegmentsOptions {
+  readonly fs: FileSystem
+  readonly suffix: string
+  readonly directories: ContextDirectories
+  readonly quarantine: Quarantine
+  /** The directory of the running replica of a context. */
+  readonly inUse: (context: string) => string | undefined
+}
+
+/**
+ * The event files on this node that no running replica uses: in quarantine, in preserved stores, and from backups. They may be the only copy
+ * of offloaded events. Those of all contexts that have had a name count, because the checksum in a stub proves which are the right ones.
+ */
+export class SpareSegments {
+  /** By context: the directory that has served the last read. */
+  readonly #recent = new Map<string, { readonly directory: string; readonly views: SegmentViews }>()
+
+  constructor(private readonly options: SpareSegmentsOptions) {}
+
+  /** Unverified bytes of a segment's file. Undefined unless the records in one directory make exactly this segment. */
+  async read(
+    context: string,
+    summary: SegmentSummary,
+    position: number,
+    length: number
+  ): Promise<Buffer | undefined> {
+    const { fs, suffix } = this.options
+    const directories = await this.#directoriesOf(context)
+    const recent = this.#recent.get(context)
+    const candidates = directories.map(directory => ({
+      directory,
+      views: SegmentViews.inDirectory(fs, directory, [suffix, BACKUP_SUFFIX])
+    }))
+    if (recent !== undefined && directories.includes(recent.directory)) candidates.unshift(recent)
+    for (const candidate of candidates) {
+      const bytes = await candidate.views.read(summary, position, length).catch(() => undefined)
+      if (bytes === undefined) continue
+      this.#recent.set(context, candidate)
+      return bytes
+    }
+    this.#recent.delete(context)
+    return undefined
+  }
+
+  /** The files that a running replica may move into the place of its stubs, which takes no space. Preserved stores stay complete. */
+  async movable(context: string): Promise<{ readonly segment: number; readonly path: string }[]> {
+    const { fs, suffix, quarantine, inUse } = this.options
+    const own = inUse(context)
+    if (own === undefined) return []
+    const entries = (await quarantine.list()).filter(entry => entry.context === context && entry.isComplete)
+    const files = []
+    for (const folder of [join(own, RESTORED), ...entries.map(({ directory }) => directory)]) {
+      for (const file of await fs.list(folder)) {
+        const segment = parseSegmentFileName(file, suffix) ?? parseSegmentFileName(file, BACKUP_SUFFIX)
+        if (segment !== undefined) files.push({ segment, path: join(folder, file) })
+      }
+    }
+    return files
+  }
+
+  async #directoriesOf(context: string): Promise<string[]> {
+    const { directories, quarantine, inUse } = this.options
+    const stores = await directories.allOf(context)
+    const entries = (await quarantine.list()).filter(entry => entry.context === context)
+    return [
+      ...entries.map(({ directory }) => directory),
+      ...stores.flatMap(directory => [directory, join(directory, RETURNED), join(directory, RESTORED)])
+    ].filter(directory => directory !== inUse(context))
+  }
+}

@@ -1,0 +1,53 @@
+import t, { type Test } from 'tap'
+import { until } from '../memory/memory-nodes.js'
+import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './tiered-nodes.js'
+
+const ALL = range(0, 35)
+
+/** Node `a` has dropped three segments of ten events. The SECONDARY `s` has segments of this size. */
+async function dropped(t: Test, segmentBytes: number) {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
+  tiered.nodes.segmentBytes.set('s', segmentBytes)
+  await tiered.restart('s')
+  await tiered.fill(35)
+  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+  await tiered.untilFiles({ a: '---E' })
+  await tiered.untilEvent(34, 's')
+  return tiered
+}
+
+async function createAgain(tiered: TieredNodes, roles: Record<string, string>): Promise<void> {
+  await tiered.admin.deleteContext(CONTEXT, { preserveEventStore: true })
+  const members = Object.entries(roles).map(([node, role]) => ({ node, role }))
+  await eventually(() => tiered.admin.createContext({ context: CONTEXT, roles: members }))
+}
+
+for (const segmentBytes of [40_000, 100_000, 1_000_000]) {
+  t.test(`events go to a SECONDARY with segments of ${segmentBytes} bytes, and come back`, async t => {
+    const tiered = await dropped(t, segmentBytes)
+    await tiered.restart('a')
+    t.same(await eventually(() => tiered.read('a')), ALL)
+    await tiered.admin.removeMember(CONTEXT, 's')
+    await tiered.untilFiles({ a: 'EEEE', s: '' })
+    t.same(await tiered.read('a'), ALL)
+  })
+}
+
+t.test(
+  'a context that is created again gets its old events from a SECONDARY with other segments',
+  async t => {
+    const tiered = await dropped(t, 100_000)
+    await createAgain(tiered, { a: 'PRIMARY', s: 'SECONDARY' })
+    await until('the change is in force', () => tiered.nodes.isSettled)
+    await until('s has all events', () => tiered.has('s') && !tiered.store('s').state.segments.old.hasDropped)
+    for (const name of ['a', 's']) t.same(await eventually(() => tiered.read(name)), ALL)
+  }
+)
+
+t.test('it also gets them from the preserved store of a node that is no member any more', async t => {
+  const tiered = await dropped(t, 100_000)
+  await createAgain(tiered, { a: 'PRIMARY' })
+  await until('a has all events', () => tiered.has('a') && tiered.files('a') === 'EEEE')
+  t.same(await eventually(() => tiered.read('a')), ALL)
+  t.equal(tiered.files('s'), 'EEE', 'the preserved store stays complete')
+})
