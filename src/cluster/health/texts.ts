@@ -189,11 +189,18 @@ function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {
         why: `${names} ${answer}, and the other primaries are no majority`,
         remedy: `Start ${names} again${isOne ? '' : ': a majority of the primaries is enough'}. If ${isOne ? 'it is' : 'they are'} gone for good, let a surviving node continue alone ${quorumRecovery(contexts, facts)}`
       }
-    case 'backupMissing':
+    case 'backupMissing': {
+      const empty = facts.nodes.find(({ name, isEmpty }) => isEmpty && nodes.includes(name))
+      if (empty !== undefined)
+        return {
+          why: `Every event has to be confirmed by an active backup, and ${empty.name} runs without its data. Events can still be read`,
+          remedy: emptyNodeRemedy(empty.name, 'again', facts)
+        }
       return {
         why: `Every event has to be confirmed by an active backup, and ${names} ${answer}. Events can still be read`,
         remedy: `Start ${names} again, or change the role: myelin add-node-to-context -c ${contexts.find(name => name !== ADMIN_CONTEXT) ?? ADMIN_CONTEXT} -n ${nodes[0]} -r PASSIVE_BACKUP`
       }
+    }
     case 'disksFull':
       return {
         why: `The disk of ${names} is full, or nearly full. Events can still be read`,
@@ -236,7 +243,7 @@ function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, fact
       return {
         title: `${node} runs without its data, and is in no cluster`,
         meaning: risk,
-        remedy: `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, let it join ${isWorse ? 'when a majority answers ' : ''}again: ${registration(node, facts)}`
+        remedy: emptyNodeRemedy(node, isWorse ? 'when a majority answers again' : 'again', facts)
       }
     case 'copyStopped':
       return {
@@ -297,6 +304,10 @@ function stopped(contexts: readonly string[]): string {
   return stores.length === 0
     ? 'nodes, contexts and users cannot be changed'
     : `nothing can be stored in ${formatList(stores)}`
+}
+
+function emptyNodeRemedy(node: string, when: string, facts: ClusterFacts): string {
+  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, let it join ${when}: ${registration(node, facts)}`
 }
 
 /** The command that lets a node join the cluster again. */

@@ -117,6 +117,11 @@ t.test('the survivor of a cluster is a node that has the offloaded events', asyn
   t.match(findings[0]?.remedy, /continue-alone -S http:\/\/s:8024$/)
 })
 
+t.test('an active backup that runs without its data is to be registered, not started', async t => {
+  const { findings } = verdict(context('x', 'a', p('a'), backup('b', 'empty')))
+  t.match(findings, [{ kind: 'backupMissing', remedy: /register-node -S http:\/\/b:8024/ }])
+})
+
 t.test('nodes that have no copy cannot bring a majority back, also if all are connected', async t => {
   const two = { ...context('x', null, p('a'), p('b', 'empty'), p('c', 'incomplete')), primaries: 2 }
   t.match(verdict(two).findings[0], {
