@@ -154,18 +154,27 @@ function quorumRecovery(contexts: readonly string[], facts: ClusterFacts): strin
   const admin = facts.admin ?? facts.contexts.find(({ context }) => context === ADMIN_CONTEXT)
   const isAdminLost = admin !== undefined && hasLostMajority(admin)
   const continued = facts.contexts.filter(({ context }) => isAdminLost || context === contexts[0])
-  const node = bestSurvivor(continued, facts)
+  const node = bestSurvivor(continued, facts, isAdminLost)
   const server = node === undefined ? '' : ` -S ${urlOf(node, facts)}`
   return `(${LOST_MAJORITY}): myelin continue-alone${isAdminLost ? '' : ` -c ${contexts[0]}`}${server}`
 }
 
-/** The node with the most working replicas of these contexts. Every node has the metadata, so `_admin` only breaks a tie. */
-function bestSurvivor(contexts: readonly ContextFacts[], facts: ClusterFacts): NodeInfo | undefined {
+/**
+ * The node with the most working replicas of these contexts. Every node has the metadata, so `_admin` only breaks a tie. If the other nodes
+ * leave the cluster, their offloaded events are out of reach, so a replica that lacks them counts half.
+ */
+function bestSurvivor(
+  contexts: readonly ContextFacts[],
+  facts: ClusterFacts,
+  othersLeave: boolean
+): NodeInfo | undefined {
   const scores = new Map<string, number>()
   for (const { context, members } of contexts)
-    for (const { node, role, state } of members)
-      if (role !== 'MESSAGING_ONLY' && state === 'works')
-        scores.set(node, (scores.get(node) ?? 0) + (context === ADMIN_CONTEXT ? 1 : 2))
+    for (const { node, role, state, offloadedBefore } of members) {
+      if (role === 'MESSAGING_ONLY' || state !== 'works') continue
+      const score = context === ADMIN_CONTEXT ? 1 : othersLeave && offloadedBefore !== undefined ? 2 : 4
+      scores.set(node, (scores.get(node) ?? 0) + score)
+    }
   const [best] = [...scores].sort(([, a], [, b]) => b - a)
   return facts.nodes.find(({ name }) => name === best?.[0])
 }
@@ -180,11 +189,18 @@ function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {
         why: `${names} ${answer}, and the other primaries are no majority`,
         remedy: `Start ${names} again${isOne ? '' : ': a majority of the primaries is enough'}. If ${isOne ? 'it is' : 'they are'} gone for good, let a surviving node continue alone ${quorumRecovery(contexts, facts)}`
       }
-    case 'backupMissing':
+    case 'backupMissing': {
+      const empty = facts.nodes.find(({ name, isEmpty }) => isEmpty && nodes.includes(name))
+      if (empty !== undefined)
+        return {
+          why: `Every event has to be confirmed by an active backup, and ${empty.name} runs without its data. Events can still be read`,
+          remedy: emptyNodeRemedy(empty.name, 'again', facts)
+        }
       return {
         why: `Every event has to be confirmed by an active backup, and ${names} ${answer}. Events can still be read`,
         remedy: `Start ${names} again, or change the role: myelin add-node-to-context -c ${contexts.find(name => name !== ADMIN_CONTEXT) ?? ADMIN_CONTEXT} -n ${nodes[0]} -r PASSIVE_BACKUP`
       }
+    }
     case 'disksFull':
       return {
         why: `The disk of ${names} is full, or nearly full. Events can still be read`,
@@ -227,7 +243,7 @@ function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, fact
       return {
         title: `${node} runs without its data, and is in no cluster`,
         meaning: risk,
-        remedy: `${isWorse ? 'When a majority answers again, let it join' : 'Let it join again'}: ${registration(node, facts)}`
+        remedy: emptyNodeRemedy(node, isWorse ? 'when a majority answers again' : 'again', facts)
       }
     case 'copyStopped':
       return {
@@ -288,6 +304,10 @@ function stopped(contexts: readonly string[]): string {
   return stores.length === 0
     ? 'nodes, contexts and users cannot be changed'
     : `nothing can be stored in ${formatList(stores)}`
+}
+
+function emptyNodeRemedy(node: string, when: string, facts: ClusterFacts): string {
+  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, let it join ${when}: ${registration(node, facts)}`
 }
 
 /** The command that lets a node join the cluster again. */

@@ -1,6 +1,6 @@
 import { reasonOf } from '../../kernel/index.js'
 import { callNode } from '../../peers/index.js'
-import type { SegmentSummary } from '../../storage/index.js'
+import { type SegmentSummary, StorageDamagedError } from '../../storage/index.js'
 import { type GrpcMethod, unaryMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import { type ContextName, LocalReplica } from './local-replica.js'
@@ -41,12 +41,12 @@ const CONFIRM_TIMEOUT_MS = 10 * 60_000
 export class ReplicaCalls {
   constructor(private readonly options: Pick<RetentionOptions, 'calls' | 'clock'>) {}
 
-  /** Bytes of a segment file. Rejects unless the node has exactly its records, in whichever files. */
+  /** Bytes of a segment file. Rejects unless the node has exactly its records, in whichever files, also spare ones. */
   read(node: string, call: ReadCall): Promise<Buffer> {
     return this.#call(node, ReplicaMethod.read, call)
   }
 
-  /** Resolves if the node is a SECONDARY in the same revision, has the segment durably, and has just read it without finding damage. */
+  /** Resolves if the node is a SECONDARY in the same revision, has the events of the segment durably, and has just read them intact. */
   async confirm(node: string, call: ConfirmCall): Promise<void> {
     await this.#call(node, ReplicaMethod.confirm, call)
   }
@@ -77,22 +77,27 @@ export class ReplicaCalls {
 export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
   return [
     method(ReplicaMethod.read, async (call: ReadCall) => {
-      const { old, views } = runningCopy(options, call).state.segments
-      const { summary, position, length } = call
+      const { name, summary, position, length } = call
       if (!(position >= 0 && length <= READ_BYTES_MAX && position + length <= summary.fileLength))
         throw new Error(`${length} bytes at ${position} cannot be read at once`)
-      return (old.has(summary) ? old : views).read(summary, position, length)
+      try {
+        const { old, views } = runningCopy(options, call).state.segments
+        return await (old.has(summary) ? old : views).read(summary, position, length)
+      } catch (error) {
+        const bytes = await options.eventStore.spare.read(name, summary, position, length)
+        if (bytes === undefined) throw error
+        return bytes
+      }
     }),
     method(ReplicaMethod.confirm, async (call: ConfirmCall) => {
-      const copy = copyWith(options, call)
+      const copy = runningCopy(options, call)
       if (copy.wanted.revision !== call.revision || !copy.is('SECONDARY'))
         throw new Error('its role is changing')
-      await copy.makeDurable(call.summary)
-      const { old, integrity } = copy.state.segments
-      await old.verify(call.summary).catch(async (error: unknown) => {
-        await integrity.check(call.summary.segment)
-        throw error
-      })
+      await requireVolume(options)
+      if (copy.state.segments.nextToken < call.summary.nextToken)
+        throw new Error('it does not have the segment')
+      await copy.makeDurable(call.summary, 'nextToken')
+      await verifyRecords(copy, call.summary)
       if (!copy.isCurrent) throw new Error('its role is changing')
       return Buffer.alloc(0)
     }),
@@ -116,25 +121,32 @@ async function summaryFor(copy: LocalReplica | undefined, { segment, nextToken }
     : segments.views.describe(segment, nextToken)
 }
 
+/** A context without events opens on a bare mount point too. Mounting the volume would hide what is offloaded to it. */
+async function requireVolume({ metadata, eventStore }: RetentionOptions): Promise<void> {
+  for (const name of eventStore.refused.keys()) {
+    const record = metadata().find(name)
+    if (record !== undefined && (await eventStore.lacksDirectory(record)))
+      throw new Error(`it lacks the directory of context ${name}, so its volume may not be mounted`)
+  }
+}
+
 function runningCopy(options: RetentionOptions, context: ContextName): LocalReplica {
   const copy = LocalReplica.of(options, context)
   if (copy === undefined) throw new Error('the context does not run there')
   return copy
 }
 
-function copyWith(options: RetentionOptions, call: ConfirmCall): LocalReplica {
-  const { summary } = call
-  const copy = runningCopy(options, call)
-  const { segments } = copy.state
-  if (segments.old.has(summary)) return copy
-  const isCutElsewhere =
-    segments.nextToken > summary.nextToken &&
-    segments.segmentOf(summary.segment).nextToken !== summary.nextToken
-  throw new Error(
-    isCutElsewhere
-      ? 'its segments end at other events: give all nodes the same axoniq.axonserver.event.segment-size, then remove and add the member that differs'
-      : 'it does not have the segment'
-  )
+/** Reads the events of the segment from this node's disk, whichever files hold them. Starts a repair if one is corrupt. */
+async function verifyRecords({ state }: LocalReplica, summary: SegmentSummary): Promise<void> {
+  const { old, views, integrity } = state.segments
+  try {
+    await (old.has(summary) ? old : views).verify(summary)
+  } catch (error) {
+    if (!(error instanceof StorageDamagedError)) throw error
+    for (const { segment, nextToken } of state.segments.summaries())
+      if (segment < summary.nextToken && nextToken > summary.segment) await integrity.check(segment)
+    throw error
+  }
 }
 
 function method<Call>(path: string, answer: (call: Call) => Promise<Buffer>): GrpcMethod {

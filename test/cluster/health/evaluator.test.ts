@@ -85,7 +85,7 @@ t.test('with a lost majority it names the nodes that can bring it back', async t
   })
   const [first, second] = verdict(context('x', null, p('a'), p('b', 'silent'), p('c', 'empty'))).findings
   t.match(first, { kind: 'noMajority', nodes: ['b'], remedy: /^Start b again/ })
-  t.match(second, { kind: 'nodeEmpty', nodes: ['c'], remedy: /^When a majority answers again, let it join/ })
+  t.match(second, { kind: 'nodeEmpty', nodes: ['c'], remedy: /let it join when a majority answers again/ })
 })
 
 t.test('it offers to continue a single context only while _admin has its majority', async t => {
@@ -109,6 +109,18 @@ t.test(
     }
   }
 )
+
+t.test('the survivor of a cluster is a node that has the offloaded events', async t => {
+  const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'works' }
+  const lost = context('x', null, { ...p('a'), offloadedBefore: 30 }, p('b', 'silent'), secondary)
+  const { findings } = verdict(context('_admin', null, p('a'), p('b', 'silent')), lost)
+  t.match(findings[0]?.remedy, /continue-alone -S http:\/\/s:8024$/)
+})
+
+t.test('an active backup that runs without its data is to be registered, not started', async t => {
+  const { findings } = verdict(context('x', 'a', p('a'), backup('b', 'empty')))
+  t.match(findings, [{ kind: 'backupMissing', remedy: /register-node -S http:\/\/b:8024/ }])
+})
 
 t.test('nodes that have no copy cannot bring a majority back, also if all are connected', async t => {
   const two = { ...context('x', null, p('a'), p('b', 'empty'), p('c', 'incomplete')), primaries: 2 }

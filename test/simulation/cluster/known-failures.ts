@@ -22,21 +22,4 @@ export function targetOf(known: KnownFailure): Target {
 }
 
 /** Whoever fixes one removes it here, which switches its trigger on for all runs, and adds a mutant that undoes the fix. */
-export const KNOWN_FAILURES: readonly KnownFailure[] = [
-  {
-    rule: 'liveness',
-    trigger: 'preserveOffloaded',
-    with: ['tiering', 'preserve', 'members'],
-    seed: 40,
-    description:
-      'A context is created again, and the offloaded events stay in the preserved or quarantined files of its SECONDARY'
-  },
-  {
-    rule: 'liveness',
-    trigger: 'segmentSizes',
-    with: ['tiering', 'restart', 'kill'],
-    seed: 2,
-    description:
-      'A primary cannot offload a segment that has other boundaries on a SECONDARY, and the status stays degraded'
-  }
-]
+export const KNOWN_FAILURES: readonly KnownFailure[] = []

@@ -58,7 +58,6 @@ const CLIENT_ACTIONS = {
 
 /** These only widen another trigger, so switching one on leaves the rest of a run as it is. */
 const VARIANTS = {
-  preserveOffloaded: 'contexts with a SECONDARY are preserved and created again too'
 } as const
 
 /** Everything that can be switched on and off for a run at level `cluster`. */

@@ -188,22 +188,26 @@ async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promis
   const members = metadata.nodes.map(({ name }) => world.machine(name))
   const survivor = pick(random, members)
   const victims = members.filter(machine => machine !== survivor && random.chance(0.8))
-  const survives = (context: ContextRecord) => {
+  const replicas = metadata.contexts.map(context => {
     const storing = metadata.membersOf(context).filter(({ role }) => role !== 'MESSAGING_ONLY')
     const left = storing.filter(({ node }) => !victims.includes(world.machine(node)))
     const isWhole = ({ node, role }: (typeof left)[number]) =>
       !world.machine(node).serving?.eventStore.find(context)?.state.segments.old.hasDropped &&
       (role === 'SECONDARY' || storing.every(other => other.role !== 'SECONDARY'))
-    const intact = left.map(({ node }) =>
+    return { left, whole: left.filter(isWhole).map(({ node }) => node) }
+  })
+  const isAnyChoiceGood = replicas.every(({ left, whole }) => left.length > 0 && whole.length === left.length)
+  const isOneChoiceGood = members.some(({ name }) => replicas.every(({ whole }) => whole.includes(name)))
+  if (victims.length === 0 || !(isAnyChoiceGood || isOneChoiceGood)) return
+  const isCorruptOnAll = (context: ContextRecord, i: number) => {
+    const intact = replicas[i]!.left.map(({ node }) =>
       world.copies.readableOn(world.machine(node).disks.events, `${EVENTS_DIRECTORY}/${context.directory}`)
     )
-    const isCorruptOnAll = ({ id, mustBeReadable }: EventRecord) =>
-      mustBeReadable && !intact.some(ids => ids.has(id)) && world.flipped.has(id)
-    return (
-      left.length > 0 && left.every(isWhole) && !world.ledger.historyOf(context).events.some(isCorruptOnAll)
-    )
+    const isLost = ({ id, mustBeReadable }: EventRecord) =>
+      mustBeReadable && world.flipped.has(id) && !intact.some(ids => ids.has(id))
+    return world.ledger.historyOf(context).events.some(isLost)
   }
-  if (victims.length === 0 || !metadata.contexts.every(survives)) return
+  if (metadata.contexts.some(isCorruptOnAll)) return
   operator.advice.mayHaveLostQuorum = true
   for (const machine of victims) {
     machine.losePower()
