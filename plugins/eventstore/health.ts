@@ -18,8 +18,10 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
         if (store.damage !== undefined) damages.set(store.name, store.damage)
       }
       for (const [name, reason] of damages) details[`${name}.damage`] = reason
+      const failed = eventStore.unavailable.list('failed')
+      for (const [name, reason] of failed) details[`${name}.storageFailure`] = reason
       if (eventStore.writesRefused !== undefined) details.writesRefused = eventStore.writesRefused
-      const isWell = damages.size === 0 && eventStore.writesRefused === undefined
+      const isWell = damages.size === 0 && failed.size === 0 && eventStore.writesRefused === undefined
       return { status: isWell ? 'UP' : 'WARN', details }
     }
   }

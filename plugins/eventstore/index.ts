@@ -175,7 +175,7 @@ function portsOf(services: Services) {
       services
         .get(Fatal)
         .end(
-          'the disk failed: the process ends, because it is uncertain what the disk has stored. Check the disk, then start the node again',
+          'the state store has failed: the process ends, because it is uncertain what the disk has stored. Check the disk, then start the node again',
           error
         )
   }

@@ -32,12 +32,27 @@ export function eventStoreMetrics(
       }
       yield gauge('myelin.event.receiving', 'Transactions being received', budget.usedBytes, {}, 'bytes')
       yield* indexes(eventStore)
+      yield* storageFailures(eventStore)
       const { stats } = eventStore.checkpointer
       yield counter('myelin.checkpoint.count', 'Checkpoints written', stats.checkpoints)
       yield counter('myelin.checkpoint.failures', 'Checkpoints postponed', stats.failures)
       yield gauge('myelin.checkpoint.duration', 'Milliseconds of the last checkpoint', stats.lastDurationMs)
     }
   }
+}
+
+function* storageFailures(eventStore: EventStore): Iterable<Measurement> {
+  const { unavailable } = eventStore
+  const what = '1 while an I/O error keeps the replica stopped'
+  for (const { name: context } of eventStore.stores())
+    yield gauge('myelin.event.storage.failed', what, 0, { context })
+  for (const context of unavailable.list('failed').keys())
+    yield gauge('myelin.event.storage.failed', what, 1, { context })
+  yield counter(
+    'myelin.event.storage.failures',
+    'Times that an I/O error has stopped a replica',
+    unavailable.failureCount
+  )
 }
 
 /** Metrics of client requests, under their names since 2023.2. */

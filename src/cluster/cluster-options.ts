@@ -15,6 +15,7 @@ export interface ClusterOptions extends Pick<RetentionOptions, 'retentionMs' | '
   readonly sequencer: Sequencer
   readonly consensus: Pick<
     Consensus,
+    | 'resign'
     | 'status'
     | 'groups'
     | 'leaderOf'
@@ -28,6 +29,7 @@ export interface ClusterOptions extends Pick<RetentionOptions, 'retentionMs' | '
     | 'halt'
     | 'observed'
     | 'campaign'
+    | 'checkpointed'
     | 'found'
     | 'locateMembers'
   >

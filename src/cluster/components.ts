@@ -120,6 +120,12 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     isFenced: (context, id) => fence.excludes(context, id),
     continueReplica: (record, desired) => continueReplica(record, desired, { ...options, orphans }),
     stopGroup: group => consensus.stop(group),
+    resignGroup: async group => {
+      await consensus.resign(group)
+      // The I/O error may have come between the checkpoint of a received state and the reset of the log.
+      const newest = eventStore.checkpointer.newest(group)
+      if (newest !== undefined) consensus.checkpointed(group, newest.position)
+    },
     created: (record, member) => startFirstElection(record, member, { ...options, isConnected, isStopped }),
     ownIdIn: group =>
       consensus.status(group)?.self ?? ownIdAt(eventStore.checkpointer.newest(group)?.position),

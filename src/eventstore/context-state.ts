@@ -193,6 +193,11 @@ export class ContextState {
     return this.#flush.run()
   }
 
+  /** Makes all applied transactions durable in the segment files. */
+  syncEvents(): Promise<void> {
+    return this.segments.sync(this.segments.checkpointPosition())
+  }
+
   async close(): Promise<void> {
     this.options.tail.notify()
     this.segments.beginClosing()

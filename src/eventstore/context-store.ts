@@ -137,8 +137,8 @@ export class ContextStore {
   }
 
   /** Ends every open stream with OK. Running reads and later calls are refused. */
-  closeStreams(): void {
-    this.#state.close(`Context ${this.name} is being removed or the server is stopping`)
+  closeStreams(reason = `Context ${this.name} is being removed or the server is stopping`): void {
+    this.#state.close(reason)
     this.endStreams()
   }
 

@@ -55,6 +55,7 @@ export interface EventStorePorts {
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string
+  /** Called after an error of the state store. The process must end. */
   readonly onFatal: (error: unknown) => void
 }
 
@@ -84,4 +85,6 @@ export interface ContextOptions extends EventStoreOptions, EventStorePorts, Cont
   readonly indexMemory: IndexMemory
   readonly readDropped?: ReadDropped | undefined
   readonly tail: TailNotifier
+  /** Called after an I/O error that leaves the content of its event files unknown. The context stops on this node. */
+  readonly onStorageFailure: (error: unknown) => void
 }

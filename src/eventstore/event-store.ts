@@ -4,11 +4,12 @@ import { token } from '../kernel/index.js'
 import {
   CheckpointChain,
   type DroppedRead,
+  probeWrites,
   protectEventFiles,
-  REPLACE_ADVICE,
   ReadCache,
   StorageDamagedError,
   StorageFullError,
+  StorageIoError,
   UnreadableSegmentError
 } from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
@@ -26,6 +27,7 @@ import { preserve } from './preserved/preserve.js'
 import { PreservedStores } from './preserved/preserved-stores.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
 import { pairWithLog } from './recovery/log-pairing.js'
+import { requireNoEvents } from './recovery/missing-directory.js'
 import { replayOnly } from './recovery/replay-only.js'
 import { claimUnknownDirectory } from './recovery/unknown-directory.js'
 import { Quarantine, type QuarantineEntry, quarantineFiles } from './removal/quarantine.js'
@@ -41,6 +43,7 @@ import { RunningContext } from './running-context.js'
 import { KeySpacePurger } from './state/key-space-purger.js'
 import { firstKeySpace, KeyKind } from './state/keys.js'
 import { hasKeys } from './state/purge.js'
+import { UnavailableContexts } from './unavailable-contexts.js'
 
 /** All contexts together cache as many of their newest events as so many contexts may. */
 const FULL_TAILS_MAX = 16
@@ -56,12 +59,12 @@ export class EventStore {
   readonly integrity: Integrity
   readonly quarantine: Quarantine
   readonly erasure: ResidueEraser
+  readonly unavailable: UnavailableContexts
   /** While this is set, all contexts refuse writes with it as the reason. */
   writesSuspended: string | undefined
   private readonly ports: EventStorePorts
   readonly #files: ReplicaFiles
   readonly #open = new Map<string, RunningContext>()
-  readonly #refused = new Map<string, { readonly group: number; readonly words: string }>()
   readonly #pinned = new Set<PinnedState>()
   readonly #guard: DiskGuard
   readonly #directories: ContextDirectories
@@ -73,6 +76,7 @@ export class EventStore {
   ) {
     const ports = { ...unprotected, fs: protectEventFiles(unprotected.fs, options.suffix) }
     this.ports = ports
+    this.unavailable = new UnavailableContexts(ports.log)
     this.#purger = new KeySpacePurger(ports.store)
     this.cache = new ReadCache({
       bytesMax: options.readCacheBytesMax,
@@ -115,7 +119,7 @@ export class EventStore {
       ...options,
       ports,
       checkpointer,
-      open: () => [...this.#open.values()].map(({ files }) => files),
+      open: () => this.#serving.map(({ files }) => files),
       spareDirectories: async context =>
         (await this.quarantine.entriesOf(context)).map(entry => entry.directory)
     })
@@ -142,32 +146,36 @@ export class EventStore {
     return opened
   }
 
-  /** Opens a context and applies its log entries. A damaged context refuses all calls with the reason, and the others work normally. */
+  /**
+   * Opens a context and applies its log entries. A damaged context refuses all calls with the reason, and the others work normally. After
+   * an I/O error, it is served again only when its events since the last checkpoint have been rewritten from the log, and fsynced.
+   */
   async openContext(definition: ContextDefinition, damage?: string): Promise<void> {
     assert(
       !this.checkpointer.isBeingRemoved(definition.group),
       'an interrupted removal is finished, not undone'
     )
     assert(!this.#open.has(definition.name), 'an earlier context of the same name is closed first')
-    if (damage !== undefined) return this.#refuse(definition, damage)
+    if (damage !== undefined) return this.unavailable.markDamaged(definition, damage)
     try {
-      await this.#claimUnknownDirectory(definition)
+      const storage = { checkpointer: this.checkpointer, directories: this.#directories }
+      await claimUnknownDirectory(definition, { ...this.ports, ...this.options, ...storage })
       const context = await this.#openContext(definition)
+      // An I/O error shows in `failure`, and a full disk is no reason to stay closed.
+      if (this.hasFailed(definition)) await context.state.syncEvents().catch(() => {})
       this.#open.set(definition.name, context)
-      if (this.#isRefused(definition)) this.#refused.delete(definition.name)
+      if (context.state.segments.failure) return this.#fail(definition, context.state.segments.failure)
+      this.unavailable.clear(definition)
       if (context.files.corrupt.length > 0) this.integrity.changed()
       await this.#files.label(definition, context.state.options.directory)
     } catch (error) {
-      if (!(error instanceof StorageDamagedError)) throw error
-      this.#refuse(definition, error.message)
-      if (!(error instanceof UnreadableSegmentError)) return
-      const place = await this.#files.locate(definition)
-      await this.integrity.keepClosed(definition, {
-        place,
-        expected: error.expected,
-        reopen: () => this.openContext(definition)
-      })
+      await this.#notOpened(definition, error)
     }
+  }
+
+  /** True from an I/O error in the directory of a context until it has been closed, and opened successfully. */
+  hasFailed(context: Pick<ContextDefinition, 'name' | 'group'>): boolean {
+    return this.unavailable.is('failed', context)
   }
 
   /** Opens a context of which this node has no state. A member that joins gets its events from the leader, and quarantines any it finds. */
@@ -279,9 +287,10 @@ export class EventStore {
   ): PinnedState {
     const contexts = definitions.flatMap(definition => {
       try {
-        const open = this.#running(definition)
+        const open = this.hasFailed(definition) ? undefined : this.#running(definition)
         if (open !== undefined) return open.transfer.pin()
-        onSkipped?.(definition, this.#refused.get(definition.name)?.words ?? 'The replica is not open')
+        const reason = this.unavailable.errorOf(definition.name)?.message
+        onSkipped?.(definition, reason ?? 'The replica is not open')
       } catch (error) {
         if (!(error instanceof ServerError)) throw error
         onSkipped?.(definition, error.message)
@@ -302,20 +311,19 @@ export class EventStore {
 
   /** The store of a context, if it works on this node. */
   find(context: Pick<ContextDefinition, 'name' | 'group'>): ContextStore | undefined {
-    return this.#running(context)?.store
+    return this.hasFailed(context) ? undefined : this.#running(context)?.store
   }
 
   has(name: string): boolean {
-    return this.#open.has(name) || this.#refused.has(name)
+    return this.#open.has(name) || this.unavailable.errorOf(name) !== undefined
   }
 
   /** Returns the store of a context, or throws the error that its clients get. */
   get(name: string): ContextStore {
     const open = this.#open.get(name)
-    if (open !== undefined) return open.store
-    const refusal = this.#refused.get(name)
-    if (refusal !== undefined) throw new ServerError('AXONIQ-9000', refusal.words)
-    throw new ServerError('AXONIQ-6000', `Context ${name} has no event store on this node`)
+    if (open !== undefined && !this.hasFailed(open.store.options)) return open.store
+    const error = this.unavailable.errorOf(name)
+    throw error ?? new ServerError('AXONIQ-6000', `Context ${name} has no event store on this node`)
   }
 
   /** A token that the context has certainly reached: the next one of this node's copy, or 0 without a copy. */
@@ -325,12 +333,12 @@ export class EventStore {
 
   /** Open contexts by name. */
   stores(): ContextStore[] {
-    return [...this.#open.values()].map(open => open.store).sort((a, b) => (a.name < b.name ? -1 : 1))
+    return this.#serving.map(open => open.store).sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  /** Contexts that refuse to work, and why. */
+  /** Contexts that refuse to work because their data is damaged, and why. */
   get refused(): ReadonlyMap<string, string> {
-    return new Map([...this.#refused].map(([name, { words }]) => [name, words]))
+    return this.unavailable.list('damaged')
   }
 
   get writesRefused(): string | undefined {
@@ -357,6 +365,10 @@ export class EventStore {
     await this.ports.store.close()
   }
 
+  get #serving(): RunningContext[] {
+    return [...this.#open.values()].filter(({ store }) => !this.hasFailed(store.options))
+  }
+
   get #isCopying(): boolean {
     return this.#pinned.size > 0 || [...this.#open.values()].some(({ transfer }) => transfer.isRunning)
   }
@@ -365,25 +377,19 @@ export class EventStore {
   async #writeOutLog(definition: ContextDefinition): Promise<void> {
     const { group } = definition
     const { found } = this.ports.sequencer
-    if (found === undefined || this.#isRefused(definition) || this.checkpointer.isBeingRemoved(group)) return
+    if (
+      found === undefined ||
+      this.unavailable.is('damaged', definition) ||
+      this.checkpointer.isBeingRemoved(group)
+    )
+      return
     if (found.lastIndex(group) <= (this.checkpointer.newest(group)?.position.index ?? 0)) return
     try {
       const context = await this.#openContext(definition, { ...this.ports, sequencer: replayOnly(found) })
-      const { segments } = context.state
-      await segments.sync(segments.checkpointPosition()).finally(() => context.close())
+      await context.state.syncEvents().finally(() => context.close())
     } catch (error) {
       if (!(error instanceof StorageDamagedError)) throw error
     }
-  }
-
-  /** A member of a larger group takes its events from the leader, never from a directory that it has found. */
-  async #claimUnknownDirectory(definition: ContextDefinition): Promise<void> {
-    const { fs, sequencer } = this.ports
-    const { group } = definition
-    const isNew = this.checkpointer.newest(group) === undefined && sequencer.found?.lastIndex(group) === 0
-    if (!isNew || !sequencer.found?.isAlone({ index: 0, term: 0 })) return
-    const { takeOverUnknown = false } = this.options
-    await claimUnknownDirectory(definition, { fs, directories: this.#directories, takeOverUnknown })
   }
 
   async #openContext(definition: ContextDefinition, ports = this.ports): Promise<RunningContext> {
@@ -403,14 +409,14 @@ export class EventStore {
       onDamaged: (words: string) => {
         this.#open.get(definition.name)?.stop()
         this.#open.delete(definition.name)
-        this.#refuse(definition, words)
-      }
+        this.unavailable.markDamaged(definition, words)
+      },
+      onStorageFailure: (error: unknown) => this.#fail(definition, error)
     }
-    const { firstToken, nextToken } = this.durableRange(definition.group)
-    if (options.isEmpty && nextToken > firstToken)
-      throw new StorageDamagedError(
-        `${options.directory} is missing or empty, but context ${definition.name} has ${nextToken - firstToken} events there. Nothing was changed. If its volume is not mounted, mount it and restart this node. If the files are lost, restore this node from a backup. ${REPLACE_ADVICE}`
-      )
+    if (options.isEmpty)
+      requireNoEvents(definition.name, options.directory, this.durableRange(definition.group))
+    // Otherwise each attempt would rejoin the group, only to leave it again.
+    if (this.hasFailed(definition)) await probeWrites(ports.fs, options.directory)
     if (options.hasOtherFiles) await this.preserved.restoreLog(options.directory, definition)
     return RunningContext.open(options, this.checkpointer.newest(definition.group))
   }
@@ -421,17 +427,13 @@ export class EventStore {
     return open?.group === group ? open : undefined
   }
 
-  #isRefused({ name, group }: ContextDefinition): boolean {
-    return this.#refused.get(name)?.group === group
-  }
-
   /** Whether the event files in the directory of a context are certainly its own: it is running on them, or their label says so. */
   async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
     if (this.#running(definition) !== undefined) return true
     const { group, contextId, cluster } = definition
     const label = await readLabel(await this.#files.locate(definition))
     const isLabelled = label?.contextId === contextId && label.cluster === cluster
-    return isLabelled && (this.#hasState(group) || !this.#isRefused(definition))
+    return isLabelled && (this.#hasState(group) || !this.unavailable.is('damaged', definition))
   }
 
   #hasState(group: number): boolean {
@@ -453,12 +455,11 @@ export class EventStore {
   }
 
   async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
-    const open = this.#running(definition)
-    open?.store.closeStreams()
+    this.#running(definition)?.store.closeStreams()
     await this.closeContext(definition, async () => this.ports.sequencer.halt?.(definition.group))
     await this.#files.returnUnused(definition)
     await this.#removeState(definition, disposeOfFiles)
-    if (this.#isRefused(definition)) this.#refused.delete(definition.name)
+    this.unavailable.clear(definition)
   }
 
   async #removeState(
@@ -474,12 +475,24 @@ export class EventStore {
     this.checkpointer.remove(group)
   }
 
-  #refuse(definition: ContextDefinition, words: string): void {
-    this.#refused.set(definition.name, { group: definition.group, words })
-    this.ports.log.error(
-      { context: definition.name, reason: words },
-      'the context refuses all calls, because its data is damaged'
-    )
+  /** Ends the calls of a context at once. The cluster then closes it, and tries to reopen it. */
+  #fail(definition: ContextDefinition, error: unknown): void {
+    this.unavailable.markFailed(definition, error)
+    this.#running(definition)?.fail(this.unavailable.errorOf(definition.name)!.message)
+  }
+
+  /** A context that has failed stays so, unless a repair takes over: its files may only be missing while the volume is remounted. */
+  async #notOpened(definition: ContextDefinition, error: unknown): Promise<void> {
+    let isRepairable = false
+    if (error instanceof UnreadableSegmentError) {
+      const files = { place: await this.#files.locate(definition), expected: error.expected }
+      const reopen = () => this.openContext(definition)
+      isRepairable = await this.integrity.keepClosed(definition, { ...files, reopen })
+    }
+    const hasFailed = error instanceof StorageIoError || (this.hasFailed(definition) && !isRepairable)
+    if (hasFailed) this.#fail(definition, error)
+    if (hasFailed || !(error instanceof StorageDamagedError)) throw error
+    this.unavailable.markDamaged(definition, error.message)
   }
 }
 

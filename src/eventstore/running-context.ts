@@ -1,5 +1,11 @@
 import type { CommittedEntry, GroupPosition, StateMachine } from '../consensus/index.js'
-import { type ReadCache, type ReadDropped, StorageDamagedError, StorageFullError } from '../storage/index.js'
+import {
+  type ReadCache,
+  type ReadDropped,
+  StorageDamagedError,
+  StorageFullError,
+  StorageIoError
+} from '../storage/index.js'
 import type { Checkpointer, GroupCheckpoint } from './checkpoint/checkpointer.js'
 import { ContextParticipant } from './checkpoint/context-participant.js'
 import { type ContextCheckpoint, ContextState } from './context-state.js'
@@ -35,6 +41,8 @@ export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'>
   readonly refuseWrites: () => string | undefined
   /** Called when a state received from a peer cannot be opened: the context must refuse all calls. */
   readonly onDamaged: (words: string) => void
+  /** Called after an I/O error in its directory, also while it opens or closes: the context must be closed, and may be reopened. */
+  readonly onStorageFailure: (error: unknown) => void
   /** Removes the keys of a former state. Contexts do this together, so that a start opens few iterators. */
   readonly purge: (keySpace: number) => Promise<void>
 }
@@ -95,17 +103,23 @@ export class RunningContext implements StateMachine {
         directory,
         indexMemory: options.indexMemory,
         readDropped: options.readDropped,
+        onStorageFailure: options.onStorageFailure,
         tail: new TailNotifier(ports.clock)
       },
       payload
     )
-    if (resumed !== undefined) await checkpointer.put(definition.group, resumed, [])
-    if (hasOtherFiles) await new PreservedFolder(place).remove()
-    if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(place).release()
     const context = new RunningContext(options, state, checkpoint?.position)
-    context.#purge(otherKeySpace(state.keySpace))
-    const position = checkpoint?.position ?? (await beginAsMember(options, state))
-    await ports.sequencer.start(definition.group, context, position)
+    try {
+      if (resumed !== undefined) await checkpointer.put(definition.group, resumed, [])
+      if (hasOtherFiles) await new PreservedFolder(place).remove()
+      if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(place).release()
+      context.#purge(otherKeySpace(state.keySpace))
+      const position = checkpoint?.position ?? (await beginAsMember(options, state))
+      await ports.sequencer.start(definition.group, context, position)
+    } catch (error) {
+      await context.close()
+      throw error
+    }
     checkpointer.add(context.#participant)
     context.transfer.begin()
     context.#phase = 'running'
@@ -172,6 +186,7 @@ export class RunningContext implements StateMachine {
       this.#participant.hold()
       replaced(old)
       if (error instanceof StorageDamagedError) this.options.onDamaged(error.message)
+      else if (error instanceof StorageIoError) this.options.onStorageFailure(error)
       else this.options.ports.onFatal(error)
       throw error
     }
@@ -185,6 +200,12 @@ export class RunningContext implements StateMachine {
     this.store.endStreams()
     this.#phase = 'stopped'
     this.#renewLeaderWork()
+  }
+
+  /** Like `stop`, and refuses running and later calls with this reason. */
+  fail(reason: string): void {
+    this.store.closeStreams(reason)
+    this.stop()
   }
 
   async close(): Promise<void> {
@@ -228,11 +249,12 @@ export class RunningContext implements StateMachine {
     this.#participant.hold()
     try {
       // The new state keeps full segments of this node, which may not be synced yet.
-      await segments.sync(segments.checkpointPosition())
+      await this.state.syncEvents()
       await this.options.checkpointer.replace(this.group, { position, payload: checkpoint })
     } catch (error) {
       this.#participant.release()
-      if (!(error instanceof StorageFullError)) this.options.ports.onFatal(error)
+      if (!(error instanceof StorageFullError) && error !== segments.failure)
+        this.options.ports.onFatal(error)
       throw error
     }
   }

@@ -32,7 +32,8 @@ export {
   type RecoveredGroup,
   StorageBusyError,
   StorageDamagedError,
-  StorageFullError
+  StorageFullError,
+  StorageIoError
 } from './log-storage.js'
 export { MemoryKeyValueStore } from './memory-key-value-store.js'
 export { MemoryLogStorage } from './memory-log-storage.js'
@@ -85,3 +86,4 @@ export type {
   TransactionRecord
 } from './segments/types.js'
 export { RECORDS_BYTES_MAX } from './segments/types.js'
+export { probeWrites } from './segments/write-probe.js'

@@ -110,6 +110,11 @@ export class StorageFullError extends Error {
   override readonly name = 'StorageFullError'
 }
 
+/** The operating system has refused a file operation, and not for lack of space. After a write or an fsync, the content of the file is unknown. */
+export class StorageIoError extends Error {
+  override readonly name = 'StorageIoError'
+}
+
 /** More data waits than the limit allows: nothing was written, and the caller may try again. */
 export class StorageBusyError extends Error {
   override readonly name = 'StorageBusyError'

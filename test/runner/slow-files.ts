@@ -16,6 +16,7 @@ export const SLOW_FILES = [
   'test/cluster/quorum-recovery.test.ts',
   'test/cluster/processes/',
   'test/cluster/repair/',
+  'test/cluster/replicas/failing-volume.test.ts',
   'test/cluster/replicas/quarantine.test.ts',
   'test/cluster/retention/',
   'test/cluster/secured/',

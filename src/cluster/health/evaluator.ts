@@ -58,7 +58,10 @@ function reportOn(
   const degraded = findings.filter(
     ({ kind, severity, nodes }) =>
       severity === 'degraded' &&
-      (kind === 'changeFailing' || isCorruption(kind) || !nodes.every(node => named.has(node)))
+      (kind === 'changeFailing' ||
+        kind === 'storageFailed' ||
+        isCorruption(kind) ||
+        !nodes.every(node => named.has(node)))
   )
   const severity = broken.length > 0 ? 'broken' : degraded.length > 0 ? 'degraded' : 'works'
   return { severity, findings: [...broken, ...degraded] }

@@ -70,6 +70,8 @@ export interface MemberFacts {
   readonly state: MemberState
   readonly held?: HeldStore | undefined
   readonly corrupt?: CorruptionReport | undefined
+  /** An I/O error has stopped the replica. */
+  readonly hasFailed?: boolean
   /** The member may have left the events before this token to a SECONDARY. */
   readonly offloadedBefore?: number | undefined
 }

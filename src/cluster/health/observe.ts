@@ -85,6 +85,9 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
       role: member.role,
       held: reports.heldStore(member.node, record.group),
       corrupt: knowledge.integrity.get(member.node)?.corrupt.find(({ group }) => group === record.group),
+      hasFailed: reports
+        .failingOn(member.node)
+        .some(({ context, work }) => work === 'storage' && context === record.name),
       offloadedBefore: offloadedBefore(groupsOf(member.node)?.get(record.group)),
       state: stateOf(member, record, leading, knowledge)
     }))

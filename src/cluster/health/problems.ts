@@ -28,7 +28,11 @@ export function problemsOf({ node, notJoined, split, nodes, contexts }: ClusterF
   return [
     ...(split ? [{ kind: 'splitCluster', severity: 'broken', nodes: split.strays } as const] : []),
     ...nodes.flatMap(({ name, failing = [] }) =>
-      failing.map(({ context }) => ({ ...degraded('changeFailing', name), context }))
+      failing.map(({ context, work }) =>
+        work === 'storage'
+          ? storageFailure(name, context, contexts)
+          : { ...degraded('changeFailing', name), context }
+      )
     ),
     ...missing.map(({ name, isEmpty }) => degraded(isEmpty ? 'nodeEmpty' : 'nodeSilent', name)),
     ...contexts.flatMap(corruptionIn),
@@ -37,6 +41,12 @@ export function problemsOf({ node, notJoined, split, nodes, contexts }: ClusterF
     ...contexts.flatMap(missingOldEvents),
     ...contexts.flatMap(suspendedDeletion)
   ]
+}
+
+function storageFailure(node: string, context: string, contexts: readonly ContextFacts[]): Problem {
+  const facts = contexts.find(other => other.context === context)
+  const severity = facts !== undefined && awaitsClosedReplicas(facts) ? 'broken' : 'degraded'
+  return { kind: 'storageFailed', severity, context, nodes: [node] }
 }
 
 function suspendedDeletion({ context, leader, deletionSuspended }: ContextFacts): Problem[] {
@@ -52,14 +62,14 @@ function corruptionIn(facts: ContextFacts): Problem[] {
   const { nodes, intact } = count
   if (intact === 0) return [{ kind: 'eventsUnreadable', severity: 'broken', context, nodes }]
   return [
-    { kind: 'corruptEvents', severity: isClosedByCorruption(facts) ? 'broken' : 'degraded', context, nodes }
+    { kind: 'corruptEvents', severity: awaitsClosedReplicas(facts) ? 'broken' : 'degraded', context, nodes }
   ]
 }
 
-/** The context would have a majority if the corrupt replicas were open. They open by themselves, so no node should continue alone. */
-function isClosedByCorruption(facts: ContextFacts): boolean {
+/** The context would have a majority if its corrupt and failed replicas were open. They open by themselves, so no node should continue alone. */
+function awaitsClosedReplicas(facts: ContextFacts): boolean {
   const repaired = facts.members.map(
-    (member): MemberFacts => (member.corrupt?.isClosed ? { ...member, state: 'works' } : member)
+    (member): MemberFacts => (isClosed(member) ? { ...member, state: 'works' } : member)
   )
   return hasLostMajority(facts) && !hasLostMajority({ ...facts, members: repaired })
 }
@@ -102,7 +112,7 @@ export function hasLostMajority(facts: ContextFacts): boolean {
 
 function problemsIn(facts: ContextFacts): Problem[] {
   const { context, members, primaries } = facts
-  if (isClosedByCorruption(facts)) return []
+  if (awaitsClosedReplicas(facts)) return []
   const stoppage = stoppageOf(facts)
   if (stoppage !== undefined) return [{ severity: 'broken', context, ...stoppage }]
   const spare = members.filter(isRunningPrimary).length - majorityOf(primaries)
@@ -110,7 +120,7 @@ function problemsIn(facts: ContextFacts): Problem[] {
   const isShort = spare < wanted - majorityOf(wanted)
   return members.flatMap(member => {
     const { node, role, state } = member
-    if (member.corrupt?.isClosed) return []
+    if (isClosed(member)) return []
     if (member.held !== undefined) return [{ ...degraded('storeHeld', node), context }]
     const kind = state === 'incomplete' && !(isShort && isPrimary(member)) ? undefined : KINDS[state]
     const isAtRisk = (isPrimary(member) && spare <= 0) || role === 'ACTIVE_BACKUP'
@@ -151,6 +161,10 @@ function degraded(kind: FindingKind, node: string): Problem {
 
 function majorityOf(primaries: number): number {
   return Math.floor(primaries / 2) + 1
+}
+
+function isClosed({ corrupt, hasFailed }: MemberFacts): boolean {
+  return corrupt?.isClosed === true || hasFailed === true
 }
 
 function isPrimary({ role }: MemberFacts): boolean {

@@ -30,6 +30,8 @@ export type FindingKind =
   | 'oldEventsMissing'
   /** A node cannot carry out a change of a context, such as its creation, removal or erasure. */
   | 'changeFailing'
+  /** An I/O error in the event storage of the node has stopped its replica. */
+  | 'storageFailed'
   /** A node is a member of this cluster according to some nodes, and of another one according to the rest. */
   | 'splitCluster'
   /** The configuration of the node leaves a way around a protection that it asks for. */

@@ -38,6 +38,7 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
   }
   if (subject.kind === 'splitCluster') return splitTexts(facts)
   if (subject.kind === 'changeFailing') return failingChangeTexts(subject, facts)
+  if (subject.kind === 'storageFailed') return failedStorageTexts(subject, facts)
   if (isCorruption(subject.kind)) return corruptionTexts(subject.contexts[0]!, facts)
   if (subject.kind === 'scrubFailing') {
     const { name, scrubProblem } = facts.nodes.find(({ name }) => name === subject.nodes[0])!
@@ -89,7 +90,9 @@ const FAILING_WORK = {
 function failingChangeTexts({ contexts, nodes }: Subject, facts: ClusterFacts): Texts {
   const { failing = [] } = facts.nodes.find(({ name }) => name === nodes[0])!
   const firsts = failing
-    .filter(({ context }) => contexts.includes(context))
+    .flatMap(({ work, ...change }) =>
+      work !== 'storage' && contexts.includes(change.context) ? [{ ...change, work }] : []
+    )
     .filter(({ work }, i, all) => all.findIndex(other => other.work === work) === i)
   const works = firsts.map(({ work }) => FAILING_WORK[work ?? 'replica'] ?? FAILING_WORK.replica)
   const remedies = new Set(firsts.map(({ remedy }) => remedy ?? `Remove the cause on ${nodes[0]}`))
@@ -97,6 +100,21 @@ function failingChangeTexts({ contexts, nodes }: Subject, facts: ClusterFacts): 
     title: `${nodes[0]} cannot carry out ${formatList(works)} of ${formatList([...new Set(contexts)])}`,
     meaning: `${firsts.map(({ context, reason }) => `Context ${context}: ${reason}. `).join('')}Other contexts are not affected`,
     remedy: `${[...remedies].join('. ')}. The node keeps trying`
+  }
+}
+
+/** Gives the first reason, because the contexts mostly share a volume. */
+function failedStorageTexts({ contexts, nodes: [node], severity }: Subject, facts: ClusterFacts): Texts {
+  const { failing = [] } = facts.nodes.find(({ name }) => name === node)!
+  const { reason } = failing.find(({ context, work }) => work === 'storage' && contexts.includes(context))!
+  const effect =
+    severity === 'broken'
+      ? `Until it works again, ${stopped(contexts)}`
+      : 'This replica has stopped, and counts for no majority'
+  return {
+    title: `The event storage of ${formatList(contexts)} has failed on ${node}`,
+    meaning: `${reason}. ${effect}. Other contexts are not affected`,
+    remedy: `Repair or remount that volume on ${node}, and keep its journal, which has the newest events. The replica then resumes by itself. If the files are lost, see "A volume that fails" in docs/operations.md`
   }
 }
 

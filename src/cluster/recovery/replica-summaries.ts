@@ -40,8 +40,8 @@ function runningCopy(
   const status = consensus.status(group)
   if (status === undefined || status.last === 0 || status.role === 'fatal' || status.role === 'removed')
     return undefined
-  if (!eventStore.has(name) || eventStore.refused.has(name)) return undefined
-  const store = eventStore.get(name)
+  const store = eventStore.find({ name, group })
+  if (store === undefined) return undefined
   const newestEventMs = store.state.index.active.timestampMaxMs
   return {
     context: name,

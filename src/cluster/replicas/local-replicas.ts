@@ -31,6 +31,8 @@ export interface LocalReplicasOptions extends Pick<FactSources, 'isFenced'> {
   /** Lets the replica continue alone if quorum-loss recovery has chosen it. Resolves with true if it was opened anew. */
   readonly continueReplica: (record: ContextRecord, desired: Member | undefined) => Promise<boolean>
   readonly stopGroup: (group: number) => Promise<void>
+  /** Like `stopGroup`, while the other members go on. Lets the log begin after the newest checkpoint, as a start does. */
+  readonly resignGroup: (group: number) => Promise<void>
   /** Called when this node has created its replica of a context. */
   readonly created: (record: ContextRecord, member: Member) => void
   /** This node's member id in a group; undefined if the group does not run, and no checkpoint has the id. */
@@ -79,11 +81,23 @@ export class LocalReplicas {
   #isLeaving = false
   #isStopped = false
 
-  constructor(private readonly options: LocalReplicasOptions) {}
+  constructor(private readonly options: LocalReplicasOptions) {
+    options.eventStore.unavailable.onFailure = () => {
+      options.failuresChanged()
+      options.clock.after(0, () => void this.reconcile())
+    }
+  }
 
-  /** The changes that this node has tried to carry out, and could not. */
+  /** The replicas that an I/O error has stopped, and the changes that this node has tried to carry out, and could not. */
   get failures(): FailingChange[] {
-    return [...this.#failures.values()].map(({ context, reason }) => ({ context, reason }))
+    const failed = this.options.eventStore.unavailable.list('failed')
+    const changes = [...this.#failures.values()].filter(
+      ({ context, action }) => !failed.has(context) || !['create', 'open'].includes(action)
+    )
+    return [
+      ...[...failed].map(([context, reason]) => ({ context, reason, work: 'storage' as const })),
+      ...changes.map(({ context, reason }) => ({ context, reason }))
+    ]
   }
 
   /** Tells whether this node has a state of the context, running or not. */
@@ -223,10 +237,10 @@ export class LocalReplicas {
   }
 
   #sources(): FactSources {
-    const { metadata, orphans, isFenced } = this.options
+    const { metadata, orphans, eventStore, isFenced } = this.options
     const ownName = this.options.ownName()
     const node = this.#isLeaving ? 'removed' : ownName === undefined ? 'unknown' : 'member'
-    return { metadata: metadata(), node, ownName, orphans, isFenced }
+    return { metadata: metadata(), node, ownName, orphans, eventStore, isFenced }
   }
 
   #contextOf(id: number): KnownContext | undefined {
@@ -275,6 +289,8 @@ export class LocalReplicas {
         await this.options.eventStore.convertContext(this.#contextOf(id)!)
         this.#replicas.get(id)!.isConverted = true
       }
+      // A replica whose creation has failed may not be wanted any more.
+      if (!this.#replicas.has(id)) this.options.eventStore.unavailable.clear({ name, group: id })
       if (this.#failures.delete(id)) this.options.failuresChanged()
     } catch (error) {
       this.#failed(
@@ -290,6 +306,7 @@ export class LocalReplicas {
     const record = sources.metadata.findById(id)
     if (record?.continued === undefined || sources.node !== 'member') return
     if (this.#plan(id).kind === 'open') await this.#execute(id, { kind: 'open' })
+    if (this.#plan(id).kind === 'close') return
     const labelled = { ...record, cluster: sources.metadata.cluster }
     if (await this.options.continueReplica(labelled, desiredMember(record, sources))) this.#opened(id)
   }
@@ -308,6 +325,8 @@ export class LocalReplicas {
       case 'openAlone':
       case 'resume':
         return this.#open(id, action.kind)
+      case 'close':
+        return this.#closeFailed(id)
       case 'awaitDirectory':
         throw new Error(
           'it is to be preserved, but its directory is not in the event storage. Mount the volume with the event files, and restart this node'
@@ -351,6 +370,17 @@ export class LocalReplicas {
       return undefined
     }
     this.#opened(id)
+    return undefined
+  }
+
+  /** Rejects if the replica is to be reopened, so that this waits for the next retry. */
+  async #closeFailed(id: number): Promise<undefined> {
+    const { eventStore, resignGroup } = this.options
+    const context = this.#contextOf(id)!
+    await eventStore.closeContext(context, () => resignGroup(id))
+    this.#replicas.get(id)!.phase = 'closed'
+    if (this.#plan(id).kind === 'open')
+      throw new Error(eventStore.unavailable.list('failed').get(context.name))
     return undefined
   }
 

@@ -25,6 +25,8 @@ export interface LocalReplicaFacts {
    * begun. `files`: there is at most a directory, and neither a checkpoint nor a log.
    */
   readonly state: 'open' | 'closed' | 'orphaned' | 'removing' | 'files'
+  /** An I/O error in its directory has stopped it, and it has not been reopened since. */
+  readonly hasFailed: boolean
   /** Undefined: the group does not run, and no checkpoint has the id. */
   readonly member: number | undefined
   /** False: the id comes from a change that the metadata has not reached. */
@@ -47,6 +49,8 @@ export type ReplicaAction =
   /** Found the context, or wait as a new member until its leader sends the events. */
   | { readonly kind: 'create' }
   | { readonly kind: 'open' }
+  /** Close a replica that has failed. It keeps its checkpoint and its log, from which it is reopened. */
+  | { readonly kind: 'close' }
   /** Open an orphaned replica under the desired id, as the only member or as a new one. */
   | { readonly kind: 'openAlone' | 'resume' }
   /** Ask the group whether it has removed this member. */
@@ -73,13 +77,14 @@ export function planReplica(desired: DesiredReplica, local: LocalReplicaFacts | 
   if (local === undefined) return canCreate ? { kind: 'create' } : KEEP
   if (desired.context === 'deleted' || desired.node === 'removed') return planRemoval(desired, local)
   if (desired.context === 'unknown') return KEEP
+  if (local.state === 'open' && local.hasFailed) return { kind: 'close' }
   // Metadata that still wants a member whose removal has begun is outdated. Finishing now would found the context again under that id.
   if (local.state === 'removing')
     return desired.node === 'member' && (desired.member === undefined || desired.member !== local.member)
       ? planRemoval(desired, local)
       : KEEP
   // A replica that is to leave opens too, because the group may need its vote to remove it.
-  if (local.state === 'closed' && local.fenced === undefined) return { kind: 'open' }
+  if (local.state === 'closed' && local.fenced === undefined) return planClosed(desired, local)
   if (desired.node === 'unknown') return KEEP
   if (local.state === 'files') return canCreate ? { kind: 'create' } : planRemoval(desired, local)
   if (local.fenced !== undefined) return local.fenced === 'committed' ? planRemoval(desired, local) : KEEP
@@ -87,6 +92,13 @@ export function planReplica(desired: DesiredReplica, local: LocalReplicaFacts | 
   // A replica with an unknown id may be the desired one. It stays, because a new one with the same id would lack its votes.
   if (desired.member !== undefined && (local.member ?? desired.member) === desired.member) return KEEP
   return planDeparture(desired, local)
+}
+
+/** A replica that has failed may never open again, so it need not if its group has already removed it. */
+function planClosed(desired: DesiredReplica, local: LocalReplicaFacts): ReplicaAction {
+  if (!local.hasFailed) return { kind: 'open' }
+  const ifOpen = planReplica(desired, { ...local, state: 'open', hasFailed: false })
+  return ifOpen.kind === 'quarantine' || ifOpen.kind === 'preserve' ? ifOpen : { kind: 'open' }
 }
 
 /** The replica has a member id that is no longer desired. */

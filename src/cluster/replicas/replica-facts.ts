@@ -1,5 +1,5 @@
 import type { Member } from '../../consensus/index.js'
-import type { ContextDefinition } from '../../eventstore/index.js'
+import type { ContextDefinition, EventStore } from '../../eventstore/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { type ContextRecord, type Continuation, FOUNDER, storesEvents } from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
@@ -33,6 +33,7 @@ export interface FactSources {
     has(record: ContextRecord): boolean
     isOnlyCopy(record: ContextRecord, desired: readonly Member[]): boolean
   }
+  readonly eventStore: Pick<EventStore, 'hasFailed'>
   /** The metadata or a peer says that the replica with this id was given up. */
   readonly isFenced: (context: Pick<KnownContext, 'group' | 'continued'>, id: number | undefined) => boolean
 }
@@ -51,7 +52,7 @@ export function factsOf(
   replica: TrackedReplica | undefined,
   sources: FactSources
 ): [DesiredReplica, LocalReplicaFacts | undefined] {
-  const { metadata, node, ownName, orphans, isFenced } = sources
+  const { metadata, node, ownName, orphans, eventStore, isFenced } = sources
   const record = metadata.findById(contextId)
   const context = record ?? replica?.context
   // Only the first node of a cluster has replicas without a checkpoint, and so without a stored id.
@@ -79,6 +80,7 @@ export function factsOf(
   const isReported = context !== undefined && isFenced(context, idOnDisk)
   const local: LocalReplicaFacts = {
     state: isOrphaned ? 'orphaned' : replica.phase,
+    hasFailed: context !== undefined && eventStore.hasFailed(context),
     member: replica.member,
     isMemberKnown: replica.member === undefined || metadata.hasGivenId(replica.member),
     hasDirectory: context !== undefined,

@@ -19,6 +19,7 @@ export interface ContextRouterOptions {
   /** Name of this node in the metadata: the old one, until a change of the name is recorded. */
   readonly ownName: () => string | undefined
   readonly local: { has(context: string): boolean }
+  readonly eventStore: { hasFailed(context: ContextRecord): boolean }
   readonly reports: NodeReports
   readonly consensus: Pick<Consensus, 'membershipOf' | 'isStuck'>
   readonly isConnected: (node: string) => boolean
@@ -42,7 +43,8 @@ export class ContextRouter implements ContextPlaces, ContextGate {
     const leader = this.options.reports.leaderOf(record.group)
     if (place === 'leader') return leader
     const isHere = this.#storesHere(record)
-    if (isHere && !this.options.consensus.isStuck(record.group)) return this.node
+    const { consensus, eventStore } = this.options
+    if (isHere && !consensus.isStuck(record.group) && !eventStore.hasFailed(record)) return this.node
     return this.#otherCopy(record, isHere) ?? (isHere ? this.node : leader)
   }
 

@@ -175,6 +175,14 @@ export class Consensus {
     if (stopped === undefined) return
     await finishGroups([stopped], this.#shared)
     this.halt(group)
+    await this.#shared.writer.written()
+  }
+
+  /** Like `stop`, but a leader first hands over, so that the other members need not wait for an election timeout. */
+  async resign(group: number): Promise<void> {
+    const target = this.#groups.get(group)
+    if (target !== undefined) await handOverAll([target], this.#shared)
+    await this.stop(group)
   }
 
   /** Stops a group and deletes its log. */

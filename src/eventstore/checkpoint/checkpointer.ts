@@ -6,7 +6,8 @@ import {
   type CheckpointChain,
   type KeyValueBatch,
   type KeyValueStore,
-  StorageFullError
+  StorageFullError,
+  StorageIoError
 } from '../../storage/index.js'
 import type { Sequencer } from '../ports.js'
 import { sharedTurn } from '../state/shared-turn.js'
@@ -17,7 +18,7 @@ export interface CheckpointCut {
   readonly position: GroupPosition
   /** Stored as JSON and returned by `restore`; all other data is in `changes`. */
   readonly payload: unknown
-  /** Syncs the files that the payload refers to. */
+  /** Syncs the files that the payload refers to. A participant that rejects with `StorageIoError` reports that itself. */
   sync(): Promise<void>
   changes(): Iterable<(batch: KeyValueBatch) => void>
   /** Called when the checkpoint is durable. */
@@ -329,7 +330,10 @@ export class Checkpointer {
   }
 }
 
-/** A group whose disk is full is left out, and keeps its last checkpoint. The others may be on other disks, or have nothing to write. */
+/**
+ * A group whose disk is full or has failed is left out, and keeps its last checkpoint and its log. The others may be on other disks, or have
+ * nothing to write.
+ */
 async function syncAll(cuts: readonly [group: number, cut: CheckpointCut][]) {
   const synced: [group: number, cut: CheckpointCut][] = []
   let full: StorageFullError | undefined
@@ -338,8 +342,8 @@ async function syncAll(cuts: readonly [group: number, cut: CheckpointCut][]) {
       await cut.sync()
       synced.push([group, cut])
     } catch (error) {
-      if (!(error instanceof StorageFullError)) throw error
-      full ??= error
+      if (error instanceof StorageFullError) full ??= error
+      else if (!(error instanceof StorageIoError)) throw error
     }
   }
   return { synced, full }

@@ -112,11 +112,11 @@ export class Integrity {
     }
   }
 
-  /** Takes care of a replica that could not be opened, and opens it when its file is repaired. */
+  /** Takes care of a replica that could not be opened, and opens it when its file is repaired. False: the file is intact. */
   async keepClosed(
     definition: ContextDefinition,
     options: Pick<ClosedFilesOptions, 'expected' | 'reopen'> & { readonly place: ReplicaDirectory }
-  ): Promise<void> {
+  ): Promise<boolean> {
     const { group } = definition
     const { ports, checkpointer } = this.options
     const reopen = async () => {
@@ -134,6 +134,7 @@ export class Integrity {
     })
     if (closed !== undefined) this.#closed.set(group, closed)
     this.changed()
+    return closed !== undefined
   }
 
   /** Call this before a replica is closed or removed. Resolves when no repair will open it any more. */

@@ -1,15 +1,19 @@
 import { dirname } from 'node:path'
 import { type FileSystem, StorageDamagedError } from '../../storage/index.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import { type ContextDirectories, generationOf } from '../context-directories.js'
 import type { ContextDefinition } from '../event-store-options.js'
+import type { Sequencer } from '../ports.js'
 import { PreservedFolder } from '../preserved/preserved-folder.js'
 import { unknownEvents } from './take-over.js'
 
 export interface UnknownDirectoryOptions {
   readonly fs: FileSystem
   readonly directories: ContextDirectories
+  readonly sequencer: Pick<Sequencer, 'found'>
+  readonly checkpointer: Pick<Checkpointer, 'newest'>
   /** myelin.event.take-over-unknown */
-  readonly takeOverUnknown: boolean
+  readonly takeOverUnknown?: boolean
 }
 
 /**
@@ -18,9 +22,12 @@ export interface UnknownDirectoryOptions {
  * StorageDamagedError, and changes nothing, if the context would otherwise begin empty beside them.
  */
 export async function claimUnknownDirectory(
-  { name, directory }: ContextDefinition,
-  { fs, directories, takeOverUnknown }: UnknownDirectoryOptions
+  { name, directory, group }: ContextDefinition,
+  { fs, directories, sequencer: { found }, checkpointer, takeOverUnknown }: UnknownDirectoryOptions
 ): Promise<void> {
+  const isNew = checkpointer.newest(group) === undefined && found?.lastIndex(group) === 0
+  // A member of a larger group takes its events from the leader, never from a directory that it has found.
+  if (!isNew || !found.isAlone({ index: 0, term: 0 })) return
   const own = await directories.of(directory)
   for (const other of await directories.allOf(name)) {
     if (!(await directories.holdsEvents(other))) continue

@@ -8,8 +8,6 @@ export interface SegmentFlushOptions {
   readonly unwrittenBytesMax: number
   readonly clock: Clock
   readonly log: Logger
-  /** Called after a disk error that leaves the content of the files uncertain: the process must end. */
-  readonly onFatal: (error: unknown) => void
 }
 
 const FULL_DISK_RETRY_MS = 500
@@ -34,14 +32,13 @@ export class SegmentFlush {
     return this.segments.unwrittenBytes
   }
 
-  /** A full disk is no error: the journal has the events, and the next call writes them. */
+  /** A full disk is no error: the journal has the events, and the next call writes them. The segments report I/O errors themselves. */
   run(): Promise<void> {
     this.#flushing ??= this.segments
       .flush()
       .then(() => this.#setDiskFull(false))
       .catch((error: unknown) => {
         if (error instanceof StorageFullError) this.#setDiskFull(true)
-        else this.options.onFatal(error)
       })
       .finally(() => {
         this.#flushing = undefined
@@ -68,10 +65,13 @@ export class SegmentFlush {
    */
   async #untilRoom(): Promise<void> {
     const { clock, unwrittenBytesMax } = this.options
-    while (this.#isDiskFull && !this.#isClosed && this.#unwrittenBytes > 2 * unwrittenBytesMax) {
+    const mayGetRoom = () => this.#isDiskFull && !this.#isClosed && this.segments.failure === undefined
+    while (mayGetRoom() && this.#unwrittenBytes > 2 * unwrittenBytesMax) {
       await new Promise<void>(resolve => clock.after(FULL_DISK_RETRY_MS, resolve))
       await this.run()
     }
+    // The context is about to be closed. Until then, or until its log is replayed, memory must not fill up.
+    if (this.segments.failure !== undefined) throw this.segments.failure
   }
 
   #setDiskFull(isFull: boolean): void {

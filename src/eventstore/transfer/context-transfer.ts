@@ -38,7 +38,6 @@ export interface ContextTransferOptions {
   readonly log: Logger
   /** A transfer is refused at its beginning if it would leave less free space than this on the disk. */
   readonly freeBytesMin: number
-  readonly onFatal: (error: unknown) => void
 }
 
 export interface ContextTransferStats {

@@ -25,7 +25,7 @@ export interface SegmentStagingOptions extends SegmentPlace {
   /** Where this node's own files are, if not in the directory of the context. */
   readonly ownDirectory?: string | undefined
   readonly log: Logger
-  readonly onFatal: (error: unknown) => void
+  readonly onStorageFailure: (error: unknown) => void
 }
 
 /** A file in the incoming directory. */
@@ -211,13 +211,13 @@ export class SegmentStaging {
     }
   }
 
-  /** After a failed sync the content of the disk is uncertain, so the process must end. */
+  /** After a failed fsync the content of the file is unknown. The context stops, and discards what was staged when it is reopened. */
   async #sync(segment: number): Promise<void> {
     const file = await this.#fileOf(segment)
     try {
       await file.sync()
     } catch (error) {
-      this.options.onFatal(error)
+      this.options.onStorageFailure(error)
       throw error
     }
     await this.close()

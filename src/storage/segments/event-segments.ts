@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import type { Logger } from '../../kernel/index.js'
 import type { FileSystem } from '../file-system.js'
+import type { StorageIoError } from '../log-storage.js'
 import { BLOCK_BYTES } from './block-index.js'
 import { BlockReader } from './block-reader.js'
 import { ChecksumChain } from './checksum-chain.js'
@@ -57,6 +58,8 @@ export interface EventSegmentsOptions {
   /** What the full segments should hold. Files without an entry are taken as their footers describe them. */
   readonly manifest?: readonly SegmentSummary[]
   readonly quarantineFile?: QuarantineFile
+  /** Called once, when a write or an fsync has failed. The segments must be closed, and opened again from the last checkpoint. */
+  readonly onStorageFailure?: (error: StorageIoError) => void
 }
 
 export interface EventSegmentsStats {
@@ -95,10 +98,15 @@ export class EventSegments {
   ) {
     this.#list = new SegmentList(segments, options.deletedBefore)
     this.#tail = tail
-    this.#writer = new SegmentWriter(options.fs, options.directory, segment => {
-      tail.trim(options.tailBytesMax, segment.readableToken)
-      this.#countTail(segment)
-    })
+    this.#writer = new SegmentWriter(
+      options.fs,
+      options.directory,
+      segment => {
+        tail.trim(options.tailBytesMax, segment.readableToken)
+        this.#countTail(segment)
+      },
+      error => options.onStorageFailure?.(error)
+    )
     this.#countTail(this.#list.active)
     this.#blocks = new BlockReader(options.cache, options.readDropped)
     this.#source = {
@@ -116,7 +124,8 @@ export class EventSegments {
       old,
       versions,
       flush: () => this.flush(),
-      reopenWriter: segment => this.#writer.reopen(segment)
+      reopenWriter: segment => this.#writer.reopen(segment),
+      failWriter: error => this.#writer.fail(error)
     })
     this.views = new SegmentViews(this.#list, this.#blocks, this.integrity.source)
   }
@@ -161,6 +170,11 @@ export class EventSegments {
 
   get unwrittenBytes(): number {
     return this.#writer.unwrittenBytes
+  }
+
+  /** The I/O error after which nothing is written any more. */
+  get failure(): StorageIoError | undefined {
+    return this.#writer.failure
   }
 
   /** Costs a step for each segment. */
@@ -239,7 +253,7 @@ export class EventSegments {
     return this.#list.all.flatMap(segment => summaryOf(segment) ?? [])
   }
 
-  /** Makes everything durable at least up to this position. If it rejects for any other reason than a full disk, the process must end. */
+  /** Makes everything durable at least up to this position. Rejects with `StorageFullError`, or for good with `StorageIoError`. */
   sync(upTo: SegmentCheckpoint): Promise<void> {
     assert(upTo.nextToken <= this.nextToken, 'only what was appended can be synced')
     return this.#writer.sync()
@@ -336,7 +350,8 @@ export class EventSegments {
     segment.closed = true
     this.options.cache.forget(segment.cacheId)
     await this.options.cache.files.close(segment)
-    await segment.writer?.close()
+    // Network file systems report a failed write here. What a checkpoint covers was fsynced before.
+    await segment.writer?.close().catch((error: unknown) => this.#writer.fail(error))
     segment.writer = undefined
   }
 

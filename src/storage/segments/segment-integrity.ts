@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { StorageDamagedError } from '../log-storage.js'
+import { StorageDamagedError, StorageIoError } from '../log-storage.js'
 import type { EventSource } from './event-cursor.js'
 import type { OldSegments } from './old-segments.js'
 import { LocalRecordSource, RecordFile } from './record-source.js'
@@ -17,6 +17,7 @@ interface Collaborators extends Pick<EventSource, 'segments' | 'blocks'> {
   readonly old: OldSegments
   readonly versions: SegmentVersions
   readonly flush: () => Promise<void>
+  readonly failWriter: (error: StorageIoError) => StorageIoError
   readonly reopenWriter: (segment: Segment) => Promise<void>
 }
 
@@ -206,7 +207,12 @@ export class SegmentIntegrity {
         await rebuildSegment(this.options.fs, rebuilding)
         // The writer has the file open. Should it be sealed and replaced meanwhile, `SegmentVersions` waits for the patch.
         await segment.changeInPlace(() =>
-          patchFile(this.options.fs, { from: rebuilding.path, path: segment.path })
+          patchFile(this.options.fs, { from: rebuilding.path, path: segment.path }).catch(
+            (error: unknown) => {
+              // The failed fsync may have dropped appended records too.
+              throw error instanceof StorageIoError ? this.parts.failWriter(error) : error
+            }
+          )
         )
         await this.parts.reopenWriter(segment)
         // If the file had been removed, it lacks what was appended during the patch.

@@ -1,5 +1,6 @@
+import { reasonOf } from '../../kernel/index.js'
 import type { FileSystem, OpenFile } from '../file-system.js'
-import { StorageFullError } from '../log-storage.js'
+import { StorageFullError, StorageIoError } from '../log-storage.js'
 import type { Segment } from './segment.js'
 
 /** Records are gathered into one write until it has this many bytes. */
@@ -21,8 +22,8 @@ interface PendingWrite {
 }
 
 /**
- * Writes the appended records in order. Data that could not be written stays queued and is written again at the same place. A failed sync
- * is final, because the content of the disk is unknown then.
+ * Writes the appended records in order. Data that a full disk has refused stays queued and is written again at the same place. Any other
+ * error is final: after a failed fsync the kernel may have dropped the data, and the next fsync would succeed all the same.
  */
 export class SegmentWriter {
   #queue: PendingWrite[] = []
@@ -32,7 +33,7 @@ export class SegmentWriter {
   #next: Promise<void> | undefined
   #syncing: Promise<void> = Promise.resolve()
   #syncs = 0
-  #failure: unknown
+  #failure: StorageIoError | undefined
   #directoryChanged = false
   readonly #unsynced = new Set<Segment>()
   #unwrittenBytes = 0
@@ -41,11 +42,28 @@ export class SegmentWriter {
   constructor(
     private readonly fs: FileSystem,
     private readonly directory: string,
-    private readonly onWritten: (segment: Segment) => void
+    private readonly onWritten: (segment: Segment) => void,
+    private readonly onFailure: (error: StorageIoError) => void
   ) {}
 
   get unwrittenBytes(): number {
     return this.#unwrittenBytes
+  }
+
+  /** Set after the first I/O error. Every later flush and sync rejects with it. */
+  get failure(): StorageIoError | undefined {
+    return this.#failure
+  }
+
+  /** Makes an error final, also one that another descriptor of these files has met. Returns `failure`. */
+  fail(error: unknown): StorageIoError {
+    if (this.#failure !== undefined) return this.#failure
+    this.#failure =
+      error instanceof StorageIoError
+        ? error
+        : new StorageIoError(`Cannot write to ${this.directory}: ${reasonOf(error)}`, { cause: error })
+    this.onFailure(this.#failure)
+    return this.#failure
   }
 
   /** Queues a record, as its header and its events, or a footer. */
@@ -123,7 +141,7 @@ export class SegmentWriter {
       try {
         await this.#write(piece)
       } catch (error) {
-        throw error instanceof StorageFullError ? diskFull(piece, error) : error
+        throw error instanceof StorageFullError ? diskFull(piece, error) : this.fail(error)
       }
       this.#queue.shift()
       this.#unwrittenBytes -= piece.bytes
@@ -164,11 +182,12 @@ export class SegmentWriter {
     try {
       await this.#syncFiles()
     } catch (error) {
-      this.#failure = error
-      throw error
+      throw this.fail(error)
     } finally {
       this.#syncs--
     }
+    // An fsync through another descriptor may have consumed the error meanwhile.
+    if (this.#failure !== undefined) throw this.#failure
   }
 
   async #syncFiles(): Promise<void> {

@@ -14,7 +14,9 @@ const DAMAGE_RETRIES_MAX = 16
 export const REPLACEMENT_FILE = 'segment.replacement'
 /** A repaired segment has this name until it is verified. */
 export const REPAIR_FILE = 'segment.repair'
-export const TEMPORARY_FILES: readonly string[] = [REPLACEMENT_FILE, REPAIR_FILE]
+/** Written and removed to see whether a volume that has failed works again. */
+export const PROBE_FILE = 'write.probe'
+export const TEMPORARY_FILES: readonly string[] = [REPLACEMENT_FILE, REPAIR_FILE, PROBE_FILE]
 
 /** The state of one segment and its file. */
 export class Segment {

@@ -16,6 +16,7 @@ const WANTED: DesiredReplica = {
 }
 const OPEN: LocalReplicaFacts = {
   state: 'open',
+  hasFailed: false,
   member: 5,
   isMemberKnown: true,
   hasDirectory: true,
@@ -39,6 +40,20 @@ const CASES: Case[] = [
   ['a missing replica of a node that the metadata does not know', { node: 'unknown' }, undefined, 'keep'],
   ['a missing replica whose id was given up', { isMemberFenced: true }, undefined, 'keep'],
   ['a replica on disk', {}, { state: 'closed' }, 'open'],
+  ['a replica that has failed', {}, { hasFailed: true }, 'close'],
+  ['a failed replica that is closed', {}, { state: 'closed', hasFailed: true }, 'open'],
+  [
+    'a failed replica whose vote may be needed',
+    { ...UNWANTED, isSettled: false },
+    { state: 'closed', hasFailed: true },
+    'open'
+  ],
+  [
+    'a failed replica that its group has removed',
+    UNWANTED,
+    { state: 'closed', hasFailed: true },
+    'quarantine removed'
+  ],
   ['a replica on disk that is to leave', UNWANTED, { state: 'closed' }, 'open'],
   [
     'a replica of a context that the metadata has not reached',
@@ -142,6 +157,7 @@ t.test(
     })
     const locals = combinations<LocalReplicaFacts>({
       state: ['open', 'closed', 'orphaned', 'removing', 'files'],
+      hasFailed: both,
       member: [undefined, 5],
       isMemberKnown: both,
       hasDirectory: both,

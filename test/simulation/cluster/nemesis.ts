@@ -1,16 +1,25 @@
 import { ADMIN_CONTEXT } from '../../../src/cluster/index.js'
+import { StorageIoError } from '../../../src/storage/index.js'
 import type { SeededRandom } from '../../../src/storage/testing.js'
 import { PARTITIONS } from '../world/network.js'
 import { between, pick, randomFor } from '../world/randoms.js'
 import { CONTEXT_NAMES } from './clients/routing.js'
 import { STEP_MS } from './cluster-config.js'
 import type { ClusterWorld } from './cluster-world.js'
+import { EVENTS_DIRECTORY } from './machines/disks.js'
 import { INJECTED_ERROR, type Machine } from './machines/machine.js'
 import { intactFrames } from './oracle/event-parser.js'
 import type { Trigger } from './triggers.js'
 
 const YEAR_MS = 365 * 24 * 3600 * 1000
 const EMPHASIS = 3
+/** A failed fsync drops the unsynced data, as on Linux. The last one is a file system that has become read-only. */
+const VOLUME_FAULTS = [
+  ['write'],
+  ['sync'],
+  ['sync', 'syncDirectory'],
+  ['write', 'truncate', 'remove', 'rename']
+]
 /** Probability per step that a node that is down is started. */
 const RESTART_CHANCE = 0.12
 
@@ -28,7 +37,8 @@ export class Nemesis {
     ['earlyCrash', 10_000, machine => this.#losePowerAfterChange(machine)],
     ['clockSteps', 30_000, machine => this.#stepClock(machine)],
     ['failingRenames', 15_000, machine => this.#failRenames(machine)],
-    ['bitFlips', 15_000, machine => this.#flipBit(machine)]
+    ['bitFlips', 15_000, machine => this.#flipBit(machine)],
+    ['failingVolume', 15_000, machine => this.#failVolume(machine)]
   ]
 
   constructor(private readonly world: ClusterWorld) {
@@ -144,7 +154,22 @@ export class Nemesis {
     world.note(`renames fail on ${machine.name} until ${untilMs} ms`)
     machine.disks.events.injectFault((operation, path) =>
       operation === 'rename' && world.clock.now < untilMs
-        ? new Error(`${INJECTED_ERROR}, rename ${path}`)
+        ? new StorageIoError(`${INJECTED_ERROR}, rename ${path}`)
+        : undefined
+    )
+  }
+
+  #failVolume(machine: Machine): void {
+    const { world } = this
+    const { contexts } = machine.server!.metadata
+    if (contexts.length === 0) return
+    const directory = `${EVENTS_DIRECTORY}/${pick(this.#random, contexts).directory}/`
+    const failing = pick(this.#random, VOLUME_FAULTS)
+    const untilMs = world.clock.now + between(this.#random, 500, 8000)
+    world.note(`${failing.join(', ')} in ${directory} fail on ${machine.name} until ${untilMs} ms`)
+    machine.disks.events.injectFault((operation, path) =>
+      failing.includes(operation) && `${path}/`.startsWith(directory) && world.clock.now < untilMs
+        ? new StorageIoError(`${INJECTED_ERROR}, ${operation} ${path}`)
         : undefined
     )
   }

@@ -16,6 +16,7 @@ const BACKGROUND_FAULTS = {
   clockSteps: 'the wall clock of one machine is a year ahead or behind for some seconds',
   segmentSizes: 'nodes have different segment sizes, which change at restarts',
   failingRenames: 'renames of event files fail on one node for some seconds',
+  failingVolume: 'writes or fsyncs in the directory of one context fail on one node for some seconds',
   bitFlips: 'bits flip in the event files of several nodes, never in the last intact copy of an event'
 } as const
 

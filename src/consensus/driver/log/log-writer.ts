@@ -50,6 +50,7 @@ export class LogWriter {
   #filling = new Batch()
   #writing: Batch | undefined
   #writingSinceMs = 0
+  #written: Promise<void> = Promise.resolve()
   /** No write is attempted before `retry`. */
   #isHeld = false
 
@@ -106,6 +107,11 @@ export class LogWriter {
     return true
   }
 
+  /** Resolves when the batch under way has ended. It may contain entries of a group that was forgotten since. */
+  written(): Promise<void> {
+    return this.#written
+  }
+
   hasPending(group: WritingGroup): boolean {
     return this.#filling.parts.has(group) || this.#writing?.parts.has(group) === true
   }
@@ -135,7 +141,7 @@ export class LogWriter {
     for (const { group, entries, hardState } of batch.parts.values()) {
       parts.push({ group: group.id, entries, hardState })
     }
-    this.options.log.append(parts).then(
+    this.#written = this.options.log.append(parts).then(
       () => this.#stored(batch),
       (error: unknown) => this.#failed(batch, error)
     )

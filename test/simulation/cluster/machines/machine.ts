@@ -6,7 +6,7 @@ import type { ClusterWorld } from '../cluster-world.js'
 import { Disks } from './disks.js'
 import { Server } from './server.js'
 
-/** Begins the message of every disk error that a fault injects. A server may exit because of one. */
+/** Begins the message of every disk error that a fault injects. No server may exit because of one. */
 export const INJECTED_ERROR = 'EIO: injected i/o error'
 
 /** A host with its disks, its configuration, and at most one server process. */
@@ -121,8 +121,7 @@ export class Machine {
     if (server.process.hasEnded) return
     const reason = reasonOf(error)
     this.world.note(`${this.name} exits: ${reason}`)
-    const isInjected = reason.includes(INJECTED_ERROR)
-    if (!this.mayExit && !isInjected)
+    if (!this.mayExit || reason.includes(INJECTED_ERROR))
       this.world.fail(
         new Violation('no unexpected error', `${this.name} has exited: ${(error as Error).stack}`)
       )
@@ -131,7 +130,7 @@ export class Machine {
     this.world.clock.after(0, () => {
       if (this.server !== server) return
       this.kill()
-      if (!isInjected) this.exitReason = reason
+      this.exitReason = reason
     })
   }
 

@@ -114,6 +114,32 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     seed: 1
   },
   {
+    name: 'fsync-retried',
+    description: 'a failed fsync of an event file is repeated, and then counts as durable',
+    patches: [
+      {
+        file: 'src/storage/segments/segment-writer',
+        find: 'await segment.writer.sync()',
+        replace: 'await segment.writer.sync().catch(() => segment.writer.sync().catch(() => {}))'
+      }
+    ],
+    with: ['failingVolume'],
+    seed: 1
+  },
+  {
+    name: 'volume-failure-is-fatal',
+    description: 'an I/O error in the directory of one context ends the process at the next checkpoint',
+    patches: [
+      {
+        file: 'src/eventstore/checkpoint/checkpointer',
+        find: '!(error instanceof StorageIoError)',
+        replace: 'true'
+      }
+    ],
+    with: ['failingVolume'],
+    seed: 1
+  },
+  {
     name: 'erasure-skips-journal',
     description: 'a compaction leaves the old content of transformed events in the journal',
     patches: [

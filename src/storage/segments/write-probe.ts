@@ -1,0 +1,19 @@
+import { join } from 'node:path'
+import type { FileSystem } from '../file-system.js'
+import { PROBE_FILE } from './segment.js'
+
+/** Rejects unless a file can be created, written, fsynced and removed in the directory of a context. */
+export async function probeWrites(fs: FileSystem, directory: string): Promise<void> {
+  const path = join(directory, PROBE_FILE)
+  await fs.createDirectory(directory)
+  await fs.remove(path)
+  const file = await fs.open(path, 'create')
+  try {
+    await file.write([Buffer.from('probe\n')], 0)
+    await file.sync()
+  } finally {
+    await file.close()
+    await fs.remove(path)
+  }
+  await fs.syncDirectory(directory)
+}
