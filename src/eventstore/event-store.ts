@@ -215,6 +215,7 @@ export class EventStore {
   /** Removes a context, and leaves all its data in its directory, as a preserved store. */
   async preserveContext(definition: ContextDefinition): Promise<void> {
     await this.#halt(definition)
+    if (this.hasFailed(definition)) await this.#writeOutLog(definition, 0)
     const { checkpointer, ports } = this
     await preserve(definition, { ...ports, ...(await this.#files.locate(definition)), checkpointer })
     await this.#remove(definition, () => this.#files.keepPreserved(definition))
@@ -373,8 +374,8 @@ export class EventStore {
     return this.#pinned.size > 0 || [...this.#open.values()].some(({ transfer }) => transfer.isRunning)
   }
 
-  /** The newest events may be only in the log. The files of a damaged context stay as they are. */
-  async #writeOutLog(definition: ContextDefinition): Promise<void> {
+  /** Cuts the files back to the checkpoint, which also drops what a failed fsync has left, and applies the log. Not if they are damaged. */
+  async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
     const { group } = definition
     const { found } = this.ports.sequencer
     if (
@@ -385,8 +386,8 @@ export class EventStore {
       return
     if (found.lastIndex(group) <= (this.checkpointer.newest(group)?.position.index ?? 0)) return
     try {
-      const context = await this.#openContext(definition, { ...this.ports, sequencer: replayOnly(found) })
-      await context.state.syncEvents().finally(() => context.close())
+      const open = await this.#openContext(definition, { ...this.ports, sequencer: replayOnly(found, upTo) })
+      await open.state.syncEvents().finally(() => open.close())
     } catch (error) {
       if (!(error instanceof StorageDamagedError)) throw error
     }
@@ -415,7 +416,6 @@ export class EventStore {
     }
     if (options.isEmpty)
       requireNoEvents(definition.name, options.directory, this.durableRange(definition.group))
-    // Otherwise each attempt would rejoin the group, only to leave it again.
     if (this.hasFailed(definition)) await probeWrites(ports.fs, options.directory)
     if (options.hasOtherFiles) await this.preserved.restoreLog(options.directory, definition)
     return RunningContext.open(options, this.checkpointer.newest(definition.group))

@@ -29,7 +29,17 @@ t.test(
 
     const { directory } = server
     const file = join(realpathSync(directory), 'events/tenant', segmentFileName(0, '.events'))
-    const prefix = ['strace', '-f', '-qq', '-P', file, '-e', 'trace=fdatasync', '-e', 'inject=fdatasync:error=EIO']
+    const prefix = [
+      'strace',
+      '-f',
+      '-qq',
+      '-P',
+      file,
+      '-e',
+      'trace=fdatasync',
+      '-e',
+      'inject=fdatasync:error=EIO'
+    ]
     server = await ServerProcess.start({ directory, prefix, properties, startDeadlineMs: 60_000 })
     const load = new KillLoad('tenant', 2)
     await load.run(server.address)

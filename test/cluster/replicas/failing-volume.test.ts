@@ -256,6 +256,20 @@ t.test('a context that has failed can be deleted', async t => {
   t.notOk(a.disk.fs.paths.some(path => path.startsWith(DIRECTORY)))
 })
 
+t.test('a context that has failed is preserved without what its failed fsync has left', async t => {
+  const nodes = nodesOf(t)
+  const tenant = await Tenant.create(nodes, 'a')
+  const a = nodes.node('a')
+  breakVolume(a, 'sync')
+  await tenant.append()
+  await until('the replica has stopped', () => a.consensus.status(groupOf(a)) === undefined)
+  a.disk.fs.injectFault(undefined)
+  await a.administration.deleteContext(BAD, { preserveEventStore: true })
+  const { administration } = await nodes.restart('a')
+  await administration.createContext({ context: BAD })
+  t.ok(await tenant.verify())
+})
+
 t.test('an error of the journal still ends the process', async t => {
   const nodes = nodesOf(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]

@@ -67,7 +67,7 @@ t.test(
         const finished = await work(disk.attach(), memory, new SeededRandom(seed)).then(
           () => true,
           error => {
-            if (!(error instanceof CrashedError)) throw error
+            if (!(((error as Error).cause ?? error) instanceof CrashedError)) throw error
             return false
           }
         )

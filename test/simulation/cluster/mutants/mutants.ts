@@ -124,7 +124,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['failingVolume'],
-    seed: 1
+    seed: 4
   },
   {
     name: 'volume-failure-is-fatal',
