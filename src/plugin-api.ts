@@ -14,6 +14,7 @@ export {
   MetricsSource
 } from './kernel/observability.js'
 export {
+  type CheckContext,
   definePlugin,
   type Findings,
   type OwnedProperties,

@@ -21,6 +21,7 @@ import {
 import {
   AccessGate,
   affordableConnections,
+  checkPort,
   closedGate,
   descriptorsMax,
   Interceptor,
@@ -61,6 +62,7 @@ export default definePlugin({
     services.bind(LocalCalls, bound => bound.get(GatewayToken))
     services.add(MetricsSource, bound => bound.get(GatewayToken))
   },
+  check: checkPort('grpc'),
   start: async ({ services, settings, log }) => {
     warnOfFewDescriptors(settings, log)
     const gate = services.find(ContextGate)

@@ -14,7 +14,7 @@ import {
   token
 } from '../../src/kernel/index.js'
 import { ClientMethods, NodeCalls, NodeService, type PeerAddress, PeerLink } from '../../src/peers/index.js'
-import { Tls, tlsOfPort } from '../../src/wire/index.js'
+import { checkPort, Tls, tlsOfPort } from '../../src/wire/index.js'
 import { peersHealth } from './health.js'
 import { peerMetrics } from './metrics.js'
 import { PeerNetwork, type PeerNetworkOptions } from './peer-network.js'
@@ -46,6 +46,7 @@ export default definePlugin({
     services.add(HealthCheck, bound => peersHealth(bound.get(PeerNetworkToken)))
     services.add(MetricsSource, bound => peerMetrics(bound.get(PeerNetworkToken)))
   },
+  check: checkPort('internal'),
   start: async ({ services }) => {
     const network = services.get(PeerNetworkToken)
     const info = services.get(KernelInfo)

@@ -23,6 +23,7 @@ import { journalDirectory } from '../../src/storage/index.js'
 import {
   AccessGate,
   BrowserPages,
+  checkPort,
   closedGate,
   HttpRoutes,
   Interceptor,
@@ -88,6 +89,7 @@ export default definePlugin({
       statusService({ messaging: bound.get(MessagingToken), eventStore: bound.get(EventStoreToken) })
     )
   },
+  check: checkPort('http'),
   start: async ({ services, settings, log }) => {
     const options = restOptions(settings)
     const { hosts, port, contextPath, trustProxy, connectionsMax, actuatorPort } = options

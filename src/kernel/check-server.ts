@@ -3,7 +3,7 @@ import { type LoadOptions, readConfiguration } from './config/configuration.js'
 import { ConfigurationError } from './config/configuration-error.js'
 import { KernelError } from './kernel-error.js'
 import { selectPlugins } from './loader/select-plugins.js'
-import type { Findings, Plugin, PropertyDeclaration } from './plugin.js'
+import type { CheckContext, Findings, Plugin, PropertyDeclaration } from './plugin.js'
 import { readProduct } from './product.js'
 
 /** Does everything that a start does before plugins run: reads the configuration, and finds, checks and orders the plugins. */
@@ -44,9 +44,13 @@ async function pluginsOf(options: Omit<LoadOptions, 'declarations'>): Promise<Fo
 async function lookAround(plugins: readonly Plugin[], options: LoadOptions): Promise<Findings> {
   const checks = plugins.flatMap(({ check }) => check ?? [])
   const { settings } = checks.length === 0 ? {} : readConfiguration(options)
-  const found = settings === undefined ? [] : await Promise.all(checks.map(check => check(settings)))
+  const context: CheckContext = {
+    isProvided: service => plugins.some(({ provides }) => provides?.includes(service))
+  }
+  const found = settings === undefined ? [] : await Promise.all(checks.map(check => check(settings, context)))
   return {
-    problems: found.flatMap(({ problems }) => problems),
+    // Several ports may lack the same protection.
+    problems: [...new Set(found.flatMap(({ problems }) => problems))],
     warnings: found.flatMap(({ warnings }) => warnings),
     notes: found.flatMap(({ notes }) => notes)
   }

@@ -45,6 +45,7 @@ export {
   MetricsSource
 } from './observability.js'
 export {
+  type CheckContext,
   definePlugin,
   type Findings,
   type OwnedProperties,

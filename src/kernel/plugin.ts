@@ -47,6 +47,12 @@ export interface PropertyDeclaration<Name extends string = string> {
 
 export type PropertyType = 'string' | 'boolean' | 'int' | 'float' | 'duration' | 'dataSize' | 'list' | 'path'
 
+/** What the `check` of a plugin may ask about the other plugins. */
+export interface CheckContext {
+  /** Whether one of the selected plugins provides the service. */
+  isProvided(service: Token<unknown>): boolean
+}
+
 /** What the `check` of a plugin has found. */
 export interface Findings {
   /** Each of them would make a start fail. */
@@ -80,7 +86,7 @@ export interface Plugin<State = unknown, Own extends string = never> {
   /** Starts the work of the plugin: opens files, listens on ports. Returns what `stop` needs. */
   start?(context: PluginContext<Own>): Promise<State> | State
   /** Called by `myelin config check`, for example to check the files that properties name. Must not change anything. */
-  check?(settings: Settings<Own>): Promise<Findings>
+  check?(settings: Settings<Own>, context: CheckContext): Promise<Findings>
   /** Called in reverse order of start, with a deadline; not for a plugin whose own start failed. */
   stop?(context: PluginContext<Own>, state: State): Promise<void> | void
 }

@@ -51,6 +51,7 @@ export type {
 export { type Intercept, type Interception, interceptionOf } from './intercept/interception.js'
 export { type InterceptedMessage, Interceptor } from './intercept/interceptor.js'
 export { MalformedMessageError } from './malformed-message-error.js'
+export { checkPort } from './port-check.js'
 export {
   type CommandHead,
   scanCommand,

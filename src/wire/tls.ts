@@ -33,7 +33,10 @@ export function tlsOfPort(services: Services, settings: Settings, port: TlsPort)
   const tls = services.find(Tls)?.port(port)
   const property = tls === undefined ? tlsDemand(settings, port) : undefined
   if (property === undefined) return tls
-  throw new Error(
-    `${property} asks for TLS, and no plugin provides it: the port would be unencrypted. Add tls to myelin.plugins, or remove ${property}`
-  )
+  throw new Error(missingTls(property))
+}
+
+/** The problem if `property` asks for TLS, and no plugin provides it. */
+export function missingTls(property: string): string {
+  return `${property} asks for TLS, and no plugin provides it: the port would be unencrypted. Add tls to myelin.plugins, or remove ${property}`
 }

@@ -25,7 +25,7 @@ t.test('required client certificates without TLS stop the start', async t => {
   t.match(server.output, /requires client certificates, but TLS is off/)
 })
 
-t.test('mutual TLS beside an open HTTP port shows in the log, the status and health', async t => {
+t.test('mutual TLS beside open HTTP and internal ports shows in the log, the status and health', async t => {
   const authority = new TestAuthority(t.testdir())
   const { certificate, key } = authority.write('node')
   const server = await ServerProcess.start({
@@ -40,16 +40,34 @@ t.test('mutual TLS beside an open HTTP port shows in the log, the status and hea
   t.teardown(() => server.remove())
   const url = `http://localhost:${server.httpPort}`
   t.match(server.output, /WARN.*The HTTP port is open/)
+  t.match(server.output, /WARN.*The internal port is open/)
   const status = await myelin(server.directory, 'status', '-S', url)
   t.match(status, {
     exitCode: 1,
     printed: /^WARNING - The HTTP port is open.*Set security\.require-ssl=true/s
   })
+  t.match(status.printed, /The internal port is open.*internal-client-auth=require/s)
   const health = await fetch(`${url}/actuator/health`)
   t.equal(health.status, 200, 'probes still pass')
   t.match(await health.json(), {
     components: { cluster: { status: 'WARN', details: { findings: [{ kind: 'insecureConfiguration' }] } } }
   })
+})
+
+t.test('config check refuses protection whose plugin is left out', async t => {
+  const directory = t.testdir()
+  for (const [plugin, property, problem] of [
+    ['tls', `${PREFIX}.ssl.enabled`, /ssl\.enabled asks for TLS, and no plugin provides it/],
+    ['tls', 'security.require-ssl', /require-ssl asks for TLS, and no plugin provides it/],
+    ['access-control', `${PREFIX}.accesscontrol.enabled`, /no plugin provides access control/]
+  ] as const) {
+    const check = (isOn: boolean) =>
+      myelin(directory, 'config', 'check', `--myelin.plugins=-${plugin}`, `--${property}=${isOn}`)
+    const refused = await check(true)
+    t.match(refused, { exitCode: 1, printed: problem })
+    t.match(refused.printed, /^1 error, 0 warnings/m)
+    t.equal((await check(false)).exitCode, 0)
+  }
 })
 
 t.test(

@@ -54,12 +54,13 @@ export interface AccessGate {
 
 export const AccessGate = token<AccessGate>('wire/AccessGate@1')
 
+export const MISSING_GATE =
+  'axoniq.axonserver.accesscontrol.enabled is true, and no plugin provides access control: add access-control to myelin.plugins'
+
 /** The gate if access control is on, else undefined. Throws if the settings turn it on and no plugin provides it. */
 export function closedGate(services: Services, settings: Settings): AccessGate | undefined {
   const gate = services.find(AccessGate)
   if (gate?.isClosed === true) return gate
   if (gate !== undefined || !settings.boolean('axoniq.axonserver.accesscontrol.enabled')) return undefined
-  throw new Error(
-    'axoniq.axonserver.accesscontrol.enabled is true, and no plugin provides access control: add access-control to myelin.plugins'
-  )
+  throw new Error(MISSING_GATE)
 }

@@ -68,24 +68,40 @@ t.test('the summary uses the singular for one error or warning', async t => {
 })
 
 t.test(
-  'an unreadable directory below config is skipped with a warning, but lost+found without one',
+  'a directory or file below config that cannot be read stops the start, but lost+found does not',
   async t => {
     const cwd = unprivilegedDirectory(t)
-    for (const name of ['lost+found', 'private', 'open'])
-      mkdirSync(join(cwd, 'config', name), { recursive: true })
-    writeFileSync(join(cwd, 'config/private/axonserver.properties'), 'server.port=1\n')
-    writeFileSync(join(cwd, 'config/open/axonserver.properties'), 'server.port=9000\n')
+    for (const name of ['config/lost+found', 'config/private', 'elsewhere/linked'])
+      mkdirSync(join(cwd, name), { recursive: true })
+    writeFileSync(join(cwd, 'config/private/axonserver.properties'), 'server.port=9000\n')
     symlinkSync('circle', join(cwd, 'config/circle'))
-    const closed = [join(cwd, 'config/lost+found'), join(cwd, 'config/private')]
-    for (const directory of closed) chmodSync(directory, 0)
-    try {
-      const { text, exitCode } = await unprivileged(cwd, () => checkConfiguration({ argv: [], env: {}, cwd }))
-      t.match(text, /server\.port = 9000/)
-      t.match(text, /Warnings:\n {2}config\/private: this user may not look into this directory/)
-      t.notMatch(text, /lost\+found|circle/)
+    symlinkSync('../elsewhere/linked', join(cwd, 'config/link'))
+    const checkWithMode = async (path: string, mode: number) => {
+      chmodSync(join(cwd, path), mode)
+      try {
+        return await unprivileged(cwd, () => checkConfiguration({ argv: [], env: {}, cwd }))
+      } finally {
+        chmodSync(join(cwd, path), 0o755)
+      }
+    }
+    for (const path of [
+      'config',
+      'config/private',
+      'config/private/axonserver.properties',
+      'elsewhere',
+      'elsewhere/linked'
+    ])
+      chmodSync(join(cwd, path), 0o755)
+    t.match(await checkWithMode('config/lost+found', 0), { exitCode: 0, text: /server\.port = 9000/ })
+    for (const [path, mode, named] of [
+      ['config/private', 0, 'config/private: this directory'],
+      ['config/private/axonserver.properties', 0, 'axonserver.properties: this file'],
+      ['config', 0o111, 'config: this directory'],
+      ['elsewhere', 0, 'config/link: this directory']
+    ] as const) {
+      const { text, exitCode } = await checkWithMode(path, mode)
+      t.match(text, new RegExp(`^Errors:\\n.*${named} cannot be read \\(EACCES\\)`), path)
       t.equal(exitCode, 1)
-    } finally {
-      for (const directory of closed) chmodSync(directory, 0o755)
     }
   }
 )

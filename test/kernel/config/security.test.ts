@@ -8,7 +8,8 @@ type Verdict = 'refused' | 'exposed' | 'warned' | 'accepted'
 const TLS = '_.ssl.enabled=true'
 const HTTPS = 'security.require-ssl=true'
 const ACCESS = '_.accesscontrol.enabled=true'
-const MUTUAL = `_.ssl.client-auth=require ${TLS}`
+const CLIENTS_ONLY = `_.ssl.client-auth=require ${TLS}`
+const MUTUAL = `${CLIENTS_ONLY} _.ssl.internal-client-auth=require`
 
 const ROWS: Record<Verdict, readonly string[]> = {
   refused: [
@@ -66,6 +67,9 @@ const ROWS: Record<Verdict, readonly string[]> = {
   exposed: [
     MUTUAL,
     `${MUTUAL} ${ACCESS}`,
+    `${CLIENTS_ONLY} ${HTTPS}`,
+    `${CLIENTS_ONLY} ${HTTPS} myelin.cluster.bind-address=10.0.0.1`,
+    `${CLIENTS_ONLY} ${HTTPS} _.accesscontrol.internal-token=hunter2`,
     `${MUTUAL} server.address=10.0.0.1`,
     `${MUTUAL} ${HTTPS} server.ssl.client-auth=none`,
     `${MUTUAL} ${HTTPS} server.ssl.client-auth=want`
@@ -101,6 +105,8 @@ const ROWS: Record<Verdict, readonly string[]> = {
     `server.ssl.enabled-protocols=TLSv1.3 ${HTTPS}`,
     `_.ssl.trust-manager-file=ca.pem ${HTTPS}`,
     `${MUTUAL} ${HTTPS}`,
+    `${CLIENTS_ONLY} ${HTTPS} ${ACCESS}`,
+    `${CLIENTS_ONLY} ${HTTPS} myelin.cluster.bind-address=127.0.0.1`,
     `${MUTUAL} server.address=127.0.0.1`,
     `${MUTUAL} server.address=::1`,
     `${MUTUAL} myelin.plugins=-rest,-dashboard`,

@@ -17,7 +17,11 @@ export function exposuresOf(settings: Settings): Exposure[] {
   const isMutual =
     tlsDemand(settings, 'grpc') !== undefined &&
     settings.string('axoniq.axonserver.ssl.client-auth') === 'require'
-  if (!isMutual || !servesHttp(settings) || isLoopback(settings.string('server.address') ?? '')) return []
+  return isMutual ? [...openHttpPort(settings), ...openInternalPort(settings)] : []
+}
+
+function openHttpPort(settings: Settings): Exposure[] {
+  if (!hasPlugin(settings, 'rest') || isLoopback(settings.string('server.address') ?? '')) return []
   const { mode, property } = httpClientAuth(settings)
   const hasHttps = tlsDemand(settings, 'http') !== undefined
   if (hasHttps && mode === 'require') return []
@@ -42,8 +46,27 @@ export function exposuresOf(settings: Settings): Exposure[] {
   ]
 }
 
-function servesHttp(settings: Settings): boolean {
+/** With access control, a caller needs the common token. If none is set, the node uses a random one. */
+function openInternalPort(settings: Settings): Exposure[] {
+  const isClosed =
+    !hasPlugin(settings, 'peers') ||
+    isLoopback(settings.string('myelin.cluster.bind-address') ?? '') ||
+    settings.string('axoniq.axonserver.ssl.internal-client-auth') === 'require' ||
+    settings.boolean('axoniq.axonserver.accesscontrol.enabled')
+  if (isClosed) return []
+  return [
+    {
+      title: 'The internal port is open to callers without a certificate, while gRPC requires one',
+      meaning:
+        'Anyone who reaches the internal port can act as a node, and read and append events, bypassing mutual TLS',
+      remedy:
+        'Set axoniq.axonserver.ssl.internal-client-auth=require, or switch on access control with an internal-token. A single node can bind the port to this machine with myelin.cluster.bind-address=127.0.0.1'
+    }
+  ]
+}
+
+function hasPlugin(settings: Settings, name: string): boolean {
   const plugins = settings.list('myelin.plugins').map(entry => entry.replaceAll(' ', ''))
   const changesDefaults = plugins.some(entry => /^[+-]/.test(entry))
-  return changesDefaults ? !plugins.includes('-rest') : plugins.includes('rest')
+  return changesDefaults ? !plugins.includes(`-${name}`) : plugins.includes(name)
 }

@@ -1,19 +1,7 @@
 import { isWildcard } from './addresses.js'
-import {
-  ENABLE_ACCESS_CONTROL,
-  ENABLE_GRPC_TLS,
-  ENABLE_HTTPS,
-  excludesTls12,
-  isOff,
-  missingEncryption,
-  missingLogin,
-  type Outcome,
-  type Protection,
-  type Rule,
-  refuse,
-  type Setting,
-  warn
-} from './rule.js'
+import { ENABLE_ACCESS_CONTROL, missingEncryption, missingLogin } from './missing-features.js'
+import { isOff, type Outcome, type Protection, type Rule, refuse, type Setting, warn } from './rule.js'
+import { ENABLE_GRPC_TLS, ENABLE_HTTPS, excludesTls12 } from './tls-demand.js'
 
 /** Properties that this server knows, and that have no effect, or none without another one. */
 export const KNOWN_RULES: readonly Rule[] = [

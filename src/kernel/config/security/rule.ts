@@ -43,31 +43,3 @@ export function warn(text: string): Outcome {
 export function isOff(value: string): boolean {
   return /^(|false|no|off|0|none|disabled)$/i.test(value)
 }
-
-export const ENABLE_GRPC_TLS = 'Set axoniq.axonserver.ssl.enabled=true, with a certificate and its key'
-export const ENABLE_HTTPS =
-  'Set security.require-ssl=true, with server.ssl.certificate and server.ssl.certificate-private-key'
-export const ENABLE_ACCESS_CONTROL = 'Set axoniq.axonserver.accesscontrol.enabled=true'
-
-/** For a login that this server does not have. With access control, nobody gets in who could not before. */
-export function missingLogin({ hasAccessControl }: Protection): Outcome {
-  return hasAccessControl
-    ? warn(
-        'asks for a kind of login that this server does not have. Only registered users and applications can log in'
-      )
-    : refuse(
-        `asks for a kind of login that this server does not have, and access control is off, so everybody would get in. ${ENABLE_ACCESS_CONTROL}, and register users with myelin register-user`
-      )
-}
-
-/** Whether a list of TLS versions leaves out TLS 1.2, the oldest that this server speaks. */
-export function excludesTls12(value: string): boolean {
-  return value !== '' && !value.split(',').some(name => /^(TLS|all|TLSv1\.2)$/i.test(name.trim()))
-}
-
-export function missingEncryption({ value }: Setting): Outcome | undefined {
-  if (isOff(value)) return undefined
-  return refuse(
-    'asks for encryption that this server does not have: data is stored unencrypted. Encrypt the volumes, and remove this property'
-  )
-}

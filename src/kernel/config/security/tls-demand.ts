@@ -26,3 +26,12 @@ export function httpClientAuth(settings: Settings): {
   const property = 'axoniq.axonserver.ssl.client-auth'
   return { mode: settings.string(property) as 'none' | 'optional' | 'require', property }
 }
+
+/** Whether a list of TLS versions leaves out TLS 1.2, the oldest that this server speaks. */
+export function excludesTls12(value: string): boolean {
+  return value !== '' && !value.split(',').some(name => /^(TLS|all|TLSv1\.2)$/i.test(name.trim()))
+}
+
+export const ENABLE_GRPC_TLS = 'Set axoniq.axonserver.ssl.enabled=true, with a certificate and its key'
+export const ENABLE_HTTPS =
+  'Set security.require-ssl=true, with server.ssl.certificate and server.ssl.certificate-private-key'

@@ -1,20 +1,9 @@
 import { nearestName } from '../suggestion.js'
 import { offersEndpoint } from './actuator-access.js'
 import { isWildcard } from './addresses.js'
-import {
-  ENABLE_HTTPS,
-  excludesTls12,
-  isOff,
-  missingEncryption,
-  missingLogin,
-  type Outcome,
-  type Protection,
-  type Rule,
-  refuse,
-  type Setting,
-  warn
-} from './rule.js'
-import { httpClientAuth } from './tls-demand.js'
+import { missingEncryption, missingLogin } from './missing-features.js'
+import { isOff, type Outcome, type Protection, type Rule, refuse, type Setting, warn } from './rule.js'
+import { ENABLE_HTTPS, excludesTls12, httpClientAuth } from './tls-demand.js'
 
 /** The prefixes of this server's own properties, and of the gRPC servers of Spring. */
 const OWN = '(axoniq(?!console|platform)|axonserver|myelin|(spring)?grpcserver)'

@@ -34,14 +34,12 @@ export function fileReader(
   const read = (file: File) => readConfigurationFile(file, cwd, index)
   const files = locations.flatMap((location): File[] => {
     const { kind, path } = location
-    if (kind === 'closed') return []
     return kind === 'file'
       ? [location]
       : EXTENSIONS.map(extension => ({ path: join(path, baseName + extension) }))
   })
-  const closed = locations.filter(({ kind }) => kind === 'closed').map(({ path }) => passedOver(path, cwd))
   return {
-    base: () => [...closed, ...files.flatMap(read)],
+    base: () => files.flatMap(read),
     forProfile: profile => files.flatMap(file => read({ ...file, path: profileVariant(file.path, profile) }))
   }
 }
@@ -58,19 +56,6 @@ function readConfigurationFile({ path, format }: File, cwd: string, index: Prope
     path,
     profiles
   }))
-}
-
-function passedOver(directory: string, cwd: string): FileSource {
-  const warning = `${labelOf(directory, cwd)}: this user may not look into this directory; configuration in it has no effect.`
-  return {
-    entries: [],
-    matched: [],
-    unknown: [],
-    problems: [],
-    warnings: [warning],
-    path: directory,
-    profiles: undefined
-  }
 }
 
 function labelOf(file: string, cwd: string): string {

@@ -4,8 +4,7 @@ import { ConfigurationError } from '../configuration-error.js'
 
 /** Where configuration files may lie: directories, or single files. Later ones win. */
 export interface Location {
-  /** `closed`: a directory that this user has no right to read. */
-  readonly kind: 'directory' | 'file' | 'closed'
+  readonly kind: 'directory' | 'file'
   readonly path: string
   /** The extension that decides how a file is parsed, if its own does not: `.yaml` from `secrets[.yaml]`. */
   readonly format?: string
@@ -104,23 +103,29 @@ function subdirectories(parent: string): Location[] {
     .sort()
     .map(name => join(parent, name))
     .filter(isDirectory)
-    .map(path => ({ kind: isDirectory(`${path}/.`) ? 'directory' : 'closed', path }))
+    .map(path => ({ kind: 'directory', path }))
 }
 
-/** Empty for a directory that cannot be read: reading the configuration files in it by name reports the problem. */
 function namesIn(directory: string): string[] {
   try {
     return readdirSync(directory)
-  } catch {
-    return []
+  } catch (error) {
+    throw unreadable(directory, error)
   }
 }
 
-/** Also false for a broken or circular link, and for a path in a directory that this user has no right to read. */
+/** False for a broken or circular link. Throws if this user may not look into the directory, or cannot tell whether it is one. */
 function isDirectory(path: string): boolean {
   try {
-    return statSync(path).isDirectory()
-  } catch {
-    return false
+    return statSync(path).isDirectory() && statSync(`${path}/.`).isDirectory()
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR', 'ELOOP'].includes((error as NodeJS.ErrnoException).code ?? '')) return false
+    throw unreadable(path, error)
   }
+}
+
+function unreadable(directory: string, error: unknown): ConfigurationError {
+  return new ConfigurationError([
+    `${directory}: this directory cannot be read (${(error as NodeJS.ErrnoException).code}), and may hold security settings. Let this user read it, move it away, or name the places to read in spring.config.location.`
+  ])
 }
