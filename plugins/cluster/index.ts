@@ -97,8 +97,6 @@ export default definePlugin({
     services.bind(ContextGate, bound => bound.get(ClusterToken).router)
     services.bind(ContextPlaces, bound => bound.get(ClusterToken).router)
     services.add(NodeService, bound => bound.get(ClusterToken).service)
-    services.add(NodeService, bound => bound.get(ClusterToken).retention)
-    services.add(NodeService, bound => bound.get(ClusterToken).repair)
     services.add(HttpRoutes, bound => scrubRoutes(bound.get(ClusterToken).repair))
     services.add(MetricsSource, bound => scrubMetrics(bound.get(ClusterToken).repair))
     services.add(HealthCheck, bound => retentionHealth(bound.get(ClusterToken)))

@@ -1,5 +1,6 @@
 import type { Member } from '../consensus/index.js'
 import type { Timer } from '../kernel/index.js'
+import type { NodeService } from '../peers/index.js'
 import type { ClusterOptions } from './cluster-options.js'
 import { type Components, createComponents } from './components.js'
 import type { SplitFacts } from './health/facts.js'
@@ -23,7 +24,8 @@ export class Cluster {
   readonly founding: Components['founding']
   readonly quarantine: Components['quarantine']
   readonly quorumRecovery: Components['quorumRecovery']
-  readonly service: Components['service']
+  /** Everything that other nodes may call on this one. */
+  readonly service: NodeService
   readonly survey: Components['survey']
   readonly replicas: Components['replication']
   readonly #components: Components
@@ -55,7 +57,9 @@ export class Cluster {
     this.founding = components.founding
     this.quarantine = components.quarantine
     this.quorumRecovery = components.quorumRecovery
-    this.service = components.service
+    this.service = {
+      methods: [components.service, components.retention, components.repair].flatMap(({ methods }) => methods)
+    }
     this.survey = components.survey
     this.replicas = components.replication
     this.#startup = new Startup({

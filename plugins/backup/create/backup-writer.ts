@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { firstTokenOf, type PinnedContext, type PinnedSegment } from '../../../src/eventstore/index.js'
-import { type Clock, readProduct, reasonOf } from '../../../src/kernel/index.js'
+import { type Clock, readProduct, reasonOf, yieldToEventLoop } from '../../../src/kernel/index.js'
 import {
   type FileSystem,
   type SegmentSummary,
@@ -227,7 +227,7 @@ export class BackupWriter {
   async #damageOf(path: string, summary: SegmentSummary): Promise<string | undefined> {
     const { fs, clock, folder, pause } = this.options
     // The scan reads ahead. It checks the previous chunk before the pause, so that this counts as work of the backup.
-    const beforeRead = () => new Promise<void>(resolve => clock.after(0, resolve)).then(pause)
+    const beforeRead = () => yieldToEventLoop(clock).then(pause)
     try {
       await verifySegment(fs, join(folder, path), { ...summary, beforeRead })
       return undefined

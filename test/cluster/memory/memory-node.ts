@@ -156,11 +156,7 @@ export class MemoryNode implements PeerLink {
   }
 
   async open(): Promise<void> {
-    this.nodes.links.serve(this.name, [
-      ...this.cluster.service.methods,
-      ...this.cluster.retention.methods,
-      ...this.cluster.repair.methods
-    ])
+    this.nodes.links.serve(this.name, this.cluster.service.methods)
     await this.cluster.open()
   }
 

@@ -166,11 +166,7 @@ export class Server {
       hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: this.#wait
     })
-    endpoint.methods.serveNodes(() => [
-      ...cluster.service.methods,
-      ...cluster.retention.methods,
-      ...cluster.repair.methods
-    ])
+    endpoint.methods.serveNodes(() => cluster.service.methods)
     endpoint.methods.serve([])
     this.isServing = true
   }
