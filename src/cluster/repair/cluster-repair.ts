@@ -111,25 +111,26 @@ export class ClusterRepair {
 
   /** Repairs this node's replica now, also from a folder of this node: a backup, or any directory with event files of the context. */
   async repair(context: string, folder?: string): Promise<void> {
-    this.#replicaOf(context)
-    await this.integrity.repairNow(context, await this.#directoriesIn(folder, context))
+    const record = this.#replicaOf(context)
+    await this.integrity.repairNow(context, await this.#directoriesIn(folder, record))
   }
 
   /** Like `repair`, but gives up the events that are intact nowhere, here and then on the other members. Returns their tokens. */
   async acceptLoss(context: string, folder?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
-    const lost = await this.integrity.acceptLoss(record, await this.#directoriesIn(folder, context))
+    const lost = await this.integrity.acceptLoss(record, await this.#directoriesIn(folder, record))
     if (lost.length > 0) for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
     return joinRanges(lost)
   }
 
-  async #directoriesIn(folder: string | undefined, context: string): Promise<string[]> {
+  /** A backup has each context under the name of its directory. Its plain name may be that of an earlier context, with other events. */
+  async #directoriesIn(folder: string | undefined, { name, directory }: ContextRecord): Promise<string[]> {
     if (folder === undefined) return []
-    const directories = [join(folder, 'contexts', context), folder]
+    const directories = [join(folder, 'contexts', directory), folder]
     if (await this.integrity.hasEventFiles(directories)) return directories
     throw new ServerError(
       'AXONIQ-2100',
-      `${this.options.node} finds no event files in ${directories.join(' or ')}: name the folder of a backup, as this node sees it`
+      `${this.options.node} finds no event files in ${directories.join(' or ')}: name the folder of a backup of ${name}, or a directory with its event files, as this node sees it`
     )
   }
 
