@@ -2,7 +2,8 @@ import type { Clock, Timer } from '../../../kernel/index.js'
 import type { ContextStore } from '../../context-store.js'
 import type { LeaderWork } from '../part.js'
 
-const LOOK_AHEAD_MS = 5 * 60_000
+/** Timers do not follow the wall clock, so events are late by up to this time when a clock that was behind is corrected. */
+const SLEEP_MS_MAX = 10_000
 const RETRY_MS_MAX = 60_000
 const RETRY_MS_MIN = 100
 const BATCH = 256
@@ -38,7 +39,7 @@ export class Scheduler implements LeaderWork {
     if (this.#stopped) return
     this.#timer?.cancel()
     this.#wakeMs = atMs
-    const delayMs = Math.max(0, Math.min(atMs - this.#clock.now(), LOOK_AHEAD_MS))
+    const delayMs = Math.max(0, Math.min(atMs - this.#clock.now(), SLEEP_MS_MAX))
     this.#timer = this.#clock.after(delayMs, () => void this.#run())
   }
 
