@@ -8,6 +8,7 @@ import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import type { FileSystem } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { MemoryDisk, type MemoryNode } from '../../cluster/memory/memory-node.js'
+import { mounted } from '../../support/mounted-file-system.js'
 
 const LOCATION = '/backups'
 const DIRECTORIES: NodeDirectories = {
@@ -86,21 +87,7 @@ export class BackupVolume {
   }
 
   mountedOn(disk: MemoryDisk): FileSystem {
-    const [volume, root] = [this.fs.attach(), disk.fs.attach()]
-    const of = (path: string) => (path.startsWith(LOCATION) ? volume : root)
-    return {
-      open: (path, mode) => of(path).open(path, mode),
-      exists: path => of(path).exists(path),
-      isDirectory: path => of(path).isDirectory(path),
-      list: path => of(path).list(path),
-      createDirectory: path => of(path).createDirectory(path),
-      rename: (from, to) => of(to).rename(from, to),
-      link: (from, to) => of(to).link!(from, to),
-      remove: path => of(path).remove(path),
-      removeIfEmpty: path => of(path).removeIfEmpty(path),
-      syncDirectory: path => of(path).syncDirectory(path),
-      freeBytes: path => of(path).freeBytes(path)
-    }
+    return mounted(disk.fs.attach(), LOCATION, this.fs.attach())
   }
 }
 

@@ -11,12 +11,14 @@ import type { Trigger } from './triggers.js'
 
 const YEAR_MS = 365 * 24 * 3600 * 1000
 const EMPHASIS = 3
+const CLOCK_REST_MS = 15_000
 /** Probability per step that a node that is down is started. */
 const RESTART_CHANCE = 0.12
 
 /** Strikes with the background faults, and restarts nodes as a supervisor would. */
 export class Nemesis {
   readonly #random: SeededRandom
+  #nextClockStepMs = 0
   readonly #faults: readonly [Trigger, meanIntervalMs: number, strike: (machine: Machine) => unknown][] = [
     ['clog', 8000, machine => this.#clog(machine)],
     ['partition', 15_000, () => this.#partition()],
@@ -28,6 +30,7 @@ export class Nemesis {
     ['earlyCrash', 10_000, machine => this.#losePowerAfterChange(machine)],
     ['clockSteps', 30_000, machine => this.#stepClock(machine)],
     ['failingRenames', 15_000, machine => this.#failRenames(machine)],
+    ['fullDisk', 15_000, machine => this.#fillDisks(machine)],
     ['bitFlips', 15_000, machine => this.#flipBit(machine)]
   ]
 
@@ -116,26 +119,27 @@ export class Nemesis {
     resume()
   }
 
-  /** One wrong clock at a time: a majority with the same wrong time cannot be told from a right one. */
+  /**
+   * One wrong clock at a time: a majority with the same wrong time cannot be told from a right one. For the same reason, the clock of a lone
+   * node is wrong for less than any retention time, and then right for long enough to be read.
+   */
   async #stepClock(anyMachine: Machine): Promise<void> {
     const { world } = this
-    const metadata = world.bestInformed?.metadata
-    const deleting =
-      metadata?.contexts.filter(context => Number.isFinite(world.ledger.historyOf(context).retentionMs)) ?? []
-    const isOutvoted = deleting.every(
-      context => metadata!.membersOf(context).filter(({ role }) => role === 'PRIMARY').length >= 3
+    const deleting = world.bestInformed?.metadata.contexts.find(context =>
+      Number.isFinite(world.ledger.historyOf(context).retentionMs)
     )
-    if (
-      deleting.length === 0 ||
-      !isOutvoted ||
-      world.machines.some(({ clockOffsetMs }) => clockOffsetMs !== 0)
-    )
-      return
-    const machine = world.leaderOf(deleting[0]!.name)?.machine ?? anyMachine
-    machine.clockOffsetMs = pick(this.#random, [YEAR_MS, -YEAR_MS])
+    if (deleting === undefined || world.clock.now < this.#nextClockStepMs) return
+    this.#nextClockStepMs = Number.POSITIVE_INFINITY
+    const machine = world.leaderOf(deleting.name)?.machine ?? anyMachine
+    machine.clockOffsetMs = pick(this.#random, [YEAR_MS, YEAR_MS, -YEAR_MS])
     world.note(`the clock of ${machine.name} is off by ${machine.clockOffsetMs} ms`)
+    const endMs = world.clock.now + pick(this.#random, [0, 30_000])
+    const isOutvoted = () => (world.bestInformed?.metadata.nodes.length ?? 0) >= 3
+    const wasOutvoted = isOutvoted()
     await world.sleep(between(this.#random, 1000, 6000))
+    while (wasOutvoted && isOutvoted() && !world.isCalm && world.clock.now < endMs) await world.sleep(STEP_MS)
     machine.clockOffsetMs = 0
+    this.#nextClockStepMs = world.clock.now + (isOutvoted() ? 0 : CLOCK_REST_MS)
   }
 
   async #failRenames(machine: Machine): Promise<void> {
@@ -147,6 +151,21 @@ export class Nemesis {
         ? new Error(`${INJECTED_ERROR}, rename ${path}`)
         : undefined
     )
+  }
+
+  /** Another program takes nearly all free space on some volumes of a machine. */
+  async #fillDisks({ disks, backupVolume, name, world }: Machine): Promise<void> {
+    const volumes = Object.entries({ events: disks.events, journal: disks.control, backups: backupVolume.fs })
+    const full = volumes.filter(
+      ([, { spaceBytes }]) => spaceBytes === Number.MAX_SAFE_INTEGER && this.#random.chance(0.6)
+    )
+    world.note(`these disks of ${name} are full: [${full.map(([kind]) => kind)}]`)
+    for (const [, volume] of full)
+      volume.spaceBytes -= (await volume.freeBytes()) - pick(this.#random, [0, 300, 3000])
+    const untilMs = world.clock.now + between(this.#random, 500, 8000)
+    while (world.clock.now < untilMs && !world.isCalm) await world.sleep(STEP_MS)
+    world.note(`the disks of ${name} have room again`)
+    for (const [, volume] of full) volume.spaceBytes = Number.MAX_SAFE_INTEGER
   }
 
   #flipBit(machine: Machine): void {

@@ -1,5 +1,7 @@
 import { runActions } from '../world/event-loop.js'
 import type { RunResult } from '../world/run-result.js'
+import { BackupJob } from './backups/backup-job.js'
+import { rehearseRestore } from './backups/restore-drill.js'
 import { startWorkload } from './clients/workload.js'
 import { type ClusterRequest, drawClusterConfig, STEP_MS } from './cluster-config.js'
 import { ClusterWorld } from './cluster-world.js'
@@ -40,12 +42,15 @@ async function play(world: ClusterWorld): Promise<void> {
   )
   world.spawn(new Nemesis(world).run())
   const stopWorkload = startWorkload(world)
+  const backups = new BackupJob(world)
+  if (world.has('backups')) backups.start()
   await operator.formCluster()
   await operator.work()
   if (world.isForked) return
   world.note('the faults end')
   world.network.heal()
   await operator.restoreHealth()
-  await stopWorkload()
+  await Promise.all([stopWorkload(), backups.stop()])
   await new FinalAudit(world).run()
+  if (world.has('backups') && world.has('restores')) await rehearseRestore(operator)
 }

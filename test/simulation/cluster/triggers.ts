@@ -13,9 +13,10 @@ const BACKGROUND_FAULTS = {
   crash: 'a machine loses power, often in the middle of a sequence of file operations',
   powerLoss: 'all machines lose power at once',
   earlyCrash: 'a machine loses power just after it has applied a change of the metadata',
-  clockSteps: 'the wall clock of one machine is a year ahead or behind for some seconds',
+  clockSteps: 'the wall clock of one machine is a year ahead or behind for up to half a minute',
   segmentSizes: 'nodes have different segment sizes, which change at restarts',
   failingRenames: 'renames of event files fail on one node for some seconds',
+  fullDisk: 'the disks of one node for events, journal or backups are full for some seconds',
   bitFlips: 'bits flip in the event files of several nodes, never in the last intact copy of an event'
 } as const
 
@@ -29,6 +30,7 @@ const INCIDENTS = {
   diskRollback: 'a node is restored from a cold copy of its disks',
   vmResume: 'a node is resumed from an earlier snapshot of its memory and disks',
   staleFile: 'one event file is put back from a copy that was made before a transformation',
+  repairFromBackup: 'an event is corrupt on all members, and is repaired from a backup',
   failingPreserve: 'a node cannot write the files that preserve a deleted context',
   quorumLoss: 'a majority of the nodes is lost for good'
 } as const
@@ -45,6 +47,7 @@ const OPERATOR_ACTIONS = {
   deletion: 'a context gets a retention time that deletes the last copy',
   unitlessRetention: 'the operator means a retention time of 90 days, and writes 90',
   transformations: 'events are replaced or blanked, and the context is compacted',
+  backups: 'nodes of any role make backups, and prune earlier ones',
   literalAdvice:
     'the operator expects that the recovery command which the status names is accepted as it stands',
   inspectReturned:
@@ -62,6 +65,9 @@ const CLIENT_ACTIONS = {
 
 /** These only widen another trigger, so switching one on leaves the rest of a run as it is. */
 const VARIANTS = {
+  interruptedBackups: 'nodes crash or stop in the middle of a backup, or just after it',
+  corruptBackups: 'bits flip in backups',
+  restores: 'at the end, a backup is restored into a new context',
   lostBackup: 'the nodes that are lost for good may include an ACTIVE_BACKUP',
   corruptPreserved: 'bits also flip in runs that preserve event stores',
   corruptSurvivor: 'bits also flip in runs that lose a quorum',

@@ -76,6 +76,14 @@ export type Rule =
   | 'timely deletion'
   /** While the status is healthy, every replica has its events intact. */
   | 'truthful status'
+  /** A member whose events the leader lacks keeps them, and reports the fork. */
+  | 'detected fork'
+  /** A backup holds the metadata and every event that was acknowledged before it began, or says that it does not. */
+  | 'current backup'
+  /** Nothing harms a complete backup, and pruning removes only what other backups hold intact. */
+  | 'kept backups'
+  /** An intact backup gives its events back, in a restore and in a repair. A corrupt one is refused. */
+  | 'restorable backup'
   /** The status advises quorum-loss recovery only when a quorum is lost. */
   | 'sound advice'
   /** One context that keeps failing does not block the checkpoints of the metadata. */

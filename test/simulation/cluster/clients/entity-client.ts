@@ -86,7 +86,7 @@ export class EntityClient {
     )
     const answer = await world.request(server, async () => {
       const wasStale = mayBeStale()
-      const { found, marker } = await read(replica, entity)
+      const { found, marker } = await readEntity(replica, entity)
       if (history.epoch !== epoch || !world.ledger.isOwnCluster(server.metadata))
         return { history, events: [], marker }
       const isCurrent = !wasStale && !mayBeStale()
@@ -123,7 +123,7 @@ export class EntityClient {
   }
 }
 
-async function read({ store, history }: Replica, entity: string) {
+export async function readEntity({ store, history }: Replica, entity: string) {
   const found: { event: Buffer; token?: number }[] = []
   if (!history.isDcb) {
     const request = { aggregateId: entity, initialSequence: 0, maxSequence: 0, allowSnapshots: false }

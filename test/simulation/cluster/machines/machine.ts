@@ -2,6 +2,7 @@ import assert from 'node:assert'
 import { type Logger, reasonOf } from '../../../../src/kernel/index.js'
 import { between, pick } from '../../world/randoms.js'
 import { Violation } from '../../world/violation.js'
+import { BackupVolume } from '../backups/backup-volume.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import { Disks } from './disks.js'
 import { Server } from './server.js'
@@ -12,6 +13,7 @@ export const INJECTED_ERROR = 'EIO: injected i/o error'
 /** A host with its disks, its configuration, and at most one server process. */
 export class Machine {
   readonly log: Logger
+  readonly backupVolume: BackupVolume
   server: Server | undefined
   hasPower = true
   /** It is not started again automatically: it is a spare, is lost, or an incident needs it to stay down. */
@@ -37,6 +39,7 @@ export class Machine {
     readonly world: ClusterWorld
   ) {
     this.log = world.loggerOf(name)
+    this.backupVolume = new BackupVolume(world, name)
     this.segmentBytes = world.config.segmentBytes
     this.mount(new Disks(world.random))
   }
@@ -113,6 +116,7 @@ export class Machine {
     this.#endProcess()
     this.hasPower = false
     this.#disks.losePower()
+    this.world.guard(() => this.backupVolume.losePower())
     this.world.copies.checkAll(`the power loss on ${this.name}`)
   }
 
@@ -121,7 +125,8 @@ export class Machine {
     if (server.process.hasEnded) return
     const reason = reasonOf(error)
     this.world.note(`${this.name} exits: ${reason}`)
-    const isInjected = reason.includes(INJECTED_ERROR)
+    // Only a first start may fail on a full disk.
+    const isInjected = reason.includes(INJECTED_ERROR) || reason.includes('/identity is full')
     if (!this.mayExit && !isInjected)
       this.world.fail(
         new Violation('no unexpected error', `${this.name} has exited: ${(error as Error).stack}`)

@@ -1,3 +1,4 @@
+import { Backups } from '../../../../plugins/backup/backups.js'
 import { startFormation } from '../../../../plugins/cluster/formation.js'
 import { Passwords } from '../../../../src/access/index.js'
 import {
@@ -13,7 +14,9 @@ import { EventStore } from '../../../../src/eventstore/index.js'
 import { settingsFrom } from '../../../../src/kernel/config/index.js'
 import type { Settings } from '../../../../src/kernel/index.js'
 import { type FileSystem, Journal } from '../../../../src/storage/index.js'
+import { mounted } from '../../../support/mounted-file-system.js'
 import { TAG_LIMITS } from '../../../support/tag-limits.js'
+import { BACKUP_LOCATION, NODE_DIRECTORIES } from '../backups/backup-volume.js'
 import { EVENTS_DIRECTORY, JOURNAL_DIRECTORY, STATE_DIRECTORY } from './disks.js'
 import type { Machine } from './machine.js'
 import { NodeProcess } from './node-process.js'
@@ -29,7 +32,7 @@ const TIMING = {
   waitForLeaderMs: WAIT_FOR_LEADER_MS
 }
 
-/** The product in one process, wired as the plugins `journal`, `raft`, `eventstore` and `cluster` do it. Files are tiny, so that they fill up. */
+/** The product in one process, wired as the plugins `journal`, `raft`, `eventstore`, `cluster` and `backup` do it. Files are tiny, so that they fill up. */
 export class Server {
   readonly process: NodeProcess
   readonly endpoint: PeerEndpoint
@@ -38,6 +41,7 @@ export class Server {
   readonly cluster: Cluster
   readonly administration: ClusterAdministration
   readonly access: ClusterAccess
+  readonly backups: Backups
   /** It has started, and is not shutting down. */
   isServing = false
   readonly #journal: Journal
@@ -58,6 +62,9 @@ export class Server {
     const onFatal = (error: unknown) => machine.exit(this, error)
     const describe = () => this.#describe()
     this.#control = slowFileSystem(disks.control.attach(), latency)
+    const backupVolume = slowFileSystem(machine.backupVolume.fs.attach(), latency)
+    const events = slowFileSystem(disks.events.attach(), eventsLatency)
+    const fs = mounted(mounted(this.#control, EVENTS_DIRECTORY, events), BACKUP_LOCATION, backupVolume)
     this.#journal = new Journal({
       fs: this.#control,
       directory: JOURNAL_DIRECTORY,
@@ -99,12 +106,12 @@ export class Server {
         checkSnapshotSequence: true,
         checkpointIntervalMs: world.config.checkpointIntervalMs,
         replayBytesMax: 64 * KiB,
-        freeBytesMin: 0,
+        freeBytesMin: KiB,
         scrub: { intervalMs: 10_000, bytesPerSecondMax: 1024 * KiB },
         otherDirectories: {}
       },
       {
-        fs: slowFileSystem(disks.events.attach(), eventsLatency),
+        fs,
         store: slowStore(disks.store.attach(), latency),
         sequencer: this.consensus,
         clock,
@@ -140,6 +147,20 @@ export class Server {
       wait: this.#wait
     })
     this.access = new ClusterAccess(this.cluster, new Passwords())
+    this.backups = new Backups({
+      node: name,
+      location: BACKUP_LOCATION,
+      directories: NODE_DIRECTORIES,
+      // Slow backups overlap with more faults and changes.
+      timePercent: 20,
+      measureUtilization: () => () => (this.machine.id % 2 === 0 ? 1 : 0),
+      freeBytesMin: 0,
+      eventStore: this.eventStore,
+      sequencer: this.consensus,
+      fs,
+      clock,
+      log
+    })
   }
 
   get name(): string {
@@ -166,6 +187,7 @@ export class Server {
       hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: this.#wait
     })
+    await this.backups.open()
     endpoint.methods.serveNodes(() => cluster.service.methods)
     endpoint.methods.serve([])
     this.isServing = true
@@ -173,6 +195,7 @@ export class Server {
 
   async stop(): Promise<void> {
     this.isServing = false
+    await this.backups.stop()
     this.cluster.stop()
     await this.eventStore.close()
   }

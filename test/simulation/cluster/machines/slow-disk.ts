@@ -15,6 +15,7 @@ export function slowFileSystem(fs: FileSystem, latency: Latency): FileSystem {
     ...fs,
     open: (path, mode) => latency().then(async () => slowFile(await fs.open(path, mode))),
     rename: (from, to) => latency().then(() => fs.rename(from, to)),
+    link: (from, to) => latency().then(() => fs.link!(from, to)),
     remove: path => latency().then(() => fs.remove(path)),
     syncDirectory: path => latency().then(() => fs.syncDirectory(path))
   }

@@ -1,4 +1,7 @@
 import type { Target } from '../search.js'
+import { BACKUP_MUTANTS } from './backups.js'
+import { DELETION_MUTANTS } from './deletion.js'
+import { INTEGRITY_MUTANTS } from './integrity.js'
 import type { Patch } from './patch-hook.js'
 
 /** A fix or a safety check of the product, taken out again. The simulator must notice. */
@@ -9,6 +12,9 @@ export interface ClusterMutant extends Target {
 }
 
 export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
+  ...BACKUP_MUTANTS,
+  ...DELETION_MUTANTS,
+  ...INTEGRITY_MUTANTS,
   {
     name: 'erasure-forgotten',
     description: 'purging the keys of a deleted context also removes it from the list of pending erasures',

@@ -21,6 +21,8 @@ export type Outcome = 'done' | 'rejected' | 'unknown'
 export class Console {
   /** The message with which the last command has failed. */
   lastError = ''
+  /** What the operator does about a command that keeps failing although the faults have ended. */
+  whenStuck: () => Promise<void> = async () => {}
 
   constructor(
     readonly world: ClusterWorld,
@@ -80,6 +82,7 @@ export class Console {
       const waitedMs = world.clock.now - startMs
       world.isCalm ||= waitedMs > PATIENCE_MS
       demand(waitedMs < 3 * PATIENCE_MS, 'liveness', () => `the operator cannot ${description}`)
+      if (waitedMs > PATIENCE_MS) await this.whenStuck()
       await world.sleep(RETRY_MS)
     }
     world.isCalm = isCalm

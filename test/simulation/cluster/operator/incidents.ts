@@ -3,9 +3,11 @@ import type { ClusterMetadata } from '../../../../src/cluster/metadata/cluster-m
 import type { ContextRecord } from '../../../../src/cluster/metadata/records.js'
 import { between, pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
+import { repairFromBackup } from '../backups/repair-from-backup.js'
 import { Disks } from '../machines/disks.js'
 import { INJECTED_ERROR, type Machine } from '../machines/machine.js'
 import { secretsIn } from '../oracle/event-parser.js'
+import { expectForkDetection } from '../oracle/forks.js'
 import type { Trigger } from '../triggers.js'
 import { preserveAndCreate, transform } from './actions.js'
 import type { Operator } from './operator.js'
@@ -22,6 +24,7 @@ export const INCIDENTS: readonly [Trigger, Incident][] = [
   ['diskRollback', (operator, metadata) => rollBack(operator, metadata, coldCopy)],
   ['vmResume', (operator, metadata) => rollBack(operator, metadata, vmSnapshot)],
   ['staleFile', staleFile],
+  ['repairFromBackup', repairFromBackup],
   ['failingPreserve', failingPreserve],
   ['quorumLoss', quorumLoss]
 ]
@@ -87,7 +90,9 @@ async function coldCopy(machine: Machine): ReturnType<Snapshot> {
 
 /** Memory cannot be copied. So the process is suspended as the snapshot, and a second process on a copy of its disks goes on in its place. */
 async function vmSnapshot(machine: Machine): ReturnType<Snapshot> {
-  const { server, disks } = machine
+  const { server, disks, world } = machine
+  // Both processes use the same backup volume.
+  while (server!.backups.status.running !== undefined) await world.sleep(100)
   const resume = server!.process.pause()
   machine.server = undefined
   machine.mount(disks.copy())
@@ -102,7 +107,7 @@ async function vmSnapshot(machine: Machine): ReturnType<Snapshot> {
 
 /**
  * A node is set back. In the severe form it has acknowledged events together with one other node only, and forms a quorum with the rest
- * while that witness is down. The history then forks, which no software can resolve: the run ends, and only the copies are checked.
+ * while that witness is down. The history then forks, which no software can resolve: the run ends once the fork is reported.
  */
 async function rollBack(operator: Operator, metadata: ClusterMetadata, snapshot: Snapshot): Promise<void> {
   const { world, random } = operator
@@ -122,6 +127,7 @@ async function rollBack(operator: Operator, metadata: ClusterMetadata, snapshot:
   machine.mayExit = true
   restore()
   if (witness === undefined) return
+  const checkFork = expectForkDetection(witness, metadata)
   world.isForked = true
   for (const history of world.ledger.histories.values()) history.abandon(history.events)
   for (const other of others) other.mayExit = true
@@ -129,6 +135,7 @@ async function rollBack(operator: Operator, metadata: ClusterMetadata, snapshot:
   await world.sleep(between(random, 4000, 20_000))
   witness.start()
   await world.sleep(15_000)
+  checkFork()
 }
 
 async function staleFile(operator: Operator, metadata: ClusterMetadata): Promise<void> {

@@ -27,6 +27,7 @@ export class Operator {
     this.random = randomFor(world.config.seed, 'operator')
     this.console = new Console(world, this.random)
     this.advice = new Advice(this.console)
+    this.console.whenStuck = () => this.advice.follow()
   }
 
   /** The nodes start in any order. */

@@ -1,0 +1,53 @@
+import type { BackupReport } from '../../../../plugins/backup/backup-status.js'
+import type { BackupRequest } from '../../../../plugins/backup/backups.js'
+import { ADMIN_CONTEXT } from '../../../../src/cluster/index.js'
+import { demand } from '../../world/violation.js'
+import type { Server } from '../machines/server.js'
+import type { ParsedBackup } from './backup-parser.js'
+
+/**
+ * Call this when a backup begins. The returned function checks that it holds the metadata and every event that was acknowledged by now,
+ * except where its report names a gap.
+ */
+export function expectCurrency(
+  server: Server,
+  { storedOnly }: BackupRequest
+): (report: BackupReport, backup: ParsedBackup) => void {
+  const { world } = server.machine
+  const { ledger } = world
+  const { metadata, cluster } = world.bestInformed ?? server
+  const { appliedIndex } = cluster.admin
+  const expected = metadata.contexts.map(context => {
+    const history = ledger.historyOf(context)
+    const events = history.events.filter(({ outcome }) => outcome === 'acknowledged')
+    return { context, history, epoch: history.epoch, events }
+  })
+  return ({ folder, current, gaps, warnings }, { manifest, contexts }) => {
+    const require = (holds: boolean, what: string) =>
+      demand(holds, 'current backup', () => `the backup ${folder} on ${server.name} ${what}`)
+    require(current === (gaps.length === 0), 'has gaps, and says that it is current')
+    require(manifest.gaps?.length === gaps.length, 'has other gaps in its manifest than in its report')
+    // A node cannot know that another has continued without it.
+    if (!ledger.isOwnCluster(server.metadata) || server.metadata.cluster !== metadata.cluster) return
+    const hasGap = (name: string) => gaps.some(({ context }) => context === name)
+    require(hasGap(ADMIN_CONTEXT) ||
+      manifest.admin.position.index >=
+        appliedIndex, `lacks entry ${appliedIndex} of the metadata, and does not say so`)
+    for (const { context, history, epoch, events } of expected) {
+      const { name, group } = context
+      if (hasGap(name) || history.epoch !== epoch) continue
+      const saved = contexts.find(other => other.group === group)
+      if (saved === undefined) {
+        const isGone = (world.bestInformed ?? server).metadata.find(name)?.group !== group
+        const isLeftOut = storedOnly === true && warnings.some(words => words.includes(name))
+        require(isGone || isLeftOut || hasGap(ADMIN_CONTEXT), `lacks ${name}, and does not say so`)
+        continue
+      }
+      for (const event of events.filter(({ mustBeReadable }) => mustBeReadable)) {
+        const token = saved.tokens.get(event.id)
+        require(token !== undefined, `lacks ${event}, and does not say so`)
+        require(token === (event.token ?? token), `has ${event} at token ${token}`)
+      }
+    }
+  }
+}

@@ -1,0 +1,91 @@
+import type { ClusterMetadata } from '../../../../src/cluster/metadata/cluster-metadata.js'
+import { between, pick } from '../../world/randoms.js'
+import { demand } from '../../world/violation.js'
+import { STEP_MS } from '../cluster-config.js'
+import { EVENTS_DIRECTORY } from '../machines/disks.js'
+import type { Machine } from '../machines/machine.js'
+import type { Operator } from '../operator/operator.js'
+import { intactFrames } from '../oracle/event-parser.js'
+import type { EventRecord } from '../oracle/history.js'
+import { statusProblem } from '../oracle/status.js'
+import { createBackup } from './backup-job.js'
+import { BACKUP_LOCATION, DAILY } from './backup-volume.js'
+
+/** The clients append at most so many events at once, and give them consecutive ids. */
+const TRANSACTION_EVENTS_MAX = 3
+const ADVICE_MS_MAX = 60_000
+
+/** An event becomes corrupt on all members. The operator repairs it from a backup, with the command that the status names. */
+export async function repairFromBackup(operator: Operator, metadata: ClusterMetadata): Promise<void> {
+  const { world, random, console } = operator
+  if (metadata.contexts.length === 0) return
+  const context = pick(random, metadata.contexts)
+  const members = metadata.membersOf(context).map(({ node }) => world.machine(node))
+  const source = pick(random, members)
+  await createBackup(console, source.serving!, { folder: `${DAILY}/${world.randomId()}` })
+  const candidates = source.backupVolume.backups.flatMap(({ folder, contexts }) =>
+    [...(contexts.find(({ group }) => group === context.group)?.tokens.keys() ?? [])]
+      .map(id => ({ folder, event: world.ledger.events[id]! }))
+      .filter(({ event }) => event.mustBeReadable && !isNearTransformation(event))
+  )
+  if (candidates.length === 0) return
+  const { folder, event } = pick(random, candidates)
+  const files = [...source.backupVolume.fs.files]
+    .filter(([path]) => path.startsWith(`${folder}/`))
+    .map(([path, { content }]) => [path.slice(folder.length), Buffer.from(content)] as const)
+  const directory = `${EVENTS_DIRECTORY}/${context.directory}`
+  const isRepaired = () =>
+    event.isDeletable ||
+    members.some(({ disks }) => world.copies.readableOn(disks.events, directory).has(event.id))
+  const corrupt = ({ disks: { events }, name }: Machine) => {
+    for (const [path, file] of events.files) {
+      const frame = intactFrames(file.content).find(({ id }) => id === event.id)
+      if (frame === undefined || !path.startsWith(`${directory}/`)) continue
+      world.note(`a bit flips in ${event} in ${path} on ${name}`)
+      events.flipBit(path, between(random, frame.from, frame.to - 1), random.below(8))
+    }
+  }
+  event.isDestroyed = true
+  world.counts.losses++
+  members.forEach(corrupt)
+  for (const { serving: server } of members)
+    await console.send('scrub', async () => server!.cluster.repair.scrub(), server)
+
+  const advisedNode = () => {
+    const remedies = source.serving!.administration.health().findings.map(({ remedy }) => remedy)
+    return /myelin repair -c \S+ -S http:\/\/(\w+):\d+ --from/.exec(remedies.join())?.[1]
+  }
+  const endMs = world.clock.now + ADVICE_MS_MAX
+  while (!isRepaired() && advisedNode() === undefined) {
+    demand(
+      world.clock.now < endMs,
+      'truthful status',
+      () => `${event} is corrupt on all members, and ${statusProblem(world) ?? 'the status is healthy'}`
+    )
+    await world.sleep(STEP_MS)
+  }
+  if (!isRepaired()) {
+    const { serving: server, backupVolume } = world.machine(advisedNode()!)
+    const copy = `${BACKUP_LOCATION}/copies/${world.randomId()}`
+    for (const [path, content] of files) backupVolume.fs.put(copy + path, content)
+    const outcome = await console.send(
+      `repair ${context.name} from a copy of ${folder} on ${source.name}`,
+      () => server!.cluster.repair.repair(context.name, copy),
+      server
+    )
+    demand(
+      outcome === 'done' && isRepaired(),
+      'restorable backup',
+      () =>
+        `${folder} on ${source.name} does not repair ${event}: ${outcome === 'done' ? statusProblem(world) : console.lastError}`
+    )
+  }
+  event.isDestroyed = false
+}
+
+/** docs/operations.md: "A backup from before a transformation helps only with the transactions that it left unchanged". */
+function isNearTransformation({ id, history }: EventRecord): boolean {
+  return history.events.some(
+    other => other.transformation !== 'none' && Math.abs(other.id - id) < TRANSACTION_EVENTS_MAX
+  )
+}

@@ -1,0 +1,115 @@
+import type { ClusterMutant } from './mutants.js'
+
+const WRITER = 'plugins/backup/create/backup-writer'
+const PLAN = 'plugins/backup/create/prune-plan'
+
+export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
+  {
+    name: 'backup-without-barrier',
+    description: 'a backup counts as current although no quorum has confirmed a read index',
+    patches: [
+      { file: 'plugins/backup/create/node-state', find: 'await sequencer.readBarrier?.(group)', replace: '' }
+    ],
+    rule: 'current backup',
+    with: ['backups', 'partition', 'clog'],
+    seed: 1
+  },
+  {
+    name: 'backup-of-old-checkpoint',
+    description: 'a backup counts as current although its checkpoint is older than the read index',
+    patches: [{ file: 'plugins/backup/create/node-state', find: ' && position.index >= index', replace: '' }],
+    rule: 'current backup',
+    with: ['backups', 'fullDisk'],
+    seed: 9
+  },
+  {
+    name: 'backup-hides-unstored',
+    description: 'a backup counts as current without the contexts that its node does not store',
+    patches: [
+      { file: WRITER, find: "storedOnly && cause === 'notStored'", replace: "cause === 'notStored'" }
+    ],
+    rule: 'current backup',
+    with: ['backups', 'members'],
+    seed: 1
+  },
+  {
+    name: 'backup-copies-corruption',
+    description: 'a backup does not verify the events that it has copied',
+    patches: [{ file: WRITER, find: 'if (damage === undefined)', replace: 'if (true)' }],
+    rule: 'current backup',
+    with: ['backups', 'bitFlips'],
+    seed: 4
+  },
+  {
+    name: 'backup-links-corruption',
+    description: 'a backup links the file of an earlier one without reading it',
+    patches: [
+      {
+        file: WRITER,
+        find: 'await fileProblem(fs, earlier.folder, earlier.file, pause)',
+        replace: 'undefined'
+      }
+    ],
+    rule: 'current backup',
+    with: ['backups', 'corruptBackups'],
+    seed: 1
+  },
+  {
+    name: 'backup-unsynced-directory',
+    description: 'a backup is complete before the directories of its contexts are synced',
+    patches: [{ file: WRITER, find: 'await fs.syncDirectory(absolute)', replace: '' }],
+    rule: 'kept backups',
+    with: ['backups', 'interruptedBackups'],
+    seed: 1
+  },
+  {
+    name: 'keep-prunes-last-of-context',
+    description: '--keep removes the last backup that holds a context',
+    patches: [
+      {
+        file: PLAN,
+        find: 'if (witnesses.length === 0)',
+        replace: 'if (witnesses.length === 0) return; if (false)'
+      }
+    ],
+    rule: 'kept backups',
+    with: ['backups', 'contexts'],
+    seed: 1
+  },
+  {
+    name: 'keep-prunes-last-current',
+    description: '--keep removes the last current backup in favour of stale ones',
+    patches: [{ file: PLAN, find: 'if (isCurrent(candidate) &&', replace: 'if (false &&' }],
+    rule: 'kept backups',
+    with: ['backups', 'partition'],
+    seed: 1
+  },
+  {
+    name: 'keep-trusts-corruption',
+    description: '--keep relies on other backups without verifying them',
+    patches: [
+      {
+        file: 'plugins/backup/create/prune',
+        find: 'return this.#isIntact.get(context)',
+        replace: 'return true'
+      }
+    ],
+    rule: 'kept backups',
+    with: ['backups', 'corruptBackups', 'contexts'],
+    seed: 3
+  },
+  {
+    name: 'repair-ignores-generation',
+    description: 'a repair does not find a context in a backup if an earlier context had the same name',
+    patches: [
+      {
+        file: 'src/cluster/repair/cluster-repair',
+        find: "'contexts', directory)",
+        replace: "'contexts', name)"
+      }
+    ],
+    rule: 'restorable backup',
+    with: ['repairFromBackup', 'contexts'],
+    seed: 1
+  }
+]

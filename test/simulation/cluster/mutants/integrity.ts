@@ -1,0 +1,73 @@
+import type { ClusterMutant } from './mutants.js'
+
+/** Scrub, repair, and the detection of forks. */
+export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
+  {
+    name: 'no-scrub',
+    description: 'no scrub runs in the background',
+    patches: [
+      { file: 'src/eventstore/integrity/scrubber', find: 'this.#rest(FIRST_PASS_AFTER_MS)', replace: '' }
+    ],
+    rule: 'truthful status',
+    with: ['bitFlips'],
+    seed: 2
+  },
+  {
+    name: 'no-repair-from-members',
+    description: 'a repair does not ask the other members',
+    patches: [
+      { file: 'src/eventstore/integrity/integrity', find: '[...local, ...peers.records]', replace: 'local' }
+    ],
+    rule: 'liveness',
+    with: ['bitFlips'],
+    seed: 2
+  },
+  {
+    name: 'status-ignores-corruption',
+    description: 'the status is healthy although events have no intact replica',
+    patches: [
+      { file: 'src/cluster/health/problems', find: '...contexts.flatMap(corruptionIn),', replace: '' }
+    ],
+    rule: 'truthful status',
+    with: ['repairFromBackup'],
+    seed: 1
+  },
+  {
+    name: 'stale-file-accepted',
+    description: 'a start accepts an event file from before a transformation',
+    patches: [
+      {
+        file: 'src/storage/segments/segment-recovery',
+        find: ' && (file.version ?? 0) > (entry.version ?? 0)',
+        replace: ''
+      }
+    ],
+    rule: 'erasure',
+    with: ['staleFile'],
+    seed: 5
+  },
+  {
+    name: 'no-log-chain-check',
+    description: 'a member takes Raft messages without comparing the history of their sender with its own',
+    patches: [
+      { file: 'src/consensus/driver/messages/inbox', find: 'forkGuard.intercept(message)', replace: 'false' }
+    ],
+    rule: 'detected fork',
+    with: ['diskRollback'],
+    seed: 5
+  },
+  {
+    name: 'no-transfer-proof',
+    description: 'a member installs a transferred state without proof that it continues its own history',
+    patches: [
+      {
+        file: 'src/consensus/driver/snapshots/state-receiver',
+        find: 'forkGuard.contradictsState(position)',
+        replace: 'false'
+      },
+      { file: 'src/eventstore/transfer/continuation', find: 'if (last === undefined)', replace: 'if (true)' }
+    ],
+    with: ['diskRollback'],
+    seed: 1
+  }
+]
