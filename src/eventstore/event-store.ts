@@ -4,14 +4,12 @@ import { token } from '../kernel/index.js'
 import {
   CheckpointChain,
   type DroppedRead,
-  findLaterTransactions,
   probeWrites,
   protectEventFiles,
   ReadCache,
   StorageDamagedError,
   StorageFullError,
   StorageIoError,
-  type TransactionStamp,
   UnreadableSegmentError
 } from '../storage/index.js'
 import { ServerError } from '../wire/index.js'
@@ -32,12 +30,7 @@ import { pairWithLog } from './recovery/log-pairing.js'
 import { requireNoEvents } from './recovery/missing-directory.js'
 import { replayOnly } from './recovery/replay-only.js'
 import { claimUnknownDirectory } from './recovery/unknown-directory.js'
-import { Quarantine, type QuarantineEntry, quarantineFiles } from './removal/quarantine.js'
-import {
-  findQuarantinedEvents,
-  type QuarantinedEvents,
-  restoreQuarantined
-} from './removal/quarantined-events.js'
+import { Quarantine, quarantineFiles } from './removal/quarantine.js'
 import { type QuarantinedRemoval, ReplicaFiles } from './removal/replica-files.js'
 import { readLabel } from './removal/replica-label.js'
 import { ResidueEraser } from './removal/residue-eraser.js'
@@ -62,12 +55,13 @@ export class EventStore {
   readonly integrity: Integrity
   readonly quarantine: Quarantine
   readonly spare: SpareSegments
+  /** The files of replicas that do not run. */
+  readonly files: ReplicaFiles
   readonly erasure: ResidueEraser
   readonly unavailable: UnavailableContexts
   /** While this is set, all contexts refuse writes with it as the reason. */
   writesSuspended: string | undefined
   private readonly ports: EventStorePorts
-  readonly #files: ReplicaFiles
   readonly #open = new Map<string, RunningContext>()
   readonly #pinned = new Set<PinnedState>()
   readonly #guard: DiskGuard
@@ -121,19 +115,13 @@ export class EventStore {
       ...places,
       inUse: context => this.#open.get(context)?.state.options.directory
     })
-    this.#files = new ReplicaFiles({ ...places, checkpointer, preserved })
+    this.files = new ReplicaFiles({ ...places, checkpointer, preserved })
     this.integrity = new Integrity({
       ...options,
       ports,
       checkpointer,
       open: () => this.#serving.map(({ files }) => files),
-      spareDirectories: async name => [
-        ...(await preserved.all(name)),
-        ...(await this.quarantine.list())
-          .filter(({ context }) => context === name)
-          .sort((a, b) => b.atMs - a.atMs)
-          .map(({ directory }) => directory)
-      ]
+      spareDirectories: name => this.spare.directoriesOf(name)
     })
     this.erasure = new ResidueEraser({ ...ports, checkpointer, isCopying: () => this.#isCopying })
   }
@@ -179,7 +167,7 @@ export class EventStore {
       if (context.state.segments.failure) return this.#fail(definition, context.state.segments.failure)
       this.unavailable.clear(definition)
       if (context.files.corrupt.length > 0) this.integrity.changed()
-      await this.#files.label(definition, context.state.options.directory)
+      await this.files.label(definition, context.state.options.directory)
     } catch (error) {
       await this.#notOpened(definition, error)
     }
@@ -192,7 +180,7 @@ export class EventStore {
 
   /** Opens a context of which this node has no state. A member that joins gets its events from the leader, and quarantines any it finds. */
   async createContext(definition: ContextDefinition): Promise<void> {
-    const replica = await this.#files.locate(definition)
+    const replica = await this.files.locate(definition)
     await new ReturnedSegments(replica).setAside()
     if (definition.membership?.members.length === 0)
       await quarantineFiles(replica, 'unclaimed', await this.quarantine.eventFiles(replica.directory))
@@ -219,7 +207,7 @@ export class EventStore {
    */
   async eraseContext(definition: ContextDefinition): Promise<void> {
     const isCertain = await this.#ownsFiles(definition)
-    await this.#remove(definition, () => this.#files.erase(definition, isCertain))
+    await this.#remove(definition, () => this.files.erase(definition, isCertain))
   }
 
   /** Removes a context, and leaves all its data in its directory, as a preserved store. */
@@ -227,8 +215,8 @@ export class EventStore {
     await this.#halt(definition)
     if (this.hasFailed(definition)) await this.#writeOutLog(definition, 0)
     const { checkpointer, ports } = this
-    await preserve(definition, { ...ports, ...(await this.#files.locate(definition)), checkpointer })
-    await this.#remove(definition, () => this.#files.keepPreserved(definition))
+    await preserve(definition, { ...ports, ...(await this.files.locate(definition)), checkpointer })
+    await this.#remove(definition, () => this.files.keepPreserved(definition))
   }
 
   /** Removes a context, and moves its data to quarantine. */
@@ -239,7 +227,7 @@ export class EventStore {
       // Unless the replica is superseded, its group has every committed entry.
       if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error
     })
-    await this.#remove(definition, await this.#files.prepareQuarantine(definition, { ...removal, isCertain }))
+    await this.#remove(definition, await this.files.prepareQuarantine(definition, { ...removal, isCertain }))
   }
 
   /** Deletes the log and the keys of a context that is not open, and whose directory is not known. */
@@ -258,36 +246,6 @@ export class EventStore {
         this.durableRange(group).nextToken > 0 || (await hasKeys(this.ports.store, firstKeySpace(contextId)))
       return isUsed ? undefined : this.checkpointer.newest(group)?.position.index
     })
-  }
-
-  /** Reads the labels in the event storage, except in the directories with these names. */
-  labels(except: ReadonlySet<string> = new Set()): ReturnType<ContextDirectories['labels']> {
-    return this.#directories.labels(except)
-  }
-
-  /** Returns the newest transaction that the files of a closed replica hold beyond its checkpoint; undefined if they hold none. */
-  async newestAfterCheckpoint(definition: ContextDefinition): Promise<TransactionStamp | undefined> {
-    const checkpoint = this.checkpointer.newest(definition.group)?.payload as ContextCheckpoint | undefined
-    let newest: TransactionStamp | undefined
-    await findLaterTransactions(
-      await this.#files.locate(definition),
-      checkpoint?.segments,
-      ({ events: _, ...stamp }) => {
-        newest = stamp
-      }
-    )
-    return newest
-  }
-
-  /** Finds out which events a quarantine entry holds. */
-  quarantinedEvents(entry: QuarantineEntry): Promise<QuarantinedEvents> {
-    return findQuarantinedEvents(entry, { ...this.options, fs: this.ports.fs, quarantine: this.quarantine })
-  }
-
-  /** Makes a quarantine entry the store with which the next context of this name begins. See `restoreQuarantined`. */
-  restoreQuarantined(entry: QuarantineEntry, name: string): ReturnType<typeof restoreQuarantined> {
-    const storage = { ...this.options, fs: this.ports.fs, quarantine: this.quarantine }
-    return restoreQuarantined(entry, this.#directories.restored(name), storage)
   }
 
   /** Closes a context and keeps its data, so that it can be opened again. `stopGroup` must end the applying of entries. */
@@ -368,7 +326,10 @@ export class EventStore {
 
   /** Tells whether a context is closed because its directory is missing or empty, as it is while its volume is not mounted. */
   async lacksDirectory(definition: ContextDefinition): Promise<boolean> {
-    return this.#isRefused(definition) && (await this.#directories.inspect(definition.directory)).isEmpty
+    return (
+      this.unavailable.is('damaged', definition) &&
+      (await this.#directories.inspect(definition.directory)).isEmpty
+    )
   }
 
   get writesRefused(): string | undefined {
@@ -460,7 +421,7 @@ export class EventStore {
   async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
     if (this.#running(definition) !== undefined) return true
     const { group, contextId, cluster } = definition
-    const label = await readLabel(await this.#files.locate(definition))
+    const label = await readLabel(await this.files.locate(definition))
     const isLabelled = label?.contextId === contextId && label.cluster === cluster
     return isLabelled && (this.#hasState(group) || !this.unavailable.is('damaged', definition))
   }
@@ -488,7 +449,7 @@ export class EventStore {
     await this.erasure.after(definition.contextId, definition.name, async () => {
       this.#running(definition)?.store.closeStreams()
       await this.closeContext(definition, async () => this.ports.sequencer.halt?.(definition.group))
-      await this.#files.returnUnused(definition)
+      await this.files.returnUnused(definition)
       await this.#removeState(definition, disposeOfFiles)
     })
     this.unavailable.clear(definition)
@@ -517,7 +478,7 @@ export class EventStore {
   async #notOpened(definition: ContextDefinition, error: unknown): Promise<void> {
     let isRepairable = false
     if (error instanceof UnreadableSegmentError) {
-      const files = { place: await this.#files.locate(definition), expected: error.expected }
+      const files = { place: await this.files.locate(definition), expected: error.expected }
       const reopen = () => this.openContext(definition)
       isRepairable = await this.integrity.keepClosed(definition, { ...files, reopen })
     }

@@ -134,7 +134,7 @@ t.test('a witness that has lost its journal keeps the events after its checkpoin
   await until('b has the events of a', () => eventsOn(returned) === 8)
   const [entry] = await returned.eventStore.quarantine.list()
   t.equal(entry?.reason, 'superseded')
-  t.strictSame((await returned.eventStore.quarantinedEvents(entry!)).ranges, [{ from: 0, to: 3 }])
+  t.strictSame((await returned.eventStore.files.quarantinedEvents(entry!)).ranges, [{ from: 0, to: 3 }])
 })
 
 t.test('a forked active backup is replaced, although its leader has committed nothing', async t => {

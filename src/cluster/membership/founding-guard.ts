@@ -76,7 +76,7 @@ export class FoundingGuard {
    */
   async findCluster({ peers, mayTakeOver }: FoundingRules): Promise<PeerAddress | undefined> {
     const answers = await Promise.all(peers.map(peer => this.#ask(peer)))
-    const [label] = mayTakeOver ? [] : await this.options.eventStore.labels()
+    const [label] = mayTakeOver ? [] : await this.options.eventStore.files.labels()
     const member = this.#caller?.address ?? peers.find((_, i) => answers[i] === 'member')
     if (member !== undefined) return member
     const silent = peers

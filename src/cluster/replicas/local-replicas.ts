@@ -129,7 +129,7 @@ export class LocalReplicas {
     const groups = new Set([...checkpointer.positions().keys(), ...damages.keys()])
     groups.delete(ADMIN_GROUP)
     const records = metadata().contexts.filter(({ group }) => groups.has(group))
-    const labels = await eventStore.labels(new Set(records.map(({ directory }) => directory)))
+    const labels = await eventStore.files.labels(new Set(records.map(({ directory }) => directory)))
     const clusters = [metadata().cluster, ...metadata().recoveries.map(({ lostCluster }) => lostCluster)]
     const own = new Map(
       labels

@@ -72,7 +72,7 @@ export class OrphanedReplicas {
 
   /** Opening cuts the files back to the checkpoint, and the leader sends the later events again. After a fork, it would send others. */
   async #hasForked(record: ContextRecord): Promise<boolean> {
-    const last = await this.options.eventStore.newestAfterCheckpoint(record)
+    const last = await this.options.eventStore.files.newestAfterCheckpoint(record)
     if (last === undefined) return false
     const token = last.firstToken + last.count - 1
     const relation = relationTo(await askLeader(record, token, this.options), token, last)

@@ -37,14 +37,6 @@ export class PreservedStores {
     return restored ?? this.#firstOf(await this.options.directories.allOf(name))
   }
 
-  /** All stores of contexts with this name, the newest first. */
-  async all(name: string): Promise<string[]> {
-    const stores: string[] = []
-    for (const directory of await this.options.directories.allOf(name))
-      if (await this.#folder(directory).isComplete()) stores.push(directory)
-    return stores
-  }
-
   restored(name: string): Promise<string | undefined> {
     return this.#firstOf([this.options.directories.restored(name)])
   }

@@ -1,13 +1,16 @@
 import { basename, join } from 'node:path'
 import { reasonOf } from '../../kernel/index.js'
 import {
+  findLaterTransactions,
   removeSegments,
   StorageDamagedError,
   StorageFullError,
-  TEMPORARY_FILES
+  TEMPORARY_FILES,
+  type TransactionStamp
 } from '../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
+import type { ContextCheckpoint } from '../context-state.js'
 import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
 import { PARTS } from '../parts/all-parts.js'
 import { preserve } from '../preserved/preserve.js'
@@ -15,7 +18,8 @@ import { PreservedFolder } from '../preserved/preserved-folder.js'
 import type { PreservedStores } from '../preserved/preserved-stores.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { removeIncoming } from '../transfer/segment-install.js'
-import type { Quarantine, QuarantineNote, ReplicaDirectory } from './quarantine.js'
+import type { Quarantine, QuarantineEntry, QuarantineNote, ReplicaDirectory } from './quarantine.js'
+import { findQuarantinedEvents, type QuarantinedEvents, restoreQuarantined } from './quarantined-events.js'
 import { readLabel, removeLabel, writeLabel } from './replica-label.js'
 import { RESTORED } from './spare-segments.js'
 
@@ -29,12 +33,43 @@ export interface ReplicaFilesOptions extends EventStorePorts {
   readonly quarantine: Quarantine
 }
 
-/** Labels the directories of replicas, and disposes of their files when a replica is removed. Every step can be repeated after a crash. */
+/** Labels and inspects the directories of replicas, and disposes of their files when a replica is removed. Every step can be repeated after a crash. */
 export class ReplicaFiles {
   constructor(private readonly options: ReplicaFilesOptions) {}
 
   async locate({ directory }: ContextDefinition): Promise<ReplicaDirectory> {
     return { ...this.options, directory: await this.options.directories.of(directory) }
+  }
+
+  /** Reads the labels in the event storage, except in the directories with these names. */
+  labels(except: ReadonlySet<string> = new Set()): ReturnType<ContextDirectories['labels']> {
+    return this.options.directories.labels(except)
+  }
+
+  /** Returns the newest transaction that the files of a closed replica hold beyond its checkpoint; undefined if they hold none. */
+  async newestAfterCheckpoint(definition: ContextDefinition): Promise<TransactionStamp | undefined> {
+    const checkpoint = this.options.checkpointer.newest(definition.group)?.payload as
+      | ContextCheckpoint
+      | undefined
+    let newest: TransactionStamp | undefined
+    await findLaterTransactions(
+      await this.locate(definition),
+      checkpoint?.segments,
+      ({ events: _, ...stamp }) => {
+        newest = stamp
+      }
+    )
+    return newest
+  }
+
+  /** Finds out which events a quarantine entry holds. */
+  quarantinedEvents(entry: QuarantineEntry): Promise<QuarantinedEvents> {
+    return findQuarantinedEvents(entry, this.options)
+  }
+
+  /** Makes a quarantine entry the store with which the next context of this name begins. See `restoreQuarantined`. */
+  restoreQuarantined(entry: QuarantineEntry, name: string): ReturnType<typeof restoreQuarantined> {
+    return restoreQuarantined(entry, this.options.directories.restored(name), this.options)
   }
 
   /** Labels the directory of a context that has just been opened. A failure does not close it: the next start tries again. */

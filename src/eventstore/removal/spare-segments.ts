@@ -41,7 +41,7 @@ export class SpareSegments {
     length: number
   ): Promise<Buffer | undefined> {
     const { fs, suffix } = this.options
-    const directories = await this.#directoriesOf(context)
+    const directories = await this.directoriesOf(context)
     const recent = this.#recent.get(context)
     const candidates = directories.map(directory => ({
       directory,
@@ -74,13 +74,20 @@ export class SpareSegments {
     return files
   }
 
-  async #directoriesOf(context: string): Promise<string[]> {
-    const { directories, quarantine, inUse } = this.options
+  /** The directories that hold such files of a context: quarantine entries first, the newest at the front. */
+  async directoriesOf(context: string): Promise<string[]> {
+    const { fs, suffix, directories, quarantine, inUse } = this.options
     const stores = await directories.allOf(context)
     const entries = (await quarantine.list()).filter(entry => entry.context === context)
-    return [
-      ...entries.map(({ directory }) => directory),
+    const candidates = [
+      ...entries.sort((a, b) => b.atMs - a.atMs).map(({ directory }) => directory),
       ...stores.flatMap(directory => [directory, join(directory, RETURNED), join(directory, RESTORED)])
     ].filter(directory => directory !== inUse(context))
+    const isEventFile = (name: string) =>
+      [suffix, BACKUP_SUFFIX].some(one => parseSegmentFileName(name, one) !== undefined)
+    const found: string[] = []
+    for (const directory of candidates)
+      if ((await fs.list(directory)).some(isEventFile)) found.push(directory)
+    return found
   }
 }

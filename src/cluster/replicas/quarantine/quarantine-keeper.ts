@@ -161,7 +161,7 @@ export class QuarantineKeeper {
         `There already is a context ${context}, or a restored store that waits for one. Nothing was changed: choose another name`
       )
     return this.#locked(progress, async () => {
-      const { nextToken, ...store } = await eventStore
+      const { nextToken, ...store } = await eventStore.files
         .restoreQuarantined(progress.entry, context)
         .catch((error: unknown) => {
           if (!(error instanceof StorageDamagedError)) throw error
@@ -221,7 +221,7 @@ export class QuarantineKeeper {
     // Retention may take files back, and an operator may put some in.
     const files = await eventStore.quarantine.eventFiles(progress.entry.directory)
     if (!isDeepStrictEqual(files, progress.events?.files))
-      progress.events = { files, ...(await eventStore.quarantinedEvents(progress.entry)) }
+      progress.events = { files, ...(await eventStore.files.quarantinedEvents(progress.entry)) }
     return progress.events!
   }
 
