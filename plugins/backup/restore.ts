@@ -52,6 +52,11 @@ export class Restore {
         const saved = this.#files.contexts.find(context => context.group === group)!
         await this.#files.copyEvents(saved, await this.#files.places.of(directory))
         for await (const items of this.#files.keys(saved)) await this.#import.addKeys(contextId, items)
+        const summaries = saved.segments.map(({ summary }) => summary)
+        await this.#import.addSegments(
+          contextId,
+          summaries.filter(({ segment }) => segment < saved.checkpoint.segments.segment)
+        )
         groups.set(group, {
           position: refoundedPosition(saved.position, node.name),
           payload: saved.checkpoint

@@ -4,7 +4,8 @@ import {
   type ReadDropped,
   StorageDamagedError,
   StorageFullError,
-  StorageIoError
+  StorageIoError,
+  UnreadableSegmentError
 } from '../storage/index.js'
 import type { Checkpointer, GroupCheckpoint } from './checkpoint/checkpointer.js'
 import { ContextParticipant } from './checkpoint/context-participant.js'
@@ -118,7 +119,10 @@ export class RunningContext implements StateMachine {
       await ports.sequencer.start(definition.group, context, position)
     } catch (error) {
       await context.close()
-      throw error
+      const { cause } = error as Error
+      if (!(cause instanceof UnreadableSegmentError)) throw error
+      ports.sequencer.halt?.(definition.group)
+      throw cause
     }
     checkpointer.add(context.#participant)
     context.transfer.begin()

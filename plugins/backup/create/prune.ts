@@ -1,7 +1,8 @@
+import { createHash } from 'node:crypto'
 import { join } from 'node:path'
-import { firstTokenOf } from '../../../src/eventstore/index.js'
+import { firstTokenOf, placeholdersIn } from '../../../src/eventstore/index.js'
 import { reasonOf } from '../../../src/kernel/index.js'
-import type { FileSystem } from '../../../src/storage/index.js'
+import { type FileSystem, scanFile } from '../../../src/storage/index.js'
 import type { BackupReport, KeptBackup } from '../backup-status.js'
 import { type Pause, readChunks, sha256OfChunks, throttled } from '../files.js'
 import { CONTEXTS_DIRECTORY, type SavedContext, type SegmentFile } from '../manifest.js'
@@ -101,18 +102,47 @@ class FileEvidence implements Evidence {
     return this.#isIntact.get(context)!
   }
 
-  /** Compares the segments that begin with the same token. Those that a transformation has rewritten in between differ on purpose. */
+  /** Compares the segments that begin with the same token. Where a transformation lies in between, only their transactions can be compared. */
   async haveSameHistory(a: SavedReplica, b: SavedReplica): Promise<boolean> {
     const counterparts = new Map(b.context.segments.map(file => [file.summary.segment, file]))
     for (const file of a.context.segments) {
       const other = counterparts.get(file.summary.segment)
-      if (other === undefined || other.summary.version !== file.summary.version) continue
+      if (other === undefined) continue
+      if (other.summary.version !== file.summary.version) {
+        const before = Math.min(file.summary.nextToken, other.summary.nextToken)
+        const ours = await this.#transactionDigest(a.folder, file, before)
+        if (ours === undefined || ours !== (await this.#transactionDigest(b.folder, other, before)))
+          return false
+        continue
+      }
       const isSame = await (file.bytes <= other.bytes
         ? this.#isPrefix(file, other, b.folder)
         : this.#isPrefix(other, file, a.folder))
       if (!isSame) return false
     }
     return true
+  }
+
+  /** Covers what no transformation changes: the log entry of each transaction, and which events were given up. Undefined: unreadable. */
+  async #transactionDigest(
+    folder: string,
+    { path, summary }: SegmentFile,
+    before: number
+  ): Promise<string | undefined> {
+    const hash = createHash('sha256')
+    try {
+      const file = await this.fs.open(join(folder, path), 'read')
+      await scanFile(file, { ...summary, beforeRead: this.pause }, record => {
+        const { firstToken, count, logIndex, logTerm, storedAtMs } = record
+        if (firstToken < before)
+          hash.update(
+            JSON.stringify([firstToken, count, logIndex, logTerm, storedAtMs, placeholdersIn(record)])
+          )
+      }).finally(() => file.close())
+    } catch {
+      return undefined
+    }
+    return hash.digest('hex')
   }
 
   /** A segment only grows, so an earlier state of it is a prefix of any later one. */

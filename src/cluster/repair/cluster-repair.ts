@@ -161,6 +161,10 @@ export class ClusterRepair {
     return {
       records: [...records, ...spares],
       unavailable: () => records.flatMap(({ node, failure }) => (failure ? `${node}: ${failure}` : [])),
+      check: async ranges =>
+        void (await Promise.all(
+          records.map(member => member.check(joinRanges(ranges, REPORTED_RANGES_MAX)))
+        )),
       summaries: (segment, nextToken) => findCopies(context, segment, nextToken)
     }
   }

@@ -24,9 +24,14 @@ interface RecordsCall extends SourceName {
 
 interface ShiftsCall extends SourceName, Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'> {}
 
+interface CheckCall extends SourceName {
+  readonly ranges: readonly TokenRange[]
+}
+
 const RepairMethod = {
   records: '/myelin.Repair/ReadRecords',
   shifts: '/myelin.Repair/ReadShifts',
+  check: '/myelin.Repair/Check',
   acceptLoss: '/myelin.Repair/AcceptLoss'
 } as const
 
@@ -46,8 +51,8 @@ export class MemberSource implements RecordSource {
     private readonly context: SourceName
   ) {}
 
-  get isSpare(): boolean {
-    return this.context.spare !== undefined
+  get origin(): RecordSource['origin'] {
+    return this.context.spare === undefined ? undefined : 'spare'
   }
 
   records(token: number, offset: number, length: number): Promise<Buffer> {
@@ -57,6 +62,11 @@ export class MemberSource implements RecordSource {
 
   shifts({ segment, nextToken, version }: Omit<ShiftsCall, keyof SourceName>): Promise<Buffer> {
     return this.#read(RepairMethod.shifts, { segment, nextToken, version })
+  }
+
+  /** Has the member read these events, and report them if they are corrupt. Never rejects. */
+  async check(ranges: readonly TokenRange[]): Promise<void> {
+    await this.#call(RepairMethod.check, { ranges }, TIMEOUT_MS).catch(() => {})
   }
 
   /** Has the member give up the events that are intact nowhere, and returns their tokens. */
@@ -119,6 +129,9 @@ export function repairMethods({ integrity }: Pick<EventStore, 'integrity'>): Grp
       throw new ServerError('AXONIQ-7000', `${length} bytes at ${offset} cannot be read at once`)
     }),
     method<ShiftsCall>(RepairMethod.shifts, (source, call) => source.shifts(call)),
+    method<CheckCall>(RepairMethod.check, (_source, call) =>
+      integrity.check(call, call.ranges).then(() => NOTHING)
+    ),
     method<SourceName>(RepairMethod.acceptLoss, async (_source, call) =>
       Buffer.from(JSON.stringify(await integrity.acceptLoss(call)))
     )

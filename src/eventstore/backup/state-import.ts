@@ -1,5 +1,6 @@
-import { CheckpointChain, type KeyValueStore } from '../../storage/index.js'
+import { CheckpointChain, type KeyValueStore, type SegmentSummary } from '../../storage/index.js'
 import { encodeCheckpoints, type GroupCheckpoint } from '../checkpoint/checkpointer.js'
+import { SegmentManifest } from '../integrity/segment-manifest.js'
 import { firstKeySpace, KeyKind } from '../state/keys.js'
 import { decodeItems } from '../transfer/pieces.js'
 import { absoluteKey } from '../transfer/state-walk.js'
@@ -20,6 +21,11 @@ export class StateImport {
   /** `items`: those of a `KeyChunk`. */
   addKeys(contextId: number, items: Buffer): Promise<void> {
     return importKeys(this.store, contextId, items)
+  }
+
+  /** Records what the sealed event files of a context hold. */
+  addSegments(contextId: number, sealed: readonly SegmentSummary[]): Promise<void> {
+    return SegmentManifest.create(this.store, firstKeySpace(contextId), sealed)
   }
 
   /** Writes the first checkpoint, by group. The event files that it names must be synced. */

@@ -156,6 +156,15 @@ export class Integrity {
     this.#announce()
   }
 
+  /** Reads the files of a running replica that hold these tokens, and records what is corrupt. */
+  async check(context: ContextName, ranges: readonly TokenRange[]): Promise<void> {
+    const open = this.options.open().find(({ definition }) => definition.group === context.group)
+    const segments = open?.store.state.segments
+    for (const { segment, nextToken } of segments?.summaries() ?? [])
+      if (ranges.some(([from, to]) => from < nextToken && segment < to))
+        await segments!.integrity.check(segment)
+  }
+
   /** Tries at once to repair every corrupt file, or those of one context, also from the event files in these directories. */
   repairNow(context?: string, directories: readonly string[] = []): Promise<void> {
     return this.repairer.inTurn(async () => {
@@ -180,7 +189,7 @@ export class Integrity {
         // No checksum proves the result, so spare directories, which may hold another history, count only if the operator names them.
         const sources = this.#withPeers(context, directories)
         const records = sources.records
-          .filter(({ isSpare }) => !isSpare)
+          .filter(({ origin }) => origin !== 'spare')
           .map(source => completeOnly(source, sources))
         lost.push(...(await replica.acceptLoss(segment, { ...sources, records })))
       }
@@ -207,7 +216,9 @@ export class Integrity {
   ): RepairSources {
     const { ports, suffix } = this.options
     const local = directories.map(directory =>
-      LocalRecordSource.inDirectory(ports.fs, directory, [suffix, BACKUP_SUFFIX])
+      Object.assign(LocalRecordSource.inDirectory(ports.fs, directory, [suffix, BACKUP_SUFFIX]), {
+        origin: 'named' as const
+      })
     )
     const peers = this.peers(context)
     return { ...peers, records: [...local, ...spare, ...peers.records] }
@@ -234,15 +245,16 @@ export class Integrity {
 
 /** A source that ends the work as soon as a member turns out to be unavailable. */
 function completeOnly(source: RecordSource, sources: RepairSources): RecordSource {
+  const checked = (bytes: Buffer) => {
+    if (sources.unavailable().length === 0) return bytes
+    throw new ServerError(
+      'AXONIQ-7000',
+      `The loss is not accepted, because a member may still have the events (${sources.unavailable().join('; ')}). Start it, or remove it from the context`
+    )
+  }
   return {
-    shifts: wanted => source.shifts(wanted),
-    records: async (token, offset, length) => {
-      const bytes = await source.records(token, offset, length)
-      if (sources.unavailable().length === 0) return bytes
-      throw new ServerError(
-        'AXONIQ-7000',
-        `The loss is not accepted, because a member may still have the events (${sources.unavailable().join('; ')}). Start it, or remove it from the context`
-      )
-    }
+    origin: source.origin,
+    shifts: wanted => source.shifts(wanted).then(checked),
+    records: (token, offset, length) => source.records(token, offset, length).then(checked)
   }
 }

@@ -1,4 +1,9 @@
-import { encodeEventFrames, FRAME_HEADER_BYTES, type LostFrames } from '../../storage/index.js'
+import {
+  encodeEventFrames,
+  FRAME_HEADER_BYTES,
+  type LostFrames,
+  type TransactionRecord
+} from '../../storage/index.js'
 import { ServerError, withInt64, wrapMessage } from '../../wire/index.js'
 import { storeWithoutTags } from '../append/stored-event.js'
 
@@ -54,6 +59,18 @@ export function placeholderFrames(
   return encodeEventFrames(events)
 }
 
+/** Returns the tokens of the placeholders among the frames of a record. One that had no room for its identifier is not recognised. */
+export function placeholdersIn({ firstToken, count, events }: TransactionRecord): number[] {
+  if (!events.includes('lost-')) return []
+  return Array.from({ length: count }, (_, i) => firstToken + i).filter(token =>
+    events.includes(identifierOf(token))
+  )
+}
+
+function identifierOf(token: number): Buffer {
+  return wrapMessage(1, Buffer.from(`lost-${token}`))
+}
+
 /** The complete placeholder, and the shortest that serves. Field numbers are those of `Event` in event.proto and dcb.proto. */
 function encodings(
   { storedAtMs }: LostFrames,
@@ -61,7 +78,7 @@ function encodings(
   identity: LostIdentity | undefined,
   isDcb: boolean
 ) {
-  const id = wrapMessage(1, Buffer.from(`lost-${token}`))
+  const id = identifierOf(token)
   if (isDcb && identity === undefined) {
     const name = wrapMessage(3, EMPTY)
     return [withInt64(Buffer.concat([id, name]), 2 << 3, storedAtMs), name].map(storeWithoutTags)

@@ -129,6 +129,13 @@ export class Repairer {
           { ...fields, reason: problem },
           'an event segment cannot be repaired yet; the node tries again'
         )
+      const ranges = replica.corrupt.find(one => one.segment === segment)?.ranges ?? []
+      if (
+        problem !== task.problem &&
+        error instanceof StorageDamagedError &&
+        sources.unavailable().length === 0
+      )
+        await sources.check(ranges)
       task.problem = problem
       task.isHopeless =
         error instanceof StorageDamagedError && task.dueMs > 0 && sources.unavailable().length === 0

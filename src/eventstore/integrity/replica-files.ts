@@ -20,8 +20,15 @@ export interface RepairSources {
   readonly records: readonly RecordSource[]
   /** The members that could not be asked so far, each with the reason. */
   unavailable(): readonly string[]
+  /** Has the other members check these events. Until one has noticed that they are corrupt there too, it counts as intact. */
+  check(ranges: readonly TokenRange[]): Promise<void>
   /** The files that other members have from this token on, the newest version first. With `nextToken`, those that they would have up to there. */
   summaries(segment: number, nextToken?: number): Promise<readonly SegmentSummary[]>
 }
 
-export const NO_SOURCES: RepairSources = { records: [], unavailable: () => [], summaries: async () => [] }
+export const NO_SOURCES: RepairSources = {
+  records: [],
+  unavailable: () => [],
+  check: async () => {},
+  summaries: async () => []
+}

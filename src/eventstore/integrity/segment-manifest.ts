@@ -42,9 +42,17 @@ export class SegmentManifest {
     return manifest
   }
 
-  /** Durably writes the first entries of a context that has never run. */
-  static create(place: ManifestPlace, keySpace: number, sealed: readonly SegmentSummary[]): Promise<void> {
-    return new SegmentManifest(place, keySpace, 0).#write(new Map(sealed.map(one => [one.segment, [one]])))
+  /** Durably writes all entries of a key space that is not in use yet. Otherwise its first start would trust whatever files it finds. */
+  static async create(
+    store: KeyValueStore,
+    keySpace: number,
+    sealed: readonly SegmentSummary[]
+  ): Promise<void> {
+    const batch = store.batch()
+    const gte = contextBucket(KeyKind.manifest, keySpace)
+    for await (const [key] of store.iterate({ gte, lt: prefixEnd(gte) })) batch.delete(key)
+    putEntries(batch, keySpace, new Map(sealed.map(one => [one.segment, [one]])))
+    await batch.write({ sync: true })
   }
 
   get entries(): SegmentSummary[] {
@@ -65,7 +73,7 @@ export class SegmentManifest {
       ...sealed.map(one => [one.segment, [one]] as const)
     ])
     return {
-      write: batch => this.#put(batch, changes),
+      write: batch => putEntries(batch, this.keySpace, changes),
       done: () => {
         this.#note(changes)
         this.durableBefore = activeSegment
@@ -100,17 +108,9 @@ export class SegmentManifest {
 
   async #write(changes: Changes): Promise<void> {
     const batch = this.place.store.batch()
-    this.#put(batch, changes)
+    putEntries(batch, this.keySpace, changes)
     await batch.write({ sync: true })
     this.#note(changes)
-  }
-
-  #put(batch: KeyValueBatch, changes: Changes): void {
-    for (const [segment, summaries] of changes) {
-      const key = Buffer.concat([contextBucket(KeyKind.manifest, this.keySpace), encodeOrdered(segment)])
-      if (summaries.length === 0) batch.delete(key)
-      else batch.put(key, Buffer.from(JSON.stringify(summaries), 'utf8'))
-    }
   }
 
   #note(changes: Changes): void {
@@ -118,5 +118,13 @@ export class SegmentManifest {
       if (summaries.length === 0) this.#stored.delete(segment)
       else this.#stored.set(segment, summaries)
     }
+  }
+}
+
+function putEntries(batch: KeyValueBatch, keySpace: number, changes: Changes): void {
+  for (const [segment, summaries] of changes) {
+    const key = Buffer.concat([contextBucket(KeyKind.manifest, keySpace), encodeOrdered(segment)])
+    if (summaries.length === 0) batch.delete(key)
+    else batch.put(key, Buffer.from(JSON.stringify(summaries), 'utf8'))
   }
 }

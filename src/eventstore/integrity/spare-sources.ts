@@ -24,7 +24,7 @@ export class SpareSources {
   async list(context: string): Promise<RecordSource[]> {
     const { fs, suffixes, directoriesOf } = this.options
     return (await directoriesOf(context)).map(directory =>
-      Object.assign(LocalRecordSource.inDirectory(fs, directory, suffixes), { isSpare: true })
+      Object.assign(LocalRecordSource.inDirectory(fs, directory, suffixes), { origin: 'spare' as const })
     )
   }
 

@@ -77,13 +77,12 @@ export class PreservedStores {
   /** Makes a store whose state is verified the first state of a context, at this position. The context must be opened next. */
   async beginWith(directory: string, definition: ContextDefinition, position: GroupPosition): Promise<void> {
     const { store, checkpointer, sequencer } = this.options
-    const place = await this.#moveTo(definition, directory)
-    const folder = new PreservedFolder(place)
+    const folder = new PreservedFolder(await this.#moveTo(definition, directory))
     const { checkpoint, segments } = await folder.manifest()
     await sequencer.found?.reuse?.(definition.group)
     for await (const items of folder.read('keys')) await importKeys(store, definition.contextId, items)
     await SegmentManifest.create(
-      { ...place, store },
+      store,
       firstKeySpace(definition.contextId),
       segments
         .filter(({ segment }) => segment < checkpoint.segments.segment)

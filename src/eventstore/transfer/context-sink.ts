@@ -1,8 +1,9 @@
 import assert from 'node:assert'
 import type { GroupPosition, StateSink } from '../../consensus/index.js'
-import { type SegmentSummary, sameSegment } from '../../storage/index.js'
+import { type KeyValueStore, type SegmentSummary, sameSegment } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ContextCheckpoint } from '../context-state.js'
+import { SegmentManifest } from '../integrity/segment-manifest.js'
 import { savedParts } from '../parts/all-parts.js'
 import { decodeManifest, encodeHave, type Manifest } from './manifest.js'
 import { decodePiece } from './pieces.js'
@@ -18,6 +19,7 @@ export interface Staging {
 export interface ContextSinkOptions {
   readonly contextId: number
   readonly staging: Staging
+  readonly store: KeyValueStore
   /** Segments of this node, after all their data was written to the files. */
   readonly ownSegments: () => Promise<readonly SegmentSummary[]>
   readonly isDropped: (segment: number) => boolean
@@ -84,6 +86,7 @@ export class ContextSink implements StateSink {
     const { segment, dataLength: length, nextToken, recordsCrc } = active
     try {
       await this.options.requireContinuation(this.#manifest.segments)
+      await SegmentManifest.create(this.options.store, state.keySpace, this.#manifest.segments.slice(0, -1))
       await this.options.install(position, {
         segments: { segment, length, nextToken, recordsCrc },
         ...savedParts(this.#manifest),

@@ -152,6 +152,7 @@ export class ContextTransfer implements StateTransfer {
     const sink = new ContextSink({
       contextId: this.context.state.options.contextId,
       staging,
+      store: this.context.state.options.store,
       ownSegments: async () => returned?.segments ?? this.#ownSegments(),
       isDropped: segment =>
         returned?.dropped.has(segment) ?? this.context.state.segments.old.isDropped(segment),

@@ -3,6 +3,7 @@ import { type Evidence, replaceEventFile, unlinkEventFile } from '../gate.js'
 import { StorageFullError } from '../log-storage.js'
 import type { BlockReader } from './block-reader.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES } from './record-header.js'
+import type { RecordVisitor } from './record-scan.js'
 import { REPLACEMENT_FILE, type Segment } from './segment.js'
 import { damaged } from './segment-damage.js'
 import type { SegmentList } from './segment-list.js'
@@ -109,8 +110,8 @@ export class OldSegments {
   }
 
   /** Reads the whole file. Rejects unless it is here and intact. */
-  async verify(summary: SegmentCheck): Promise<void> {
-    await verifySegment(this.options.fs, this.#require(summary).path, summary)
+  async verify(summary: SegmentCheck, visit?: RecordVisitor): Promise<void> {
+    await verifySegment(this.options.fs, this.#require(summary).path, summary, visit)
   }
 
   /** Replaces the file by a stub, if `isStillSafe` at the last moment. A checkpoint must lie beyond the segment. False: the file stays. */

@@ -26,14 +26,18 @@ export class ReadFiles {
     const entry = await this.#acquire(segment)
     try {
       const file = entry.file ?? (await entry.opening)
-      return await file.read(target, position)
+      const count = await file.read(target, position)
+      // Copying an older version over an open file keeps the descriptor valid, and would bring erased content back.
+      if (segment.version > 0) await requireOwnTrailer(segment, file)
+      return count
     } finally {
       if (--entry.users === 0) entry.onIdle?.()
     }
   }
 
-  /** Blocking; undefined when the file is not open yet. */
+  /** Blocking; undefined when the file is not open yet, or needs the check of `read`. */
   readNow(segment: Segment, target: Buffer, position: number): number | undefined {
+    if (segment.version > 0) return undefined
     return this.#entries.get(segment)?.file?.readNow(target, position)
   }
 
@@ -93,19 +97,24 @@ export class ReadFiles {
   }
 }
 
-/** The events of an older or foreign file have valid checksums, so only the trailer shows that the file was exchanged since the start. */
 async function openOwnFile(segment: Segment): Promise<OpenFile> {
   const file = await segment.fs.open(segment.path, 'read')
-  const expected = segment.sealed && segment.written === segment.fileLength ? summaryOf(segment) : undefined
-  if (expected === undefined || segment.corruption !== undefined) return file
   try {
-    const bytes = Buffer.alloc(TRAILER_BYTES)
-    await file.read(bytes, expected.fileLength - TRAILER_BYTES)
-    const found = summaryInTrailer(bytes, expected.fileLength)
-    if (found !== undefined && sameSegment(found, expected)) return file
-    throw damaged({ path: segment.path, position: expected.dataLength }, 'its footer is not the expected one')
+    await requireOwnTrailer(segment, file)
+    return file
   } catch (error) {
     await file.close()
     throw error
   }
+}
+
+/** The events of an older or foreign file have valid checksums, so only the trailer shows that the file was exchanged since the start. */
+async function requireOwnTrailer(segment: Segment, file: OpenFile): Promise<void> {
+  const expected = segment.sealed && segment.written === segment.fileLength ? summaryOf(segment) : undefined
+  if (expected === undefined || segment.corruption !== undefined) return
+  const bytes = Buffer.alloc(TRAILER_BYTES)
+  await file.read(bytes, expected.fileLength - TRAILER_BYTES)
+  const found = summaryInTrailer(bytes, expected.fileLength)
+  if (found === undefined || !sameSegment(found, expected))
+    throw damaged({ path: segment.path, position: expected.dataLength }, 'its footer is not the expected one')
 }

@@ -1,8 +1,14 @@
 import { StorageDamagedError } from '../log-storage.js'
 import { withOneBitCorrected } from './bit-correction.js'
 import { BlockIndex } from './block-index.js'
-import { framesCrcOf } from './checksum-chain.js'
-import { RECORD_HEADER_BYTES, type RecordHeader, RecordHeaderEncoder } from './record-header.js'
+import { ChecksumChain, framesCrcOf } from './checksum-chain.js'
+import {
+  decodeRecordHeader,
+  RECORD_CHECKSUMS_AT,
+  RECORD_HEADER_BYTES,
+  type RecordHeader,
+  RecordHeaderEncoder
+} from './record-header.js'
 import { ByteWindow, headerOf, isIntactRecord, mergeFrames, walkRecords } from './record-walk.js'
 import type { Segment } from './segment.js'
 import { encodeFooter } from './segment-footer.js'
@@ -19,7 +25,7 @@ export interface AssemblyOptions {
   /** Gets the bytes of the file in order. They are right only if the assembly succeeds. */
   readonly write: (bytes: Buffer) => Promise<void>
   /** Gives frames that take the place of events which no source has. Without it, such an event ends the assembly. With it,
-   * nothing proves that the sources have the right records. */
+   * the records are proved to be the right ones only if all their headers are left. */
   readonly fill?: ((lost: LostFrames) => Buffer) | undefined
 }
 
@@ -39,6 +45,8 @@ interface Candidate {
 export class SegmentAssembly {
   #shifts: Buffer | undefined
   #lostEvents = 0
+  /** Over the record headers as they were before any placeholder; undefined once one of them is lost. */
+  #originalHeaders: ChecksumChain | undefined = new ChecksumChain()
   #last = { logIndex: 0, logTerm: 0, storedAtMs: 0 }
 
   constructor(
@@ -64,8 +72,13 @@ export class SegmentAssembly {
     const footer = Buffer.concat(isActive ? [] : [...shifts, encodeFooter(next)])
     if (!isActive) next.seal(footer.length)
     const { recordsCrc = next.recordsCrc, fileLength = next.fileLength } = wanted
-    if (fill === undefined && (recordsCrc !== next.recordsCrc || fileLength !== next.fileLength))
-      throw new ForeignRecordsError('the sources have other records than this segment had')
+    // A member that has accepted the loss earlier has other headers too, so a difference counts only against a named folder.
+    const isForeign =
+      fill === undefined
+        ? recordsCrc !== next.recordsCrc || fileLength !== next.fileLength
+        : this.options.sources.some(({ origin }) => origin === 'named') &&
+          (this.#originalHeaders?.value ?? recordsCrc) !== recordsCrc
+    if (isForeign) throw new ForeignRecordsError('the sources have other records than this segment had')
     await write(footer)
     return footer
   }
@@ -92,6 +105,8 @@ export class SegmentAssembly {
       if (isOther) continue
       // A later source may have another version of the following records, so it only stands in for the corrupt one.
       const length = this.#addIntact(bytes, candidates.length > 0 ? 1 : Number.POSITIVE_INFINITY)
+      for (let at = 0; at < length; at += decodeRecordHeader(bytes, at)!.length)
+        this.#originalHeaders?.add(bytes, at + RECORD_CHECKSUMS_AT)
       if (length > 0) return bytes.subarray(0, length)
       candidates.push({ source, bytes })
     }
@@ -124,6 +139,7 @@ export class SegmentAssembly {
       headerOf(bytes, token)
     )
     if (head === undefined) return this.#replaceRecords(candidates)
+    this.#originalHeaders?.add(head, RECORD_CHECKSUMS_AT)
     const header = headerOf(head, token)!
     const copies = await Promise.all(candidates.map(candidate => extended(candidate, token, header.length)))
     const { record, corrupt } = mergeFrames(copies, header)
@@ -140,6 +156,7 @@ export class SegmentAssembly {
     const { nextToken: token, dataLength: position } = this.next
     const { wanted, fill } = this.options
     if (fill === undefined || wanted.dataLength === undefined) throw noIntactCopy(token)
+    this.#originalHeaders = undefined
     let to = { position: wanted.dataLength - position, token: wanted.nextToken }
     for (const { source } of candidates) {
       const window = new ByteWindow((offset, length) => source.records(token, offset, length))

@@ -5,6 +5,7 @@ import type { OldSegments } from './old-segments.js'
 import { LocalRecordSource, RecordFile } from './record-source.js'
 import { REPAIR_FILE, REPLACEMENT_FILE, type Segment } from './segment.js'
 import type { WantedSegment } from './segment-assembly.js'
+import { UnreadableSegmentError } from './segment-damage.js'
 import type { SegmentFilesOptions } from './segment-recovery.js'
 import { patchFile, rebuildSegment } from './segment-repair.js'
 import { decodeStub, STUB_BYTES } from './segment-stub.js'
@@ -101,9 +102,13 @@ export class SegmentIntegrity {
   /** For a read that has failed: resolves when it is worth repeating, or throws its error. `known` is the corruption that it began with. */
   async recover(segment: Segment, error: unknown, known: Corruption | undefined): Promise<void> {
     const { repairs } = this
-    if (segment.replacement !== undefined || segment.isDropped || repairs === undefined)
-      return segment.awaitReplacement(error)
+    if (segment.replacement !== undefined || segment.isDropped) return segment.awaitReplacement(error)
     if (!(error instanceof StorageDamagedError)) throw error
+    // A start replays its log before it has repairs. It then stays closed until the file is repaired.
+    if (repairs === undefined) {
+      const expected = segment.sealed ? summaryOf(segment) : undefined
+      throw expected === undefined ? error : new UnreadableSegmentError(expected, error)
+    }
     const { fileChanges } = segment
     // The events of this read may be among the intact ones, or be repaired by now.
     const isNews = () =>

@@ -26,7 +26,7 @@ const PATCH_BYTES = 64 * 1024
 export async function rebuildSegment(fs: FileSystem, options: RebuildOptions): Promise<SegmentSummary> {
   const { wanted, fill, path } = options
   const isProven = wanted.recordsCrc !== undefined && fill === undefined
-  const sources = options.sources.filter(({ isSpare }) => isProven || !isSpare)
+  const sources = options.sources.filter(({ origin }) => isProven || origin !== 'spare')
   for (let first = 0; ; first++) {
     try {
       const rotated = [...sources.slice(first), ...sources.slice(0, first)]

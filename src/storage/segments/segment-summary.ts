@@ -37,13 +37,18 @@ export interface SegmentCheck extends SegmentSummary {
 }
 
 /** Reads a whole file and verifies every event, every record and the footer. Throws when it is not the expected segment. */
-export async function verifySegment(fs: FileSystem, path: string, expected: SegmentCheck): Promise<void> {
+export async function verifySegment(
+  fs: FileSystem,
+  path: string,
+  expected: SegmentCheck,
+  visit?: RecordVisitor
+): Promise<void> {
   const file = await fs.open(path, 'read')
   try {
     const size = await file.size()
     if (size !== expected.fileLength)
       throw damaged({ path, position: size }, `the file should have ${expected.fileLength} bytes`)
-    const found = await scanFile(file, expected)
+    const found = await scanFile(file, expected, visit)
     const isWhole = found.nextToken === expected.nextToken && found.recordsCrc === expected.recordsCrc
     const hasFooter = size === expected.dataLength || (await footerFits(file, expected))
     if (!isWhole || !hasFooter)

@@ -140,8 +140,11 @@ export const RECORDS_BYTES_MAX = 256 * 1024
  * no bytes.
  */
 export interface RecordSource {
-  /** Its files belong to no replica, and may hold another history or erased content. It is asked only if a checksum proves the result. */
-  readonly isSpare?: boolean
+  /**
+   * Set if its files belong to no replica, and so may hold another history or erased content. A `spare` one is asked only if a checksum
+   * proves the result. One that an operator has `named` is always asked, and refused where a checksum disproves it.
+   */
+  readonly origin?: 'spare' | 'named' | undefined
   /** At most `length` bytes, from `offset` bytes after the beginning of the record whose first event has this token. */
   records(token: number, offset: number, length: number): Promise<Buffer>
   /** The encoded table of shifts that a rewritten segment with these bounds has. */

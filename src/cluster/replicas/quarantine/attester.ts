@@ -1,8 +1,20 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Consensus, Member } from '../../../consensus/index.js'
-import { type ContextStore, type EventStore, GivingWay, type Sequencer } from '../../../eventstore/index.js'
+import {
+  type ContextStore,
+  type EventStore,
+  GivingWay,
+  placeholdersIn,
+  type Sequencer
+} from '../../../eventstore/index.js'
 import { type Clock, reasonOf } from '../../../kernel/index.js'
-import { ClosedSegments, ReadSlots, stampAt } from '../../../storage/index.js'
+import {
+  ClosedSegments,
+  ReadSlots,
+  StorageDamagedError,
+  stampAt,
+  type TransactionRecord
+} from '../../../storage/index.js'
 import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
 import { ADMIN_GROUP } from '../../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../../metadata/records.js'
@@ -53,7 +65,12 @@ export class Attester {
       await eventStore.checkpointer.reach(record.group, sequencer.applied(record.group).index)
     if (eventStore.durableRange(record.group).nextToken < call.to)
       throw new Error(`it does not have the event with token ${call.to - 1}`)
-    await this.#verify(store, call)
+    await this.#verify(store, call).catch(async (error: unknown) => {
+      // The caller's files may be the last intact copy, and only known corruption is repaired from them.
+      if (error instanceof StorageDamagedError)
+        await eventStore.integrity.check(record, [[call.from, call.to]])
+      throw error
+    })
     // With old metadata, this node might vouch although it has been removed itself, or the caller's files were ordered to stay.
     await sequencer.readBarrier?.(ADMIN_GROUP)
     const now = metadata().findById(call.contextId)
@@ -90,12 +107,18 @@ export class Attester {
       beganMs = clock.monotonicMs()
     }
     const files = new ClosedSegments(options)
+    // The caller may have the real event.
+    const refusePlaceholders = (record: TransactionRecord) => {
+      const lost = placeholdersIn(record).find(token => from <= token && token < to)
+      if (lost !== undefined) throw new Error(`it has given up the event with token ${lost}`)
+    }
     for (let token = Math.max(from, segments.firstToken); token < to; ) {
       const summary = summaries.find(({ segment, nextToken }) => segment <= token && token < nextToken)
       if (summary === undefined || segments.old.isDropped(summary.segment))
         throw new Error(`it has no intact file with token ${token}`)
-      if (summary !== summaries.at(-1)) await segments.old.verify({ ...summary, beforeRead })
-      else if ((await files.scan(summary, () => {})).recordsCrc !== summary.recordsCrc)
+      if (summary !== summaries.at(-1))
+        await segments.old.verify({ ...summary, beforeRead }, refusePlaceholders)
+      else if ((await files.scan(summary, refusePlaceholders)).recordsCrc !== summary.recordsCrc)
         throw new Error(`its newest event file is corrupt`)
       token = summary.nextToken
     }
