@@ -121,6 +121,8 @@ export class PreservedFolder {
     await this.#fs.remove(join(this.path, MANIFEST))
     await this.#fs.syncDirectory(this.path)
     for (const name of await this.#fs.list(this.path)) await this.#fs.remove(join(this.path, name))
+    // Another folder may be renamed to this name next.
+    await this.#fs.syncDirectory(this.path)
     await this.#fs.removeIfEmpty(this.path)
   }
 

@@ -40,7 +40,7 @@ const OPERATOR_ACTIONS = {
   contexts: 'contexts are created, deleted and purged',
   preserve: 'a context is deleted with its event store preserved, and created again',
   members: 'members are added and removed, and change their roles',
-  earlyMemberChange: 'a context is created again, and its founder is removed at once',
+  earlyMemberChange: 'the members of a context change before it has had its first leader',
   nodes: 'nodes are registered and unregistered',
   applications: 'applications are created and deleted, and their tokens replaced',
   leadership: 'leadership is transferred',

@@ -148,6 +148,15 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     seed: 1
   },
   {
+    name: 'no-spare-sources',
+    description: 'a repair does not read the preserved stores and the quarantine of other nodes',
+    patches: [
+      { file: 'src/cluster/repair/cluster-repair', find: '[...records, ...spares]', replace: 'records' }
+    ],
+    with: ['bitFlips', 'preserve', 'members'],
+    seed: 1
+  },
+  {
     name: 'unsynced-segments',
     description: 'a checkpoint does not sync the event files before it releases the journal',
     patches: [{ file: 'src/eventstore/checkpoint/checkpointer', find: 'await cut.sync()', replace: '' }],
