@@ -207,7 +207,8 @@ export class Nemesis {
     const isLive = world.bestInformed?.metadata.contexts.some(
       context => world.ledger.historyOf(context) === event.history
     )
-    if (!isLive || !world.copies.isSafeWithout(machine, [event])) return
+    // An event that may be deleted needs no copy, but a replica still has to serve it until it is.
+    if (!isLive || event.isDeletable || !world.copies.isSafeWithout(machine, [event])) return
     world.note(`a bit flips in ${event} in ${path} on ${machine.name}`)
     world.flipped.add(id)
     events.flipBit(path, between(this.#random, from, to - 1), this.#random.below(8))

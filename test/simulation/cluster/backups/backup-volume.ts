@@ -53,6 +53,8 @@ export class BackupVolume {
   }
 
   begin(request: BackupRequest): void {
+    // An interrupted run may have marked a backup as incomplete, which destroys nothing and so was not checked.
+    this.#check('the previous backup')
     this.#run = { request, pruned: [], expired: new Set() }
   }
 

@@ -16,7 +16,11 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     name: 'no-repair-from-members',
     description: 'a repair does not ask the other members',
     patches: [
-      { file: 'src/eventstore/integrity/integrity', find: '[...local, ...peers.records]', replace: 'local' }
+      {
+        file: 'src/eventstore/integrity/integrity',
+        find: '[...local, ...spare, ...peers.records]',
+        replace: 'local'
+      }
     ],
     rule: 'liveness',
     with: ['bitFlips'],

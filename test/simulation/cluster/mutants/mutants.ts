@@ -127,7 +127,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       {
         file: 'src/eventstore/removal/spare-segments',
-        find: 'await this.#directoriesOf(context)',
+        find: 'await this.directoriesOf(context)',
         replace: '[]'
       }
     ],

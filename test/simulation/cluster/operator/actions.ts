@@ -106,7 +106,7 @@ export async function preserveAndCreate(console: Console, { name }: ContextRecor
   const context = metadata.find(name)
   if (context === undefined) return
   const history = world.ledger.historyOf(context)
-  const roles = metadata.membersOf(context).map(({ node, role }) => ({ node, role }))
+  let roles = metadata.membersOf(context).map(({ node, role }) => ({ node, role }))
   history.hasDetachedCopies = true
   const after = await console.sendUntilCertain(`delete ${name} and preserve it`, ({ administration }) =>
     administration.deleteContext(name, { preserveEventStore: true })
@@ -119,6 +119,12 @@ export async function preserveAndCreate(console: Console, { name }: ContextRecor
   const create = ({ administration }: Server) =>
     administration.createContext({ context: name, roles, dcbContext: history.isDcb })
   await console.insist(`create ${name} again`, async () => {
+    const [, holder] =
+      new RegExp(`of ${name} is on .* create the context with (\\w+).* as a PRIMARY`).exec(
+        console.lastError
+      ) ?? []
+    if (holder !== undefined)
+      roles = [...roles.filter(({ node }) => node !== holder), { node: holder, role: 'PRIMARY' }]
     return (
       (await console.sendUntilCertain(`create ${name} again on ${JSON.stringify(roles)}`, create)).find(
         name
