@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { inheritedEnvironment } from './server-process.js'
 import { shippedServer } from './shipped-server.js'
 
 export interface Outcome {
@@ -11,7 +12,7 @@ export interface Outcome {
 /** Runs a `myelin` command as its users do. */
 export function myelin(cwd: string, ...args: string[]): Promise<Outcome> {
   return new Promise(resolve => {
-    const child = spawn(process.execPath, [shippedServer(), ...args], { cwd })
+    const child = spawn(process.execPath, [shippedServer(), ...args], { cwd, env: inheritedEnvironment })
     let printed = ''
     let complaint = ''
     child.stdout.on('data', chunk => {

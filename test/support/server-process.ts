@@ -24,7 +24,7 @@ export interface ServerProcessOptions {
 }
 
 /** Without the settings of the tests, which a server would report as unknown properties. */
-const inherited = Object.fromEntries(
+export const inheritedEnvironment = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !/^MYELIN_(TEST_|FUZZ_|REQUIRE_|RAFT_TESTDATA)/.test(name))
 )
 
@@ -90,7 +90,7 @@ export class ServerProcess {
     const [file, ...args] = command
     const child = spawn(file!, args, {
       cwd: directory,
-      env: { ...inherited, ...options.env },
+      env: { ...inheritedEnvironment, ...options.env },
       stdio: ['ignore', 'pipe', 'pipe'],
       // A process group of its own, so that a prefix command such as strace ends together with the server.
       detached: true

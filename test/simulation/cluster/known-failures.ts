@@ -27,7 +27,6 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     rule: 'liveness',
     trigger: 'earlyMemberChange',
     with: ['contexts', 'nodes', 'members', 'pause'],
-    seed: 1,
     description:
       'A new context never gets a leader if a founder whose vote it needs is removed before it has created its replica'
   }

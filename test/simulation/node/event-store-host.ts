@@ -87,6 +87,8 @@ class EventStoreHost implements Host {
         onFatal: process.onFatal()
       }
     )
+    // The cluster reopens a context whose files have failed. This level has no cluster, so a restart does.
+    this.eventStore.unavailable.onFailure = process.onFatal()
   }
 
   begin(): void {

@@ -20,7 +20,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     patches: [{ file: 'plugins/backup/create/node-state', find: ' && position.index >= index', replace: '' }],
     rule: 'current backup',
     with: ['backups', 'fullDisk'],
-    seed: 9
+    seed: 7
   },
   {
     name: 'backup-hides-unstored',
@@ -82,7 +82,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     patches: [{ file: PLAN, find: 'if (isCurrent(candidate) &&', replace: 'if (false &&' }],
     rule: 'kept backups',
     with: ['backups', 'partition'],
-    seed: 1
+    seed: 8
   },
   {
     name: 'keep-trusts-corruption',
@@ -96,7 +96,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'kept backups',
     with: ['backups', 'corruptBackups', 'contexts'],
-    seed: 3
+    seed: 11
   },
   {
     name: 'repair-ignores-generation',
@@ -110,6 +110,6 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'restorable backup',
     with: ['repairFromBackup', 'contexts'],
-    seed: 1
+    seed: 4
   }
 ]

@@ -52,7 +52,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       { file: 'src/cluster/membership/founding-guard', find: 'this.rival === undefined', replace: 'true' }
     ],
     with: ['wipeFirst'],
-    seed: 10
+    seed: 1
   },
   {
     name: 'no-quarantine',
@@ -77,7 +77,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['preserve', 'powerLoss'],
-    seed: 50
+    seed: 17
   },
   {
     name: 'volatile-commit',
@@ -94,19 +94,25 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'no-leave-guard',
-    description: 'a SECONDARY is removed although it has the last copy of offloaded events',
+    description:
+      'a SECONDARY is removed although it has the last copy of offloaded events, and nobody reads its quarantine',
     patches: [
-      { file: 'src/cluster/components', find: 'retention.guard.needed(context, actual)', replace: '[]' }
+      { file: 'src/cluster/components', find: 'retention.guard.needed(context, actual)', replace: '[]' },
+      {
+        file: 'src/eventstore/removal/spare-segments',
+        find: 'await this.directoriesOf(context)',
+        replace: '[]'
+      }
     ],
     with: ['tiering', 'members'],
-    seed: 4
+    seed: 36
   },
   {
     name: 'secondary-on-bare-mount',
     description: 'a SECONDARY that starts without its volumes joins by itself, and primaries offload to it',
     patches: [{ file: 'src/cluster/membership/admission', find: 'contexts.length > 0', replace: 'false' }],
     with: ['lateVolume', 'tiering'],
-    seed: 55
+    seed: 23
   },
   {
     name: 'confirms-only-equal-files',
@@ -154,7 +160,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       { file: 'src/cluster/repair/cluster-repair', find: '[...records, ...spares]', replace: 'records' }
     ],
     with: ['bitFlips', 'preserve', 'members'],
-    seed: 1
+    seed: 9
   },
   {
     name: 'unsynced-segments',
@@ -174,7 +180,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['failingVolume'],
-    seed: 4
+    seed: 16
   },
   {
     name: 'volume-failure-is-fatal',
