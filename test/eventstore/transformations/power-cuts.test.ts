@@ -34,12 +34,14 @@ t.test('after a power cut at any disk operation, applying and compacting go on b
     await agreeOnRules(first)
     const events = await fill(first.store, COUNT)
     await collect(first.store, CHANGES)
+    // After the cut, the event store may no longer hand the context out.
+    const { store: context } = first
     fs.stopAfter(operations)
     isCut = await applyAndCompact(first).then(
       () => false,
       () => true
     )
-    first.store.endStreams()
+    context.endStreams()
     await new Promise(setImmediate)
     fs.crash()
     store.crash(new SeededRandom(operations))
@@ -95,6 +97,7 @@ async function applyAndCompact({ store, clock }: StoreFixture): Promise<void> {
   const workEnds = () =>
     soon(() => {
       if (state.obstacle !== undefined) throw new Error(state.obstacle)
+      if (store.state.segments.failure !== undefined) throw store.state.segments.failure
       clock.advance(50)
       return isFinished(store)
     })
