@@ -160,6 +160,7 @@ export class EventStore {
     try {
       const storage = { checkpointer: this.checkpointer, directories: this.#directories }
       await claimUnknownDirectory(definition, { ...this.ports, ...this.options, ...storage })
+      if (!this.#hasState(definition.group)) await this.files.labelIfEmpty(definition)
       const context = await this.#openContext(definition)
       // An I/O error shows in `failure`, and a full disk is no reason to stay closed.
       if (this.hasFailed(definition)) await context.state.syncEvents().catch(() => {})

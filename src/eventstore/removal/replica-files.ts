@@ -20,7 +20,7 @@ import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { removeIncoming } from '../transfer/segment-install.js'
 import type { Quarantine, QuarantineEntry, QuarantineNote, ReplicaDirectory } from './quarantine.js'
 import { findQuarantinedEvents, type QuarantinedEvents, restoreQuarantined } from './quarantined-events.js'
-import { readLabel, removeLabel, writeLabel } from './replica-label.js'
+import { LABEL_FILE, readLabel, removeLabel, writeLabel } from './replica-label.js'
 import { RESTORED } from './spare-segments.js'
 
 export type QuarantinedRemoval = Pick<QuarantineNote, 'reason' | 'member' | 'peers'>
@@ -70,6 +70,22 @@ export class ReplicaFiles {
   /** Makes a quarantine entry the store with which the next context of this name begins. See `restoreQuarantined`. */
   restoreQuarantined(entry: QuarantineEntry, name: string): ReturnType<typeof restoreQuarantined> {
     return restoreQuarantined(entry, this.options.directories.restored(name), this.options)
+  }
+
+  /**
+   * Creates and labels the directory of a new replica, unless it has files that may be another context's. Rejects if that fails: once a
+   * deleted context has left the metadata, only the label leads from its state to its directory.
+   */
+  async labelIfEmpty({ cluster, contextId, name, directory, membership }: ContextDefinition): Promise<void> {
+    const { fs, directories } = this.options
+    if (cluster === undefined) return
+    const { directory: path } = await directories.inspect(directory)
+    if ((await fs.list(path)).some(file => file !== LABEL_FILE)) return
+    await fs.createDirectory(path)
+    await writeLabel(
+      { fs, directory: path },
+      { cluster, contextId, name, directory, member: membership?.self }
+    )
   }
 
   /** Labels the directory of a context that has just been opened. A failure does not close it: the next start tries again. */

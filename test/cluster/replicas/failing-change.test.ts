@@ -1,5 +1,6 @@
 import t from 'tap'
 import { ADMIN_GROUP } from '../../../src/cluster/metadata/names.js'
+import { StorageFullError } from '../../../src/storage/index.js'
 import type { MemoryNode } from '../memory/memory-node.js'
 import { checkpointed, nodesOf, until } from '../memory/memory-nodes.js'
 
@@ -51,4 +52,27 @@ t.test('nothing of a deleted context stays in the journal, even after a crash', 
   const { eventStore } = await nodes.restart('a')
   await until('the erasure is finished', () => eventStore.erasure.pendingCount === 0)
   t.strictSame(filesWithEvent(), [])
+})
+
+t.test('a context that was created on a full disk is preserved after a restart', async t => {
+  const nodes = nodesOf(t)
+  const [a, b] = (await nodes.form('a', 'b', 'c')) as [MemoryNode, MemoryNode]
+  const { fs } = b.disk
+  const full = new StorageFullError('the disk is full')
+  fs.injectFault((operation, path) => (operation === 'write' && path.includes('/old/') ? full : undefined))
+  await a.administration.createContext({ context: 'old' })
+  await until('b has tried', () => b.eventStore.has('old') || findingsOf(b).length > 0)
+  fs.injectFault((_, path) => (path.includes('/preserved/') ? new Error('EACCES') : undefined))
+  await nodes.append('old')
+  await until('b has the event', () => b.eventStore.knownHead('old') === 1)
+  await a.administration.deleteContext('old', { preserveEventStore: true })
+  await until('b has failed to preserve it', () =>
+    findingsOf(b).some(({ meaning }) => /EACCES/.test(meaning))
+  )
+  await checkpointed(b, ADMIN_GROUP)
+
+  fs.injectFault(undefined)
+  const restarted = await nodes.restart('b')
+  t.strictSame(restarted.cluster.reports.failingOn('b'), [])
+  t.ok(await fs.exists('/events/old/preserved/manifest'))
 })
