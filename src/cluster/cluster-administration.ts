@@ -262,8 +262,6 @@ export class ClusterAdministration implements Administration {
         change.kind === 'updateContext' ? this.options.cluster.admin.metadata.find(change.name) : undefined
       checkProperties(change.metaData, stored?.metaData)
     }
-    if (change.kind === 'removeMember' || (change.kind === 'setMember' && change.role === 'MESSAGING_ONLY'))
-      this.#requireFounded(change.group, change.node)
     await this.#change(change)
     const context = change.kind.endsWith('Context') && 'name' in change ? change.name : undefined
     const failure = this.options.cluster.reports
@@ -273,24 +271,6 @@ export class ClusterAdministration implements Administration {
       throw new ServerError(
         'AXONIQ-7000',
         `The change is committed, so do not repeat it. But ${this.node} could not carry it out yet, and keeps trying: ${failure.reason}`
-      )
-  }
-
-  /** A context that begins with a preserved store never gets a leader if the node with that store leaves before it has opened it. */
-  #requireFounded(group: string, node: string): void {
-    const { admin, reports } = this.options.cluster
-    const all = [reports.ownReport(), ...admin.metadata.nodes.map(({ name }) => reports.reportOf(name))]
-    const waiting = admin.metadata.contexts.find(
-      record =>
-        record.replicationGroup === group &&
-        record.firstStore !== undefined &&
-        record.founders?.[0]?.node === node &&
-        all.every(groups => groups?.get(record.group)?.role === undefined)
-    )
-    if (waiting !== undefined)
-      throw new ServerError(
-        'AXONIQ-2107',
-        `${waiting.name} begins with the preserved event store of ${node}, and no node runs it yet. Nothing was changed: repeat this when the context has a leader. "myelin status" says what it waits for`
       )
   }
 

@@ -10,8 +10,8 @@ export {
   RetryReadError
 } from './driver/errors.js'
 export type { GroupStatus, PeerStatus } from './driver/group/status.js'
+export { FOUNDING_TERM } from './driver/members/membership.js'
 export type { MemberChange } from './driver/members/membership-plan.js'
-
 export { ConsensusMetrics } from './driver/metrics.js'
 export type { ConsensusOptions, Limits } from './driver/options.js'
 export type { Timing } from './driver/timing.js'

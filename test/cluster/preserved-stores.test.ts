@@ -110,10 +110,7 @@ t.test('the node with which a context begins cannot be removed before it has ope
       roles: ['a', 'b'].map(node => ({ node, role: 'PRIMARY' }))
     })
   )
-  await t.rejects(
-    tiered.admin.removeMember(CONTEXT, 'b'),
-    /begins with the preserved event store of b, and no node runs it yet/
-  )
+  await t.rejects(tiered.admin.removeMember(CONTEXT, 'b'), /orders needs b to elect its first leader/)
   gate.open()
   await eventually(() => tiered.admin.removeMember(CONTEXT, 'b'))
   await tiered.untilEvent(4, 'a')

@@ -4,6 +4,8 @@ import { NodeCallError } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { MetadataChange } from '../metadata/change.js'
+import { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import { findStrandedContext } from '../metadata/first-quorum.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
 import type { ClusterCalls } from '../rpc/protocol.js'
 import type { NodeReports } from './node-reports.js'
@@ -26,6 +28,10 @@ const APPLIED_POLL_MS = 5
 const RETRY_MS = 50
 /** Longest wait until nodes that all know the newest rules have agreed on them. */
 const AGREED_MS_MAX = 10_000
+/** Longest wait until a founder that is to be removed has created its replica. */
+const FOUNDING_MS_MAX = 3000
+/** The changes with which an operator takes a replica from a node. */
+const REMOVALS: readonly MetadataChange['kind'][] = ['removeMember', 'setMember', 'unregisterNode']
 
 /** Takes a change of the configuration to the leader of `_admin`, wherever that is. */
 export class MetadataWriter {
@@ -63,9 +69,29 @@ export class MetadataWriter {
 
   /** Runs on the leader. Resolves with the log index of the change. A change that would be refused is not written to the log. */
   async take(change: MetadataChange): Promise<number> {
+    if (REMOVALS.includes(change.kind)) await this.#untilFirstQuorumIsSafe(change)
     const refused = this.options.admin.metadata.check(change)
     if (refused !== undefined) throw refused
     return this.options.admin.propose(change)
+  }
+
+  /** Rejects with AXONIQ-2107 if the change takes a founder from a new context that needs its vote. Waits for a slow founder first. */
+  async #untilFirstQuorumIsSafe(change: MetadataChange): Promise<void> {
+    const { admin, clock, reports } = this.options
+    const untilMs = clock.monotonicMs() + FOUNDING_MS_MAX
+    for (;;) {
+      const after = new ClusterMetadata(admin.metadata.snapshot())
+      after.apply(change)
+      const stranded = findStrandedContext(admin.metadata, after, ({ group }) => reports.foundingOf(group))
+      if (stranded === undefined) return
+      const { context, needed } = stranded
+      if (clock.monotonicMs() >= untilMs)
+        throw new ServerError(
+          'AXONIQ-2107',
+          `Nothing was changed, because ${context} needs ${formatList(needed)} to elect its first leader: no connected node knows that it has had one. Repeat this when the context has a leader; "myelin status" says what it waits for`
+        )
+      await reports.changed(RETRY_MS)
+    }
   }
 
   /** Rejects if some node may not know a kind or field of the change. Waits if the nodes only have to agree, as in a new cluster. */

@@ -1,5 +1,6 @@
-import type { Consensus, GroupStatus } from '../../consensus/index.js'
+import { type Consensus, FOUNDING_TERM, type GroupStatus } from '../../consensus/index.js'
 import type { Clock, Timer } from '../../kernel/index.js'
+import type { FoundingFacts } from '../metadata/first-quorum.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
 import type {
   FailingChange,
@@ -92,6 +93,20 @@ export class NodeReports {
       const report = groups.get(group)
       return report?.role === 'PRIMARY' ? [{ node, isStuck: report.isStuck === true }] : []
     })
+  }
+
+  /** Tells which nodes run a group, and whether it has ever had a leader, as far as the connected nodes know. */
+  foundingOf(group: number): FoundingFacts {
+    const { node, consensus } = this.options
+    const own = consensus.status(group) && reportOf(group, this.options)
+    const members = [
+      [node, own] as const,
+      ...[...this.#reports].map(([other, groups]) => [other, groups.get(group)] as const)
+    ].filter(([, report]) => report?.role !== undefined)
+    return {
+      hasHadLeader: members.some(([, report]) => !report!.isNew),
+      running: members.map(([name]) => name)
+    }
   }
 
   waitsFor(group: number): string | undefined {
@@ -282,6 +297,7 @@ function reportOf(group: number, { consensus, waitsFor, followers }: NodeReports
     group,
     ...(role === 'leader' && { leads: term }),
     role: membership.members.find(({ id }) => id === self)?.role,
+    ...(status.lastTerm <= FOUNDING_TERM && { isNew: true }),
     ...(consensus.isStuck(group) && { isStuck: true }),
     fork,
     stateDiffersAt,

@@ -171,6 +171,8 @@ export interface GroupReport {
   readonly leads?: number | undefined
   /** Current role of the node; none until it is added to the group. */
   readonly role?: GroupRole | undefined
+  /** The replica has no entry from an elected leader. */
+  readonly isNew?: true | undefined
   /** The copy of this node does not follow the leader, for example because its disk is full. */
   readonly isStuck?: true | undefined
   readonly fork?: Fork | undefined

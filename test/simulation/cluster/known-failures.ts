@@ -22,12 +22,4 @@ export function targetOf(known: KnownFailure): Target {
 }
 
 /** Whoever fixes one removes it here, which switches its trigger on for all runs, and adds a mutant that undoes the fix. */
-export const KNOWN_FAILURES: readonly KnownFailure[] = [
-  {
-    rule: 'liveness',
-    trigger: 'earlyMemberChange',
-    with: ['contexts', 'nodes', 'members', 'pause'],
-    description:
-      'A new context never gets a leader if a founder whose vote it needs is removed before it has created its replica'
-  }
-]
+export const KNOWN_FAILURES: readonly KnownFailure[] = []

@@ -122,7 +122,8 @@ function gateOf(
     .map(({ id }) => id)
 }
 
-const FOUNDING_TERM = 1
+/** The term of the entries that every founder writes by itself. Every elected leader has a later one. */
+export const FOUNDING_TERM = 1
 
 /** The first entries of a group's log. They contain its founding members, so that nodes that join later learn them from the log. */
 export function foundingEntries({ conf, members }: Membership): Entry[] {

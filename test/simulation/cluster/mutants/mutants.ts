@@ -16,6 +16,13 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   ...DELETION_MUTANTS,
   ...INTEGRITY_MUTANTS,
   {
+    name: 'founder-removed-early',
+    description: 'a founder is removed before the first election, which needs its vote',
+    patches: [{ file: 'src/cluster/metadata/first-quorum', find: '!hasHadLeader &&', replace: 'false &&' }],
+    with: ['earlyMemberChange', 'slowDisk'],
+    seed: 1
+  },
+  {
     name: 'erasure-forgotten',
     description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
     patches: [{ file: 'src/eventstore/parts/all-parts', find: 'KeyKind.erasure,', replace: '' }],

@@ -25,11 +25,11 @@ export const ACTIONS: readonly [Trigger, weight: number, Action][] = [
   ['contexts', 2, createOrDeleteContext],
   ['preserve', 1, onContext(preserveAndCreate)],
   ['earlyMemberChange', 1, onContext(removeFounder)],
-  ['members', 5, onceFounded(changeMember)],
-  ['nodes', 2, onceFounded(registerOrUnregister)],
+  ['members', 5, changeMember],
+  ['nodes', 2, registerOrUnregister],
   ['applications', 2, changeApplication],
   ['leadership', 1, onContext(transferLeadership)],
-  ['tiering', 2, onceFounded(onContext(addTier))],
+  ['tiering', 2, onContext(addTier)],
   ['deletion', 1, onContext(changeDeletion)],
   [
     'unitlessRetention',
@@ -44,16 +44,6 @@ function onContext(
 ): Action {
   return async (console, metadata) =>
     metadata.contexts.length > 0 && act(console, pick(console.random, metadata.contexts), metadata)
-}
-
-/** Skips the action while a context has no leader, and so may not have had its first one. */
-function onceFounded(action: Action): Action {
-  return async (console, metadata) => {
-    const { world } = console
-    const isFounded = ({ group }: ContextRecord) =>
-      world.servers.some(({ consensus }) => consensus.leaderOf(group) !== undefined)
-    return (world.has('earlyMemberChange') || metadata.contexts.every(isFounded)) && action(console, metadata)
-  }
 }
 
 async function removeFounder(console: Console, context: ContextRecord): Promise<unknown> {

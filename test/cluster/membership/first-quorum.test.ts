@@ -1,0 +1,60 @@
+import t from 'tap'
+import type { Administration } from '../../../src/cluster/index.js'
+import type { MemoryNode } from '../memory/memory-node.js'
+import { type MemoryNodes, nodesOf, rolesOf, until } from '../memory/memory-nodes.js'
+
+const primaries = (...nodes: string[]) => nodes.map(node => ({ node, role: 'PRIMARY' }))
+const REFUSAL = { code: 'AXONIQ-2107', message: /orders needs c to elect its first leader/ }
+
+/** Creates `orders` on these nodes of a cluster of three, while c is down. */
+async function createWithoutC(nodes: MemoryNodes, ...founders: string[]) {
+  const [{ administration }] = (await nodes.form('a', 'b', 'c')) as [MemoryNode]
+  for (const context of ['_admin', 'default']) await administration.transferLeadership(context, 'a')
+  const disk = nodes.crash('c')
+  await administration.createContext({ context: 'orders', roles: primaries(...founders) })
+  return { administration, disk }
+}
+
+const CHANGES: Record<string, (administration: Administration) => Promise<void>> = {
+  removed: administration => administration.removeMember('orders', 'c'),
+  unregistered: administration => administration.removeNode('c'),
+  'made MESSAGING_ONLY': administration =>
+    administration.setMember('orders', { node: 'c', role: 'MESSAGING_ONLY' })
+}
+
+for (const [how, change] of Object.entries(CHANGES))
+  t.test(`a founder whose vote the first election needs cannot be ${how} before it`, async t => {
+    const nodes = nodesOf(t)
+    const { administration, disk } = await createWithoutC(nodes, 'b', 'c')
+    await t.rejects(change(administration), REFUSAL)
+    t.strictSame(rolesOf(administration, 'orders'), { b: 'PRIMARY', c: 'PRIMARY' })
+
+    await nodes.start('c', disk)
+    await change(administration)
+    await nodes.settled()
+    t.equal(await nodes.append('orders'), 0)
+  })
+
+t.test('a founder can be removed at once if the others are a quorum', async t => {
+  const nodes = nodesOf(t)
+  const { administration } = await createWithoutC(nodes, 'a', 'b', 'c')
+  await administration.removeMember('orders', 'c')
+  await administration.removeMember('orders', 'b')
+  await nodes.settled()
+  t.strictSame(rolesOf(administration, 'orders'), { a: 'PRIMARY' })
+  t.equal(await nodes.append('orders'), 0)
+})
+
+t.test('a founder of a context that has lost its leader can be removed', async t => {
+  const nodes = nodesOf(t)
+  const [{ administration }] = (await nodes.form('a', 'b', 'c')) as [MemoryNode]
+  await administration.createContext({ context: 'orders', roles: primaries('b', 'c') })
+  await nodes.append('orders')
+  const disk = nodes.crash('c')
+  const leader = () => administration.contexts().find(({ context }) => context === 'orders')!.leader
+  await until('orders has no leader', () => leader() === null)
+  await administration.removeMember('orders', 'c')
+  await nodes.start('c', disk)
+  await nodes.settled()
+  t.equal(await nodes.append('orders'), 1)
+})
