@@ -123,8 +123,8 @@ export class Machine {
     if (server.process.hasEnded) return
     const reason = reasonOf(error)
     this.world.note(`${this.name} exits: ${reason}`)
-    // Only a first start may fail on a full disk.
-    const isDiskFull = reason.includes('/identity is full')
+    // A start needs a few free bytes for the journal (docs/operations.md). A running node must survive a full disk.
+    const isDiskFull = !server.isServing && /\/(identity|\d+\.journal) is full/.test(reason)
     if ((!this.mayExit && !isDiskFull) || reason.includes(INJECTED_ERROR))
       this.world.fail(
         new Violation('no unexpected error', `${this.name} has exited: ${(error as Error).stack}`)
