@@ -1,5 +1,5 @@
 import { basename, join, sep } from 'node:path'
-import { type FileSystem, parseSegmentFileName } from '../storage/index.js'
+import { type FileSystem, parseSegmentFileName, StorageIoError } from '../storage/index.js'
 import { PRESERVED, PreservedFolder } from './preserved/preserved-folder.js'
 import { LABEL_FILE, type ReplicaLabel, readLabel } from './removal/replica-label.js'
 import { isIncoming, RETURNED } from './transfer/segment-install.js'
@@ -59,17 +59,27 @@ export class ContextDirectories {
       .map(name => join(directory, name))
   }
 
-  /** Reads the labels of all directories but those with these names. `isPreserved`: the directory holds a preserved store. */
-  async labels(except: ReadonlySet<string>): Promise<(ReplicaLabel & { readonly isPreserved: boolean })[]> {
+  /**
+   * Reads the labels of the directories whose names are wanted. `isPreserved`: the directory holds a preserved store. An I/O error in one
+   * of them rejects, unless `onUnreadable` is given, which gets the name of that directory.
+   */
+  async labels(
+    isWanted: (name: string) => boolean = () => true,
+    onUnreadable?: (name: string, error: StorageIoError) => void
+  ): Promise<(ReplicaLabel & { readonly isPreserved: boolean })[]> {
     const { fs } = this.options
     const labels = []
     for (const name of await fs.list(this.options.directory)) {
       const directory = join(this.options.directory, name)
-      if (except.has(name) || !DIRECTORY_NAME.test(name) || !(await fs.exists(join(directory, LABEL_FILE))))
-        continue
-      const label = await readLabel({ fs, directory })
-      if (label)
-        labels.push({ ...label, isPreserved: await new PreservedFolder({ fs, directory }).isComplete() })
+      if (!isWanted(name) || !DIRECTORY_NAME.test(name)) continue
+      try {
+        const label = (await fs.exists(join(directory, LABEL_FILE))) && (await readLabel({ fs, directory }))
+        if (label)
+          labels.push({ ...label, isPreserved: await new PreservedFolder({ fs, directory }).isComplete() })
+      } catch (error) {
+        if (onUnreadable === undefined || !(error instanceof StorageIoError)) throw error
+        onUnreadable(name, error)
+      }
     }
     return labels
   }

@@ -214,6 +214,7 @@ export class EventStore {
   /** Removes a context, and leaves all its data in its directory, as a preserved store. */
   async preserveContext(definition: ContextDefinition): Promise<void> {
     await this.#halt(definition)
+    await this.files.requireMounted(definition)
     if (this.hasFailed(definition)) await this.#writeOutLog(definition, 0)
     const { checkpointer, ports } = this
     await preserve(definition, { ...ports, ...(await this.files.locate(definition)), checkpointer })
@@ -224,6 +225,7 @@ export class EventStore {
   async quarantineContext(definition: ContextDefinition, removal: QuarantinedRemoval): Promise<void> {
     const isCertain = await this.#ownsFiles(definition)
     await this.#halt(definition)
+    if (removal.reason === 'superseded') await this.files.requireMounted(definition)
     await this.#writeOutLog(definition).catch((error: unknown) => {
       // Unless the replica is superseded, its group has every committed entry.
       if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error

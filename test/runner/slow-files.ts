@@ -17,6 +17,7 @@ export const SLOW_FILES = [
   'test/cluster/processes/',
   'test/cluster/repair/',
   'test/cluster/replicas/failing-volume.test.ts',
+  'test/cluster/replicas/missing-volume.test.ts',
   'test/cluster/replicas/quarantine.test.ts',
   'test/cluster/retention/',
   'test/cluster/secured/',

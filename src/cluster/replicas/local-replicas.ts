@@ -67,6 +67,9 @@ export class LocalReplicas {
   readonly #replicas = new Map<number, TrackedReplica>()
   /** Labelled directories without a state. They count once this node is in the cluster that they name. */
   #unclaimed: (KnownContext & { readonly member?: number | undefined })[] = []
+  /** The directories whose labels an I/O error hides, with the reason. An order may be waiting for their files. */
+  #unreadable: ReadonlyMap<string, string> = new Map()
+  #labelRetry: Timer | undefined
   readonly #failures = new Map<number, Failure>()
   /** By name, because a context has to be closed before a new one gets its name. */
   readonly #queue = new KeyedQueue(CONCURRENCY, name => this.#reconcileName(name))
@@ -96,7 +99,8 @@ export class LocalReplicas {
     )
     return [
       ...[...failed].map(([context, reason]) => ({ context, reason, work: 'storage' as const })),
-      ...changes.map(({ context, reason }) => ({ context, reason }))
+      ...changes.map(({ context, reason }) => ({ context, reason })),
+      ...[...this.#unreadable].map(([context, reason]) => ({ context, reason }))
     ]
   }
 
@@ -129,7 +133,9 @@ export class LocalReplicas {
     const groups = new Set([...checkpointer.positions().keys(), ...damages.keys()])
     groups.delete(ADMIN_GROUP)
     const records = metadata().contexts.filter(({ group }) => groups.has(group))
-    const labels = await eventStore.files.labels(new Set(records.map(({ directory }) => directory)))
+    const known = new Set(records.map(({ directory }) => directory))
+    this.#unclaimed = []
+    const labels = await this.#readLabels(directory => !known.has(directory))
     const clusters = [metadata().cluster, ...metadata().recoveries.map(({ lostCluster }) => lostCluster)]
     const own = new Map(
       labels
@@ -147,9 +153,6 @@ export class LocalReplicas {
         damage: damages.get(group)
       })
     }
-    this.#unclaimed = labels
-      .filter(({ isPreserved }) => !isPreserved)
-      .map(label => ({ ...label, group: label.contextId }))
     for (const record of records) if (orphans.has(record)) orphans.announce(record)
     this.#markDiscovered()
   }
@@ -210,6 +213,33 @@ export class LocalReplicas {
   stop(): void {
     this.#isStopped = true
     this.#retry?.cancel()
+    this.#labelRetry?.cancel()
+  }
+
+  /** Adds the labelled directories to `#unclaimed`, and returns their labels. Those that cannot be read are tried again later. */
+  async #readLabels(isWanted: (directory: string) => boolean) {
+    const unreadable = new Map<string, string>()
+    const labels = await this.options.eventStore.files.labels(isWanted, (directory, error) =>
+      unreadable.set(directory, reasonOf(error))
+    )
+    for (const label of labels)
+      if (!label.isPreserved) this.#unclaimed.push({ ...label, group: label.contextId })
+    this.#unreadable = unreadable
+    this.#retryLabelsLater()
+    return labels
+  }
+
+  #retryLabelsLater(): void {
+    this.#labelRetry?.cancel()
+    if (this.#unreadable.size === 0 || this.#isStopped) return
+    this.#labelRetry = this.options.clock.after(RETRY_MS, () => {
+      void this.#readLabels(directory => this.#unreadable.has(directory))
+        .then(
+          () => this.reconcile(),
+          () => this.#retryLabelsLater()
+        )
+        .then(this.options.failuresChanged)
+    })
   }
 
   #claimDirectories(): void {

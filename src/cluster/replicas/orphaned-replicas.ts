@@ -60,10 +60,12 @@ export class OrphanedReplicas {
    * Opens the replica as a new member. Call it only after the group has removed the old one. Resolves with the reason to quarantine the
    * replica if it is of no use.
    */
-  async openAsSuccessor(record: ContextRecord, { id }: Member): Promise<QuarantineReason | undefined> {
+  async openAsSuccessor(record: ContextRecord, { id, role }: Member): Promise<QuarantineReason | undefined> {
     const { eventStore, consensus } = this.options
     const position = this.#positionOf(record.group)!
     if (position.index === 0) return 'removed'
+    // Primaries would offload to a new replica on a bare mount point, where the volume would then hide those events (ADR 25).
+    if (role === 'SECONDARY') await eventStore.files.requireMounted(record)
     if (await this.#hasForked(record)) return 'superseded'
     await consensus.found.resumeAt(record.group, position)
     await eventStore.openContext({ ...record, resumeAt: asSuccessor(position, id) })

@@ -13,6 +13,7 @@ import type { ContextDirectories } from '../context-directories.js'
 import type { ContextCheckpoint } from '../context-state.js'
 import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
 import { PARTS } from '../parts/all-parts.js'
+import { firstTokenOf } from '../parts/retention/retention-state.js'
 import { preserve } from '../preserved/preserve.js'
 import { PreservedFolder } from '../preserved/preserved-folder.js'
 import type { PreservedStores } from '../preserved/preserved-stores.js'
@@ -41,9 +42,23 @@ export class ReplicaFiles {
     return { ...this.options, directory: await this.options.directories.of(directory) }
   }
 
-  /** Reads the labels in the event storage, except in the directories with these names. */
-  labels(except: ReadonlySet<string> = new Set()): ReturnType<ContextDirectories['labels']> {
-    return this.options.directories.labels(except)
+  /** See `ContextDirectories.labels`. */
+  labels(...args: Parameters<ContextDirectories['labels']>): ReturnType<ContextDirectories['labels']> {
+    return this.options.directories.labels(...args)
+  }
+
+  /** Rejects if the checkpoint of a replica has events, and its directory may be a bare mount point. */
+  async requireMounted(definition: ContextDefinition): Promise<void> {
+    const { checkpointer, directories } = this.options
+    const checkpoint = checkpointer.newest(definition.group)?.payload as
+      | Partial<ContextCheckpoint>
+      | undefined
+    if ((checkpoint?.segments?.nextToken ?? 0) <= firstTokenOf(checkpoint)) return
+    const { directory, isEmpty } = await directories.inspect(definition.directory)
+    if (isEmpty)
+      throw new Error(
+        `${directory} is missing or empty. If its volume is not mounted, mount it. If the files are lost, create an empty file ${LABEL_FILE} there`
+      )
   }
 
   /** Returns the newest transaction that the files of a closed replica hold beyond its checkpoint; undefined if they hold none. */
