@@ -167,6 +167,7 @@ export class EventStore {
       this.#open.set(definition.name, context)
       if (context.state.segments.failure) return this.#fail(definition, context.state.segments.failure)
       this.unavailable.clear(definition)
+      this.integrity.scrubber.opened(context.store)
       if (context.files.corrupt.length > 0) this.integrity.changed()
       await this.files.label(definition, context.state.options.directory)
     } catch (error) {

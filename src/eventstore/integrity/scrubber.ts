@@ -39,7 +39,7 @@ interface Saved {
   /** Time that the node has spent in this pass. It does not depend on the wall clock. */
   runMs: number
   completedAtMs?: number
-  /** Segments that were corrupt. A start verifies them first, so that it does not report them as intact for a whole pass. */
+  /** Segments that were corrupt. They are verified whenever their replica is opened, so that they do not count as intact for a whole pass. */
   suspects: readonly (readonly [contextId: number, segment: number])[]
 }
 
@@ -77,6 +77,9 @@ export class Scrubber {
   #last: Pass | undefined
   #problem: string | undefined
   #running: Promise<void> = Promise.resolve()
+  #checking: Promise<void> = Promise.resolve()
+  /** The running replicas whose suspects have been verified, so that they know their corrupt segments themselves. */
+  readonly #checked = new WeakSet<ContextStore>()
   #timer: Timer | undefined
   #phase: 'new' | 'started' | 'stopped' = 'new'
 
@@ -102,7 +105,8 @@ export class Scrubber {
     if (stored !== undefined) this.#saved = JSON.parse(stored.toString('utf8')) as Saved
     if (this.#phase !== 'new') return
     this.#phase = 'started'
-    this.#running = this.#checkSuspects(this.#saved.suspects)
+    for (const store of this.options.stores()) this.opened(store)
+    this.#running = this.#checking
     this.#rest(FIRST_PASS_AFTER_MS)
   }
 
@@ -112,9 +116,20 @@ export class Scrubber {
     return this.#begin(true, other === undefined || other.context === context ? context : undefined)
   }
 
-  /** Call this when the corrupt segments have changed. */
-  remember(suspects: Saved['suspects']): void {
-    const kept = suspects.slice(0, SUSPECTS_MAX)
+  /** Call this when a replica has been opened. It does not know what was found while it last ran. */
+  opened(store: ContextStore): void {
+    if (this.#phase !== 'started') return
+    const suspects = this.#saved.suspects.filter(([contextId]) => contextId === store.options.contextId)
+    if (suspects.length === 0) this.#checked.add(store)
+    else this.#checking = this.#checking.then(() => this.#checkSuspects(store, suspects))
+  }
+
+  /** Call this when the corrupt segments have changed. Those of a replica that does not run stay suspects. */
+  remember(corrupt: Saved['suspects']): void {
+    const stores = this.options.stores().filter(store => this.#checked.has(store))
+    const checked = new Set(stores.map(({ options }) => options.contextId))
+    const all = [...corrupt, ...this.#saved.suspects.filter(([contextId]) => !checked.has(contextId))]
+    const kept = [...new Map(all.map(suspect => [suspect.join(), suspect])).values()].slice(0, SUSPECTS_MAX)
     if (this.#phase !== 'started' || JSON.stringify(kept) === JSON.stringify(this.#saved.suspects)) return
     this.#saved.suspects = kept
     this.#save(true)
@@ -126,15 +141,17 @@ export class Scrubber {
     this.#timer?.cancel()
     this.#pass?.throttle.cancel()
     await this.#running
+    await this.#checking
     await this.#saving
   }
 
-  async #checkSuspects(suspects: Saved['suspects']): Promise<void> {
-    for (const [contextId, segment] of suspects) {
-      const store = this.options.stores().find(({ options }) => options.contextId === contextId)
+  async #checkSuspects(store: ContextStore, suspects: Saved['suspects']): Promise<void> {
+    for (const [, segment] of suspects) {
+      if (this.#phase !== 'started' || store.streamsEnded.aborted) return
       // The next pass meets the same failure, and reports it.
-      if (this.#phase === 'started') await store?.state.segments.integrity.check(segment).catch(() => {})
+      await store.state.segments.integrity.check(segment).catch(() => {})
     }
+    this.#checked.add(store)
   }
 
   #rest(delayMs: number): void {
