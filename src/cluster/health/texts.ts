@@ -179,7 +179,7 @@ function quorumRecovery(contexts: readonly string[], facts: ClusterFacts): strin
 
 /**
  * The node with the most working replicas of these contexts. Every node has the metadata, so `_admin` only breaks a tie. If the other nodes
- * leave the cluster, their offloaded events are out of reach, so a replica that lacks them counts half.
+ * leave the cluster, their offloaded events are out of reach, so a replica that lacks them counts half, as a corrupt one does.
  */
 function bestSurvivor(
   contexts: readonly ContextFacts[],
@@ -188,9 +188,10 @@ function bestSurvivor(
 ): NodeInfo | undefined {
   const scores = new Map<string, number>()
   for (const { context, members } of contexts)
-    for (const { node, role, state, offloadedBefore } of members) {
+    for (const { node, role, state, offloadedBefore, corrupt } of members) {
       if (role === 'MESSAGING_ONLY' || state !== 'works') continue
-      const score = context === ADMIN_CONTEXT ? 1 : othersLeave && offloadedBefore !== undefined ? 2 : 4
+      const lacksEvents = corrupt !== undefined || (othersLeave && offloadedBefore !== undefined)
+      const score = context === ADMIN_CONTEXT ? 1 : lacksEvents ? 2 : 4
       scores.set(node, (scores.get(node) ?? 0) + score)
     }
   const [best] = [...scores].sort(([, a], [, b]) => b - a)

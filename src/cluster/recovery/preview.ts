@@ -20,12 +20,19 @@ export interface Comparison {
   /** Those of them that still have a majority. */
   readonly working: readonly string[]
   readonly copies: readonly ReplicaSummary[]
+  /** By node, also this one: the contexts whose replicas an I/O error or corruption keeps closed. They are not among the copies. */
+  readonly stoppedOn: (node: string) => readonly string[]
+  /** The contexts of which this node has corrupt events. */
+  readonly corrupt: readonly string[]
+  readonly node: string
   /** The copies of the nodes that would be dropped. Undefined: the node has not answered. */
   readonly others: ReadonlyMap<string, readonly ReplicaSummary[] | undefined>
 }
 
 /** Compares the copies of this node with what the others have. */
-export function warningsOf({ contexts, working, copies, others }: Comparison): string[] {
+export function warningsOf(comparison: Comparison): string[] {
+  const { contexts, working, copies, others, stoppedOn, corrupt } = comparison
+  const stopped = stoppedOn(comparison.node)
   const own = new Map(copies.map(copy => [copy.context, copy]))
   const about = (names: readonly string[], text: (list: string) => string) =>
     names.length === 0 ? [] : [text(formatList(names))]
@@ -46,8 +53,24 @@ export function warningsOf({ contexts, working, copies, others }: Comparison): s
         names => `${node} has more of ${names}: it may be the better survivor.`
       )
     ),
+    ...[...others.keys()].flatMap(node =>
+      about(
+        stoppedOn(node),
+        names => `${node} has a stopped replica of ${names}, which may have more. Better repair it first.`
+      )
+    ),
     ...about(
-      contexts.filter(name => !own.has(name)),
+      stopped,
+      names =>
+        `This node has a stopped replica of ${names}. It continues only when its files are repaired, and the other nodes cannot help with that afterwards.`
+    ),
+    ...about(
+      corrupt,
+      names =>
+        `This node has corrupt events in ${names}. Let it repair them first, or let a node with intact events continue.`
+    ),
+    ...about(
+      contexts.filter(name => !own.has(name) && !stopped.includes(name)),
       names => `This node has no usable copy of ${names}: ALL these events will be missing.`
     ),
     ...about(

@@ -69,7 +69,10 @@ export class QuorumRecovery {
     const warnings = warningsOf({
       contexts: records.map(({ name }) => name),
       working: this.#working(records).map(({ name }) => name),
+      node,
       copies,
+      stoppedOn: name => records.filter(record => this.#isStoppedOn(name, record)).map(({ name }) => name),
+      corrupt: records.filter(record => this.#corruptionOn(node, record)).map(({ name }) => name),
       others: new Map(without.map((name, i) => [name, answers[i]]))
     })
     const group = records[0]?.replicationGroup
@@ -183,6 +186,17 @@ export class QuorumRecovery {
       const primaries = Math.max(1, ...running.map(report => report.primaries ?? 0))
       return running.length * 2 > primaries || members.some(({ leads }) => leads !== undefined)
     })
+  }
+
+  #isStoppedOn(node: string, record: ContextRecord): boolean {
+    const hasFailed = this.options.reports
+      .failingOn(node)
+      .some(({ context, work }) => work === 'storage' && context === record.name)
+    return hasFailed || this.#corruptionOn(node, record)?.isClosed === true
+  }
+
+  #corruptionOn(node: string, record: ContextRecord) {
+    return this.options.reports.integrityOf(node)?.corrupt.find(({ group }) => group === record.group)
   }
 
   #copiesOf(records: readonly ContextRecord[]): ReplicaSummary[] {

@@ -103,9 +103,13 @@ export function foundLogs(
   { contexts }: AdminGroup['metadata'],
   { eventStore, consensus }: { eventStore: EventStore; consensus: Pick<Consensus, 'groups' | 'found'> }
 ): OpenedGroup[] {
-  const { refused, checkpointer } = eventStore
+  const { refused, checkpointer, integrity } = eventStore
+  // A replica with a damaged log is not opened again, so no repair would learn of its corrupt event files.
+  const repairable = new Set(integrity.corrupt.map(({ group }) => group))
   const damages = new Map(
-    contexts.filter(({ name }) => refused.has(name)).map(({ name, group }) => [group, refused.get(name)!])
+    contexts
+      .filter(({ name, group }) => refused.has(name) && !repairable.has(group))
+      .map(({ name, group }) => [group, refused.get(name)!])
   )
   const groups = new Set([...consensus.groups(), ...checkpointer.positions().keys(), ...damages.keys()])
   return [...groups].map(group => ({

@@ -323,12 +323,22 @@ export class LocalReplicas {
       if (!this.#replicas.has(id)) this.options.eventStore.unavailable.clear({ name, group: id })
       if (this.#failures.delete(id)) this.options.failuresChanged()
     } catch (error) {
+      this.#noteNewId(id)
       this.#failed(
         id,
         { context: name, reason: reasonOf(error), action: this.#plan(id).kind, isDue: false },
         error
       )
     }
+  }
+
+  /** An orphaned replica gets its new member id before it is opened. If that fails, it must not be taken for its predecessor, and removed. */
+  #noteNewId(id: number): void {
+    const replica = this.#replicas.get(id)
+    if (replica?.phase !== 'closed') return
+    const member = this.options.ownIdIn(id) ?? replica.member
+    if (member !== replica.member)
+      this.#replicas.set(id, { context: replica.context, phase: 'closed', member })
   }
 
   async #continueIfChosen(id: number): Promise<void> {

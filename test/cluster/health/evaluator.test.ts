@@ -117,6 +117,13 @@ t.test('the survivor of a cluster is a node that has the offloaded events', asyn
   t.match(findings[0]?.remedy, /continue-alone -S http:\/\/s:8024$/)
 })
 
+t.test('the survivor is a node whose events are intact', async t => {
+  const corrupt = { group: 1, ranges: [[2, 3]], isClosed: false } as const
+  const lost = context('x', null, { ...p('a'), corrupt }, p('b', 'silent'), backup('c'))
+  const { findings } = verdict(context('_admin', null, p('a'), p('b', 'silent')), lost)
+  t.match(findings.find(({ kind }) => kind === 'noMajority')?.remedy, /continue-alone -S http:\/\/c:8024$/)
+})
+
 t.test('an active backup that runs without its data is to be registered, not started', async t => {
   const { findings } = verdict(context('x', 'a', p('a'), backup('b', 'empty')))
   t.match(findings, [{ kind: 'backupMissing', remedy: /register-node -S http:\/\/b:8024/ }])
