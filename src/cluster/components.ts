@@ -31,7 +31,7 @@ import { Removals } from './replicas/removals.js'
 import { ContextRouter } from './routing/context-router.js'
 import { MetadataWriter } from './routing/metadata-writer.js'
 import { NodeReports } from './routing/node-reports.js'
-import { ClusterCalls } from './rpc/protocol.js'
+import { ClusterCalls, type FailingChange } from './rpc/protocol.js'
 import { Retention } from './tiering/retention.js'
 
 /** What the components need from the node's life cycle, which `Cluster` runs. */
@@ -49,6 +49,12 @@ export type Components = Readonly<ReturnType<typeof createComponents>>
 
 /** A report lists at most this many failing changes. They mostly have one cause. */
 const FAILING_MAX = 20
+
+/** Keeps every replica that an I/O error has stopped: the status would take the others for lost, and advise quorum-loss recovery. */
+function abridge(failing: readonly FailingChange[]): FailingChange[] {
+  const changes = failing.filter(({ work }) => work !== 'storage')
+  return [...failing.filter(({ work }) => work === 'storage'), ...changes.slice(0, FAILING_MAX)]
+}
 
 /** Who knows whom in the cluster code of one node. A component gets those that are made before it, and callbacks for the others. */
 export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) {
@@ -77,14 +83,14 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     peerHealed: () => eventStore.integrity.repairer.retryNow(),
     held: () => returning.held,
     failing: () =>
-      [
+      abridge([
         ...local.failures,
         ...eventStore.erasure.overdue,
         ...quarantine.unerased,
         ...reconciler.failures,
         ...retention.failures,
         ...failingTransformations(eventStore)
-      ].slice(0, FAILING_MAX),
+      ]),
     isFull: () => eventStore.writesRefused !== undefined,
     send: (other, report) => calls.report(other, report)
   })

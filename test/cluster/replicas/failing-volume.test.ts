@@ -277,3 +277,20 @@ t.test('an error of the journal still ends the process', async t => {
   await t.rejects(a.eventStore.get('default').parts.aggregates.append([event('order', 0)]))
   t.match(nodes.fatals.join(), /EIO/)
 })
+
+t.test('the status names the cause for all contexts on a volume that fails, however many', async t => {
+  const nodes = nodesOf(t)
+  const [a] = (await nodes.form('a')) as [MemoryNode]
+  const names = Array.from({ length: 22 }, (_, n) => `${BAD}-${n}`).sort()
+  for (const context of names) await a.administration.createContext({ context })
+  await nodes.settled()
+  a.disk.fs.injectFault((operation, path) =>
+    operation === 'write' && path.startsWith('/events/') ? new StorageIoError('EIO') : undefined
+  )
+  for (const name of names) await a.eventStore.get(name).parts.aggregates.append([event('order', 0)])
+  await virtualTime.sleep(RETRIES_MS)
+  t.strictSame(
+    findingsOf(a).map(({ kind, contexts }) => [kind, contexts.toSorted()]),
+    [['storageFailed', names]]
+  )
+})
