@@ -35,6 +35,9 @@ const REMOVALS: readonly MetadataChange['kind'][] = ['removeMember', 'setMember'
 
 /** Takes a change of the configuration to the leader of `_admin`, wherever that is. */
 export class MetadataWriter {
+  /** Removals that have passed the check of the first quorum, and may not be applied yet. */
+  readonly #removals = new Set<MetadataChange>()
+
   constructor(private readonly options: MetadataWriterOptions) {}
 
   /** Resolves when the change is accepted, and applied on this node unless that takes long. Rejects with a ServerError if it is refused. */
@@ -70,9 +73,13 @@ export class MetadataWriter {
   /** Runs on the leader. Resolves with the log index of the change. A change that would be refused is not written to the log. */
   async take(change: MetadataChange): Promise<number> {
     if (REMOVALS.includes(change.kind)) await this.#untilFirstQuorumIsSafe(change)
-    const refused = this.options.admin.metadata.check(change)
-    if (refused !== undefined) throw refused
-    return this.options.admin.propose(change)
+    try {
+      const refused = this.options.admin.metadata.check(change)
+      if (refused !== undefined) throw refused
+      return await this.options.admin.propose(change)
+    } finally {
+      this.#removals.delete(change)
+    }
   }
 
   /** Rejects with AXONIQ-2107 if the change takes a founder from a new context that needs its vote. Waits for a slow founder first. */
@@ -81,9 +88,9 @@ export class MetadataWriter {
     const untilMs = clock.monotonicMs() + FOUNDING_MS_MAX
     for (;;) {
       const after = new ClusterMetadata(admin.metadata.snapshot())
-      after.apply(change)
+      for (const removal of [...this.#removals, change]) after.apply(removal)
       const stranded = findStrandedContext(admin.metadata, after, ({ group }) => reports.foundingOf(group))
-      if (stranded === undefined) return
+      if (stranded === undefined) return void this.#removals.add(change)
       const { context, needed } = stranded
       if (clock.monotonicMs() >= untilMs)
         throw new ServerError(

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Administration } from '../../../src/cluster/index.js'
 import type { MemoryNode } from '../memory/memory-node.js'
-import { type MemoryNodes, nodesOf, rolesOf, until } from '../memory/memory-nodes.js'
+import { join, type MemoryNodes, nodesOf, rolesOf, until } from '../memory/memory-nodes.js'
 
 const primaries = (...nodes: string[]) => nodes.map(node => ({ node, role: 'PRIMARY' }))
 const REFUSAL = { code: 'AXONIQ-2107', message: /orders needs c to elect its first leader/ }
@@ -57,4 +57,15 @@ t.test('a founder of a context that has lost its leader can be removed', async t
   await nodes.start('c', disk)
   await nodes.settled()
   t.equal(await nodes.append('orders'), 1)
+})
+
+t.test('two founders that are needed together cannot be removed at the same time', async t => {
+  const nodes = nodesOf(t)
+  const [a] = (await nodes.form('a')) as [MemoryNode]
+  for (const name of ['b', 'c']) await join(await nodes.start(name), a, [])
+  await nodes.settled()
+  for (const name of ['b', 'c']) nodes.crash(name)
+  await a.administration.createContext({ context: 'orders', roles: primaries('a', 'b', 'c') })
+  const [first, second] = ['b', 'c'].map(name => a.administration.removeMember('orders', name))
+  await Promise.all([first, t.rejects(second!, REFUSAL)])
 })
