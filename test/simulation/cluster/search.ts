@@ -11,12 +11,14 @@ export const SEARCH_SEEDS = 100
 /** A bug that the simulator must find. */
 export interface Target {
   /** Absent: any rule. */
-  readonly rule?: Rule
+  readonly rule?: Rule | undefined
   /** Triggers that it needs, or that make it frequent. */
   readonly with: readonly Trigger[]
+  /** All other triggers are off, because they would hide it. */
+  readonly isExclusive?: boolean
   /** A seed that has shown it. It is only tried first, because any change of the product shifts the traces. */
   readonly seed: number
-  readonly patches?: readonly Patch[]
+  readonly patches?: readonly Patch[] | undefined
 }
 
 export interface SearchResult {
@@ -29,7 +31,10 @@ export interface SearchResult {
 export async function search(target: Target, seeds: number): Promise<SearchResult> {
   const result = await searchInProcess(target, seeds)
   if (result.seed === undefined || target.patches === undefined) return result
-  const control = await searchInProcess({ with: target.with, seed: result.seed }, 0)
+  const control = await searchInProcess(
+    { ...target, seed: result.seed, rule: undefined, patches: undefined },
+    0
+  )
   return control.seed === undefined
     ? result
     : { message: `seed ${control.seed} also fails without the patches: ${control.message}` }

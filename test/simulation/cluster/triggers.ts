@@ -62,6 +62,7 @@ const CLIENT_ACTIONS = {
 
 /** These only widen another trigger, so switching one on leaves the rest of a run as it is. */
 const VARIANTS = {
+  earlyDeletion: 'all contexts delete by age from the start, so that many events expire while faults strike',
   interruptedBackups: 'nodes crash or stop in the middle of a backup, or just after it',
   corruptBackups: 'bits flip in backups',
   restores: 'at the end, a backup is restored into a new context'

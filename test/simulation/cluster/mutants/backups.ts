@@ -5,6 +5,40 @@ const PLAN = 'plugins/backup/create/prune-plan'
 
 export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   {
+    name: 'backup-hides-unreadable',
+    description: 'a backup counts as current without a context whose events it could not read',
+    patches: [{ file: WRITER, find: 'gaps.set(context, ', replace: 'void (context, ' }],
+    rule: 'current backup',
+    with: ['backups', 'tiering', 'kill'],
+    isExclusive: true,
+    seed: 28
+  },
+  {
+    name: 'backup-overwrites-links',
+    description: 'a continued backup writes into files that it shares with earlier backups',
+    patches: [
+      {
+        file: WRITER,
+        find: 'const sha256 = await writeFile(',
+        replace:
+          "await fs.open(join(folder, path), 'write').then(file => file.truncate(0), () => {}); const sha256 = await writeFile("
+      }
+    ],
+    rule: 'kept backups',
+    with: ['backups', 'interruptedBackups', 'transformations'],
+    isExclusive: true,
+    seed: 20
+  },
+  {
+    name: 'keep-prunes-expired',
+    description: '--keep removes the last backup of events that retention has deleted, unasked',
+    patches: [{ file: PLAN, find: 'policy.pruneExpired', replace: 'true' }],
+    rule: 'kept backups',
+    with: ['backups', 'deletion', 'earlyDeletion'],
+    isExclusive: true,
+    seed: 6
+  },
+  {
     name: 'backup-without-barrier',
     description: 'a backup counts as current although no quorum has confirmed a read index',
     patches: [

@@ -5,6 +5,32 @@ const PLAN = 'src/cluster/tiering/deletion-plan'
 /** Deletion by age. */
 export const DELETION_MUTANTS: readonly ClusterMutant[] = [
   {
+    name: 'no-clock-hold',
+    description: 'a lone node trusts its clock just after it has jumped',
+    patches: [{ file: PLAN, find: 'Math.min(keptMs, HOLD_MS_MAX)', replace: '0' }],
+    rule: 'last copy',
+    with: ['deletion', 'earlyDeletion', 'clockSteps'],
+    isExclusive: true,
+    seed: 14
+  },
+  {
+    name: 'dcb-reads-deleted',
+    description: 'a DCB read that reaches deleted events answers with the remaining ones',
+    patches: [{ file: 'src/eventstore/parts/dcb/dcb-reads', find: "deleted === 'fail'", replace: 'false' }],
+    rule: 'complete answers',
+    with: ['deletion', 'earlyDeletion', 'readDeleted'],
+    isExclusive: true,
+    seed: 12
+  },
+  {
+    name: 'no-clock-quorum',
+    description: 'the leader dates and deletes events by its own clock alone',
+    patches: [{ file: 'src/cluster/tiering/cluster-clock', find: 'agreedOffset(readings)', replace: 'own' }],
+    with: ['deletion', 'earlyDeletion', 'clockSteps', 'leadership'],
+    isExclusive: true,
+    seed: 3
+  },
+  {
     name: 'quiet-contexts-stay',
     description: 'the active segment of a quiet context is never sealed, so its events never expire',
     patches: [{ file: PLAN, find: 'Number.isFinite(keptMs) && isSealDue', replace: 'false' }],

@@ -51,6 +51,17 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     seed: 5
   },
   {
+    name: 'no-log-chain-check',
+    description: 'a member takes Raft messages without comparing the history of their sender with its own',
+    patches: [
+      { file: 'src/consensus/driver/messages/inbox', find: 'forkGuard.intercept(message)', replace: 'false' }
+    ],
+    rule: 'detected fork',
+    with: ['diskRollback'],
+    isExclusive: true,
+    seed: 2
+  },
+  {
     name: 'no-transfer-proof',
     description: 'a member installs a transferred state without proof that it continues its own history',
     patches: [

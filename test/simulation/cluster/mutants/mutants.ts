@@ -20,7 +20,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a founder is removed before the first election, which needs its vote',
     patches: [{ file: 'src/cluster/metadata/first-quorum', find: '!hasHadLeader &&', replace: 'false &&' }],
     with: ['earlyMemberChange', 'slowDisk'],
-    seed: 1
+    seed: 7
   },
   {
     name: 'erasure-forgotten',

@@ -15,6 +15,8 @@ import type { Trigger } from '../triggers.js'
 import type { Console } from './console.js'
 
 const APPLYING_WAITS_MAX = 16
+/** Longer than the clock of a lone node is ever wrong. */
+const RETENTION_SECONDS_MIN = 8
 const DAY_MS = 24 * 3600 * 1000
 
 /** `metadata` is what some node has at the moment, and may be out of date. */
@@ -193,8 +195,18 @@ async function addTier(console: Console, context: ContextRecord, metadata: Clust
   await setRetention(console, context, `${between(console.random, 1, 5)}s`)
 }
 
+/** Gives a classic and a DCB context a retention time that deletes. */
+export async function startDeletion(console: Console): Promise<void> {
+  if ((await console.currentMetadata()).find('seats') === undefined)
+    await console.sendUntilCertain('create seats', ({ administration }) =>
+      administration.createContext({ context: 'seats', dcbContext: true })
+    )
+  for (const context of (await console.currentMetadata()).contexts)
+    await setRetention(console, context, `${RETENTION_SECONDS_MIN}s`, RETENTION_SECONDS_MIN * 1000)
+}
+
 function changeDeletion(console: Console, context: ContextRecord): Promise<void> {
-  const seconds = between(console.random, 8, 20)
+  const seconds = between(console.random, RETENTION_SECONDS_MIN, 20)
   return console.random.chance(0.8)
     ? setRetention(console, context, `${seconds}s`, seconds * 1000)
     : setRetention(console, context, '')

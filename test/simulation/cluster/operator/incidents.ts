@@ -133,7 +133,8 @@ async function rollBack(operator: Operator, metadata: ClusterMetadata, snapshot:
   for (const history of world.ledger.histories.values()) history.abandon(history.events)
   for (const other of others) other.mayExit = true
   for (const other of lagging) other.start()
-  await world.sleep(between(random, 4000, 20_000))
+  // A witness that returns soon meets the other history in the log, and one that returns late in a state transfer.
+  await world.sleep(between(random, 2000, pick(random, [4000, 20_000])))
   witness.start()
   await world.sleep(15_000)
   checkFork()

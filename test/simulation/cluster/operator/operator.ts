@@ -5,7 +5,7 @@ import { STEP_MS } from '../cluster-config.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import { statusProblem } from '../oracle/status.js'
 import type { Trigger } from '../triggers.js'
-import { ACTIONS } from './actions.js'
+import { ACTIONS, startDeletion } from './actions.js'
 import { Advice } from './advice.js'
 import { Console } from './console.js'
 import { INCIDENTS } from './incidents.js'
@@ -73,6 +73,7 @@ export class Operator {
     )
     const incidents = INCIDENTS.filter(([trigger]) => world.has(trigger))
     const incidentChance = incidents.some(([trigger]) => world.config.emphasized.has(trigger)) ? 0.15 : 0.06
+    if (world.has('deletion') && world.has('earlyDeletion')) await startDeletion(this.console)
     for (let leftMs = world.config.steps * STEP_MS; leftMs > 0 && !world.isForked; ) {
       const startMs = world.clock.now
       await world.sleep(between(random, 0, 3000))
