@@ -18,7 +18,7 @@ import type { ContextCheckpoint } from '../context-state.js'
 import { decodeEntryHeader, encodeEntry } from '../entry.js'
 import type { ContextDefinition, OtherDirectories } from '../event-store-options.js'
 import { appendOf } from '../parts/aggregates/append-entry.js'
-import { deletedBefore } from '../parts/retention/retention-state.js'
+import { deletedWithoutTrace } from '../parts/retention/retention-state.js'
 import type { FoundLog, Sequencer } from '../ports.js'
 import { firstKeySpace } from '../state/keys.js'
 import { StateOverlay } from '../state/state-overlay.js'
@@ -219,7 +219,7 @@ class TakeOver {
     const from = this.#payload?.segments.segment ?? 0
     const forgotten = end.segment === from ? [] : await forgetPartsFrom(store, this.#keySpace, from)
     const firstToken = this.#isUnknown ? this.#from!.segment : 0
-    const retention = firstToken > 0 && { retention: deletedBefore(firstToken) }
+    const retention = firstToken > 0 && { retention: deletedWithoutTrace(firstToken) }
     const payload: ContextCheckpoint = { segments: end, ...saved, ...retention, keySpace: this.#keySpace }
     const { membership } = this.#position
     const position = {
@@ -234,7 +234,7 @@ class TakeOver {
     if (firstToken > 0)
       this.options.log.warn(
         { context: this.options.definition.name, firstToken },
-        'the event files do not begin with token 0: the earlier events count as deleted by retention from now on'
+        'the event files do not begin with token 0: the earlier events count as deleted by retention from now on. Their tags are unknown, so DCB reads and conditions that begin before the first token fail, unless the context has event.deleted-events=ignore'
       )
     return { position, payload }
   }

@@ -48,12 +48,12 @@ export class TaggedAggregate {
     deleted: 'fail' | 'skip' = 'fail'
   ): AsyncGenerator<AggregateEvent[]> {
     const types = await this.types()
-    if (types[0] === undefined) return
-    const name = { type: types[0], id: this.id }
     const onDeleted = async (at: number) => {
       const token = deleted === 'fail' ? await this.#lastDeleted(types, at) : undefined
       if (token !== undefined) throw readReachesDeleted(`aggregate ${this.aggregateId}`, token)
     }
+    if (types[0] === undefined) return await onDeleted(Math.max(from, this.start))
+    const name = { type: types[0], id: this.id }
     for await (const found of this.#search(types).events(
       Math.max(from, this.start),
       Math.min(to, this.head),

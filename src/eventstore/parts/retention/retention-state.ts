@@ -31,6 +31,8 @@ export interface SavedRetention {
   readonly lastSeal?: TimeMark
   /** Counts a tag or name once for each entry that has a tombstone for it. */
   readonly tombstonesWritten?: number
+  /** The tombstones of the events before this token were lost with an earlier state. These events may have had any tag and name. */
+  readonly tombstonesLostBefore?: number
   /** The context's `event.deleted-events` is `ignore`. */
   readonly ignoresDeleted?: boolean
 }
@@ -44,9 +46,9 @@ export function firstTokenOf(saved: SavedParts | undefined): number {
   return ((saved?.retention as SavedRetention | undefined) ?? UNUSED).deletedBefore
 }
 
-/** The saved value of a context whose events begin with this token. */
-export function deletedBefore(token: number): SavedRetention {
-  return { expiredBefore: token, deletedBefore: token }
+/** The saved value of a context of which nothing is left but event files, which begin with this token. */
+export function deletedWithoutTrace(token: number): SavedRetention {
+  return { expiredBefore: token, deletedBefore: token, tombstonesLostBefore: token }
 }
 
 /** How old events are, and which are deleted. A deletion takes effect at its entry, and `apply` reads no event for it. */
@@ -79,6 +81,10 @@ export class RetentionState implements PartState<SavedRetention | undefined> {
 
   get tombstonesWritten(): number {
     return this.saved.tombstonesWritten ?? 0
+  }
+
+  get tombstonesLostBefore(): number {
+    return this.saved.tombstonesLostBefore ?? 0
   }
 
   get ignoresDeleted(): boolean {

@@ -59,16 +59,16 @@ export class Tombstones {
 
   /**
    * Undefined if no deleted event at or after `from` has matched. Otherwise a token after which none has. It is that of the last match
-   * if each criterion has one term. Several terms count as a match even if they were on different events.
+   * if each criterion has one term. Several terms count as a match even if they were on different events. Every event whose
+   * tombstones are lost counts as a match.
    */
   async lastMatch(criteria: Criteria, from: number, pace: Pace): Promise<number | undefined> {
     const { segments, parts } = this.context
     if (from >= segments.firstToken || parts.retention.ignoresDeleted) return undefined
     if (criteria.length === 0) return segments.firstToken - 1
-    if (!this.areInForce) return undefined
-    let last = -1
+    let last = parts.retention.tombstonesLostBefore - 1
     try {
-      for (const { tags, names } of criteria) {
+      for (const { tags, names } of this.areInForce ? criteria : []) {
         let token = names.length === 0 ? Number.POSITIVE_INFINITY : -1
         for (const name of names) token = Math.max(token, await this.#lastToken(name, pace))
         for (const tag of tags) if (token >= from) token = Math.min(token, await this.#lastToken(tag, pace))
@@ -77,7 +77,7 @@ export class Tombstones {
     } finally {
       pace.release()
     }
-    return last >= from ? last : undefined
+    return last >= Math.max(from, 0) ? last : undefined
   }
 
   /** The type that the last deleted event from an aggregate call stated for this aggregate. */
