@@ -1,10 +1,16 @@
 import t from 'tap'
 import { scanFrames } from '../../src/eventstore/append/transaction-scan.js'
-import { type LostIdentity, placeholderFrames } from '../../src/eventstore/integrity/placeholders.js'
-import { iterateEvents } from '../../src/storage/index.js'
+import {
+  type LostIdentity,
+  placeholderFrames,
+  placeholdersIn
+} from '../../src/eventstore/integrity/placeholders.js'
+import { changeOf } from '../../src/eventstore/parts/transformations/event-change.js'
+import { encodeEventFrames, iterateEvents } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage } from '../../src/wire/index.js'
+import { event } from './store-fixture.js'
 
 const FIRST = { firstToken: 1000, position: 48, storedAtMs: 1_700_000_000_000, currentPositionOf: Number }
 
@@ -38,3 +44,16 @@ t.test(
     )
   }
 )
+
+t.test('a placeholder is recognised however short it is, and a deleted event is none', async t => {
+  const found = (events: Buffer) => placeholdersIn({ ...FIRST, logIndex: 1, logTerm: 1, count: 1, events })
+  const ofAggregate = [{ aggregateId: 'a', sequenceNumber: 1, position: 48 }]
+  for (const [identities, isDcb] of [
+    [[], false],
+    [[], true],
+    [ofAggregate, false]
+  ] as const)
+    for (const length of [36, 40, 200])
+      t.same(found(placeholderFrames({ ...FIRST, count: 1, length }, identities, isDcb)), [1000])
+  t.same(found(encodeEventFrames([changeOf(1000, event('a', 1), undefined).event])), [])
+})

@@ -1,6 +1,7 @@
 import {
   encodeEventFrames,
   FRAME_HEADER_BYTES,
+  iterateEvents,
   type LostFrames,
   type TransactionRecord
 } from '../../storage/index.js'
@@ -17,6 +18,14 @@ export interface LostIdentity {
 
 /** Clients know a deleted event by this payload type, and a lost one is no different to them. */
 const EMPTY = Buffer.from('empty')
+// Field numbers are those of `Event` in event.proto and dcb.proto.
+const EMPTY_PAYLOAD = wrapMessage(6, wrapMessage(1, EMPTY))
+const EMPTY_NAME = wrapMessage(3, EMPTY)
+/** Only an event with an aggregate type counts as one of an aggregate. */
+const LOST_TYPE = wrapMessage(4, Buffer.from('lost'))
+/** What marks a placeholder that has no room for its identifier. */
+const SHORT_OF_AGGREGATE = Buffer.concat([LOST_TYPE, EMPTY_PAYLOAD])
+const SHORT_WITHOUT_AGGREGATE = [EMPTY_PAYLOAD, storeWithoutTags(EMPTY_NAME)]
 /** An unknown field, number 15, whose length takes five bytes. So it can fill any gap of six bytes or more. */
 const PADDING_TAG = 0x7a
 const PADDING_BYTES_MIN = 6
@@ -59,11 +68,20 @@ export function placeholderFrames(
   return encodeEventFrames(events)
 }
 
-/** Returns the tokens of the placeholders among the frames of a record. One that had no room for its identifier is not recognised. */
-export function placeholdersIn({ firstToken, count, events }: TransactionRecord): number[] {
-  if (!events.includes('lost-')) return []
-  return Array.from({ length: count }, (_, i) => firstToken + i).filter(token =>
-    events.includes(identifierOf(token))
+/** Returns the tokens of the placeholders among the frames of a record. */
+export function placeholdersIn({ firstToken, events }: TransactionRecord): number[] {
+  if (!events.includes(EMPTY)) return []
+  return [...iterateEvents(events)].flatMap((event, i) =>
+    isPlaceholder(event, firstToken + i) ? firstToken + i : []
+  )
+}
+
+/** A client's event that looks the same counts too, which only makes the callers keep more data. */
+function isPlaceholder(event: Buffer, token: number): boolean {
+  return (
+    event.includes(identifierOf(token)) ||
+    event.includes(SHORT_OF_AGGREGATE) ||
+    SHORT_WITHOUT_AGGREGATE.some(short => short.equals(event.subarray(0, short.length)))
   )
 }
 
@@ -71,7 +89,7 @@ function identifierOf(token: number): Buffer {
   return wrapMessage(1, Buffer.from(`lost-${token}`))
 }
 
-/** The complete placeholder, and the shortest that serves. Field numbers are those of `Event` in event.proto and dcb.proto. */
+/** The complete placeholder, and the shortest that serves. */
 function encodings(
   { storedAtMs }: LostFrames,
   token: number,
@@ -79,17 +97,13 @@ function encodings(
   isDcb: boolean
 ) {
   const id = identifierOf(token)
-  if (isDcb && identity === undefined) {
-    const name = wrapMessage(3, EMPTY)
-    return [withInt64(Buffer.concat([id, name]), 2 << 3, storedAtMs), name].map(storeWithoutTags)
-  }
-  const payload = wrapMessage(6, wrapMessage(1, EMPTY))
+  if (isDcb && identity === undefined)
+    return [withInt64(Buffer.concat([id, EMPTY_NAME]), 2 << 3, storedAtMs), EMPTY_NAME].map(storeWithoutTags)
   const aggregate = identity && [
     withInt64(wrapMessage(2, Buffer.from(identity.aggregateId)), 3 << 3, identity.sequenceNumber),
-    // Only an event with an aggregate type counts as one of an aggregate.
-    wrapMessage(4, Buffer.from('lost'))
+    LOST_TYPE
   ]
-  const shortest = Buffer.concat([...(aggregate ?? []), payload])
+  const shortest = Buffer.concat([...(aggregate ?? []), EMPTY_PAYLOAD])
   return [withInt64(Buffer.concat([id, shortest]), 5 << 3, storedAtMs), shortest]
 }
 
