@@ -49,6 +49,7 @@ export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'>
 }
 
 const START: GroupPosition = { index: 0, term: 0 }
+const REPAIR_POLL_MS = 1000
 
 /** A running context, and the state machine of its group. It connects the state with the log, checkpoints, transfers and clients. */
 export class RunningContext implements StateMachine {
@@ -59,6 +60,8 @@ export class RunningContext implements StateMachine {
   readonly #participant: ContextParticipant
   #phase: 'opening' | 'running' | 'stopped' = 'opening'
   #isLeader = false
+  /** The next entry needs an event that is corrupt, and was not repaired in time. */
+  #awaitsRepair = false
   #leaderWork: readonly LeaderWork[] = []
   /** Last log index that a state received from a peer already contains. */
   #containedIndex = 0
@@ -139,8 +142,9 @@ export class RunningContext implements StateMachine {
     return this.store.state
   }
 
+  /** Makes a leader hand over, which one that cannot apply its log must do too. */
   get isShortOfSpace(): boolean {
-    return this.#writeRefusal !== undefined
+    return this.#writeRefusal !== undefined || this.#awaitsRepair
   }
 
   useRules(version: number): void {
@@ -148,7 +152,7 @@ export class RunningContext implements StateMachine {
   }
 
   prepare(data: Buffer): Promise<void> | undefined {
-    return this.state.prepare(data)
+    return this.state.prepare(data)?.catch((error: unknown) => this.#prepareAfterRepair(data, error))
   }
 
   apply(entry: CommittedEntry): unknown {
@@ -226,6 +230,26 @@ export class RunningContext implements StateMachine {
       refuseWrites() ??
       (this.state.isBehind ? `The disk of ${store.directory} is full: free some space` : undefined)
     )
+  }
+
+  /** A client's read gives up waiting for a repair. The log cannot: a failure would stop the group on this node until its restart. */
+  async #prepareAfterRepair(data: Buffer, error: unknown): Promise<void> {
+    const isRunning = () => this.#phase === 'running'
+    if (!(error instanceof StorageDamagedError) || !isRunning() || this.files.corrupt.length === 0)
+      throw error
+    const { clock, log } = this.options.ports
+    log.warn(
+      { context: this.store.name, error },
+      'the replica applies no log entries until a corrupt event is repaired'
+    )
+    const describeCorruption = () => JSON.stringify(this.files.corrupt)
+    const before = describeCorruption()
+    this.#awaitsRepair = true
+    while (isRunning() && describeCorruption() === before)
+      await new Promise<void>(resolve => clock.after(REPAIR_POLL_MS, resolve))
+    this.#awaitsRepair = false
+    if (!isRunning()) throw error
+    await this.prepare(data)
   }
 
   #beginWork(): void {

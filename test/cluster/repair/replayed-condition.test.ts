@@ -1,9 +1,10 @@
 import t from 'tap'
 import { append } from '../../eventstore/dcb/dcb-fixture.js'
+import type { MemoryDisk } from '../memory/memory-node.js'
 import { checkpointed, until } from '../memory/memory-nodes.js'
 import { virtualTime } from '../memory/virtual-time.js'
 import { CONTEXT, TieredNodes } from '../retention/tiered-nodes.js'
-import { flip } from './corruption.js'
+import { flip, scrub } from './corruption.js'
 
 t.test('a start that replays a condition over a corrupt event repairs it, and goes on', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' }, { dcb: true })
@@ -33,4 +34,35 @@ t.test('a start that replays a condition over a corrupt event repairs it, and go
     () => eventStore.knownHead(CONTEXT) === 13 || virtualTime.monotonicMs() > endMs
   )
   t.equal(eventStore.knownHead(CONTEXT), 13)
+})
+
+t.test('a follower whose condition meets a corrupt event goes on after a late repair', async t => {
+  const roles = { a: 'PRIMARY', b: 'PASSIVE_BACKUP' }
+  const tiered = await TieredNodes.form(t, roles, { dcb: true, secondaryTimeoutMs: 500 })
+  const { nodes, group } = tiered
+  const store = tiered.store('a')
+  await tiered.fill(8)
+  let disk!: MemoryDisk
+  const propose = store.propose.bind(store)
+  store.propose = async entry => {
+    store.propose = propose
+    await tiered.fill(12)
+    await tiered.untilEvent(11, 'b')
+    for (const name of ['a', 'b']) await checkpointed(nodes.node(name), group)
+    disk = nodes.crash('b')
+    return propose(entry)
+  }
+  const tags = ['seat=1']
+  t.equal(await append(store, [{ id: 'seat', name: 'Booked', tags }], { from: 8, criteria: [{ tags }] }), 12)
+  for (const path of disk.fs.paths.filter(path => path.endsWith('.tags'))) await disk.fs.remove(path)
+  const leaderFs = nodes.node('a').disk.fs
+  for (const fs of [disk.fs, leaderFs]) flip(fs, 9)
+  const { eventStore, consensus } = await nodes.start('b', disk)
+  await until('b is stuck at the entry', () => consensus.isStuck(group))
+  t.equal(eventStore.knownHead(CONTEXT), 12)
+
+  flip(leaderFs, 9)
+  t.same(await scrub(tiered, 'a'), [])
+  eventStore.integrity.repairer.retryNow()
+  await tiered.untilEvent(12, 'b')
 })
