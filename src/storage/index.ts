@@ -62,6 +62,7 @@ export { RECORD_HEADER_BYTES } from './segments/record-header.js'
 export { LocalRecordSource } from './segments/record-source.js'
 export { parseSegmentFileName, REPAIR_FILE, segmentFileName, TEMPORARY_FILES } from './segments/segment.js'
 export { UnreadableSegmentError } from './segments/segment-damage.js'
+export { firstTransactionOf } from './segments/segment-identity.js'
 export { EventDeletedError } from './segments/segment-list.js'
 export { decodePart, encodePart, PART_BYTES, type SegmentPart } from './segments/segment-part.js'
 export { removeSegments } from './segments/segment-removal.js'
@@ -77,6 +78,7 @@ export type {
   DroppedRead,
   EventRun,
   LostFrames,
+  ManifestEntry,
   ReadDropped,
   RecordLocation,
   RecordSource,

@@ -53,7 +53,10 @@ export class ContextParticipant implements CheckpointParticipant {
     return {
       position,
       payload,
-      sync: () => segments.sync(payload.segments),
+      sync: async () => {
+        await segments.sync(payload.segments)
+        await manifest?.prepare()
+      },
       *changes() {
         yield* overlay.frozenChanges()
         if (manifest !== undefined) yield manifest.write

@@ -1,10 +1,14 @@
+import { join } from 'node:path'
 import {
   type EventSegments,
   type FileSystem,
+  firstTransactionOf,
   type KeyValueBatch,
   type KeyValueStore,
+  type ManifestEntry,
   type SegmentSummary,
-  sameSegment
+  sameSegment,
+  segmentFileName
 } from '../../storage/index.js'
 import { contextBucket, encodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
 
@@ -12,17 +16,18 @@ export interface ManifestPlace {
   readonly store: KeyValueStore
   readonly fs: FileSystem
   readonly directory: string
+  readonly suffix: string
 }
 
 /** By first token. No summary: the entry is deleted. */
-type Changes = ReadonlyMap<number, readonly SegmentSummary[]>
+type Changes = ReadonlyMap<number, readonly ManifestEntry[]>
 
 /**
  * What each sealed segment of a replica should hold. It is kept in the state store, apart from the files, so that it can tell a missing,
  * foreign or outdated file from the right one, and prove a repair right. It describes the files of this node and is never sent to another.
  */
 export class SegmentManifest {
-  readonly #stored = new Map<number, readonly SegmentSummary[]>()
+  readonly #stored = new Map<number, readonly ManifestEntry[]>()
 
   private constructor(
     private readonly place: ManifestPlace,
@@ -36,7 +41,7 @@ export class SegmentManifest {
     if (activeSegment === 0) return manifest
     const gte = contextBucket(KeyKind.manifest, keySpace)
     for await (const [, value] of place.store.iterate({ gte, lt: prefixEnd(gte) })) {
-      const summaries = JSON.parse(value.toString('utf8')) as SegmentSummary[]
+      const summaries = JSON.parse(value.toString('utf8')) as ManifestEntry[]
       manifest.#stored.set(summaries[0]!.segment, summaries)
     }
     return manifest
@@ -55,24 +60,24 @@ export class SegmentManifest {
     await batch.write({ sync: true })
   }
 
-  get entries(): SegmentSummary[] {
+  get entries(): ManifestEntry[] {
     return [...this.#stored.values()].flat()
   }
 
-  /** For a checkpoint whose active segment begins with this token: adds the segments that were sealed since the last one. */
+  /** For a checkpoint whose active segment begins with this token: adds the segments that were sealed since the last one. `prepare` must follow the sync of their files. */
   cut(
     segments: EventSegments,
     activeSegment: number
-  ): { write(batch: KeyValueBatch): void; done(): void } | undefined {
+  ): { prepare(): Promise<void>; write(batch: KeyValueBatch): void; done(): void } | undefined {
     if (activeSegment <= this.durableBefore) return undefined
     const sealed = segments
       .summaries()
       .filter(({ segment }) => segment >= this.durableBefore && segment < activeSegment)
-    const changes = new Map<number, readonly SegmentSummary[]>([
-      ...this.#deletions(segments),
-      ...sealed.map(one => [one.segment, [one]] as const)
-    ])
+    const changes = new Map<number, readonly ManifestEntry[]>(this.#deletions(segments))
     return {
+      prepare: async () => {
+        for (const summary of sealed) changes.set(summary.segment, [await this.#entryOf(summary, segments)])
+      },
       write: batch => putEntries(batch, this.keySpace, changes),
       done: () => {
         this.#note(changes)
@@ -83,22 +88,33 @@ export class SegmentManifest {
 
   /** Records the files that were replaced, or had no entry yet. Durable when it resolves. */
   async update(segments: EventSegments): Promise<void> {
-    const changed = segments.summaries().filter(summary => {
-      const stored = this.#stored.get(summary.segment)
-      return (
-        summary.segment < this.durableBefore && !(stored?.length === 1 && sameSegment(stored[0]!, summary))
-      )
-    })
-    if (changed.length === 0) return
+    const changes = new Map<number, readonly ManifestEntry[]>()
+    for (const summary of segments.summaries().filter(({ segment }) => segment < this.durableBefore)) {
+      const [stored, successor] = this.#stored.get(summary.segment) ?? []
+      const isSame = stored !== undefined && successor === undefined && sameSegment(stored, summary)
+      if (isSame && stored.firstTransaction !== undefined) continue
+      const entry = await this.#entryOf(summary, segments)
+      if (!isSame || entry.firstTransaction !== undefined) changes.set(summary.segment, [entry])
+    }
+    if (changes.size === 0) return
     // After a power cut, the entry must not be newer than the file.
     await this.place.fs.syncDirectory(this.place.directory)
-    await this.#write(new Map(changed.map(summary => [summary.segment, [summary]])))
+    await this.#write(changes)
   }
 
   /** Accepts a second file for a segment until the next `update`, so that a crash during the exchange leaves a valid one either way. */
   announce(successor: SegmentSummary): Promise<void> {
     const present = this.#stored.get(successor.segment)?.slice(0, 1) ?? []
     return this.#write(new Map([[successor.segment, [...present, successor]]]))
+  }
+
+  async #entryOf(summary: SegmentSummary, { old, integrity }: EventSegments): Promise<ManifestEntry> {
+    const { fs, directory, suffix } = this.place
+    const { segment } = summary
+    if (old.isDropped(segment) || integrity.isCorrupt(segment)) return summary
+    // A read error must not fail a checkpoint. The scrub reports it, and the next update completes the entry.
+    const path = join(directory, segmentFileName(segment, suffix))
+    return { ...summary, firstTransaction: await firstTransactionOf(fs, path).catch(() => undefined) }
   }
 
   #deletions(segments: EventSegments): (readonly [number, SegmentSummary[]])[] {

@@ -43,7 +43,7 @@ export async function preserve(
   if (await place.fs.exists(place.directory)) await place.fs.syncDirectory(place.directory)
   const { entries } = await SegmentManifest.read(place, keySpace, checkpoint.segments.segment)
   // The entries of deleted segments stay until the next one is sealed.
-  const expected = entries.filter(({ segment }) => segment >= firstTokenOf(payload))
+  const expected = entries.filter(({ nextToken }) => nextToken > firstTokenOf(payload))
   const segments = await new ClosedSegments(place).describe(checkpoint.segments, expected)
   await folder.write(
     { contextId, dcb, position, checkpoint, logEnd, segments },

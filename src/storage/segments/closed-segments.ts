@@ -8,11 +8,13 @@ import { LocalRecordSource } from './record-source.js'
 import { parseSegmentFileName, REPAIR_FILE, segmentFileName } from './segment.js'
 import { damaged } from './segment-damage.js'
 import { TRAILER_BYTES } from './segment-footer.js'
+import { matchesManifest } from './segment-identity.js'
 import { installRebuilt, rebuildSegment } from './segment-repair.js'
 import { decodeStub } from './segment-stub.js'
-import { reader, sameSegment, summaryInTrailer, verifySegment } from './segment-summary.js'
+import { reader, summaryInTrailer, verifySegment } from './segment-summary.js'
 import { surveySegment } from './segment-survey.js'
 import type {
+  ManifestEntry,
   QuarantineFile,
   RecordSource,
   SegmentCheckpoint,
@@ -38,7 +40,7 @@ export class ClosedSegments {
    */
   async describe(
     checkpoint: SegmentCheckpoint,
-    expected: readonly SegmentSummary[] = []
+    expected: readonly ManifestEntry[] = []
   ): Promise<ClosedSegment[]> {
     const later = await findLaterTransactions(this.place, checkpoint, () => {})
     // The segment of the checkpoint may have got nothing but its footer since.
@@ -51,7 +53,8 @@ export class ClosedSegments {
     for (const token of tokens.filter(token => token < segment)) {
       const found = present.includes(token) ? await this.#withFile(token, fromFooter) : undefined
       const valid = expected.filter(one => one.segment === token)
-      const summary = found && valid.some(one => sameSegment(one, found)) ? found : (valid[0] ?? found)
+      const file = found && { path: this.#path(token), summary: found, isStub: found.isDropped === true }
+      const summary = file && (await matchesManifest(this.place.fs, file, valid)) ? found : valid[0]
       if (summary === undefined) continue
       // A power cut may have torn a footer that no checkpoint had synced.
       const isTorn = token >= checkpoint.segment && !(await this.#isIntact(summary))

@@ -24,6 +24,7 @@ import { SegmentVersions } from './segment-versions.js'
 import { SegmentViews } from './segment-views.js'
 import { SegmentWriter } from './segment-writer.js'
 import type {
+  ManifestEntry,
   QuarantineFile,
   ReadDropped,
   RecordLocation,
@@ -56,7 +57,7 @@ export interface EventSegmentsOptions {
   readonly deletedBefore?: number
   readonly readDropped?: ReadDropped | undefined
   /** What the full segments should hold. Files without an entry are taken as their footers describe them. */
-  readonly manifest?: readonly SegmentSummary[]
+  readonly manifest?: readonly ManifestEntry[]
   readonly quarantineFile?: QuarantineFile
   /** Called once, when a write or an fsync has failed. The segments must be closed, and opened again from the last checkpoint. */
   readonly onStorageFailure?: (error: StorageIoError) => void

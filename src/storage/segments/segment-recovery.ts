@@ -9,11 +9,18 @@ import { scanRecords } from './record-scan.js'
 import { parseSegmentFileName, Segment, segmentFileName, TEMPORARY_FILES } from './segment.js'
 import { damaged, isMediumError, UnreadableSegmentError } from './segment-damage.js'
 import { TRAILER_BYTES } from './segment-footer.js'
+import { matchesManifest } from './segment-identity.js'
 import { countFollowing, isSamePart, PART_BYTES, type SegmentPart } from './segment-part.js'
 import { decodeStub, STUB_BYTES } from './segment-stub.js'
-import { sameSegment, summaryInTrailer } from './segment-summary.js'
+import { summaryInTrailer } from './segment-summary.js'
 import { FOREIGN_FILE, openIfExists, readUnverified, whollyCorrupt } from './segment-survey.js'
-import type { QuarantineFile, SegmentCheckpoint, SegmentSummary, TransactionVisitor } from './types.js'
+import type {
+  ManifestEntry,
+  QuarantineFile,
+  SegmentCheckpoint,
+  SegmentSummary,
+  TransactionVisitor
+} from './types.js'
 
 export interface SegmentFilesOptions {
   readonly fs: FileSystem
@@ -26,7 +33,7 @@ export interface SegmentFilesOptions {
   /** The events before this token are deleted, as the checkpoint says. */
   readonly deletedBefore?: number
   /** What the full segments should hold, in order. While a file is being exchanged, its segment has two entries. */
-  readonly manifest?: readonly SegmentSummary[]
+  readonly manifest?: readonly ManifestEntry[]
   readonly quarantineFile?: QuarantineFile
 }
 
@@ -46,7 +53,7 @@ export function newSegment(options: SegmentFilesOptions, firstToken: number): Se
 /** Opens the files in the state of the checkpoint. Cuts what lies above it, but only when the rest is valid. */
 export class SegmentRecovery {
   readonly #checkpoint: SegmentCheckpoint
-  readonly #manifest = new Map<number, readonly SegmentSummary[]>()
+  readonly #manifest = new Map<number, readonly ManifestEntry[]>()
 
   constructor(
     private readonly options: SegmentFilesOptions,
@@ -132,7 +139,8 @@ export class SegmentRecovery {
     const { size, summary, isStub } = await this.#readEnd(segment.path)
     const entries = this.#manifest.get(firstToken) ?? []
     const isAccepted =
-      summary !== undefined && (entries.length === 0 || entries.some(entry => isSameOrNewer(summary, entry)))
+      summary !== undefined &&
+      (await matchesManifest(this.options.fs, { path: segment.path, summary, isStub }, entries))
     const expected = isAccepted ? summary : entries[0]
     if (expected === undefined) {
       segment.adopt({
@@ -261,10 +269,4 @@ export class SegmentRecovery {
       await unlinkEventFile(fs, file, { kind: 'journaled', checkpoint: this.#checkpoint })
     }
   }
-}
-
-/** A transformation replaces the file first, and updates the manifest then. */
-function isSameOrNewer(file: SegmentSummary, entry: SegmentSummary): boolean {
-  const hasSameTokens = file.segment === entry.segment && file.nextToken === entry.nextToken
-  return sameSegment(file, entry) || (hasSameTokens && (file.version ?? 0) > (entry.version ?? 0))
 }

@@ -1,11 +1,11 @@
 import { dirname } from 'node:path'
 import type { FileSystem } from '../file-system.js'
 import { replaceEventFile } from '../gate.js'
-import { decodeRecordHeader, RECORD_HEADER_BYTES } from './record-header.js'
 import { Segment } from './segment.js'
 import { type AssemblyOptions, ForeignRecordsError, SegmentAssembly } from './segment-assembly.js'
+import { firstTransactionOf } from './segment-identity.js'
 import { reader, summaryOf, verifySegment } from './segment-summary.js'
-import { openIfExists, readUnverified } from './segment-survey.js'
+import { readUnverified } from './segment-survey.js'
 import type { QuarantineFile, SegmentSummary } from './types.js'
 
 export interface RebuildOptions extends Omit<AssemblyOptions, 'write'> {
@@ -98,13 +98,6 @@ export async function quarantineIfForeign(
   if (found === undefined || found === (await firstTransactionOf(fs, from))) return
   if (quarantineFile === undefined) throw new Error(`${path} holds other events, and is not overwritten`)
   await quarantineFile(path)
-}
-
-async function firstTransactionOf(fs: FileSystem, path: string): Promise<string | undefined> {
-  const file = await openIfExists(fs, path)
-  const bytes = await (file && readUnverified(file, 0, RECORD_HEADER_BYTES).finally(() => file.close()))
-  const header = bytes?.length === RECORD_HEADER_BYTES ? decodeRecordHeader(bytes, 0) : undefined
-  return header && [header.firstToken, header.logIndex, header.logTerm, header.storedAtMs].join()
 }
 
 async function writeAssembled(fs: FileSystem, options: RebuildOptions): Promise<SegmentSummary> {

@@ -55,6 +55,12 @@ export interface SegmentSummary {
   readonly version?: number
 }
 
+/** What a sealed file should hold. */
+export interface ManifestEntry extends SegmentSummary {
+  /** Tells a later version of the segment from the file of another context. Absent if the file could not be read when it was listed. */
+  readonly firstTransaction?: string | undefined
+}
+
 /** A full segment, to which nothing is appended any more. */
 export interface SealedSegment {
   readonly segment: number

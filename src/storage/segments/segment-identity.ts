@@ -1,0 +1,40 @@
+import type { FileSystem } from '../file-system.js'
+import { decodeRecordHeader, RECORD_HEADER_BYTES, type RecordHeader } from './record-header.js'
+import { sameSegment } from './segment-summary.js'
+import { openIfExists, readUnverified } from './segment-survey.js'
+import type { ManifestEntry, SegmentSummary } from './types.js'
+
+/** Names the transaction of a record. It is equal on all replicas and in all versions of a segment, and differs in another history. */
+export function transactionOf({ firstToken, logIndex, logTerm, storedAtMs }: RecordHeader): string {
+  return [firstToken, logIndex, logTerm, storedAtMs].join()
+}
+
+/** Undefined if the file is missing, a stub, or corrupt at its beginning. */
+export async function firstTransactionOf(fs: FileSystem, path: string): Promise<string | undefined> {
+  const file = await openIfExists(fs, path)
+  const bytes = await (file && readUnverified(file, 0, RECORD_HEADER_BYTES).finally(() => file.close()))
+  const header = bytes?.length === RECORD_HEADER_BYTES ? decodeRecordHeader(bytes, 0) : undefined
+  return header && transactionOf(header)
+}
+
+/**
+ * Tells whether a sealed file is the one that the manifest expects, or a later version of it. A transformation replaces files first and
+ * updates the manifest then, so a later version must never be taken for corruption: its repair would bring erased content back.
+ */
+export async function matchesManifest(
+  fs: FileSystem,
+  file: { readonly path: string; readonly summary: SegmentSummary; readonly isStub: boolean },
+  entries: readonly ManifestEntry[]
+): Promise<boolean> {
+  const { path, summary, isStub } = file
+  if (entries.length === 0 || entries.some(entry => sameSegment(summary, entry))) return true
+  const earlier = entries.find(entry => isLaterVersion(summary, entry))
+  if (earlier === undefined) return false
+  const { firstTransaction } = earlier
+  return isStub || firstTransaction === undefined || firstTransaction === (await firstTransactionOf(fs, path))
+}
+
+function isLaterVersion(file: SegmentSummary, entry: SegmentSummary): boolean {
+  const hasSameTokens = file.segment === entry.segment && file.nextToken === entry.nextToken
+  return hasSameTokens && (file.version ?? 0) > (entry.version ?? 0)
+}

@@ -1,0 +1,58 @@
+import t, { type Test } from 'tap'
+import { StorageFullError } from '../../../src/storage/index.js'
+import { event } from '../../eventstore/store-fixture.js'
+import { streamOf } from '../../eventstore/transfer-fixture.js'
+import { beginApplying, isFinished } from '../../eventstore/transformations/transformation-fixture.js'
+import { until } from '../memory/memory-nodes.js'
+import { CONTEXT, range, TieredNodes } from '../retention/tiered-nodes.js'
+import { fileOf } from './corruption.js'
+
+const CHANGES = new Map([3, 13].map(token => [token, event('long', token, 1000 + token, 'erased')]))
+
+/** Node `a` has rewritten the first of two segments, and cannot go on. The other nodes have rewritten none. */
+async function halfTransformed(t: Test, roles: Record<string, string>): Promise<TieredNodes> {
+  const tiered = await TieredNodes.form(t, roles)
+  const isRewritten = () => tiered.logged('an event segment was rewritten').length > 0
+  await tiered.fill(25)
+  for (const name of Object.keys(roles))
+    tiered.nodes.node(name).disk.fs.injectFault((operation, path) => {
+      const fails = operation === 'write' && path.endsWith('rewritten.unfinished')
+      return fails && (name !== 'a' || isRewritten()) ? new StorageFullError('full') : undefined
+    })
+  await beginApplying(tiered.store('a'), CHANGES)
+  await until('the first segment is rewritten', isRewritten)
+  for (const name of Object.keys(roles))
+    await until(`${name} has the transformation`, () => !isFinished(tiered.store(name)))
+  return tiered
+}
+
+async function preserveAndCreate(tiered: TieredNodes, node: string): Promise<void> {
+  await tiered.admin.deleteContext(CONTEXT, { preserveEventStore: true })
+  await tiered.admin.createContext({ context: CONTEXT, roles: [{ node, role: 'PRIMARY' }] })
+  await until('the context is open', () => tiered.has(node))
+}
+
+t.test('a store that is preserved in the middle of a transformation finishes it afterwards', async t => {
+  const tiered = await halfTransformed(t, { a: 'PRIMARY' })
+  await preserveAndCreate(tiered, 'a')
+  tiered.nodes.node('a').disk.fs.injectFault(undefined)
+  await until('the transformation is finished', () => isFinished(tiered.store('a')))
+  const events = await streamOf(tiered.store('a'))
+  t.same(
+    range(0, 25).filter(token => events[token]!.includes('erased')),
+    [3, 13]
+  )
+})
+
+t.test('a rewritten file that the manifest does not know yet is not repaired to its old version', async t => {
+  const tiered = await halfTransformed(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+  const { fs } = tiered.nodes.node('a').disk
+  const rewritten = Buffer.from(fs.contentOf(fileOf(0)))
+  await preserveAndCreate(tiered, 'b')
+  await tiered.admin.setMember(CONTEXT, { node: 'a', role: 'PASSIVE_BACKUP' })
+  await tiered.untilEvent(24, 'a')
+  t.same(tiered.logged('a preserved event store is repaired'), [])
+  for (const name of ['a', 'b']) tiered.nodes.node(name).disk.fs.injectFault(undefined)
+  await until('both have finished', () => ['a', 'b'].every(name => isFinished(tiered.store(name))))
+  t.ok(fs.contentOf(fileOf(0).replace(CONTEXT, `${CONTEXT}.2`)).equals(rewritten))
+})
