@@ -4,36 +4,9 @@ import { ClusterAccess, type Finding } from '../../src/cluster/index.js'
 import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
 import { ServerError } from '../../src/wire/index.js'
 import { event } from '../eventstore/store-fixture.js'
-import { MemoryDisk, type MemoryNode } from './memory/memory-node.js'
+import { coldCopy } from './memory/cold-copy.js'
+import type { MemoryNode } from './memory/memory-node.js'
 import { checkpointed, join, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
-
-/** The disk must be that of a stopped node. */
-async function copyOf({ fs, store }: MemoryDisk): Promise<MemoryDisk> {
-  const copy = new MemoryDisk()
-  for (const path of fs.paths) {
-    const directory = path.slice(0, path.lastIndexOf('/'))
-    const file = await copy.fs.open(path, 'create')
-    await file.write([Buffer.from(fs.contentOf(path))], 0)
-    await file.sync()
-    await file.close()
-    await copy.fs.syncDirectory(directory)
-  }
-  const [from, to] = [store.attach(), copy.store.attach()]
-  await Promise.all([from.open(), to.open()])
-  const batch = to.batch()
-  for await (const [key, value] of from.iterate({ gte: Buffer.of(0), lt: Buffer.of(0xff) }))
-    batch.put(key, value)
-  await batch.write({ sync: true })
-  return copy
-}
-
-async function coldCopy(nodes: MemoryNodes, name: string): Promise<MemoryDisk> {
-  const disk = nodes.crash(name)
-  const copy = await copyOf(disk)
-  await nodes.start(name, disk)
-  await nodes.settled()
-  return copy
-}
 
 /** `a` is the only primary. `b` is a backup of `default`, and follows `_admin`. */
 async function withBackup(nodes: MemoryNodes, role = 'PASSIVE_BACKUP'): Promise<void> {

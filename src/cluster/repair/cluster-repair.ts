@@ -57,7 +57,7 @@ export class ClusterRepair {
   constructor(private readonly options: ClusterRepairOptions) {
     const { eventStore, link, changed } = options
     this.integrity = eventStore.integrity
-    this.methods = repairMethods(eventStore)
+    this.methods = repairMethods(options)
     this.integrity.peers = context => this.#peers(context)
     this.integrity.onChange = changed
     link.onConnection(({ isConnected }) => {
@@ -91,7 +91,11 @@ export class ClusterRepair {
   /** What other nodes need to count the intact replicas; undefined when there is nothing to say. */
   report(): IntegrityReport | undefined {
     const { isOverdue, problem } = this.integrity.scrubber.progress
-    const corrupt = this.integrity.corrupt.map(({ group, isClosed, segments }) => ({
+    // Corruption of deleted events costs no replica of any event.
+    const affected = this.integrity.corrupt.filter(({ segments }) =>
+      segments.some(({ ranges }) => ranges.length > 0)
+    )
+    const corrupt = affected.map(({ group, isClosed, segments }) => ({
       group,
       ranges: joinRanges(
         segments.flatMap(({ ranges }) => ranges),
@@ -148,7 +152,7 @@ export class ClusterRepair {
   }
 
   #peers(context: ContextName): RepairSources {
-    const { connected, findCopies } = this.options
+    const { connected, findCopies, consensus } = this.options
     const records = this.#members(context)
     for (const source of records)
       if (!connected().includes(source.node)) source.failure = 'it is not connected'
@@ -161,6 +165,11 @@ export class ClusterRepair {
     return {
       records: [...records, ...spares],
       unavailable: () => records.flatMap(({ node, failure }) => (failure ? `${node}: ${failure}` : [])),
+      excludeForked: async () => {
+        if (consensus.status(context.group)?.fork !== undefined)
+          for (const member of records) member.failure ??= 'the history of this node has forked from it'
+        await Promise.all(records.map(member => member.excludeIfForked()))
+      },
       check: async ranges =>
         void (await Promise.all(
           records.map(member => member.check(joinRanges(ranges, REPORTED_RANGES_MAX)))

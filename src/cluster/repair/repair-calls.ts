@@ -1,4 +1,3 @@
-import type { EventStore } from '../../eventstore/index.js'
 import { type Clock, reasonOf } from '../../kernel/index.js'
 import { callNode, type NodeCalls } from '../../peers/index.js'
 import {
@@ -10,6 +9,7 @@ import {
 import { type GrpcMethod, unaryMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ContextName } from '../tiering/local-replica.js'
+import type { RetentionOptions } from '../tiering/retention-options.js'
 
 interface SourceName extends ContextName {
   /** A position among the node's spare directories. Absent: its replica. */
@@ -32,6 +32,7 @@ const RepairMethod = {
   records: '/myelin.Repair/ReadRecords',
   shifts: '/myelin.Repair/ReadShifts',
   check: '/myelin.Repair/Check',
+  requireNoFork: '/myelin.Repair/RequireNoFork',
   acceptLoss: '/myelin.Repair/AcceptLoss'
 } as const
 
@@ -69,6 +70,11 @@ export class MemberSource implements RecordSource {
     await this.#call(RepairMethod.check, { ranges }, TIMEOUT_MS).catch(() => {})
   }
 
+  /** Sets `failure` if the member knows that its history has forked. */
+  async excludeIfForked(): Promise<void> {
+    await this.#read(RepairMethod.requireNoFork, {})
+  }
+
   /** Has the member give up the events that are intact nowhere, and returns their tokens. */
   async acceptLoss(): Promise<TokenRange[]> {
     const answer = await this.#call(RepairMethod.acceptLoss, {}, ACCEPT_LOSS_TIMEOUT_MS).catch(
@@ -100,7 +106,11 @@ export class MemberSource implements RecordSource {
 }
 
 /** Answers `MemberSource`. A replica needs no leader for this, and need not even be open. */
-export function repairMethods({ integrity }: Pick<EventStore, 'integrity'>): GrpcMethod[] {
+export function repairMethods({
+  eventStore,
+  consensus
+}: Pick<RetentionOptions, 'eventStore' | 'consensus'>): GrpcMethod[] {
+  const { integrity } = eventStore
   const method = <Call extends SourceName>(
     path: string,
     answer: (source: RecordSource, call: Call) => Promise<Buffer>
@@ -132,6 +142,10 @@ export function repairMethods({ integrity }: Pick<EventStore, 'integrity'>): Grp
     method<CheckCall>(RepairMethod.check, (_source, call) =>
       integrity.check(call, call.ranges).then(() => NOTHING)
     ),
+    method<SourceName>(RepairMethod.requireNoFork, async (_source, { group }) => {
+      if (consensus.status(group)?.fork === undefined) return NOTHING
+      throw new ServerError('AXONIQ-7000', 'its history has forked')
+    }),
     method<SourceName>(RepairMethod.acceptLoss, async (_source, call) =>
       Buffer.from(JSON.stringify(await integrity.acceptLoss(call)))
     )

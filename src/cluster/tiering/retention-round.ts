@@ -27,9 +27,23 @@ export class RetentionRound {
     if (this.#old.hasDeleted && !this.#old.isHeld)
       await this.#old.removeBefore((await copy.checkpoint()).firstToken)
     if (copy.wantedRole === undefined) return
+    const [cut] = this.#old.dropped.filter(({ segment }) => segment < copy.state.segments.firstToken)
+    // Its failure must not keep the other segments from being fetched, and a fetch may still succeed for this one.
+    const failure = cut && (await this.#restore(cut).then(() => undefined, reasonOf))
     if (copy.wantedRole !== 'PRIMARY' || !this.#hasSecondary) await this.#fetch()
     else if (copy.is('PRIMARY'))
       await this.#drop(Math.min(oldBefore, copy.state.parts.retention.expiredBefore))
+    if (cut !== undefined && this.#old.isDropped(cut.segment))
+      throw new Error(
+        `The remaining events of the partly deleted segment ${cut.segment} cannot be fetched: ${failure}`
+      )
+  }
+
+  /** A member with other boundaries removes the deleted events of a segment, and then cannot serve its file any more. */
+  async #restore(summary: SegmentSummary): Promise<void> {
+    if (this.#old.isHeld) throw new Error('a backup or a transfer is copying the files of this node')
+    await this.options.eventStore.integrity.restoreStub(this.copy.record, summary.segment)
+    this.#log(summary, 'the remaining events of a partly deleted segment were fetched')
   }
 
   get #old() {

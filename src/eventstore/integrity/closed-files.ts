@@ -17,10 +17,11 @@ import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint } from '../context-state.js'
 import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
 import { removeTables } from '../parts/dcb/index/table-files.js'
+import { firstTokenOf } from '../parts/retention/retention-state.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import { firstKeySpace } from '../state/keys.js'
 import { planPlaceholders } from './lost-events.js'
-import type { RepairSources, ReplicaFiles } from './replica-files.js'
+import type { LossScope, RepairSources, ReplicaFiles } from './replica-files.js'
 
 export interface ClosedFilesOptions extends ReplicaDirectory, Pick<EventStorePorts, 'store' | 'log'> {
   readonly definition: ContextDefinition
@@ -67,11 +68,20 @@ export class ClosedFiles implements ReplicaFiles {
     return [{ segment: this.options.expected.segment, path: pathOf(this.options), reason, ranges }]
   }
 
-  repair(_segment: number, sources: RepairSources): Promise<void> {
-    return this.#restore(async () => void (await rebuildSegment(this.options.fs, this.#rebuilding(sources))))
+  get firstToken(): number {
+    const { checkpointer, definition } = this.options
+    return firstTokenOf(checkpointer.newest(definition.group)?.payload as ContextCheckpoint | undefined)
   }
 
-  acceptLoss(_segment: number, sources: RepairSources): Promise<TokenRange[]> {
+  expected(): SegmentSummary {
+    return this.options.expected
+  }
+
+  repair(_segment: number, { records }: RepairSources): Promise<void> {
+    return this.#restore(async () => void (await rebuildSegment(this.options.fs, this.#rebuilding(records))))
+  }
+
+  giveUp(_segment: number, sources: readonly RecordSource[], scope: LossScope): Promise<TokenRange[]> {
     const { definition, checkpointer, expected, fs } = this.options
     const { position, payload } = checkpointer.newest(definition.group)!
     const checkpoint = payload as ContextCheckpoint
@@ -81,9 +91,12 @@ export class ClosedFiles implements ReplicaFiles {
         `Event segment ${expected.segment} of ${definition.name} has lost its index too: repair it from a backup`
       )
     return this.#restore(async () => {
-      const rebuilding = this.#rebuilding(sources)
+      const rebuilding = { ...this.#rebuilding(sources), deletedBefore: this.firstToken }
       const { keySpace = firstKeySpace(definition.contextId) } = checkpoint
-      const { lost, fill } = await planPlaceholders({ ...this.options, ...definition, keySpace }, rebuilding)
+      const { lost, fill } = await planPlaceholders(
+        { ...this.options, ...definition, keySpace, scope },
+        rebuilding
+      )
       const { recordsCrc, dataLength: length } = await rebuildSegment(fs, { ...rebuilding, fill })
       await removeTables(this.options)
       // After a crash before the file is patched, it is still corrupt, and the same command gives the same result.
@@ -118,7 +131,7 @@ export class ClosedFiles implements ReplicaFiles {
     return restoring
   }
 
-  #rebuilding({ records }: RepairSources) {
+  #rebuilding(records: readonly RecordSource[]) {
     const { expected: wanted, directory } = this.options
     const path = join(directory, REPAIR_FILE)
     return { wanted, path, sources: [this.source, ...records], check: () => this.#throwIfReleased() }

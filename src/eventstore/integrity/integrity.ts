@@ -7,7 +7,6 @@ import {
   type Repairs,
   type TokenRange
 } from '../../storage/index.js'
-import { ServerError } from '../../wire/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from '../event-store-options.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
@@ -19,6 +18,7 @@ import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-fil
 import { Scrubber } from './scrubber.js'
 import { SpareSources, type SpareSourcesOptions } from './spare-sources.js'
 import { formatRanges, joinRanges } from './token-ranges.js'
+import { acceptLossIn, restoreRemaining } from './unproven-repair.js'
 
 type ContextName = Pick<ContextDefinition, 'name' | 'group'>
 
@@ -185,20 +185,22 @@ export class Integrity {
       const lost: TokenRange[] = []
       const replica = this.#find(context)
       if (replica === undefined) return lost
-      for (const { segment } of replica.corrupt) {
-        // No checksum proves the result, so spare directories, which may hold another history, count only if the operator names them.
-        const sources = this.#withPeers(context, directories)
-        const records = sources.records
-          .filter(({ origin }) => origin !== 'spare')
-          .map(source => completeOnly(source, sources))
-        lost.push(...(await replica.acceptLoss(segment, { ...sources, records })))
-      }
+      for (const { segment } of replica.corrupt)
+        lost.push(...(await acceptLossIn(replica, segment, this.#withPeers(context, directories))))
       if (lost.length > 0)
         this.options.ports.log.warn(
           { context: context.name, tokens: formatRanges(lost) },
           'an operator has accepted the loss of events: placeholders are in their place'
         )
       return joinRanges(lost)
+    })
+  }
+
+  /** Replaces the stub of a partly deleted segment by a file, which other members may not have any more. */
+  restoreStub(context: ContextName, segment: number): Promise<void> {
+    return this.repairer.inTurn(async () => {
+      const replica = this.#find(context)
+      if (replica !== undefined) await restoreRemaining(replica, segment, this.#withPeers(context, []))
     })
   }
 
@@ -240,21 +242,5 @@ export class Integrity {
       )
     )
     this.onChange()
-  }
-}
-
-/** A source that ends the work as soon as a member turns out to be unavailable. */
-function completeOnly(source: RecordSource, sources: RepairSources): RecordSource {
-  const checked = (bytes: Buffer) => {
-    if (sources.unavailable().length === 0) return bytes
-    throw new ServerError(
-      'AXONIQ-7000',
-      `The loss is not accepted, because a member may still have the events (${sources.unavailable().join('; ')}). Start it, or remove it from the context`
-    )
-  }
-  return {
-    origin: source.origin,
-    shifts: wanted => source.shifts(wanted).then(checked),
-    records: (token, offset, length) => source.records(token, offset, length).then(checked)
   }
 }

@@ -6,6 +6,7 @@ import {
   type RebuildOptions,
   rebuildSegment,
   type SegmentSummary,
+  StorageDamagedError,
   scanFile,
   type TokenRange
 } from '../../storage/index.js'
@@ -13,12 +14,15 @@ import { scanFrames } from '../append/transaction-scan.js'
 import { decodeRun } from '../index/segment-index.js'
 import { BUCKET_BYTES, contextBucket, decodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
 import { type LostIdentity, placeholderFrames } from './placeholders.js'
+import type { LossScope } from './replica-files.js'
+import { subtractRanges } from './token-ranges.js'
 
 export interface LossOptions {
   readonly fs: FileSystem
   readonly store: KeyValueStore
   readonly keySpace: number
   readonly dcb?: boolean | undefined
+  readonly scope: LossScope
 }
 
 /** Room for a placeholder, apart from its aggregate id. */
@@ -37,26 +41,35 @@ interface Gap extends LostIdentity {
 
 /**
  * Finds the events of a segment that no source has, and the aggregates that they belonged to, so that sequence numbers keep no gap. Returns
- * their tokens, and the `fill` for the rebuild. It assembles the segment once on trial, and reads the whole aggregate index of the context.
+ * their tokens, without the deleted ones, and the `fill` for the rebuild. It assembles the segment once on trial, and reads the whole aggregate index of the context.
  */
 export async function planPlaceholders(
   options: LossOptions,
   rebuilding: RebuildOptions
 ): Promise<{ readonly lost: TokenRange[]; readonly fill: (lost: LostFrames) => Buffer }> {
   const isDcb = options.dcb === true
+  const { deletedBefore = 0 } = rebuilding
   const byToken = new Map<number, Loss>()
   const trial = await rebuildSegment(options.fs, {
     ...rebuilding,
     fill: frames => {
+      if (options.scope === 'deleted' && frames.firstToken + frames.count > deletedBefore)
+        throw new StorageDamagedError(
+          `no source has an intact copy of event ${Math.max(frames.firstToken, deletedBefore)}`
+        )
       byToken.set(frames.firstToken, { frames, identities: [] })
       return placeholderFrames(frames, [], isDcb)
     }
   })
   const losses = [...byToken.values()]
+  const lost = subtractRanges(
+    losses.map(({ frames }) => [frames.firstToken, frames.firstToken + frames.count]),
+    [[0, deletedBefore]]
+  )
   const highest = await identifyByIndex(options, trial, losses)
   identifyByGaps(await findGaps(options.fs, rebuilding.path, trial, highest), losses)
   return {
-    lost: losses.map(({ frames }) => [frames.firstToken, frames.firstToken + frames.count]),
+    lost,
     fill: frames => {
       const { identities = [] } = byToken.get(frames.firstToken) ?? {}
       const last = identities.at(-1)

@@ -76,8 +76,8 @@ export function placeholdersIn({ firstToken, events }: TransactionRecord): numbe
   )
 }
 
-/** A client's event that looks the same counts too, which only makes the callers keep more data. */
-function isPlaceholder(event: Buffer, token: number): boolean {
+/** The beginning of the event is enough. A client's event that looks the same counts too. */
+export function isPlaceholder(event: Buffer, token: number): boolean {
   return (
     event.includes(identifierOf(token)) ||
     event.includes(SHORT_OF_AGGREGATE) ||

@@ -2,6 +2,7 @@ import { type Clock, type Logger, reasonOf, type Timer } from '../../kernel/inde
 import { StorageDamagedError } from '../../storage/index.js'
 import type { RepairSources, ReplicaFiles } from './replica-files.js'
 import { formatRanges } from './token-ranges.js'
+import { repairSegment } from './unproven-repair.js'
 
 export interface RepairerOptions {
   readonly clock: Clock
@@ -118,7 +119,7 @@ export class Repairer {
     const delayMs = Math.min(RETRY_MS_MIN * 2 ** task.failures++, RETRY_MS_MAX)
     task.dueMs = Number.POSITIVE_INFINITY
     try {
-      await replica.repair(segment, sources)
+      await repairSegment(replica, segment, sources)
       this.stats.repaired++
       log.info(fields, 'an event segment is repaired')
     } catch (error) {

@@ -7,19 +7,31 @@ export interface ReplicaFiles {
   /** It takes no part in its replication group until it is repaired. */
   readonly isClosed: boolean
   readonly corrupt: readonly CorruptSegment[]
+  /** The events before this token are deleted. */
+  readonly firstToken: number
   /** Its records, for the repair of other replicas. */
   readonly source: RecordSource
   /** Restores a corrupt file. Throws a StorageDamagedError, and changes nothing, unless each of its events is intact somewhere. */
   repair(segment: number, sources: RepairSources): Promise<void>
-  /** Like `repair`, but placeholders take the place of the events that are intact nowhere. Returns their tokens. */
-  acceptLoss(segment: number, sources: RepairSources): Promise<TokenRange[]>
+  /** What the file of a segment should hold; undefined if nothing says. */
+  expected(segment: number): SegmentSummary | undefined
+  /**
+   * Like `repair`, but placeholders take the place of events that are intact nowhere. Returns their tokens, without the deleted ones.
+   * No checksum proves the result, so the caller chooses the sources (`unproven-repair.ts`).
+   */
+  giveUp(segment: number, sources: readonly RecordSource[], scope: LossScope): Promise<TokenRange[]>
 }
+
+/** Which events may be given up. With `deleted`, the loss of any other event throws a StorageDamagedError. */
+export type LossScope = 'deleted' | 'any'
 
 /** Where one attempt to repair a replica gets records from, apart from the replica itself. */
 export interface RepairSources {
   readonly records: readonly RecordSource[]
   /** The members that could not be asked so far, each with the reason. */
   unavailable(): readonly string[]
+  /** From now on, members whose history has forked from that of this replica give nothing, and count as unavailable. */
+  excludeForked(): Promise<void>
   /** Has the other members check these events. Until one has noticed that they are corrupt there too, it counts as intact. */
   check(ranges: readonly TokenRange[]): Promise<void>
   /** The files that other members have from this token on, the newest version first. With `nextToken`, those that they would have up to there. */
@@ -29,6 +41,7 @@ export interface RepairSources {
 export const NO_SOURCES: RepairSources = {
   records: [],
   unavailable: () => [],
+  excludeForked: async () => {},
   check: async () => {},
   summaries: async () => []
 }

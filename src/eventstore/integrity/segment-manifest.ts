@@ -28,6 +28,8 @@ type Changes = ReadonlyMap<number, readonly ManifestEntry[]>
  */
 export class SegmentManifest {
   readonly #stored = new Map<number, readonly ManifestEntry[]>()
+  /** Updates and exchanges run one after the other, so that none overwrites an entry with an older one. */
+  #turn: Promise<unknown> = Promise.resolve()
 
   private constructor(
     private readonly place: ManifestPlace,
@@ -87,7 +89,27 @@ export class SegmentManifest {
   }
 
   /** Records the files that were replaced, or had no entry yet. Durable when it resolves. */
-  async update(segments: EventSegments): Promise<void> {
+  update(segments: EventSegments): Promise<void> {
+    return this.#inTurn(() => this.#update(segments))
+  }
+
+  /** Runs `replace`, which gives a segment other content. Both files are accepted meanwhile, so that a crash leaves a valid one either way. */
+  exchange(segments: EventSegments, successor: SegmentSummary, replace: () => Promise<void>): Promise<void> {
+    return this.#inTurn(async () => {
+      const present = this.#stored.get(successor.segment)?.slice(0, 1) ?? []
+      await this.#write(new Map([[successor.segment, [...present, successor]]]))
+      await replace()
+      await this.#update(segments)
+    })
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const result = this.#turn.then(work)
+    this.#turn = result.catch(() => {})
+    return result
+  }
+
+  async #update(segments: EventSegments): Promise<void> {
     const changes = new Map<number, readonly ManifestEntry[]>()
     for (const summary of segments.summaries().filter(({ segment }) => segment < this.durableBefore)) {
       const [stored, successor] = this.#stored.get(summary.segment) ?? []
@@ -100,12 +122,6 @@ export class SegmentManifest {
     // After a power cut, the entry must not be newer than the file.
     await this.place.fs.syncDirectory(this.place.directory)
     await this.#write(changes)
-  }
-
-  /** Accepts a second file for a segment until the next `update`, so that a crash during the exchange leaves a valid one either way. */
-  announce(successor: SegmentSummary): Promise<void> {
-    const present = this.#stored.get(successor.segment)?.slice(0, 1) ?? []
-    return this.#write(new Map([[successor.segment, [...present, successor]]]))
   }
 
   async #entryOf(summary: SegmentSummary, { old, integrity }: EventSegments): Promise<ManifestEntry> {

@@ -27,6 +27,8 @@ export interface AssemblyOptions {
   /** Gives frames that take the place of events which no source has. Without it, such an event ends the assembly. With it,
    * the records are proved to be the right ones only if all their headers are left. */
   readonly fill?: ((lost: LostFrames) => Buffer) | undefined
+  /** With `fill`: the events before this token are deleted, so the files of a source may begin here. */
+  readonly deletedBefore?: number
 }
 
 /** The sources have intact records, but not those of the wanted segment: one of them has another version, or another history. */
@@ -154,7 +156,7 @@ export class SegmentAssembly {
   /** No source has the next record header. One record takes the place of everything up to the next valid one. */
   async #replaceRecords(candidates: readonly Candidate[]): Promise<Buffer> {
     const { nextToken: token, dataLength: position } = this.next
-    const { wanted, fill } = this.options
+    const { wanted, fill, deletedBefore = 0 } = this.options
     if (fill === undefined || wanted.dataLength === undefined) throw noIntactCopy(token)
     this.#originalHeaders = undefined
     let to = { position: wanted.dataLength - position, token: wanted.nextToken }
@@ -163,9 +165,32 @@ export class SegmentAssembly {
       const span = await walkRecords(window, { position: 0, token }, to).next()
       if (!span.done) to = span.value.end
     }
+    if (token < deletedBefore && deletedBefore < to.token) {
+      const remaining = await this.#lengthOfRecords(deletedBefore, to.token)
+      if (remaining !== undefined) to = { position: to.position - remaining, token: deletedBefore }
+    }
     const lost = { firstToken: token, count: to.token - token }
     const place = { position: position + RECORD_HEADER_BYTES, length: to.position - RECORD_HEADER_BYTES }
     return encodeRecord({ ...this.#last, ...lost }, this.#fill({ ...lost, ...place }, this.#last.storedAtMs))
+  }
+
+  /** Bytes of the records with `from` ≤ token < `to`; undefined unless the sources have all their headers. */
+  async #lengthOfRecords(from: number, to: number): Promise<number | undefined> {
+    let length = 0
+    let token = from
+    for (let before = -1; before < token && token < to; ) {
+      before = token
+      for (const source of this.options.sources) {
+        let bytes = await source.records(token, 0, RECORDS_BYTES_MAX)
+        for (let header = headerOf(bytes, token); header && token < to; header = headerOf(bytes, token)) {
+          bytes = bytes.subarray(header.length)
+          length += header.length
+          token += header.count
+        }
+        if (token > before) break
+      }
+    }
+    return token === to ? length : undefined
   }
 
   #fill(lost: Omit<LostFrames, 'currentPositionOf' | 'storedAtMs'>, storedAtMs: number): Buffer {

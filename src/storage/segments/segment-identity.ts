@@ -1,20 +1,23 @@
 import type { FileSystem } from '../file-system.js'
-import { decodeRecordHeader, RECORD_HEADER_BYTES, type RecordHeader } from './record-header.js'
+import { decodeRecordHeader, RECORD_HEADER_BYTES } from './record-header.js'
 import { sameSegment } from './segment-summary.js'
 import { openIfExists, readUnverified } from './segment-survey.js'
 import type { ManifestEntry, SegmentSummary } from './types.js'
 
-/** Names the transaction of a record. It is equal on all replicas and in all versions of a segment, and differs in another history. */
-export function transactionOf({ firstToken, logIndex, logTerm, storedAtMs }: RecordHeader): string {
-  return [firstToken, logIndex, logTerm, storedAtMs].join()
+/**
+ * Names the transaction of the record with which the bytes begin; undefined if they begin with no valid header. The name is equal on all
+ * replicas and in all versions of a segment, and differs in another history.
+ */
+export function transactionIn(bytes: Buffer): string | undefined {
+  const header = bytes.length < RECORD_HEADER_BYTES ? undefined : decodeRecordHeader(bytes, 0)
+  return header && [header.firstToken, header.logIndex, header.logTerm, header.storedAtMs].join()
 }
 
 /** Undefined if the file is missing, a stub, or corrupt at its beginning. */
 export async function firstTransactionOf(fs: FileSystem, path: string): Promise<string | undefined> {
   const file = await openIfExists(fs, path)
   const bytes = await (file && readUnverified(file, 0, RECORD_HEADER_BYTES).finally(() => file.close()))
-  const header = bytes?.length === RECORD_HEADER_BYTES ? decodeRecordHeader(bytes, 0) : undefined
-  return header && transactionOf(header)
+  return bytes && transactionIn(bytes)
 }
 
 /**

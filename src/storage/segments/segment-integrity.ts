@@ -41,13 +41,17 @@ export class SegmentIntegrity {
     this.#corrupt = new Set(parts.segments.all.filter(({ corruption }) => corruption !== undefined))
   }
 
-  /** The segments that are known to be corrupt, in order. Deleted events do not count. */
+  /**
+   * The segments that are known to be corrupt, in order. `ranges` leaves deleted events out, and so may be empty: backups and transfers
+   * still need the whole file.
+   */
   get corrupt(): CorruptSegment[] {
     if (this.#corrupt.size === 0) return []
     const { firstToken } = this.parts.segments
     for (const segment of this.#corrupt)
       if (segment.corruption === undefined || !this.#isListed(segment)) this.#corrupt.delete(segment)
     return [...this.#corrupt]
+      .filter(({ nextToken }) => nextToken > firstToken)
       .sort((a, b) => a.firstToken - b.firstToken)
       .map(({ firstToken: segment, path, corruption }) => ({
         segment,
@@ -57,7 +61,6 @@ export class SegmentIntegrity {
           .filter(([, to]) => to > firstToken)
           .map(([from, to]) => [Math.max(from, firstToken), to] as const)
       }))
-      .filter(({ ranges }) => ranges.length > 0)
   }
 
   isCorrupt(segment: number): boolean {

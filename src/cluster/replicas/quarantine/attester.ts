@@ -109,7 +109,9 @@ export class Attester {
     const files = new ClosedSegments(options)
     // The caller may have the real event.
     const refusePlaceholders = (record: TransactionRecord) => {
-      const lost = placeholdersIn(record).find(token => from <= token && token < to)
+      const lost = placeholdersIn(record).find(
+        token => Math.max(from, segments.firstToken) <= token && token < to
+      )
       if (lost !== undefined) throw new Error(`it has given up the event with token ${lost}`)
     }
     for (let token = Math.max(from, segments.firstToken); token < to; ) {

@@ -1,0 +1,75 @@
+import t, { type Test } from 'tap'
+import { streamOf } from '../../eventstore/transfer-fixture.js'
+import { BackupVolume, gapsIn } from '../../plugins/backup/memory-backups.js'
+import { until } from '../memory/memory-nodes.js'
+import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
+import { fileOf, flip, scrub, whileDown } from './corruption.js'
+
+/** The events before 20 are deleted. The first file of `p` begins with event 16. */
+async function partlyDeleted(t: Test): Promise<TieredNodes> {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP' }, { secondaryTimeoutMs: 500 })
+  tiered.nodes.segmentBytes.set('p', 100_000)
+  await tiered.restart('p')
+  await tiered.fill(25)
+  await tiered.deleteFullSegments()
+  await tiered.untilFiles({ a: 'E', p: 'E' })
+  await until('p has deleted', () => tiered.store('p').firstToken() === 20)
+  return tiered
+}
+
+t.test('corruption in a deleted event does not spoil backups while the status is healthy', async t => {
+  const tiered = await partlyDeleted(t)
+  await whileDown(tiered, ['p'], fs => flip(fs, 17))
+  t.same(await scrub(tiered, 'p'), [])
+  await until('all is well', () => tiered.admin.health().severity === 'works')
+  t.same(gapsIn(await new BackupVolume().create(tiered.nodes.node('p'), '1')), [])
+})
+
+t.test('a file is repaired although some of its corrupt events are deleted everywhere', async t => {
+  const tiered = await partlyDeleted(t)
+  await whileDown(tiered, ['p'], fs => fs.zero(fileOf(16), 0, 40_000))
+  t.same(await scrub(tiered, 'p'), [])
+  t.same(await eventually(() => tiered.read('p', 20)), range(20, 25))
+})
+
+t.test('a partly deleted file that is missing is written again', async t => {
+  const tiered = await partlyDeleted(t)
+  await whileDown(tiered, ['p'], fs => fs.remove(fileOf(16)))
+  t.same(await scrub(tiered, 'p'), [])
+  await tiered.restart('p')
+  t.same(await streamOf(tiered.store('p'), 20), await streamOf(tiered.store('a'), 20))
+  t.same(await eventually(() => tiered.read('p', 20)), range(20, 25))
+})
+
+t.test('only an operator gives up an event that is not deleted', async t => {
+  const tiered = await partlyDeleted(t)
+  await whileDown(tiered, ['a', 'p'], (fs, i) => flip(fs, ...(i === 0 ? [22] : [17, 22])))
+  t.same(await scrub(tiered, 'p'), ['22'])
+  t.same(await eventually(() => tiered.nodes.node('p').cluster.repair.acceptLoss(CONTEXT)), [[22, 23]])
+})
+
+t.test('a stub in which a deletion ends is replaced by a file with its remaining events', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' }, { secondaryTimeoutMs: 500 })
+  tiered.nodes.segmentBytes.set('s', 100_000)
+  await tiered.restart('s')
+  await tiered.fill(35)
+  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+  await tiered.untilFiles({ a: '---E', s: 'EEE' })
+  // Deletion begins as soon as the SECONDARY is to leave, which may be before the primaries have fetched their files back.
+  const { retention } = tiered.store('a').parts
+  t.ok(await retention.delete(await retention.prepareDeletion(17)))
+  await tiered.untilFiles({ s: 'EE', a: 'E-E' })
+  await tiered.restart('a')
+  t.same(await eventually(() => tiered.read('a', 17)), range(17, 35))
+  await tiered.admin.removeMember(CONTEXT, 's')
+  await tiered.untilFiles({ a: 'EEE' })
+})
+
+t.test('a deleted event in the active segment does not keep the only replica closed', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  await tiered.fill(8)
+  const { retention } = tiered.store('a').parts
+  t.ok(await retention.delete(await retention.prepareDeletion(4)))
+  await whileDown(tiered, ['a'], fs => flip(fs, 2))
+  t.same(await eventually(() => tiered.read('a', 4)), range(4, 8))
+})
