@@ -60,7 +60,13 @@ export { partKey, ReadCache } from './segments/read-cache.js'
 export { ReadSlots } from './segments/read-slots.js'
 export { RECORD_HEADER_BYTES } from './segments/record-header.js'
 export { LocalRecordSource } from './segments/record-source.js'
-export { parseSegmentFileName, REPAIR_FILE, segmentFileName, TEMPORARY_FILES } from './segments/segment.js'
+export {
+  parseSegmentFileName,
+  REPAIR_FILE,
+  REPLACEMENT_FILE,
+  segmentFileName,
+  TEMPORARY_FILES
+} from './segments/segment.js'
 export { UnreadableSegmentError } from './segments/segment-damage.js'
 export { firstTransactionOf, transactionIn } from './segments/segment-identity.js'
 export { EventDeletedError } from './segments/segment-list.js'

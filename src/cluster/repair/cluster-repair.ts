@@ -126,7 +126,10 @@ export class ClusterRepair {
   async acceptLoss(context: string, folder?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
     const lost = await this.integrity.acceptLoss(record, await this.#directoriesIn(folder, record))
-    if (lost.length > 0) for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
+    if (lost.length === 0) return []
+    for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
+    // Members that have offloaded these events update their stubs. One that misses this does so when a read fails.
+    await Promise.all([this.integrity.check(record, lost), this.#peers(record).check(lost)])
     return joinRanges(lost)
   }
 
@@ -174,6 +177,7 @@ export class ClusterRepair {
         void (await Promise.all(
           records.map(member => member.check(joinRanges(ranges, REPORTED_RANGES_MAX)))
         )),
+      stubs: async range => (await Promise.all(records.map(member => member.stubs(range)))).flat(),
       summaries: (segment, nextToken) => findCopies(context, segment, nextToken)
     }
   }

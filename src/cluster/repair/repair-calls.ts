@@ -28,9 +28,14 @@ interface CheckCall extends SourceName {
   readonly ranges: readonly TokenRange[]
 }
 
+interface StubsCall extends SourceName {
+  readonly range: TokenRange
+}
+
 const RepairMethod = {
   records: '/myelin.Repair/ReadRecords',
   shifts: '/myelin.Repair/ReadShifts',
+  stubs: '/myelin.Repair/ListStubs',
   check: '/myelin.Repair/Check',
   requireNoFork: '/myelin.Repair/RequireNoFork',
   acceptLoss: '/myelin.Repair/AcceptLoss'
@@ -63,6 +68,11 @@ export class MemberSource implements RecordSource {
 
   shifts({ segment, nextToken, version }: Omit<ShiftsCall, keyof SourceName>): Promise<Buffer> {
     return this.#read(RepairMethod.shifts, { segment, nextToken, version })
+  }
+
+  async stubs(range: TokenRange): Promise<SegmentSummary[]> {
+    const answer = await this.#read(RepairMethod.stubs, { range })
+    return answer.length === 0 ? [] : (JSON.parse(String(answer)) as SegmentSummary[])
   }
 
   /** Has the member read these events, and report them if they are corrupt. Never rejects. */
@@ -139,6 +149,9 @@ export function repairMethods({
       throw new ServerError('AXONIQ-7000', `${length} bytes at ${offset} cannot be read at once`)
     }),
     method<ShiftsCall>(RepairMethod.shifts, (source, call) => source.shifts(call)),
+    method<StubsCall>(RepairMethod.stubs, async (_source, call) =>
+      Buffer.from(JSON.stringify(integrity.stubsOf(call, call.range)))
+    ),
     method<CheckCall>(RepairMethod.check, (_source, call) =>
       integrity.check(call, call.ranges).then(() => NOTHING)
     ),

@@ -66,6 +66,7 @@ export class RemoteReads {
     const call = { name, group, summary, position, length: target.length }
     const untilMs = clock.monotonicMs() + secondaryTimeoutMs
     const reasons = new Map<string, string>()
+    let isStubChecked = false
     do {
       const members = this.#candidates(group)
       const rotated = members.map((_, i) => members[(firstCopy + i) % members.length]!)
@@ -82,6 +83,9 @@ export class RemoteReads {
           if (members.includes(node)) reasons.set(node, `${node}: ${reasonOf(error)}`)
         }
       }
+      // Not awaited, because it waits for a fetch, which this read may be part of. A new stub ends the read through `signal`.
+      if (!isStubChecked) void eventStore.integrity.checkStub({ name, group }, summary.segment)
+      isStubChecked = true
       await new Promise<void>(resolve => clock.after(RETRY_MS, resolve))
       signal.throwIfAborted()
     } while (clock.monotonicMs() < untilMs)

@@ -101,9 +101,12 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
       if (!copy.isCurrent) throw new Error('its role is changing')
       return Buffer.alloc(0)
     }),
-    method(ReplicaMethod.summary, async (call: SummaryCall) =>
-      Buffer.from(JSON.stringify((await summaryFor(LocalReplica.of(options, call), call)) ?? null))
-    ),
+    method(ReplicaMethod.summary, async (call: SummaryCall) => {
+      // The caller may adopt the answer, and nothing would prove it wrong.
+      const isForked = options.consensus.status(call.group)?.fork !== undefined
+      const summary = isForked ? undefined : await summaryFor(LocalReplica.of(options, call), call)
+      return Buffer.from(JSON.stringify(summary ?? null))
+    }),
     method(ReplicaMethod.holding, async (call: ContextName) =>
       Buffer.from(JSON.stringify((await LocalReplica.of(options, call)?.holding()) ?? null))
     )

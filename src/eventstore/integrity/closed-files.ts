@@ -21,7 +21,7 @@ import { firstTokenOf } from '../parts/retention/retention-state.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import { firstKeySpace } from '../state/keys.js'
 import { planPlaceholders } from './lost-events.js'
-import type { LossScope, RepairSources, ReplicaFiles } from './replica-files.js'
+import type { GiveUpOptions, RepairSources, ReplicaFiles } from './replica-files.js'
 
 export interface ClosedFilesOptions extends ReplicaDirectory, Pick<EventStorePorts, 'store' | 'log'> {
   readonly definition: ContextDefinition
@@ -81,7 +81,7 @@ export class ClosedFiles implements ReplicaFiles {
     return this.#restore(async () => void (await rebuildSegment(this.options.fs, this.#rebuilding(records))))
   }
 
-  giveUp(_segment: number, sources: readonly RecordSource[], scope: LossScope): Promise<TokenRange[]> {
+  giveUp(_segment: number, { sources, scope, stubs = [] }: GiveUpOptions): Promise<TokenRange[]> {
     const { definition, checkpointer, expected, fs } = this.options
     const { position, payload } = checkpointer.newest(definition.group)!
     const checkpoint = payload as ContextCheckpoint
@@ -91,7 +91,7 @@ export class ClosedFiles implements ReplicaFiles {
         `Event segment ${expected.segment} of ${definition.name} has lost its index too: repair it from a backup`
       )
     return this.#restore(async () => {
-      const rebuilding = { ...this.#rebuilding(sources), deletedBefore: this.firstToken }
+      const rebuilding = { ...this.#rebuilding(sources), deletedBefore: this.firstToken, stubs }
       const { keySpace = firstKeySpace(definition.contextId) } = checkpoint
       const { lost, fill } = await planPlaceholders(
         { ...this.options, ...definition, keySpace, scope },

@@ -1,10 +1,11 @@
-import { defaultNumber } from '../../kernel/index.js'
+import { defaultNumber, reasonOf } from '../../kernel/index.js'
 import {
   type CorruptSegment,
   LocalRecordSource,
   parseSegmentFileName,
   type RecordSource,
   type Repairs,
+  type SegmentSummary,
   type TokenRange
 } from '../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
@@ -13,6 +14,7 @@ import type { ReplicaDirectory } from '../removal/quarantine.js'
 import { BACKUP_SUFFIX } from '../removal/spare-segments.js'
 import { ClosedFiles, type ClosedFilesOptions } from './closed-files.js'
 import type { OpenFiles } from './open-files.js'
+import { adoptLoss } from './outdated-stubs.js'
 import { Repairer } from './repairer.js'
 import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-files.js'
 import { Scrubber } from './scrubber.js'
@@ -48,6 +50,8 @@ export class Integrity {
   onChange: () => void = () => {}
   /** By group. */
   readonly #closed = new Map<number, ClosedFiles>()
+  /** The running checks of stubs, by group and segment. */
+  readonly #stubChecks = new Map<string, Promise<void>>()
 
   constructor(private readonly options: IntegrityOptions) {
     const { ports, scrub, repairWaitMs = defaultNumber('myelin.event.secondary-timeout') } = options
@@ -156,13 +160,48 @@ export class Integrity {
     this.#announce()
   }
 
-  /** Reads the files of a running replica that hold these tokens, and records what is corrupt. */
+  /** Reads the files of a running replica that hold these tokens, and records what is corrupt. Stubs go through `checkStub` too. */
   async check(context: ContextName, ranges: readonly TokenRange[]): Promise<void> {
-    const open = this.options.open().find(({ definition }) => definition.group === context.group)
-    const segments = open?.store.state.segments
-    for (const { segment, nextToken } of segments?.summaries() ?? [])
-      if (ranges.some(([from, to]) => from < nextToken && segment < to))
-        await segments!.integrity.check(segment)
+    const segments = this.#stateOf(context)?.segments
+    for (const { segment, nextToken } of segments?.summaries() ?? []) {
+      if (!ranges.some(([from, to]) => from < nextToken && segment < to)) continue
+      await segments!.integrity.check(segment)
+      if (segments!.old.isDropped(segment)) await this.checkStub(context, segment)
+    }
+  }
+
+  /** The segments with any of these tokens that this node has offloaded. */
+  stubsOf(context: ContextName, [from, to]: TokenRange): SegmentSummary[] {
+    const stubs = this.#stateOf(context)?.segments.old.dropped ?? []
+    return stubs.filter(({ segment, nextToken }) => from < nextToken && segment < to)
+  }
+
+  /** Updates a stub if the members that have its file have given up events in it. Never rejects. */
+  checkStub(context: ContextName, segment: number): Promise<void> {
+    const { log } = this.options.ports
+    const state = this.#stateOf(context)
+    if (state === undefined) return Promise.resolve()
+    const fields = { context: context.name, segment }
+    const key = `${context.group}/${segment}`
+    const checking =
+      this.#stubChecks.get(key) ??
+      adoptLoss(state, segment, this.peers(context))
+        .then(isAdopted => {
+          if (isAdopted)
+            log.warn(
+              fields,
+              'other members have given up offloaded events: this node reads their placeholders now'
+            )
+        })
+        .catch((error: unknown) =>
+          log.warn(
+            { ...fields, reason: reasonOf(error) },
+            'a stub could not be compared with the files of other members; the next read tries again'
+          )
+        )
+        .finally(() => this.#stubChecks.delete(key))
+    this.#stubChecks.set(key, checking)
+    return checking
   }
 
   /** Tries at once to repair every corrupt file, or those of one context, also from the event files in these directories. */
@@ -224,6 +263,10 @@ export class Integrity {
     )
     const peers = this.peers(context)
     return { ...peers, records: [...local, ...spare, ...peers.records] }
+  }
+
+  #stateOf({ group }: ContextName) {
+    return this.options.open().find(({ definition }) => definition.group === group)?.store.state
   }
 
   #corruptReplicas(): ReplicaFiles[] {

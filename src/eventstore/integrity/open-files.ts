@@ -1,11 +1,5 @@
 import { join } from 'node:path'
-import {
-  REPAIR_FILE,
-  type RecordSource,
-  type SegmentSummary,
-  type TokenRange,
-  verifySegment
-} from '../../storage/index.js'
+import { REPAIR_FILE, type SegmentSummary, type TokenRange, verifySegment } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint } from '../context-state.js'
@@ -14,7 +8,7 @@ import type { ContextDefinition } from '../event-store-options.js'
 import { firstTokenOf } from '../parts/retention/retention-state.js'
 import { planPlaceholders } from './lost-events.js'
 import { placeholdersIn } from './placeholders.js'
-import type { LossScope, RepairSources, ReplicaFiles } from './replica-files.js'
+import type { GiveUpOptions, RepairSources, ReplicaFiles } from './replica-files.js'
 
 /** The event files of a running replica. */
 export class OpenFiles implements ReplicaFiles {
@@ -49,7 +43,10 @@ export class OpenFiles implements ReplicaFiles {
     await manifest.update(segments)
   }
 
-  async giveUp(segment: number, others: readonly RecordSource[], scope: LossScope): Promise<TokenRange[]> {
+  async giveUp(
+    segment: number,
+    { sources: others, scope, stubs = [] }: GiveUpOptions
+  ): Promise<TokenRange[]> {
     const { segments, manifest, options, parts, keySpace } = this.store.state
     if (scope === 'deleted') await this.#requireSpace(segment)
     const deletedBefore = await this.#makeSealed(segment)
@@ -61,7 +58,7 @@ export class OpenFiles implements ReplicaFiles {
       )
     const path = join(options.directory, REPAIR_FILE)
     const sources = [...segments.integrity.ownSources(segment), ...others]
-    const rebuilding = { wanted, path, sources, deletedBefore }
+    const rebuilding = { wanted, path, sources, deletedBefore, stubs }
     try {
       const { lost, fill } = await planPlaceholders({ ...options, keySpace, scope }, rebuilding)
       const { summary, replace } = await segments.versions.rebuild({ ...rebuilding, fill })

@@ -19,7 +19,14 @@ export interface ReplicaFiles {
    * Like `repair`, but placeholders take the place of events that are intact nowhere. Returns their tokens, without the deleted ones.
    * No checksum proves the result, so the caller chooses the sources (`unproven-repair.ts`).
    */
-  giveUp(segment: number, sources: readonly RecordSource[], scope: LossScope): Promise<TokenRange[]>
+  giveUp(segment: number, options: GiveUpOptions): Promise<TokenRange[]>
+}
+
+export interface GiveUpOptions {
+  readonly sources: readonly RecordSource[]
+  readonly scope: LossScope
+  /** The overlapping segments that other members have offloaded. */
+  readonly stubs?: readonly SegmentSummary[]
 }
 
 /** Which events may be given up. With `deleted`, the loss of any other event throws a StorageDamagedError. */
@@ -34,6 +41,8 @@ export interface RepairSources {
   excludeForked(): Promise<void>
   /** Has the other members check these events. Until one has noticed that they are corrupt there too, it counts as intact. */
   check(ranges: readonly TokenRange[]): Promise<void>
+  /** The segments with any of these tokens that other members have offloaded. */
+  stubs(range: TokenRange): Promise<readonly SegmentSummary[]>
   /** The files that other members have from this token on, the newest version first. With `nextToken`, those that they would have up to there. */
   summaries(segment: number, nextToken?: number): Promise<readonly SegmentSummary[]>
 }
@@ -43,5 +52,6 @@ export const NO_SOURCES: RepairSources = {
   unavailable: () => [],
   excludeForked: async () => {},
   check: async () => {},
+  stubs: async () => [],
   summaries: async () => []
 }

@@ -47,7 +47,7 @@ export async function restoreRemaining(
   // The events of a later version have other lengths, so they would not be where the indexes expect them.
   for (const source of await chooseSources({ replica, segment }, sources))
     if (!(await hasVersion(source, { replica, segment }, version + 1))) usable.push(source)
-  await replica.giveUp(segment, usable, 'deleted')
+  await replica.giveUp(segment, { sources: usable, scope: 'deleted' })
 }
 
 /** Gives up the events of a segment that are intact nowhere, and returns their tokens. Refuses where a source is in doubt. */
@@ -57,7 +57,9 @@ export async function acceptLossIn(
   sources: RepairSources
 ): Promise<TokenRange[]> {
   const complete = { ...sources, records: sources.records.map(source => completeOnly(source, sources)) }
-  return replica.giveUp(segment, await chooseSources({ replica, segment }, complete), 'any')
+  const stubs = await sources.stubs([segment, replica.expected(segment)?.nextToken ?? segment])
+  const chosen = await chooseSources({ replica, segment }, complete)
+  return replica.giveUp(segment, { sources: chosen, scope: 'any', stubs })
 }
 
 interface Place {

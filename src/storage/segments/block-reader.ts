@@ -149,7 +149,9 @@ export class BlockReader {
       throwIfAborted: () => {
         this.closing.signal.throwIfAborted()
         if (segment.replacement !== undefined)
-          throw new Error(`A transformation has replaced ${segment.path} while it was read: try again`)
+          throw new Error(
+            `A transformation or a repair has replaced ${segment.path} while it was read: try again`
+          )
       }
     }
     signal.throwIfAborted()

@@ -9,7 +9,14 @@ import {
   type RecordHeader,
   RecordHeaderEncoder
 } from './record-header.js'
-import { ByteWindow, headerOf, isIntactRecord, mergeFrames, walkRecords } from './record-walk.js'
+import {
+  ByteWindow,
+  headerOf,
+  isIntactRecord,
+  mergeFrames,
+  type RecordBoundary,
+  walkRecords
+} from './record-walk.js'
 import type { Segment } from './segment.js'
 import { encodeFooter } from './segment-footer.js'
 import { decodeShifts, ShiftTableWriter, Side, shifted } from './shift-table.js'
@@ -29,6 +36,8 @@ export interface AssemblyOptions {
   readonly fill?: ((lost: LostFrames) => Buffer) | undefined
   /** With `fill`: the events before this token are deleted, so the files of a source may begin here. */
   readonly deletedBefore?: number
+  /** With `fill`: the segments that other members have offloaded. A record must end where each of them does, or nobody could serve it. */
+  readonly stubs?: readonly SegmentSummary[]
 }
 
 /** The sources have intact records, but not those of the wanted segment: one of them has another version, or another history. */
@@ -49,6 +58,8 @@ export class SegmentAssembly {
   #lostEvents = 0
   /** Over the record headers as they were before any placeholder; undefined once one of them is lost. */
   #originalHeaders: ChecksumChain | undefined = new ChecksumChain()
+  /** By token: where the first records of `stubs` are. */
+  readonly #stubStarts = new Map<number, number>()
   #last = { logIndex: 0, logTerm: 0, storedAtMs: 0 }
 
   constructor(
@@ -112,9 +123,10 @@ export class SegmentAssembly {
       if (length > 0) return bytes.subarray(0, length)
       candidates.push({ source, bytes })
     }
-    const record = await this.#merge(candidates)
-    if (this.#addIntact(record, 1) === 0) throw new ForeignRecordsError('a record ends beyond the segment')
-    return record
+    const records = await this.#merge(candidates)
+    if (this.#addIntact(records, Number.POSITIVE_INFINITY) < records.length)
+      throw new ForeignRecordsError('a record ends beyond the segment')
+    return records
   }
 
   /** Adds the intact records with which the bytes begin, and returns their length. */
@@ -126,6 +138,8 @@ export class SegmentAssembly {
       const header = headerOf(record, next.nextToken)
       if (header === undefined || next.nextToken + header.count > this.options.wanted.nextToken) break
       if (!isIntactRecord(record, header)) break
+      if (this.options.stubs?.some(({ segment }) => segment === next.nextToken))
+        this.#stubStarts.set(next.nextToken, next.dataLength)
       next.add({ ...header, events: record.subarray(RECORD_HEADER_BYTES, header.length) }, record, 0)
       this.#last = header
       offset += header.length
@@ -153,7 +167,7 @@ export class SegmentAssembly {
     return corrupt.length === 0 ? record : encodeRecord(header, record.subarray(RECORD_HEADER_BYTES))
   }
 
-  /** No source has the next record header. One record takes the place of everything up to the next valid one. */
+  /** No source has the next record header. As few records as possible take the place of everything up to the next valid one. */
   async #replaceRecords(candidates: readonly Candidate[]): Promise<Buffer> {
     const { nextToken: token, dataLength: position } = this.next
     const { wanted, fill, deletedBefore = 0 } = this.options
@@ -169,9 +183,43 @@ export class SegmentAssembly {
       const remaining = await this.#lengthOfRecords(deletedBefore, to.token)
       if (remaining !== undefined) to = { position: to.position - remaining, token: deletedBefore }
     }
-    const lost = { firstToken: token, count: to.token - token }
-    const place = { position: position + RECORD_HEADER_BYTES, length: to.position - RECORD_HEADER_BYTES }
-    return encodeRecord({ ...this.#last, ...lost }, this.#fill({ ...lost, ...place }, this.#last.storedAtMs))
+    const end = { token: to.token, position: position + to.position }
+    const bounds = [{ token, position }, ...(await this.#stubEndsBefore(end)), end]
+    const records = bounds.slice(1).map((to, i) => {
+      const from = bounds[i]!
+      const lost = { firstToken: from.token, count: to.token - from.token }
+      const place = {
+        position: from.position + RECORD_HEADER_BYTES,
+        length: to.position - from.position - RECORD_HEADER_BYTES
+      }
+      return encodeRecord(
+        { ...this.#last, ...lost },
+        this.#fill({ ...lost, ...place }, this.#last.storedAtMs)
+      )
+    })
+    return Buffer.concat(records)
+  }
+
+  /** Where stubs end between the next record and `end`, in order. Each does so its `dataLength` after its first record. */
+  async #stubEndsBefore(end: RecordBoundary): Promise<RecordBoundary[]> {
+    const { nextToken: token, dataLength: position } = this.next
+    const { wanted, stubs = [] } = this.options
+    // Without its table, a rewritten segment is one record in which events are where they were first written.
+    if (wanted.version && this.#shifts === undefined) return []
+    const ends: RecordBoundary[] = []
+    const starts = new Map([...this.#stubStarts, [token, position]])
+    for (const { segment, nextToken, dataLength } of stubs.toSorted((a, b) => a.nextToken - b.nextToken)) {
+      const last = ends.at(-1) ?? { token, position }
+      if (nextToken <= last.token || nextToken >= end.token) continue
+      const earlierBytes =
+        segment < wanted.segment ? await this.#lengthOfRecords(segment, wanted.segment) : undefined
+      const start = earlierBytes === undefined ? starts.get(segment) : -earlierBytes
+      if (start === undefined || start + dataLength <= last.position || start + dataLength >= end.position)
+        continue
+      ends.push({ token: nextToken, position: start + dataLength })
+      starts.set(nextToken, start + dataLength)
+    }
+    return ends
   }
 
   /** Bytes of the records with `from` ≤ token < `to`; undefined unless the sources have all their headers. */

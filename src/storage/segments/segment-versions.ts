@@ -5,8 +5,9 @@ import type { Segment } from './segment.js'
 import { newSegment, type SegmentFilesOptions } from './segment-recovery.js'
 import { quarantineIfForeign, type RebuildOptions, rebuildSegment } from './segment-repair.js'
 import { type RewriteOptions, SegmentRewrite } from './segment-rewrite.js'
+import { scanSealed } from './segment-scan.js'
 import { writeStub } from './segment-stub.js'
-import type { Corrections, SegmentSummary } from './types.js'
+import type { Corrections, SegmentSummary, TransactionVisitor } from './types.js'
 
 /**
  * What transformations do with full, synced segments. A new version takes the place of the old one durably, and completely or not at all.
@@ -55,11 +56,21 @@ export class SegmentVersions {
   async adopt(summary: SegmentSummary, path: string): Promise<void> {
     const old = this.source.segments.ofToken(summary.segment)
     assert(old.isDropped && old.nextToken === summary.nextToken, 'only a stub gives way to a stub')
-    const next = newSegment(this.options, summary.segment)
-    next.isDropped = true
-    next.adopt(summary)
     await writeStub(this.options.fs, path, summary)
-    await this.#replace(old, next, path)
+    await this.#replace(old, this.#stubOf(summary), path)
+  }
+
+  /** Reads and verifies a file that other nodes have, record by record. It need not be the one that the stub here stands for. */
+  async scanElsewhere(summary: SegmentSummary, visit: TransactionVisitor): Promise<void> {
+    const stub = this.#stubOf(summary)
+    await scanSealed(stub, this.source.blocks, visit).finally(() => this.options.cache.forget(stub.cacheId))
+  }
+
+  #stubOf(summary: SegmentSummary): Segment {
+    const stub = newSegment(this.options, summary.segment)
+    stub.isDropped = true
+    stub.adopt(summary)
+    return stub
   }
 
   async #replace(old: Segment, next: Segment, path: string): Promise<void> {
