@@ -121,7 +121,7 @@ export class EventStore {
       ports,
       checkpointer,
       open: () => this.#serving.map(({ files }) => files),
-      spareDirectories: name => this.spare.directoriesOf(name)
+      spare: this.spare
     })
     this.erasure = new ResidueEraser({ ...ports, checkpointer, isCopying: () => this.#isCopying })
   }

@@ -130,7 +130,7 @@ export function repairMethods({
       async request => {
         const call = JSON.parse(String(request)) as Call
         if (call.spare !== undefined) {
-          const spare = await integrity.spares.at(call.name, call.spare)
+          const spare = await eventStore.spare.sourceAt(call.name, call.spare)
           return spare === undefined ? NOTHING : answer(spare, call)
         }
         const source = integrity.sourceOf(call)

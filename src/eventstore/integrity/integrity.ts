@@ -11,14 +11,13 @@ import {
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from '../event-store-options.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
-import { BACKUP_SUFFIX } from '../removal/spare-segments.js'
+import { BACKUP_SUFFIX, type SpareSegments } from '../removal/spare-segments.js'
 import { ClosedFiles, type ClosedFilesOptions } from './closed-files.js'
 import type { OpenFiles } from './open-files.js'
 import { adoptLoss } from './outdated-stubs.js'
 import { Repairer } from './repairer.js'
 import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-files.js'
 import { Scrubber } from './scrubber.js'
-import { SpareSources, type SpareSourcesOptions } from './spare-sources.js'
 import { formatRanges, joinRanges } from './token-ranges.js'
 import { acceptLossIn, restoreRemaining } from './unproven-repair.js'
 
@@ -27,7 +26,7 @@ type ContextName = Pick<ContextDefinition, 'name' | 'group'>
 export interface IntegrityOptions extends Pick<EventStoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
   readonly ports: EventStorePorts
   readonly checkpointer: Checkpointer
-  readonly spareDirectories: SpareSourcesOptions['directoriesOf']
+  readonly spare: Pick<SpareSegments, 'sources'>
   /** The files of the running replicas. */
   readonly open: () => OpenFiles[]
 }
@@ -43,7 +42,6 @@ export interface CorruptReplica extends ContextName {
 export class Integrity {
   readonly scrubber: Scrubber
   readonly repairer: Repairer
-  readonly spares: SpareSources
   /** The other members of a context, as sources for one attempt. The cluster sets it. */
   peers: (context: ContextName) => RepairSources = () => NO_SOURCES
   /** Called when `corrupt` may have changed. */
@@ -60,11 +58,6 @@ export class Integrity {
       intervalMs: scrub?.intervalMs ?? defaultNumber('myelin.scrub.interval'),
       bytesPerSecondMax: scrub?.bytesPerSecondMax ?? defaultNumber('myelin.scrub.rate-max'),
       stores: () => options.open().map(({ store }) => store)
-    })
-    this.spares = new SpareSources({
-      ...ports,
-      suffixes: [options.suffix, BACKUP_SUFFIX],
-      directoriesOf: options.spareDirectories
     })
     this.repairer = new Repairer({
       ...ports,
@@ -94,7 +87,7 @@ export class Integrity {
 
   /** Everything that a repair of the context can use now, beginning with the event files in these directories. */
   async sourcesOf(context: ContextName, directories: readonly string[] = []): Promise<RepairSources> {
-    const spare = await this.spares.list(context.name).catch((error: unknown) => {
+    const spare = await this.options.spare.sources(context.name).catch((error: unknown) => {
       this.options.ports.log.warn(
         { context: context.name, error },
         'a repair cannot look for spare event files'

@@ -1,7 +1,10 @@
 import { join } from 'node:path'
+import type { Clock } from '../../kernel/index.js'
 import {
   type FileSystem,
+  LocalRecordSource,
   parseSegmentFileName,
+  type RecordSource,
   type SegmentSummary,
   SegmentViews
 } from '../../storage/index.js'
@@ -14,8 +17,12 @@ export const RESTORED = 'restored'
 /** Backups name their event files like this, whatever the node's suffix is. */
 export const BACKUP_SUFFIX = '.events'
 
+/** A source lists its files once, and remembers where it has found records. Other nodes read through it for this long. */
+const SOURCE_REUSE_MS = 10_000
+
 export interface SpareSegmentsOptions {
   readonly fs: FileSystem
+  readonly clock: Clock
   readonly suffix: string
   readonly directories: ContextDirectories
   readonly quarantine: Quarantine
@@ -30,6 +37,9 @@ export interface SpareSegmentsOptions {
 export class SpareSegments {
   /** By context: the directory that has served the last read. */
   readonly #recent = new Map<string, { readonly directory: string; readonly views: SegmentViews }>()
+  #listed:
+    | { readonly context: string; readonly atMs: number; readonly sources: Promise<RecordSource[]> }
+    | undefined
 
   constructor(private readonly options: SpareSegmentsOptions) {}
 
@@ -56,6 +66,24 @@ export class SpareSegments {
     }
     this.#recent.delete(context)
     return undefined
+  }
+
+  /** Returns one source of records for each directory, as the directories are now. */
+  async sources(context: string): Promise<RecordSource[]> {
+    const { fs, suffix } = this.options
+    const sourceIn = (directory: string) =>
+      Object.assign(LocalRecordSource.inDirectory(fs, directory, [suffix, BACKUP_SUFFIX]), {
+        origin: 'spare' as const
+      })
+    return this.directoriesOf(context).then(directories => directories.map(sourceIn))
+  }
+
+  /** Returns the source at a position of `sources`, for another node that reads piece by piece. */
+  async sourceAt(context: string, position: number): Promise<RecordSource | undefined> {
+    const atMs = this.options.clock.monotonicMs()
+    if (this.#listed?.context !== context || atMs - this.#listed.atMs >= SOURCE_REUSE_MS)
+      this.#listed = { context, atMs, sources: this.sources(context) }
+    return (await this.#listed.sources)[position]
   }
 
   /** The files that a running replica may move into the place of its stubs, which takes no space. Preserved stores stay complete. */
