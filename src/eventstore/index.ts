@@ -2,6 +2,7 @@ export { type AppendLimits, checkSize } from './append/append-limits.js'
 export { asClassicEvent, asDcbEvent } from './append/event-views.js'
 export { GivingWay } from './append/giving-way.js'
 export { withEvent, withoutTags } from './append/stored-event.js'
+export { BACKUP_SUFFIX } from './backup/event-file-names.js'
 export type { PinnedContext, PinnedSegment, PinnedState, PortableCheckpoint } from './backup/pinned-state.js'
 export { StateImport } from './backup/state-import.js'
 export type {

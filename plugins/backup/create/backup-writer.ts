@@ -1,5 +1,10 @@
 import { join } from 'node:path'
-import { firstTokenOf, type PinnedContext, type PinnedSegment } from '../../../src/eventstore/index.js'
+import {
+  BACKUP_SUFFIX,
+  firstTokenOf,
+  type PinnedContext,
+  type PinnedSegment
+} from '../../../src/eventstore/index.js'
 import { type Clock, readProduct, reasonOf, yieldToEventLoop } from '../../../src/kernel/index.js'
 import {
   type FileSystem,
@@ -148,7 +153,7 @@ export class BackupWriter {
     const segments: SegmentFile[] = []
     for (const source of context.segments) {
       const { summary } = source
-      const path = `${this.#directoryOf(group)}/${segmentFileName(summary.segment, '.events')}`
+      const path = `${this.#directoryOf(group)}/${segmentFileName(summary.segment, BACKUP_SUFFIX)}`
       const reused = (await this.#share(path, summary)) ?? (await this.#resume(path, summary))
       if (reused !== undefined) this.options.progress.reusedBytes += summary.fileLength
       segments.push({

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
-import { firstTokenOf, placeholdersIn } from '../../../src/eventstore/index.js'
+import { BACKUP_SUFFIX, firstTokenOf, placeholdersIn } from '../../../src/eventstore/index.js'
 import { reasonOf } from '../../../src/kernel/index.js'
 import { type FileSystem, scanFile } from '../../../src/storage/index.js'
 import type { BackupReport, KeptBackup } from '../backup-status.js'
@@ -56,7 +56,7 @@ async function judgeInterrupted(
   const reasons: string[] = []
   for (const name of await fs.list(join(folder, CONTEXTS_DIRECTORY))) {
     const files = saved.has(name) ? [] : await fs.list(join(folder, CONTEXTS_DIRECTORY, name))
-    if (files.some(file => file.endsWith('.events')))
+    if (files.some(file => file.endsWith(BACKUP_SUFFIX)))
       reasons.push(`it has event files of ${name}, which no complete backup holds`)
   }
   return { folder, reasons }

@@ -2,16 +2,16 @@ import { defaultNumber, reasonOf } from '../../kernel/index.js'
 import {
   type CorruptSegment,
   LocalRecordSource,
-  parseSegmentFileName,
   type RecordSource,
   type Repairs,
   type SegmentSummary,
   type TokenRange
 } from '../../storage/index.js'
+import { BACKUP_SUFFIX, parseEventFileName } from '../backup/event-file-names.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from '../event-store-options.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
-import { BACKUP_SUFFIX, type SpareSegments } from '../removal/spare-segments.js'
+import type { SpareSegments } from '../removal/spare-segments.js'
 import { ClosedFiles, type ClosedFilesOptions } from './closed-files.js'
 import type { OpenFiles } from './open-files.js'
 import { adoptLoss } from './outdated-stubs.js'
@@ -100,9 +100,7 @@ export class Integrity {
   async hasEventFiles(directories: readonly string[]): Promise<boolean> {
     const { ports, suffix } = this.options
     const names = (await Promise.all(directories.map(directory => ports.fs.list(directory)))).flat()
-    return names.some(name =>
-      [suffix, BACKUP_SUFFIX].some(one => parseSegmentFileName(name, one) !== undefined)
-    )
+    return names.some(name => parseEventFileName(name, suffix) !== undefined)
   }
 
   /** For the segments of a running replica. */

@@ -3,19 +3,17 @@ import type { Clock } from '../../kernel/index.js'
 import {
   type FileSystem,
   LocalRecordSource,
-  parseSegmentFileName,
   type RecordSource,
   type SegmentSummary,
   SegmentViews
 } from '../../storage/index.js'
+import { BACKUP_SUFFIX, parseEventFileName } from '../backup/event-file-names.js'
 import type { ContextDirectories } from '../context-directories.js'
 import { RETURNED } from '../transfer/segment-install.js'
 import type { Quarantine } from './quarantine.js'
 
 /** Below the directory of a context. Operators copy event files of a backup there, to replace offloaded ones that are lost. */
 export const RESTORED = 'restored'
-/** Backups name their event files like this, whatever the node's suffix is. */
-export const BACKUP_SUFFIX = '.events'
 
 /** A source lists its files once, and remembers where it has found records. Other nodes read through it for this long. */
 const SOURCE_REUSE_MS = 10_000
@@ -95,7 +93,7 @@ export class SpareSegments {
     const files = []
     for (const folder of [join(own, RESTORED), ...entries.map(({ directory }) => directory)]) {
       for (const file of await fs.list(folder)) {
-        const segment = parseSegmentFileName(file, suffix) ?? parseSegmentFileName(file, BACKUP_SUFFIX)
+        const segment = parseEventFileName(file, suffix)
         if (segment !== undefined) files.push({ segment, path: join(folder, file) })
       }
     }
@@ -111,8 +109,7 @@ export class SpareSegments {
       ...entries.sort((a, b) => b.atMs - a.atMs).map(({ directory }) => directory),
       ...stores.flatMap(directory => [directory, join(directory, RETURNED), join(directory, RESTORED)])
     ].filter(directory => directory !== inUse(context))
-    const isEventFile = (name: string) =>
-      [suffix, BACKUP_SUFFIX].some(one => parseSegmentFileName(name, one) !== undefined)
+    const isEventFile = (name: string) => parseEventFileName(name, suffix) !== undefined
     const found: string[] = []
     for (const directory of candidates)
       if ((await fs.list(directory)).some(isEventFile)) found.push(directory)
