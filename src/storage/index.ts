@@ -72,7 +72,7 @@ export { firstTransactionOf, transactionIn } from './segments/segment-identity.j
 export { EventDeletedError } from './segments/segment-list.js'
 export { decodePart, encodePart, PART_BYTES, type SegmentPart } from './segments/segment-part.js'
 export { removeSegments } from './segments/segment-removal.js'
-export { installRebuilt, type RebuildOptions, rebuildSegment } from './segments/segment-repair.js'
+export { type RebuildOptions, rebuildSegment, repairClosedFile } from './segments/segment-repair.js'
 export { isStubFile, writeStub, writeSynced } from './segments/segment-stub.js'
 export { sameSegment, scanFile, verifySegment } from './segments/segment-summary.js'
 export { surveySegment, type Throttle } from './segments/segment-survey.js'

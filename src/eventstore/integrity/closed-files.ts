@@ -2,11 +2,10 @@ import { join } from 'node:path'
 import {
   type Corruption,
   type CorruptSegment,
-  installRebuilt,
   LocalRecordSource,
-  REPAIR_FILE,
   type RecordSource,
   rebuildSegment,
+  repairClosedFile,
   type SegmentSummary,
   segmentFileName,
   surveySegment,
@@ -78,7 +77,9 @@ export class ClosedFiles implements ReplicaFiles {
   }
 
   repair(_segment: number, { records }: RepairSources): Promise<void> {
-    return this.#restore(async () => void (await rebuildSegment(this.options.fs, this.#rebuilding(records))))
+    return this.#restore(
+      async path => void (await rebuildSegment(this.options.fs, this.#rebuilding(path, records)))
+    )
   }
 
   giveUp(_segment: number, { sources, scope, stubs = [] }: GiveUpOptions): Promise<TokenRange[]> {
@@ -90,8 +91,8 @@ export class ClosedFiles implements ReplicaFiles {
         'AXONIQ-9000',
         `Event segment ${expected.segment} of ${definition.name} has lost its index too: repair it from a backup`
       )
-    return this.#restore(async () => {
-      const rebuilding = { ...this.#rebuilding(sources), deletedBefore: this.firstToken, stubs }
+    return this.#restore(async path => {
+      const rebuilding = { ...this.#rebuilding(path, sources), deletedBefore: this.firstToken, stubs }
       const { keySpace = firstKeySpace(definition.contextId) } = checkpoint
       const { lost, fill } = await planPlaceholders(
         { ...this.options, ...definition, keySpace, scope },
@@ -112,17 +113,15 @@ export class ClosedFiles implements ReplicaFiles {
     await this.#work
   }
 
-  #restore<T>(rebuild: () => Promise<T>): Promise<T> {
-    const { fs, directory, expected, reopen } = this.options
-    const from = join(directory, REPAIR_FILE)
+  #restore<T>(rebuild: (path: string) => Promise<T>): Promise<T> {
+    const { fs, expected, reopen } = this.options
     const restore = async () => {
       this.#throwIfReleased()
-      const result = await rebuild()
-      await installRebuilt(
+      const result = await repairClosedFile(
         { fs, quarantineFile: path => quarantineFiles(this.options, 'unclaimed', [path]) },
-        { from, path: pathOf(this.options), expected }
+        { path: pathOf(this.options), expected },
+        rebuild
       )
-      await fs.remove(from)
       if (!this.#isReleased) await reopen()
       return result
     }
@@ -131,9 +130,8 @@ export class ClosedFiles implements ReplicaFiles {
     return restoring
   }
 
-  #rebuilding(records: readonly RecordSource[]) {
-    const { expected: wanted, directory } = this.options
-    const path = join(directory, REPAIR_FILE)
+  #rebuilding(path: string, records: readonly RecordSource[]) {
+    const { expected: wanted } = this.options
     return { wanted, path, sources: [this.source, ...records], check: () => this.#throwIfReleased() }
   }
 

@@ -5,11 +5,11 @@ import { StorageDamagedError } from '../log-storage.js'
 import { findLaterTransactions, type SegmentDirectory } from './later-transactions.js'
 import { type RecordVisitor, scanRecords } from './record-scan.js'
 import { LocalRecordSource } from './record-source.js'
-import { parseSegmentFileName, REPAIR_FILE, segmentFileName } from './segment.js'
+import { parseSegmentFileName, segmentFileName } from './segment.js'
 import { damaged } from './segment-damage.js'
 import { TRAILER_BYTES } from './segment-footer.js'
 import { matchesManifest } from './segment-identity.js'
-import { installRebuilt, rebuildSegment } from './segment-repair.js'
+import { rebuildSegment, repairClosedFile } from './segment-repair.js'
 import { decodeStub } from './segment-stub.js'
 import { reader, summaryInTrailer, verifySegment } from './segment-summary.js'
 import { surveySegment } from './segment-survey.js'
@@ -91,14 +91,13 @@ export class ClosedSegments {
     }: { readonly sources: readonly RecordSource[]; readonly quarantineFile: QuarantineFile }
   ): Promise<void> {
     const { fs, directory, suffix } = this.place
-    const from = join(directory, REPAIR_FILE)
     for (const expected of summaries.filter(({ dataLength, isDropped }) => dataLength > 0 && !isDropped)) {
       const path = this.#path(expected.segment)
       if ((await surveySegment(fs, path, expected)) === undefined) continue
       const own = LocalRecordSource.inDirectory(fs, directory, [suffix])
-      await rebuildSegment(fs, { wanted: expected, path: from, sources: [own, ...sources] })
-      await installRebuilt({ fs, quarantineFile }, { from, path, expected })
-      await fs.remove(from)
+      await repairClosedFile({ fs, quarantineFile }, { path, expected }, rebuilt =>
+        rebuildSegment(fs, { wanted: expected, path: rebuilt, sources: [own, ...sources] })
+      )
     }
   }
 

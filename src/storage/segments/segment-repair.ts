@@ -1,7 +1,7 @@
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { FileSystem } from '../file-system.js'
 import { replaceEventFile } from '../gate.js'
-import { Segment } from './segment.js'
+import { REPAIR_FILE, Segment } from './segment.js'
 import { type AssemblyOptions, ForeignRecordsError, SegmentAssembly } from './segment-assembly.js'
 import { firstTransactionOf } from './segment-identity.js'
 import { reader, summaryOf, verifySegment } from './segment-summary.js'
@@ -74,16 +74,29 @@ interface Disk {
   readonly quarantineFile?: QuarantineFile
 }
 
-/** Puts a rebuilt file in place, while the segments are closed. Of an active segment, what lies beyond the checkpoint stays. */
-export async function installRebuilt(
+/**
+ * Repairs a file while the segments are closed. `rebuild` writes the new content to the path that it is given, and its result is returned
+ * once that is in place. Of an active segment, what lies beyond the checkpoint stays.
+ */
+export async function repairClosedFile<T>(
   disk: Disk,
-  { from, path, expected }: { from: string; path: string; expected: SegmentSummary }
-): Promise<void> {
+  { path, expected }: { readonly path: string; readonly expected: SegmentSummary },
+  rebuild: (path: string) => Promise<T>
+): Promise<T> {
   const { fs } = disk
-  await quarantineIfForeign(disk, { from, path })
-  if (expected.fileLength === expected.dataLength) return patchFile(fs, { from, path })
-  await replaceEventFile(fs, { from, path }, { kind: 'successor' })
-  await fs.syncDirectory(dirname(path))
+  const from = join(dirname(path), REPAIR_FILE)
+  try {
+    const result = await rebuild(from)
+    await quarantineIfForeign(disk, { from, path })
+    if (expected.fileLength === expected.dataLength) await patchFile(fs, { from, path })
+    else {
+      await replaceEventFile(fs, { from, path }, { kind: 'successor' })
+      await fs.syncDirectory(dirname(path))
+    }
+    return result
+  } finally {
+    await fs.remove(from)
+  }
 }
 
 /**
