@@ -1,7 +1,7 @@
 import type { ClusterRepair } from '../../src/cluster/index.js'
 import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
 
-export function scrubMetrics({ integrity }: ClusterRepair): MetricsSource {
+export function scrubMetrics({ integrity, spare }: ClusterRepair): MetricsSource {
   return {
     *measurements() {
       const { stats, progress } = integrity.scrubber
@@ -27,6 +27,16 @@ export function scrubMetrics({ integrity }: ClusterRepair): MetricsSource {
         'myelin.repair.failures',
         'Attempts to repair an event file that have failed',
         failedAttempts
+      )
+      yield counter(
+        'myelin.repair.checks',
+        'Event files that were checked on suspicion, outside a scrub',
+        integrity.stats.checks
+      )
+      yield counter(
+        'myelin.repair.spare.bytes',
+        'Bytes that were read from quarantine, preserved stores and restored files',
+        spare.stats.bytes
       )
       yield gauge('myelin.repair.waiting', 'Reads that wait for a repair', waitingReads)
       const ranges = integrity.corrupt.flatMap(({ segments }) => segments.flatMap(({ ranges }) => ranges))

@@ -53,10 +53,12 @@ const SPARES_PER_NODE = 3
 export class ClusterRepair {
   readonly methods: readonly GrpcMethod[]
   readonly integrity: EventStore['integrity']
+  readonly spare: EventStore['spare']
 
   constructor(private readonly options: ClusterRepairOptions) {
     const { eventStore, link, changed } = options
     this.integrity = eventStore.integrity
+    this.spare = eventStore.spare
     this.methods = repairMethods(options)
     this.integrity.peers = context => this.#peers(context)
     this.integrity.onChange = changed

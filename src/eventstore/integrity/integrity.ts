@@ -42,6 +42,8 @@ export interface CorruptReplica extends ContextName {
 export class Integrity {
   readonly scrubber: Scrubber
   readonly repairer: Repairer
+  /** `checks`: files that `check` has read, outside a scrub. */
+  readonly stats = { checks: 0 }
   /** The other members of a context, as sources for one attempt. The cluster sets it. */
   peers: (context: ContextName) => RepairSources = () => NO_SOURCES
   /** Called when `corrupt` may have changed. */
@@ -156,6 +158,7 @@ export class Integrity {
     const segments = this.#stateOf(context)?.segments
     for (const { segment, nextToken } of segments?.summaries() ?? []) {
       if (!ranges.some(([from, to]) => from < nextToken && segment < to)) continue
+      this.stats.checks++
       await segments!.integrity.check(segment)
       if (segments!.old.isDropped(segment)) await this.checkStub(context, segment)
     }

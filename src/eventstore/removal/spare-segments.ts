@@ -33,6 +33,8 @@ export interface SpareSegmentsOptions {
  * of offloaded events. Those of all contexts that have had a name count, because the checksum in a stub proves which are the right ones.
  */
 export class SpareSegments {
+  /** `bytes`: what repairs and reads of offloaded events have got from these files, on behalf of any node. */
+  readonly stats = { bytes: 0 }
   /** By context: the directory that has served the last read. */
   readonly #recent = new Map<string, { readonly directory: string; readonly views: SegmentViews }>()
   #listed:
@@ -60,7 +62,7 @@ export class SpareSegments {
       const bytes = await candidate.views.read(summary, position, length).catch(() => undefined)
       if (bytes === undefined) continue
       this.#recent.set(context, candidate)
-      return bytes
+      return this.#counted(bytes)
     }
     this.#recent.delete(context)
     return undefined
@@ -68,12 +70,7 @@ export class SpareSegments {
 
   /** Returns one source of records for each directory, as the directories are now. */
   async sources(context: string): Promise<RecordSource[]> {
-    const { fs, suffix } = this.options
-    const sourceIn = (directory: string) =>
-      Object.assign(LocalRecordSource.inDirectory(fs, directory, [suffix, BACKUP_SUFFIX]), {
-        origin: 'spare' as const
-      })
-    return this.directoriesOf(context).then(directories => directories.map(sourceIn))
+    return this.directoriesOf(context).then(directories => directories.map(one => this.#sourceIn(one)))
   }
 
   /** Returns the source at a position of `sources`, for another node that reads piece by piece. */
@@ -114,5 +111,20 @@ export class SpareSegments {
     for (const directory of candidates)
       if ((await fs.list(directory)).some(isEventFile)) found.push(directory)
     return found
+  }
+
+  #sourceIn(directory: string): RecordSource {
+    const { fs, suffix } = this.options
+    const files = LocalRecordSource.inDirectory(fs, directory, [suffix, BACKUP_SUFFIX])
+    return {
+      origin: 'spare',
+      shifts: wanted => files.shifts(wanted),
+      records: async (...range) => this.#counted(await files.records(...range))
+    }
+  }
+
+  #counted(bytes: Buffer): Buffer {
+    this.stats.bytes += bytes.length
+    return bytes
   }
 }
