@@ -24,26 +24,39 @@ export interface SpareSegmentsOptions {
   readonly suffix: string
   readonly directories: ContextDirectories
   readonly quarantine: Quarantine
-  /** The directory of the running replica of a context. */
+  /** The directory of the running replica of a context; undefined if none runs on this node. Its files are not spare. */
   readonly inUse: (context: string) => string | undefined
 }
 
 /**
- * The event files on this node that no running replica uses: in quarantine, in preserved stores, and from backups. They may be the only copy
- * of offloaded events. Those of all contexts that have had a name count, because the checksum in a stub proves which are the right ones.
+ * Finds and reads the event files on this node that no running replica uses. Such *spare* files are in quarantine entries, in preserved
+ * stores, in the folder `RETURNED` of a member that has brought a preserved store back, and in the folder `RESTORED`.
+ *
+ * They may be the last copy of an event, and are used in three ways:
+ *
+ * * `read` serves a segment that a primary has offloaded, when no member has it any more.
+ * * `movable` names files that a replica can put in the place of its stubs.
+ * * `sources` gives records for the repair of a corrupt file.
+ *
+ * Directories are found by the name of a context, so they may belong to an earlier context of that name, or hold erased content. Nothing
+ * here tells them apart. Each user knows the checksum of the segment that it wants, from a stub or the manifest, and must verify it.
  */
 export class SpareSegments {
   /** `bytes`: what repairs and reads of offloaded events have got from these files, on behalf of any node. */
   readonly stats = { bytes: 0 }
-  /** By context: the directory that has served the last read. */
+  /** By context: the directory that has served the last read. It is asked first, because its views have already verified that segment. */
   readonly #recent = new Map<string, { readonly directory: string; readonly views: SegmentViews }>()
+  /** The last result of `sources` that `sourceAt` has asked for. */
   #listed:
     | { readonly context: string; readonly atMs: number; readonly sources: Promise<RecordSource[]> }
     | undefined
 
   constructor(private readonly options: SpareSegmentsOptions) {}
 
-  /** Unverified bytes of a segment's file. Undefined unless the records in one directory make exactly this segment. */
+  /**
+   * Returns `length` bytes from `position` of the file that the summary describes. The spare files may have other bounds, but must all be
+   * in one directory. Returns undefined if no directory has exactly these records. The caller verifies the events in the bytes.
+   */
   async read(
     context: string,
     summary: SegmentSummary,
@@ -73,7 +86,7 @@ export class SpareSegments {
     return this.directoriesOf(context).then(directories => directories.map(one => this.#sourceIn(one)))
   }
 
-  /** Returns the source at a position of `sources`, for another node that reads piece by piece. */
+  /** Returns the source at an index of `sources`, or undefined beyond the last. Another node makes many small reads through it. */
   async sourceAt(context: string, position: number): Promise<RecordSource | undefined> {
     const atMs = this.options.clock.monotonicMs()
     if (this.#listed?.context !== context || atMs - this.#listed.atMs >= SOURCE_REUSE_MS)
@@ -81,7 +94,11 @@ export class SpareSegments {
     return (await this.#listed.sources)[position]
   }
 
-  /** The files that a running replica may move into the place of its stubs, which takes no space. Preserved stores stay complete. */
+  /**
+   * Lists the files that the running replica may rename into the place of its stubs, which needs no free space: those in `RESTORED` and in
+   * complete quarantine entries. Files of preserved stores are left out, because such a store must stay whole. `segment` is only what the
+   * name of a file says.
+   */
   async movable(context: string): Promise<{ readonly segment: number; readonly path: string }[]> {
     const { fs, suffix, quarantine, inUse } = this.options
     const own = inUse(context)
@@ -97,7 +114,10 @@ export class SpareSegments {
     return files
   }
 
-  /** The directories that hold such files of a context: quarantine entries first, the newest at the front. */
+  /**
+   * Lists the directories with spare files of all contexts that have had this name: quarantine entries first, then the directories of
+   * contexts, each the newest first. The order matters, because other nodes ask only for the first few.
+   */
   async directoriesOf(context: string): Promise<string[]> {
     const { fs, suffix, directories, quarantine, inUse } = this.options
     const stores = await directories.allOf(context)
