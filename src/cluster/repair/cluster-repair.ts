@@ -53,11 +53,13 @@ const SPARES_PER_NODE = 3
 export class ClusterRepair {
   readonly methods: readonly GrpcMethod[]
   readonly integrity: EventStore['integrity']
+  readonly spare: EventStore['spare']
 
   constructor(private readonly options: ClusterRepairOptions) {
     const { eventStore, link, changed } = options
     this.integrity = eventStore.integrity
-    this.methods = repairMethods(eventStore)
+    this.spare = eventStore.spare
+    this.methods = repairMethods(options)
     this.integrity.peers = context => this.#peers(context)
     this.integrity.onChange = changed
     link.onConnection(({ isConnected }) => {
@@ -91,7 +93,11 @@ export class ClusterRepair {
   /** What other nodes need to count the intact replicas; undefined when there is nothing to say. */
   report(): IntegrityReport | undefined {
     const { isOverdue, problem } = this.integrity.scrubber.progress
-    const corrupt = this.integrity.corrupt.map(({ group, isClosed, segments }) => ({
+    // Corruption of deleted events costs no replica of any event.
+    const affected = this.integrity.corrupt.filter(({ segments }) =>
+      segments.some(({ ranges }) => ranges.length > 0)
+    )
+    const corrupt = affected.map(({ group, isClosed, segments }) => ({
       group,
       ranges: joinRanges(
         segments.flatMap(({ ranges }) => ranges),
@@ -122,7 +128,10 @@ export class ClusterRepair {
   async acceptLoss(context: string, folder?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
     const lost = await this.integrity.acceptLoss(record, await this.#directoriesIn(folder, record))
-    if (lost.length > 0) for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
+    if (lost.length === 0) return []
+    for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
+    // Members that have offloaded these events update their stubs. One that misses this does so when a read fails.
+    await Promise.all([this.integrity.check(record, lost), this.#peers(record).check(lost)])
     return joinRanges(lost)
   }
 
@@ -148,7 +157,7 @@ export class ClusterRepair {
   }
 
   #peers(context: ContextName): RepairSources {
-    const { connected, findCopies } = this.options
+    const { connected, findCopies, consensus } = this.options
     const records = this.#members(context)
     for (const source of records)
       if (!connected().includes(source.node)) source.failure = 'it is not connected'
@@ -161,10 +170,16 @@ export class ClusterRepair {
     return {
       records: [...records, ...spares],
       unavailable: () => records.flatMap(({ node, failure }) => (failure ? `${node}: ${failure}` : [])),
+      excludeForked: async () => {
+        if (consensus.status(context.group)?.fork !== undefined)
+          for (const member of records) member.failure ??= 'the history of this node has forked from it'
+        await Promise.all(records.map(member => member.excludeIfForked()))
+      },
       check: async ranges =>
         void (await Promise.all(
           records.map(member => member.check(joinRanges(ranges, REPORTED_RANGES_MAX)))
         )),
+      stubs: async range => (await Promise.all(records.map(member => member.stubs(range)))).flat(),
       summaries: (segment, nextToken) => findCopies(context, segment, nextToken)
     }
   }
