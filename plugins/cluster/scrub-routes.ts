@@ -15,6 +15,7 @@ const STATUS_FIELDS = {
   completedAtMs: INTEGER,
   isOverdue: BOOLEAN,
   problem: TEXT,
+  closed: { type: 'array', items: objectOf({ context: TEXT, reason: TEXT }) },
   filesFound: INTEGER,
   filesRepaired: INTEGER,
   corrupt: {
@@ -31,6 +32,7 @@ const STATUS = {
     bytesDone: 1048576,
     bytesTotal: 8388608,
     isOverdue: false,
+    closed: [],
     filesFound: 0,
     filesRepaired: 0,
     corrupt: []

@@ -83,7 +83,8 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
         ...quarantine.unerased,
         ...reconciler.failures,
         ...retention.failures,
-        ...failingTransformations(eventStore)
+        ...failingTransformations(eventStore),
+        ...[...eventStore.refused].map(([context, reason]) => ({ context, reason, work: 'open' as const }))
       ].slice(0, FAILING_MAX),
     isFull: () => eventStore.writesRefused !== undefined,
     send: (other, report) => calls.report(other, report)

@@ -171,12 +171,12 @@ t.test('replication groups can be created, changed, listed and deleted', async t
   )
   await administration.createContext({ context: 'orders', replicationGroup: 'sales' })
   t.match(await run('transfer-leadership', '-g', 'sales', '-n', 'b'), done('b leads orders\n'))
-  const pending = { changePending: true, pendingSince: 0, waitsFor: 'a fetches the data' }
+  const pending = { changePending: true, pendingSince: 0, waitsFor: 'a, which fetches the events' }
   administration.disturb('sales', { pending })
   t.match(
     await run('replication-groups'),
     done(
-      /^Name +Leader +Members +\n.*\n.*\nsales +b +a\[PRIMARY\],b\[PRIMARY\] \(changing since 1970.*: a fetches the data\)\n$/
+      /^Name +Leader +Members +\n.*\n.*\nsales +b +a\[PRIMARY\],b\[PRIMARY\] \(changing since 1970.*, waiting for a, which fetches the events\)\n$/
     )
   )
   t.same(await run('delete-node-from-replication-group', '-g', 'sales', '-n', 'a'), done())

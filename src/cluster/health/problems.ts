@@ -28,11 +28,11 @@ export function problemsOf({ node, notJoined, split, nodes, contexts }: ClusterF
   return [
     ...(split ? [{ kind: 'splitCluster', severity: 'broken', nodes: split.strays } as const] : []),
     ...nodes.flatMap(({ name, failing = [] }) =>
-      failing.map(({ context, work }) =>
-        work === 'storage'
-          ? storageFailure(name, context, contexts)
-          : { ...degraded('changeFailing', name), context }
-      )
+      failing.flatMap(({ context, work }) => {
+        if (work === 'storage') return storageFailure(name, context, contexts)
+        // The state of the member says that its replica is closed, and that finding gives the reason.
+        return work === 'open' ? [] : { ...degraded('changeFailing', name), context }
+      })
     ),
     ...missing.map(({ name, isEmpty }) => degraded(isEmpty ? 'nodeEmpty' : 'nodeSilent', name)),
     ...contexts.flatMap(corruptionIn),

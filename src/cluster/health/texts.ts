@@ -33,7 +33,7 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
     return {
       title: `${facts.node} is not in its cluster yet`,
       meaning: `It takes no clients. The reason: ${facts.notJoined}`,
-      remedy: 'Deal with the reason. The node keeps trying'
+      remedy: 'Remove that cause. The node keeps trying'
     }
   }
   if (subject.kind === 'splitCluster') return splitTexts(facts)
@@ -91,7 +91,7 @@ function failingChangeTexts({ contexts, nodes }: Subject, facts: ClusterFacts): 
   const { failing = [] } = facts.nodes.find(({ name }) => name === nodes[0])!
   const firsts = failing
     .flatMap(({ work, ...change }) =>
-      work !== 'storage' && contexts.includes(change.context) ? [{ ...change, work }] : []
+      work !== 'storage' && work !== 'open' && contexts.includes(change.context) ? [{ ...change, work }] : []
     )
     .filter(({ work }, i, all) => all.findIndex(other => other.work === work) === i)
   const works = firsts.map(({ work }) => FAILING_WORK[work ?? 'replica'] ?? FAILING_WORK.replica)
@@ -203,6 +203,8 @@ function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {
   const answer = isOne ? 'does not answer' : 'do not answer'
   switch (kind) {
     case 'noMajority':
+      if (nodes.some(node => whyClosed(node, contexts, facts) !== undefined))
+        return closedReplicas({ nodes, contexts }, facts)
       return {
         why: `${names} ${answer}, and the other primaries are no majority`,
         remedy: `Start ${names} again${isOne ? '' : ': a majority of the primaries is enough'}. If ${isOne ? 'it is' : 'they are'} gone for good, let a surviving node continue alone ${quorumRecovery(contexts, facts)}`
@@ -230,6 +232,29 @@ function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {
         remedy: `Wait. If this lasts for longer than a minute, the log of ${formatList(nodes, 'or')} says why`
       }
   }
+}
+
+/** A quorum is missing, and not only because nodes are down. The reason why a replica is closed says how to open it. */
+function closedReplicas({ nodes, contexts }: Pick<Subject, 'nodes' | 'contexts'>, facts: ClusterFacts) {
+  const causes = nodes.map(node => {
+    const reason = whyClosed(node, contexts, facts)
+    return reason === undefined ? `${node} does not answer` : `${node} cannot open its replica: ${reason}`
+  })
+  const affected = facts.contexts.filter(({ context }) => contexts.includes(context))
+  const lastResort =
+    bestSurvivor(affected, facts, false) === undefined
+      ? 'see docs/recovery.md'
+      : `let a surviving node continue alone ${quorumRecovery(contexts, facts)}`
+  return {
+    why: causes.join('. '),
+    remedy: `Bring ${formatList(nodes)} back into service. If that is impossible, ${lastResort}`
+  }
+}
+
+/** Why a node keeps its replica of one of these contexts closed; undefined if it reports no reason. */
+function whyClosed(node: string, contexts: readonly string[], facts: ClusterFacts): string | undefined {
+  const { failing = [] } = facts.nodes.find(({ name }) => name === node) ?? {}
+  return failing.find(({ context, work }) => work === 'open' && contexts.includes(context))?.reason
 }
 
 function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, facts: ClusterFacts): Texts {
@@ -267,7 +292,8 @@ function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, fact
       return {
         title: `The copy ${place} does not follow the leader`,
         meaning: risk,
-        remedy: `The log of ${node} says why, and so does its /actuator/health`
+        remedy:
+          whyClosed(node, contexts, facts) ?? `The log of ${node} says why, and so does its /actuator/health`
       }
     case 'copyLate':
       return {

@@ -32,6 +32,8 @@ export interface ScrubStatus extends ScrubProgress {
   /** Since the start of the process: corrupt files that were found, and those that were repaired. */
   readonly filesFound: number
   readonly filesRepaired: number
+  /** Replicas that cannot be scrubbed, because they could not be opened. */
+  readonly closed: readonly { readonly context: string; readonly reason: string }[]
   readonly corrupt: readonly {
     readonly context: string
     readonly file: string
@@ -76,6 +78,9 @@ export class ClusterRepair {
     return {
       node: this.options.node,
       ...scrubber.progress,
+      closed: [...this.options.eventStore.refused]
+        .filter(([context]) => !corrupt.some(({ name }) => name === context))
+        .map(([context, reason]) => ({ context, reason })),
       filesFound: repairer.stats.found,
       filesRepaired: repairer.stats.repaired,
       corrupt: corrupt.flatMap(({ name: context, segments }) =>

@@ -97,8 +97,11 @@ export type AttestAnswer =
 export interface FailingChange {
   readonly context: string
   readonly reason: string
-  /** The background work that fails. Absent: the creation, change or removal of the node's own replica. `storage`: an I/O error has stopped it. */
-  readonly work?: 'storage' | 'members' | 'retention' | 'transformation'
+  /**
+   * The background work that fails. Absent: the creation, change or removal of the node's own replica. `storage`: an I/O error has stopped
+   * that replica. `open`: its data is missing or corrupt, so it stays closed.
+   */
+  readonly work?: 'storage' | 'open' | 'members' | 'retention' | 'transformation'
   /** What to do. Absent: remove the cause on the reporting node. */
   readonly remedy?: string
 }

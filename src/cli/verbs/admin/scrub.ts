@@ -25,18 +25,18 @@ export const scrub: AdminCommand = {
       status = await call.get<ScrubStatus>('/v1/scrub', POLL_TIMEOUT_MS)
       if (polls % POLLS_PER_LINE === 0 && isBusy(status)) warn(progressLine(status))
     }
-    const left = {
-      ...status,
-      corrupt: status.corrupt.filter(one => (context ?? one.context) === one.context)
-    }
+    const isAsked = (one: { readonly context: string }) => (context ?? one.context) === one.context
+    const left = { ...status, corrupt: status.corrupt.filter(isAsked), closed: status.closed.filter(isAsked) }
     const repaired = status.filesRepaired - before.filesRepaired
     const lines = [
       `${status.node} has verified ${megabytes(before.bytesTotal)} of events. Files repaired: ${repaired}, still corrupt: ${left.corrupt.length}`,
       ...corruptLines(left),
+      ...left.closed.map(one => `${one.context} is closed, and was not verified: ${one.reason}`),
       ...(status.problem === undefined ? [] : [`The scrub is incomplete: ${status.problem}`])
     ]
     const text = `${call.isJson ? JSON.stringify(left) : lines.join('\n')}\n`
-    return { text, exitCode: left.corrupt.length === 0 && status.problem === undefined ? 0 : 1 }
+    const isIntact = left.corrupt.length + left.closed.length === 0 && status.problem === undefined
+    return { text, exitCode: isIntact ? 0 : 1 }
   }
 }
 

@@ -40,7 +40,10 @@ async function ask(call: AdminCall): Promise<Status> {
   ])
   const [first, ...others] = verdict.findings
   if (first === undefined && me.contextNames.length === 0)
-    return { status: 'CRITICAL', summary: `${me.name} has no contexts: run init-cluster, or register-node` }
+    return {
+      status: 'CRITICAL',
+      summary: `${me.name} has no contexts: let it join its cluster with register-node. Run init-cluster only to begin a new cluster`
+    }
   const summary = (first?.title ?? 'all is well') + (others.length > 0 ? `, and ${others.length} more` : '')
   return { status: STATES[verdict.severity], summary, ...verdict }
 }

@@ -32,7 +32,7 @@ export function members(roles: readonly Member[], pending: Pending): string {
   const listed = roles.map(({ node, role }) => `${node}[${role}]`).join(',')
   if (!pending.changePending) return listed
   const since = new Date(pending.pendingSince ?? 0).toISOString()
-  return `${listed} (changing since ${since}${pending.waitsFor ? `: ${pending.waitsFor}` : ''})`
+  return `${listed} (changing since ${since}${pending.waitsFor ? `, waiting for ${pending.waitsFor}` : ''})`
 }
 
 export function byName<Entry>(name: (entry: Entry) => string): (one: Entry, other: Entry) => number {

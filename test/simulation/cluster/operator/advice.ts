@@ -44,11 +44,12 @@ export class Advice {
     )
   }
 
-  async #follow({ remedy, nodes }: Finding, ageMs: number): Promise<unknown> {
+  async #follow({ kind, remedy, nodes }: Finding, ageMs: number): Promise<unknown> {
     const { console } = this
     const { world } = console
     const named = nodes.map(node => world.machine(node))
-    if (/^Start .* again/.test(remedy) && !named.every(({ isLost }) => isLost)) return
+    if (/^(Start .* again|Bring .* back into service)/.test(remedy) && !named.every(({ isLost }) => isLost))
+      return
     const [, newcomer, through] = /register-node -S http:\/\/(\w+):\d+ -h (\w+)/.exec(remedy) ?? []
     if (newcomer !== undefined) return console.register(world.machine(newcomer), through!)
     const [, gone] = /unregister-node -n (\w+)/.exec(remedy) ?? []
@@ -75,7 +76,7 @@ export class Advice {
       demand(machine.mayExit, 'sound advice', () => `no disk was rolled back, and the status says: ${remedy}`)
       return this.#moveJournalAway(machine, 'the status says so')
     }
-    if (/The log of \w+ says why/.test(remedy)) return this.#readLog(named[0]!)
+    if (kind === 'copyStopped') return this.#readLog(named[0]!)
   }
 
   /** The finding has lasted long enough without background faults. */
