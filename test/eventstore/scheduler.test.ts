@@ -57,3 +57,17 @@ t.test(
     await node.eventStore.close()
   }
 )
+
+t.test('an overdue event is published within ten seconds after a slow clock is corrected', async t => {
+  const node = await StoreFixture.open(disk(new GroupHistory()))
+  const { clock, store } = node
+  const hourMs = 3_600_000
+  await store.parts.schedules.schedule(clock.now() + hourMs, event('a', 0))
+  clock.advance(0)
+  await new Promise(resolve => setImmediate(resolve))
+  const slowNow = clock.now.bind(clock)
+  clock.now = () => slowNow() + hourMs
+  clock.advance(10_000)
+  await t.resolves(eventually(() => store.lastToken() === 0, 'the event is published'))
+  await node.eventStore.close()
+})
