@@ -89,7 +89,8 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
         ...quarantine.unerased,
         ...reconciler.failures,
         ...retention.failures,
-        ...failingTransformations(eventStore)
+        ...failingTransformations(eventStore),
+        ...[...eventStore.refused].map(([context, reason]) => ({ context, reason, work: 'open' as const }))
       ]),
     isFull: () => eventStore.writesRefused !== undefined,
     send: (other, report) => calls.report(other, report)

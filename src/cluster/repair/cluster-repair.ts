@@ -32,6 +32,8 @@ export interface ScrubStatus extends ScrubProgress {
   /** Since the start of the process: corrupt files that were found, and those that were repaired. */
   readonly filesFound: number
   readonly filesRepaired: number
+  /** Replicas that cannot be scrubbed, because they could not be opened. */
+  readonly closed: readonly { readonly context: string; readonly reason: string }[]
   readonly corrupt: readonly {
     readonly context: string
     readonly file: string
@@ -53,11 +55,13 @@ const SPARES_PER_NODE = 3
 export class ClusterRepair {
   readonly methods: readonly GrpcMethod[]
   readonly integrity: EventStore['integrity']
+  readonly spare: EventStore['spare']
 
   constructor(private readonly options: ClusterRepairOptions) {
     const { eventStore, link, changed } = options
     this.integrity = eventStore.integrity
-    this.methods = repairMethods(eventStore)
+    this.spare = eventStore.spare
+    this.methods = repairMethods(options)
     this.integrity.peers = context => this.#peers(context)
     this.integrity.onChange = changed
     link.onConnection(({ isConnected }) => {
@@ -74,6 +78,9 @@ export class ClusterRepair {
     return {
       node: this.options.node,
       ...scrubber.progress,
+      closed: [...this.options.eventStore.refused]
+        .filter(([context]) => !corrupt.some(({ name }) => name === context))
+        .map(([context, reason]) => ({ context, reason })),
       filesFound: repairer.stats.found,
       filesRepaired: repairer.stats.repaired,
       corrupt: corrupt.flatMap(({ name: context, segments }) =>
@@ -91,7 +98,11 @@ export class ClusterRepair {
   /** What other nodes need to count the intact replicas; undefined when there is nothing to say. */
   report(): IntegrityReport | undefined {
     const { isOverdue, problem } = this.integrity.scrubber.progress
-    const corrupt = this.integrity.corrupt.map(({ group, isClosed, segments }) => ({
+    // Corruption of deleted events costs no replica of any event.
+    const affected = this.integrity.corrupt.filter(({ segments }) =>
+      segments.some(({ ranges }) => ranges.length > 0)
+    )
+    const corrupt = affected.map(({ group, isClosed, segments }) => ({
       group,
       ranges: joinRanges(
         segments.flatMap(({ ranges }) => ranges),
@@ -122,7 +133,10 @@ export class ClusterRepair {
   async acceptLoss(context: string, folder?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
     const lost = await this.integrity.acceptLoss(record, await this.#directoriesIn(folder, record))
-    if (lost.length > 0) for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
+    if (lost.length === 0) return []
+    for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
+    // Members that have offloaded these events update their stubs. One that misses this does so when a read fails.
+    await Promise.all([this.integrity.check(record, lost), this.#peers(record).check(lost)])
     return joinRanges(lost)
   }
 
@@ -148,7 +162,7 @@ export class ClusterRepair {
   }
 
   #peers(context: ContextName): RepairSources {
-    const { connected, findCopies } = this.options
+    const { connected, findCopies, consensus } = this.options
     const records = this.#members(context)
     for (const source of records)
       if (!connected().includes(source.node)) source.failure = 'it is not connected'
@@ -161,10 +175,16 @@ export class ClusterRepair {
     return {
       records: [...records, ...spares],
       unavailable: () => records.flatMap(({ node, failure }) => (failure ? `${node}: ${failure}` : [])),
+      excludeForked: async () => {
+        if (consensus.status(context.group)?.fork !== undefined)
+          for (const member of records) member.failure ??= 'the history of this node has forked from it'
+        await Promise.all(records.map(member => member.excludeIfForked()))
+      },
       check: async ranges =>
         void (await Promise.all(
           records.map(member => member.check(joinRanges(ranges, REPORTED_RANGES_MAX)))
         )),
+      stubs: async range => (await Promise.all(records.map(member => member.stubs(range)))).flat(),
       summaries: (segment, nextToken) => findCopies(context, segment, nextToken)
     }
   }

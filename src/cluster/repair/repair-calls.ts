@@ -1,4 +1,3 @@
-import type { EventStore } from '../../eventstore/index.js'
 import { type Clock, reasonOf } from '../../kernel/index.js'
 import { callNode, type NodeCalls } from '../../peers/index.js'
 import {
@@ -10,6 +9,7 @@ import {
 import { type GrpcMethod, unaryMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ContextName } from '../tiering/local-replica.js'
+import type { RetentionOptions } from '../tiering/retention-options.js'
 
 interface SourceName extends ContextName {
   /** A position among the node's spare directories. Absent: its replica. */
@@ -28,10 +28,16 @@ interface CheckCall extends SourceName {
   readonly ranges: readonly TokenRange[]
 }
 
+interface StubsCall extends SourceName {
+  readonly range: TokenRange
+}
+
 const RepairMethod = {
   records: '/myelin.Repair/ReadRecords',
   shifts: '/myelin.Repair/ReadShifts',
+  stubs: '/myelin.Repair/ListStubs',
   check: '/myelin.Repair/Check',
+  requireNoFork: '/myelin.Repair/RequireNoFork',
   acceptLoss: '/myelin.Repair/AcceptLoss'
 } as const
 
@@ -64,9 +70,19 @@ export class MemberSource implements RecordSource {
     return this.#read(RepairMethod.shifts, { segment, nextToken, version })
   }
 
+  async stubs(range: TokenRange): Promise<SegmentSummary[]> {
+    const answer = await this.#read(RepairMethod.stubs, { range })
+    return answer.length === 0 ? [] : (JSON.parse(String(answer)) as SegmentSummary[])
+  }
+
   /** Has the member read these events, and report them if they are corrupt. Never rejects. */
   async check(ranges: readonly TokenRange[]): Promise<void> {
     await this.#call(RepairMethod.check, { ranges }, TIMEOUT_MS).catch(() => {})
+  }
+
+  /** Sets `failure` if the member knows that its history has forked. */
+  async excludeIfForked(): Promise<void> {
+    await this.#read(RepairMethod.requireNoFork, {})
   }
 
   /** Has the member give up the events that are intact nowhere, and returns their tokens. */
@@ -100,7 +116,11 @@ export class MemberSource implements RecordSource {
 }
 
 /** Answers `MemberSource`. A replica needs no leader for this, and need not even be open. */
-export function repairMethods({ integrity }: Pick<EventStore, 'integrity'>): GrpcMethod[] {
+export function repairMethods({
+  eventStore,
+  consensus
+}: Pick<RetentionOptions, 'eventStore' | 'consensus'>): GrpcMethod[] {
+  const { integrity } = eventStore
   const method = <Call extends SourceName>(
     path: string,
     answer: (source: RecordSource, call: Call) => Promise<Buffer>
@@ -110,7 +130,7 @@ export function repairMethods({ integrity }: Pick<EventStore, 'integrity'>): Grp
       async request => {
         const call = JSON.parse(String(request)) as Call
         if (call.spare !== undefined) {
-          const spare = await integrity.spares.at(call.name, call.spare)
+          const spare = await eventStore.spare.sourceAt(call.name, call.spare)
           return spare === undefined ? NOTHING : answer(spare, call)
         }
         const source = integrity.sourceOf(call)
@@ -129,9 +149,16 @@ export function repairMethods({ integrity }: Pick<EventStore, 'integrity'>): Grp
       throw new ServerError('AXONIQ-7000', `${length} bytes at ${offset} cannot be read at once`)
     }),
     method<ShiftsCall>(RepairMethod.shifts, (source, call) => source.shifts(call)),
+    method<StubsCall>(RepairMethod.stubs, async (_source, call) =>
+      Buffer.from(JSON.stringify(integrity.stubsOf(call, call.range)))
+    ),
     method<CheckCall>(RepairMethod.check, (_source, call) =>
       integrity.check(call, call.ranges).then(() => NOTHING)
     ),
+    method<SourceName>(RepairMethod.requireNoFork, async (_source, { group }) => {
+      if (consensus.status(group)?.fork === undefined) return NOTHING
+      throw new ServerError('AXONIQ-7000', 'its history has forked')
+    }),
     method<SourceName>(RepairMethod.acceptLoss, async (_source, call) =>
       Buffer.from(JSON.stringify(await integrity.acceptLoss(call)))
     )

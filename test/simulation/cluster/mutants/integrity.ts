@@ -41,7 +41,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     description: 'a start accepts an event file from before a transformation',
     patches: [
       {
-        file: 'src/storage/segments/segment-recovery',
+        file: 'src/storage/segments/segment-identity',
         find: ' && (file.version ?? 0) > (entry.version ?? 0)',
         replace: ''
       }
@@ -49,6 +49,17 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     rule: 'erasure',
     with: ['staleFile'],
     seed: 5
+  },
+  {
+    name: 'no-log-chain-check',
+    description: 'a member takes Raft messages without comparing the history of their sender with its own',
+    patches: [
+      { file: 'src/consensus/driver/messages/inbox', find: 'forkGuard.intercept(message)', replace: 'false' }
+    ],
+    rule: 'detected fork',
+    with: ['diskRollback'],
+    isExclusive: true,
+    seed: 2
   },
   {
     name: 'no-transfer-proof',
