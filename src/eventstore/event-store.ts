@@ -27,7 +27,7 @@ import { preserve } from './preserved/preserve.js'
 import { PreservedStores } from './preserved/preserved-stores.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
 import { pairWithLog } from './recovery/log-pairing.js'
-import { requireNoEvents } from './recovery/missing-directory.js'
+import { mayBeUnmounted, requireNoEvents } from './recovery/missing-directory.js'
 import { replayOnly } from './recovery/replay-only.js'
 import { claimUnknownDirectory } from './recovery/unknown-directory.js'
 import { Quarantine, quarantineFiles } from './removal/quarantine.js'
@@ -330,10 +330,7 @@ export class EventStore {
 
   /** Tells whether a context is closed because its directory is missing or empty, as it is while its volume is not mounted. */
   async lacksDirectory(definition: ContextDefinition): Promise<boolean> {
-    return (
-      this.unavailable.is('damaged', definition) &&
-      (await this.#directories.inspect(definition.directory)).isEmpty
-    )
+    return this.unavailable.is('damaged', definition) && this.files.isMissing(definition)
   }
 
   get writesRefused(): string | undefined {
@@ -410,6 +407,8 @@ export class EventStore {
     }
     if (options.isEmpty)
       requireNoEvents(definition.name, options.directory, this.durableRange(definition.group))
+    if (options.isEmpty && this.hasFailed(definition) && this.#hasState(definition.group))
+      throw new StorageDamagedError(mayBeUnmounted(options.directory))
     if (this.hasFailed(definition)) await probeWrites(ports.fs, options.directory)
     if (options.hasOtherFiles) await this.preserved.restoreLog(options.directory, definition)
     return RunningContext.open(options, this.checkpointer.newest(definition.group))

@@ -18,6 +18,7 @@ import {
   type KnownContext,
   type TrackedReplica
 } from './replica-facts.js'
+import { UnclaimedDirectories } from './unclaimed-directories.js'
 
 export interface LocalReplicasOptions extends Pick<FactSources, 'isFenced'> {
   readonly metadata: () => ClusterMetadata
@@ -65,11 +66,7 @@ const SLOW_MS = 2000
 export class LocalReplicas {
   /** By context id, which is also the number of the group. */
   readonly #replicas = new Map<number, TrackedReplica>()
-  /** Labelled directories without a state. They count once this node is in the cluster that they name. */
-  #unclaimed: (KnownContext & { readonly member?: number | undefined })[] = []
-  /** The directories whose labels an I/O error hides, with the reason. An order may be waiting for their files. */
-  #unreadable: ReadonlyMap<string, string> = new Map()
-  #labelRetry: Timer | undefined
+  readonly #unclaimed: UnclaimedDirectories
   readonly #failures = new Map<number, Failure>()
   /** By name, because a context has to be closed before a new one gets its name. */
   readonly #queue = new KeyedQueue(CONCURRENCY, name => this.#reconcileName(name))
@@ -85,6 +82,10 @@ export class LocalReplicas {
   #isStopped = false
 
   constructor(private readonly options: LocalReplicasOptions) {
+    this.#unclaimed = new UnclaimedDirectories({
+      ...options,
+      changed: () => void this.reconcile().then(options.failuresChanged)
+    })
     options.eventStore.unavailable.onFailure = () => {
       options.failuresChanged()
       options.clock.after(0, () => void this.reconcile())
@@ -100,7 +101,7 @@ export class LocalReplicas {
     return [
       ...[...failed].map(([context, reason]) => ({ context, reason, work: 'storage' as const })),
       ...changes.map(({ context, reason }) => ({ context, reason })),
-      ...[...this.#unreadable].map(([context, reason]) => ({ context, reason }))
+      ...[...this.#unclaimed.unreadable].map(([context, reason]) => ({ context, reason }))
     ]
   }
 
@@ -133,9 +134,7 @@ export class LocalReplicas {
     const groups = new Set([...checkpointer.positions().keys(), ...damages.keys()])
     groups.delete(ADMIN_GROUP)
     const records = metadata().contexts.filter(({ group }) => groups.has(group))
-    const known = new Set(records.map(({ directory }) => directory))
-    this.#unclaimed = []
-    const labels = await this.#readLabels(directory => !known.has(directory))
+    const labels = await this.#unclaimed.scan(new Set(records.map(({ directory }) => directory)))
     const clusters = [metadata().cluster, ...metadata().recoveries.map(({ lostCluster }) => lostCluster)]
     const own = new Map(
       labels
@@ -213,53 +212,14 @@ export class LocalReplicas {
   stop(): void {
     this.#isStopped = true
     this.#retry?.cancel()
-    this.#labelRetry?.cancel()
-  }
-
-  /** Adds the labelled directories to `#unclaimed`, and returns their labels. Those that cannot be read are tried again later. */
-  async #readLabels(isWanted: (directory: string) => boolean) {
-    const unreadable = new Map<string, string>()
-    const labels = await this.options.eventStore.files.labels(isWanted, (directory, error) =>
-      unreadable.set(directory, reasonOf(error))
-    )
-    for (const label of labels)
-      if (!label.isPreserved) this.#unclaimed.push({ ...label, group: label.contextId })
-    this.#unreadable = unreadable
-    this.#retryLabelsLater()
-    return labels
-  }
-
-  #retryLabelsLater(): void {
-    this.#labelRetry?.cancel()
-    if (this.#unreadable.size === 0 || this.#isStopped) return
-    this.#labelRetry = this.options.clock.after(RETRY_MS, () => {
-      void this.#readLabels(directory => this.#unreadable.has(directory))
-        .then(
-          () => this.reconcile(),
-          () => this.#retryLabelsLater()
-        )
-        .then(this.options.failuresChanged)
-    })
+    this.#unclaimed.stop()
   }
 
   #claimDirectories(): void {
-    const metadata = this.options.metadata()
-    const due = this.#unclaimed.filter(
-      ({ cluster, name, directory }) => cluster === metadata.cluster && metadata.hasHad(name, directory)
-    )
-    if (due.length === 0) return
-    this.#unclaimed = this.#unclaimed.filter(context => !due.includes(context))
-    const tracked = [...this.#replicas.values()].flatMap(({ context }) => context ?? [])
-    const known = [...metadata.contexts, ...tracked]
-    for (const context of due) {
-      const { contextId, directory, member } = context
-      // A label that pairs them differently is from before a loss of metadata, and nothing is done on its word.
-      const isConsistent = known.every(
-        other => (other.contextId === contextId) === (other.directory === directory)
-      )
-      if (isConsistent && !this.#replicas.has(contextId))
-        this.#replicas.set(contextId, { context, phase: 'files', member })
-    }
+    const tracked = () => [...this.#replicas.values()].flatMap(({ context }) => context ?? [])
+    for (const context of this.#unclaimed.claim(this.options.metadata(), tracked))
+      if (!this.#replicas.has(context.contextId))
+        this.#replicas.set(context.contextId, { context, phase: 'files', member: context.member })
   }
 
   #plan(id: number): ReplicaAction {
@@ -440,6 +400,7 @@ export class LocalReplicas {
     const context = this.#contextOf(id)!
     const hadState = replica.phase !== 'files'
     if (hadState) replica.phase = 'removing'
+    const mayBeUnmounted = action.kind === 'erase' && hadState && (await eventStore.files.isMissing(context))
     if (action.kind === 'erase') await eventStore.eraseContext(context)
     else if (action.kind === 'preserve') await eventStore.preserveContext(context)
     else if (action.kind === 'discardState') await eventStore.discardState(id)
@@ -449,6 +410,7 @@ export class LocalReplicas {
       await eventStore.quarantineContext(context, { reason: action.reason, member: replica.member, peers })
     }
     this.#replicas.delete(id)
+    if (mayBeUnmounted) this.#unclaimed.watch(context.directory)
     // The context may have been deleted meanwhile, and then that order is still to be carried out.
     if (
       action.kind === 'quarantine' &&

@@ -18,6 +18,7 @@ import { preserve } from '../preserved/preserve.js'
 import { PreservedFolder } from '../preserved/preserved-folder.js'
 import type { PreservedStores } from '../preserved/preserved-stores.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
+import { mayBeUnmounted } from '../recovery/missing-directory.js'
 import { removeIncoming } from '../transfer/segment-install.js'
 import type { Quarantine, QuarantineEntry, QuarantineNote, ReplicaDirectory } from './quarantine.js'
 import { findQuarantinedEvents, type QuarantinedEvents, restoreQuarantined } from './quarantined-events.js'
@@ -47,6 +48,11 @@ export class ReplicaFiles {
     return this.options.directories.labels(...args)
   }
 
+  /** Tells whether the directory of a replica is missing or empty, as it is while its volume is not mounted. */
+  async isMissing({ directory }: ContextDefinition): Promise<boolean> {
+    return (await this.options.directories.inspect(directory)).isEmpty
+  }
+
   /** Rejects if the checkpoint of a replica has events, and its directory may be a bare mount point. */
   async requireMounted(definition: ContextDefinition): Promise<void> {
     const { checkpointer, directories } = this.options
@@ -55,10 +61,7 @@ export class ReplicaFiles {
       | undefined
     if ((checkpoint?.segments?.nextToken ?? 0) <= firstTokenOf(checkpoint)) return
     const { directory, isEmpty } = await directories.inspect(definition.directory)
-    if (isEmpty)
-      throw new Error(
-        `${directory} is missing or empty. If its volume is not mounted, mount it. If the files are lost, create an empty file ${LABEL_FILE} there`
-      )
+    if (isEmpty) throw new Error(mayBeUnmounted(directory))
   }
 
   /** Returns the newest transaction that the files of a closed replica hold beyond its checkpoint; undefined if they hold none. */

@@ -140,3 +140,34 @@ t.test('a node starts although the volume of a deleted context fails, and erases
   t.strictSame(filesOn(old.disk), [])
   t.strictSame(tiered.admin.health().findings, [])
 })
+
+/** A single node whose replica has stopped at its last event, and whose volume is unmounted. */
+async function failedAndUnmounted(t: Test, checkpointedEvents: number) {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
+  const a = tiered.nodes.node('a')
+  await tiered.fill(checkpointedEvents)
+  await checkpointed(a, tiered.group)
+  breakVolume(a.disk, 'write')
+  await tiered.fill(checkpointedEvents + 1)
+  await until('the replica has stopped', () => a.consensus.status(tiered.group) === undefined)
+  return { tiered, a, mount: unmount(a.disk) }
+}
+
+t.test('the deletion of a context reaches a volume that is mounted later, without a restart', async t => {
+  const { tiered, a, mount } = await failedAndUnmounted(t, 3)
+  await tiered.admin.deleteContext(CONTEXT)
+  await virtualTime.sleep(RETRIES_MS)
+  mount()
+  await virtualTime.sleep(RETRIES_MS)
+  t.strictSame(filesOn(a.disk), [])
+  t.strictSame(a.administration.health().findings, [])
+})
+
+t.test('a failed replica without checkpointed events does not resume on the bare mount point', async t => {
+  const { tiered, a, mount } = await failedAndUnmounted(t, 0)
+  await virtualTime.sleep(RETRIES_MS)
+  t.strictSame(filesOn(a.disk), [])
+  t.match(a.administration.health().findings, [{ kind: 'storageFailed', meaning: /is missing or empty/ }])
+  mount()
+  t.same(await eventually(() => tiered.read('a', 0)), [0])
+})

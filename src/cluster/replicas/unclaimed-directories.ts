@@ -1,0 +1,91 @@
+import type { EventStore } from '../../eventstore/index.js'
+import { type Clock, reasonOf, type Timer } from '../../kernel/index.js'
+import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import type { KnownContext } from './replica-facts.js'
+
+export interface UnclaimedDirectoriesOptions {
+  readonly eventStore: Pick<EventStore, 'files'>
+  readonly clock: Clock
+  /** Called when a later read has found a label, or has changed `unreadable`. */
+  readonly changed: () => void
+}
+
+/** A context and the member id of its replica, as the label of a directory names them. */
+export type LabelledContext = KnownContext & { readonly member?: number | undefined }
+
+const RETRY_MS = 5000
+
+/** The labelled directories in the event storage for which this node has no state. An order may be waiting for their files. */
+export class UnclaimedDirectories {
+  #contexts: LabelledContext[] = []
+  #unreadable: ReadonlyMap<string, string> = new Map()
+  readonly #awaited = new Set<string>()
+  #retry: Timer | undefined
+  #isStopped = false
+
+  constructor(private readonly options: UnclaimedDirectoriesOptions) {}
+
+  /** The directories whose labels an I/O error hides, with the reason. They are read again every few seconds. */
+  get unreadable(): ReadonlyMap<string, string> {
+    return this.#unreadable
+  }
+
+  /** Begins anew with all directories but those named. Returns their labels, also those of preserved stores. */
+  scan(except: ReadonlySet<string>) {
+    this.#contexts = []
+    return this.#read(directory => !except.has(directory))
+  }
+
+  /** Looks for the label of a directory until it appears, because its volume may be mounted at any time. */
+  watch(directory: string): void {
+    this.#awaited.add(directory)
+    this.#retryLater()
+  }
+
+  /** Hands out the contexts that the metadata has had, once each. `tracked`: those of which this node has a state. */
+  claim(metadata: ClusterMetadata, tracked: () => readonly KnownContext[]): LabelledContext[] {
+    const due = this.#contexts.filter(
+      ({ cluster, name, directory }) => cluster === metadata.cluster && metadata.hasHad(name, directory)
+    )
+    if (due.length === 0) return []
+    this.#contexts = this.#contexts.filter(context => !due.includes(context))
+    const known = [...metadata.contexts, ...tracked()]
+    // A label that pairs them differently is from before a loss of metadata, and nothing is done on its word.
+    return due.filter(({ contextId, directory }) =>
+      known.every(other => (other.contextId === contextId) === (other.directory === directory))
+    )
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#retry?.cancel()
+  }
+
+  async #read(isSelected: (directory: string) => boolean) {
+    const unreadable = new Map<string, string>()
+    const labels = await this.options.eventStore.files.labels(isSelected, (directory, error) =>
+      unreadable.set(directory, reasonOf(error))
+    )
+    for (const label of labels) {
+      this.#awaited.delete(label.directory)
+      if (!label.isPreserved) this.#contexts.push({ ...label, group: label.contextId })
+    }
+    this.#unreadable = unreadable
+    this.#retryLater()
+    return labels
+  }
+
+  #retryLater(): void {
+    this.#retry?.cancel()
+    if (this.#unreadable.size + this.#awaited.size === 0 || this.#isStopped) return
+    this.#retry = this.options.clock.after(RETRY_MS, () => {
+      const hadFailures = this.#unreadable.size > 0
+      const isDue = (name: string) =>
+        this.#unreadable.has(name) || this.#awaited.has(name.replace(/^context\./, ''))
+      this.#read(isDue).then(
+        labels => (hadFailures || labels.length + this.#unreadable.size > 0) && this.options.changed(),
+        () => this.#retryLater()
+      )
+    })
+  }
+}
