@@ -76,6 +76,8 @@ export interface Fork {
   readonly head: LogHead
   /** Name of the other member's node. */
   readonly peer: string
+  /** Its member id. A node that has lost its data joins again with another. */
+  readonly peerId: number
   /** As of the detection. */
   readonly peerHead: LogHead
 }

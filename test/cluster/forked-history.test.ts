@@ -1,11 +1,13 @@
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { Passwords } from '../../src/access/index.js'
 import { ClusterAccess, type Finding } from '../../src/cluster/index.js'
 import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
+import { MessageType } from '../../src/consensus/core/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { MemoryDisk, type MemoryNode } from './memory/memory-node.js'
 import { checkpointed, join, type MemoryNodes, nodesOf, until } from './memory/memory-nodes.js'
+import { virtualTime } from './memory/virtual-time.js'
 
 /** The disk must be that of a stopped node. */
 async function copyOf({ fs, store }: MemoryDisk): Promise<MemoryDisk> {
@@ -100,7 +102,8 @@ t.test('all nodes report a fork as critical, the witness keeps its events, and t
       severity: 'broken',
       title: /has forked between b and a$/,
       meaning: /In default, b is at log entry \d+ \(term \d+\) and a was at \d+ \(term \d+\)/,
-      remedy: /stop b, move its directories aside and keep them.* myelin register-node -S \S+ -h a$/
+      remedy:
+        /stop b, move its directories aside and keep them.* myelin register-node -S \S+ -h a\. To keep that of b: /
     })
   const restarted = await nodes.restart('b')
   await findingOn(restarted, 'historyForked', 'default')
@@ -111,6 +114,162 @@ t.test('all nodes report a fork as critical, the witness keeps its events, and t
   await join(empty, a, [])
   await until('b has the events of a', () => eventsOn(empty) === 8)
   await healthy(a, empty)
+})
+
+const THREE = ['a', 'b', 'c']
+
+/** `b` and `c` are restored from cold copies, and store 6 events in the term in which `a`, which is down, has 12 others. */
+async function restoreMajority(nodes: MemoryNodes) {
+  await nodes.form(...THREE)
+  await virtualTime.sleep(3000)
+  const copies = new Map<string, MemoryDisk>()
+  for (const name of THREE) copies.set(name, await copyOf(nodes.crash(name)))
+  for (const name of THREE) await nodes.start(name, nodes.node(name).disk)
+  for (let i = 0; i < 12; i++) await nodes.append()
+  const a = nodes.node('a')
+  await until('a has the events', () => eventsOn(a) === 12)
+  await checkpointed(a, groupOf(a))
+  for (const name of THREE) nodes.crash(name)
+  for (const name of ['b', 'c']) await nodes.start(name, copies.get(name))
+  for (let i = 0; i < 6; i++) await nodes.append()
+  await until('b and c have the events', () => ['b', 'c'].every(name => eventsOn(nodes.node(name)) === 6))
+  return copies
+}
+
+/** Restarts all nodes, and lets only `a` campaign for a while. `hidesHistory`: votes say nothing of the log, as in release 0.3.0. */
+async function returnAsCandidate(nodes: MemoryNodes, { hidesHistory = false } = {}): Promise<void> {
+  const { filter } = nodes.network
+  const { preVote, preVoteResponse, vote, voteResponse } = MessageType
+  const votes: number[] = [preVote, preVoteResponse, vote, voteResponse]
+  nodes.network.filter = (from, to, sent) => {
+    if (hidesHistory && votes.includes(sent.message.type)) sent.message.voteCommitTerm = 0
+    return (
+      filter(from, to, sent) && (from === 'a' || sent.message.type !== preVote || sent.group === ADMIN_GROUP)
+    )
+  }
+  for (const name of ['b', 'c']) await nodes.restart(name)
+  await nodes.start('a', nodes.node('a').disk)
+  await virtualTime.sleep(15_000)
+  nodes.network.filter = filter
+}
+
+/** `a` has won an election, so `b` and `c` have stopped. */
+async function stopMajority(nodes: MemoryNodes) {
+  const copies = await restoreMajority(nodes)
+  await returnAsCandidate(nodes, { hidesHistory: true })
+  return copies
+}
+
+async function expectFinding(t: Test, node: MemoryNode, expected: object): Promise<void> {
+  await virtualTime.sleep(5000)
+  const findings = node.administration.health().findings.filter(({ severity }) => severity === 'broken')
+  t.equal(findings.length, 1)
+  t.match(findings[0], { kind: 'historyForked', contexts: ['default'], ...expected })
+}
+
+async function expectWorking(t: Test, nodes: MemoryNodes, events: number): Promise<void> {
+  t.equal(await nodes.append(), events)
+  await until('all have the events', () => THREE.every(name => eventsOn(nodes.node(name)) === events + 1))
+  await healthy(...THREE.map(name => nodes.node(name)))
+}
+
+t.test('a returning minority is not elected, although it has compacted the entries that differ', async t => {
+  const nodes = nodesOf(t)
+  await restoreMajority(nodes)
+  await returnAsCandidate(nodes)
+  await virtualTime.sleep(10_000)
+  await expectFinding(t, nodes.node('b'), {
+    title: /^The history of default has forked between a and [bc]$/,
+    meaning: /The history of b and c has a quorum.*stopped on a,/,
+    remedy: /To keep that of b and c: stop a, move its directories aside and keep them, start a empty/
+  })
+  if (t.passing()) t.equal(await nodes.append(), 6)
+})
+
+t.test('the status of a stopped majority offers both sides', async t => {
+  const expected = {
+    title: /^Nothing can be stored in default: the history of default has forked between b and a$/,
+    meaning: /The history of b and c has a quorum of the primaries, and that of a has none/
+  }
+  t.test('the advice keeps the majority', async t => {
+    const nodes = nodesOf(t)
+    await stopMajority(nodes)
+    for (const name of THREE)
+      await expectFinding(t, nodes.node(name), {
+        ...expected,
+        remedy:
+          /To keep that of b and c: stop a, move its directories aside and keep them, restart b and c, start a empty, and let it join again: myelin register-node -S \S+ -h b\. /
+      })
+    nodes.crash('a')
+    for (const name of ['b', 'c']) await nodes.restart(name)
+    await join(await nodes.start('a'), nodes.node('b'))
+    await expectWorking(t, nodes, 6)
+  })
+
+  t.test('the advice keeps the minority', async t => {
+    const nodes = nodesOf(t)
+    await stopMajority(nodes)
+    await expectFinding(t, nodes.node('c'), {
+      remedy:
+        /To keep that of a: stop all other nodes, move their directories aside and keep them, restart a, run "myelin continue-alone -S \S+", then start the others empty and register them/
+    })
+    for (const name of ['b', 'c']) nodes.crash(name)
+    const a = await nodes.restart('a')
+    const { node, cluster } = await a.cluster.quorumRecovery.preview({})
+    await a.cluster.quorumRecovery.recover({ node, cluster, by: 'operator' })
+    for (const name of ['b', 'c']) await join(await nodes.start(name), a)
+    await expectWorking(t, nodes, 12)
+  })
+})
+
+t.test('replicas that have stopped for a history that is gone are restarted, never emptied', async t => {
+  const expected = {
+    title: /^Nothing can be stored in default/,
+    remedy: /^Restart b and c, and keep their data[^:]*$/
+  }
+  t.test('the other member is down, then empty, then registered', async t => {
+    const nodes = nodesOf(t)
+    await stopMajority(nodes)
+    nodes.crash('a')
+    await expectFinding(t, nodes.node('b'), {
+      remedy: /To keep that of a: start a, and read the status again$/
+    })
+    const a = await nodes.start('a')
+    await expectFinding(t, nodes.node('b'), expected)
+    await join(a, nodes.node('b'))
+    for (const name of THREE) await expectFinding(t, nodes.node(name), expected)
+    for (const name of ['b', 'c']) await nodes.restart(name)
+    await expectWorking(t, nodes, 6)
+  })
+
+  t.test('the other member is restored from before the fork', async t => {
+    const nodes = nodesOf(t)
+    const copies = await stopMajority(nodes)
+    nodes.crash('a')
+    await nodes.start('a', copies.get('a'))
+    await virtualTime.sleep(5000)
+    t.match(await findingOn(nodes.node('b'), 'historyForked', 'default'), expected)
+    for (const name of ['b', 'c']) await nodes.restart(name)
+    t.equal(await nodes.append(), 6)
+  })
+})
+
+t.test('a blocked election is reported once, and only while the other member has its history', async t => {
+  const nodes = nodesOf(t)
+  await restoreMajority(nodes)
+  nodes.crash('c')
+  const b = await nodes.restart('b')
+  await nodes.start('a', nodes.node('a').disk)
+  await virtualTime.sleep(10_000)
+  await expectFinding(t, b, {
+    title: /^Nothing can be stored in default/,
+    meaning: /Neither history is known to have a quorum/,
+    remedy: /^Delete nothing. Start c if you can/
+  })
+  nodes.crash('a')
+  await nodes.start('a')
+  await virtualTime.sleep(5000)
+  t.notOk(b.administration.health().findings.some(({ kind }) => kind === 'historyForked'))
 })
 
 t.test('a witness that has lost its journal keeps the events after its checkpoint', async t => {

@@ -39,6 +39,7 @@ function reportOn(
       problem.kind,
       problem.severity,
       problem.nodes,
+      problem.variant,
       isCorruption(problem.kind) && problem.context
     ])
     const known = byCause.get(cause)

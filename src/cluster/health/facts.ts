@@ -62,6 +62,8 @@ export interface ContextFacts {
 
 export interface ForkFacts extends Fork {
   readonly node: string
+  /** The peer has been removed, emptied or restored since, so the fork may be gone. */
+  readonly isOutdated: boolean
 }
 
 export interface MemberFacts {

@@ -1,6 +1,10 @@
 import type { LogHead } from '../../consensus/index.js'
 import { formatList } from '../../kernel/index.js'
+import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { ClusterFacts, ContextFacts, ForkFacts } from './facts.js'
+import { type Side, sidesOf } from './fork-sides.js'
+import { urlOf } from './node-url.js'
+import { storesNothing } from './problems.js'
 import type { Finding } from './report.js'
 
 type Texts = Pick<Finding, 'title' | 'meaning' | 'remedy'>
@@ -8,27 +12,95 @@ type Texts = Pick<Finding, 'title' | 'meaning' | 'remedy'>
 export interface HistorySubject {
   readonly node: string
   readonly contexts: readonly string[]
-  /** The command that lets the node join again once it is empty. */
-  readonly registration: string
+  /** The command that lets an empty node join again through a member. */
+  readonly registration: (node: string, through: string) => string
 }
 
 const FORKED_HISTORY = 'see "A forked history" in docs/recovery.md'
 /** More contexts than this would bury the remedy. The log of the node has the heads of all. */
 const HEADS_MAX = 3
 
-/** The texts for a node whose history contradicts that of another member. */
-export function forkTexts({ node, contexts, registration }: HistorySubject, facts: ClusterFacts): Texts {
-  const forks = forksOf(node, contexts, facts)
-  const { peer, kind } = forks[0]!
-  const effect =
-    kind === 'blockedElection'
-      ? 'They do not vote for each other, so there is no leader'
-      : `These replicas have stopped on ${node}, which keeps its files`
-  return {
-    title: `The history of ${formatList(contexts)} has forked between ${node} and ${peer}`,
-    meaning: `A node was restored from an older copy, and each side may have acknowledged events that the other lacks. ${headsOf(forks)}. ${effect}`,
-    remedy: `Delete nothing, and choose one history (${FORKED_HISTORY}). To keep that of ${peer}: stop ${node}, move its directories aside and keep them, start it empty, and let it join again: ${registration}`
+/** The texts for contexts in which the same members have contradicting histories. */
+export function forkTexts(subject: HistorySubject, facts: ClusterFacts): Texts {
+  const contexts = named(subject.contexts, facts)
+  const { forks, outdated, own, other } = sidesOf(contexts[0]!)!
+  if (outdated.length > 0) {
+    const names = formatList(outdated)
+    const peers = formatList([...new Set(forks.filter(fork => fork.isOutdated).map(({ peer }) => peer))])
+    return {
+      title: forkTitle(contexts, `has stopped on ${names} at a fork that may be gone`),
+      meaning: `The other history was that of ${peers}, whose replica has been removed, emptied or restored since. A stopped replica compares its history again only when its node starts`,
+      remedy: `Restart ${names}, and keep ${outdated.length === 1 ? 'its' : 'their'} data, which may be the only copy of acknowledged events`
+    }
   }
+  const { node, peer } = forks[0]!
+  const sides = other.hasQuorum ? ([other, own] as const) : ([own, other] as const)
+  const [first, second] = sides.map(({ nodes }) => formatList(nodes))
+  const quorum = sides[0].hasQuorum
+    ? `The history of ${first} has a quorum of the primaries, and that of ${second} has none`
+    : 'Neither history is known to have a quorum of the primaries'
+  const stopped = forks.filter(({ kind }) => kind === 'diverged').map(fork => fork.node)
+  const effect =
+    stopped.length === 0
+      ? 'The two sides do not vote for each other, so there is no leader'
+      : `These replicas have stopped on ${formatList(stopped)}, and their files are kept`
+  const absent = contexts[0]!.members
+    .filter(({ role, state }) => role === 'PRIMARY' && state === 'silent')
+    .map(member => member.node)
+  const opening =
+    sides[0].hasQuorum || absent.length === 0
+      ? 'Delete nothing, and choose'
+      : `Delete nothing. Start ${formatList(absent)} if you can, which may give one side a quorum. Otherwise choose`
+  const choices = [keeping(sides[0], sides[1], subject, facts), keeping(sides[1], sides[0], subject, facts)]
+  return {
+    title: forkTitle(contexts, `has forked between ${node} and ${peer}`),
+    meaning: `A node was restored from an older copy, and each side may have acknowledged events that the other lacks. ${headsOf(forksOf(node, subject.contexts, facts))}. ${quorum}. ${effect}`,
+    remedy: `${opening} one history (${FORKED_HISTORY}). ${choices.join('. ')}`
+  }
+}
+
+function forkTitle(contexts: readonly ContextFacts[], predicate: string): string {
+  const namesOf = (some: readonly ContextFacts[]) => formatList(some.map(({ context }) => context))
+  const down = contexts.filter(storesNothing)
+  const stores = down.filter(({ context }) => context !== ADMIN_CONTEXT)
+  const history = `history of ${namesOf(contexts)} ${predicate}`
+  if (down.length === 0) return `The ${history}`
+  return stores.length === 0
+    ? `Nodes, contexts and users cannot be changed: the ${history}`
+    : `Nothing can be stored in ${namesOf(stores)}: the ${history}`
+}
+
+/** The steps that end with the history of `kept` on all members. */
+function keeping(kept: Side, dropped: Side, { registration }: HistorySubject, facts: ClusterFacts): string {
+  const goal = `To keep that of ${formatList(kept.nodes)}`
+  const isConnected = (node: string) => facts.nodes.some(({ name, connected }) => name === node && connected)
+  // A node that does not answer may have been emptied, and then the other side has the only replicas.
+  const away = kept.nodes.filter(node => !isConnected(node))
+  const survivor = facts.nodes.find(({ name }) => kept.nodes.includes(name) && isConnected(name))
+  if (survivor === undefined) return `${goal}: start ${formatList(away)}, and read the status again`
+  if (!kept.hasQuorum)
+    return `${goal}: stop all other nodes, move their directories aside and keep them, restart ${survivor.name}, run "myelin continue-alone -S ${urlOf(survivor, facts)}", then start the others empty and register them. This keeps only the data of ${survivor.name}, in all contexts`
+  const names = formatList(dropped.nodes)
+  const [its, it] = dropped.nodes.length === 1 ? ['its', 'it'] : ['their', 'them']
+  const stopped = kept.nodes.filter(node =>
+    facts.contexts.some(({ forks }) => forks?.some(fork => fork.node === node && fork.kind === 'diverged'))
+  )
+  const steps = [
+    ...(facts.contexts.some(context => needsAnyOf(dropped.nodes, context))
+      ? [`add primaries on other nodes to each context that has no quorum without ${names}`]
+      : []),
+    `stop ${names}`,
+    `move ${its} directories aside and keep them`,
+    ...(stopped.length > 0 ? [`restart ${formatList(stopped)}`] : []),
+    `start ${names} empty`
+  ]
+  const commands = dropped.nodes.map(node => registration(node, survivor.name))
+  return `${goal}: ${steps.join(', ')}, and let ${it} join again: ${commands.join('; ')}`
+}
+
+function needsAnyOf(nodes: readonly string[], { members, primaries }: ContextFacts): boolean {
+  const count = members.filter(({ node, role }) => role === 'PRIMARY' && nodes.includes(node)).length
+  return count > 0 && 2 * count >= primaries
 }
 
 /** The texts for a node that has lost entries that it had acknowledged. The group still has them. */

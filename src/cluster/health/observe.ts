@@ -1,10 +1,10 @@
-import type { Member } from '../../consensus/index.js'
+import type { Fork, Member } from '../../consensus/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from '../routing/node-reports.js'
 import type { GroupReport, IntegrityReport } from '../rpc/protocol.js'
-import type { ClusterFacts, ContextFacts, HttpEndpoint, MemberState, SplitFacts } from './facts.js'
+import type { ClusterFacts, ContextFacts, ForkFacts, HttpEndpoint, MemberState, SplitFacts } from './facts.js'
 
 export interface Observation {
   /** Name of this node in the metadata. */
@@ -76,7 +76,9 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
     backupsNeeded: leading?.backupsNeeded ?? 0,
     lacksOldEvents: leading?.hasDropped === true && !hasWholeCopy(record.group, knowledge),
     deletionSuspended: leading?.deletionSuspended,
-    forks: replicas.flatMap(({ node, report }) => (report?.fork ? [{ node, ...report.fork }] : [])),
+    forks: replicas.flatMap(({ node, report }) =>
+      report?.fork ? forkFacts(node, report.fork, record.group, knowledge) : []
+    ),
     differingStates: replicas.flatMap(({ node, report }) =>
       report?.stateDiffersAt === undefined ? [] : [{ node, index: report.stateDiffersAt }]
     ),
@@ -92,6 +94,23 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
       state: stateOf(member, record, leading, knowledge)
     }))
   }
+}
+
+/** A replica reports a fork as it found it. One that has not stopped for it needs no attention once the peer has changed. */
+function forkFacts(
+  node: string,
+  fork: Fork,
+  group: number,
+  { nodes, reports, groupsOf }: Knowledge
+): ForkFacts[] {
+  const { kind, peer, peerId, peerHead } = fork
+  const groups = groupsOf(peer)
+  const { member = peerId, term = peerHead.term } = groups?.get(group) ?? {}
+  const isGone =
+    !nodes.some(({ name }) => name === peer) || reports.isEmpty(peer) || groups?.has(group) === false
+  // Only a restore lowers the term of a member.
+  const isOutdated = isGone || member !== peerId || term < peerHead.term
+  return isOutdated && kind === 'blockedElection' ? [] : [{ node, ...fork, isOutdated }]
 }
 
 /** Release 0.3.0 does not say how much it has dropped. */

@@ -1,5 +1,6 @@
 import { countIntact } from './corruption.js'
 import type { ClusterFacts, ContextFacts, MemberFacts, MemberState } from './facts.js'
+import { sidesOf } from './fork-sides.js'
 import type { Finding, FindingKind } from './report.js'
 
 /** Something that is wrong in one context, or with one node. */
@@ -10,6 +11,8 @@ export interface Problem {
   readonly nodes: readonly string[]
   /** The context works, and stops when one more node fails. */
   readonly isAtRisk?: boolean
+  /** Problems that differ in this need different remedies, so they are never one finding. */
+  readonly variant?: string
 }
 
 const KINDS: Partial<Record<MemberState, FindingKind>> = {
@@ -84,12 +87,25 @@ function withHistoryProblems(facts: ContextFacts): Problem[] {
     nodes: [node]
   })
   return [
-    ...forks.map(({ kind, node }) =>
-      broken(kind === 'rolledBack' ? 'replicaRolledBack' : 'historyForked', node)
-    ),
+    ...forkIn(facts),
+    ...forks.filter(({ kind }) => kind === 'rolledBack').map(({ node }) => broken('replicaRolledBack', node)),
     ...differingStates.map(({ node }) => broken('stateDiffers', node)),
     ...problemsIn(facts).filter(({ nodes }) => !forks.some(({ node }) => nodes.includes(node)))
   ]
+}
+
+/** One problem for all members that report the fork, because advice for each alone could empty a quorum. */
+function forkIn(facts: ContextFacts): Problem[] {
+  const sides = sidesOf(facts)
+  if (sides === undefined) return []
+  const { context } = facts
+  const nodes = sides.forks.map(({ node }) => node)
+  const variant = JSON.stringify([sides.outdated, sides.own, sides.other])
+  return [{ kind: 'historyForked', severity: 'broken', context, nodes, variant }]
+}
+
+export function storesNothing(facts: ContextFacts): boolean {
+  return stoppageOf(facts) !== undefined
 }
 
 /** While a SECONDARY is only away, the finding about that node says what to do. */

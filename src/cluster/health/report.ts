@@ -44,7 +44,7 @@ export type FindingKind =
   | 'eventsUnreadable'
   /** The scrub of the node fails, or is overdue. */
   | 'scrubFailing'
-  /** The node and another member have committed different entries, because a node was restored from an older copy. */
+  /** The nodes and other members have committed different entries, because a node was restored from an older copy. */
   | 'historyForked'
   /** The node has lost entries that it had acknowledged. */
   | 'replicaRolledBack'

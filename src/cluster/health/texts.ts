@@ -50,12 +50,11 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
   }
   const historyTexts = HISTORY_TEXTS[subject.kind]
   if (historyTexts !== undefined) {
-    const node = subject.nodes[0]!
-    // The node that reports may be the one that has to join.
-    const contexts = facts.contexts.filter(({ context }) => subject.contexts.includes(context))
-    const through = contexts[0]!.forks?.find(fork => fork.node === node)?.peer ?? facts.node
-    const command = registration(node, { ...facts, node: through })
-    return historyTexts({ node, contexts: subject.contexts, registration: command }, facts)
+    const register = (name: string, through: string) => registration(name, { ...facts, node: through })
+    return historyTexts(
+      { node: subject.nodes[0]!, contexts: subject.contexts, registration: register },
+      facts
+    )
   }
   if (subject.kind === 'storeHeld') return heldStoreTexts(subject, facts)
   return subject.severity === 'broken' ? brokenTexts(subject, facts) : degradedTexts(subject, facts)

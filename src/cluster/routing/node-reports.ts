@@ -295,6 +295,8 @@ function reportOf(group: number, { consensus, waitsFor, followers }: NodeReports
   const others = role === 'leader' ? followers(status) : []
   return {
     group,
+    member: self,
+    term,
     ...(role === 'leader' && { leads: term }),
     role: membership.members.find(({ id }) => id === self)?.role,
     ...(status.lastTerm <= FOUNDING_TERM && { isNew: true }),

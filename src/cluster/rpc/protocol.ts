@@ -167,6 +167,9 @@ export interface HeldStore {
 
 export interface GroupReport {
   readonly group: number
+  /** Member id and current term of the replica. Release 0.3.0 sends neither. */
+  readonly member?: number | undefined
+  readonly term?: number | undefined
   /** Term in which the node leads the group. */
   readonly leads?: number | undefined
   /** Current role of the node; none until it is added to the group. */

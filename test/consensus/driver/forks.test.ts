@@ -248,6 +248,50 @@ t.test('a forked primary with a longer log and a higher term does not depose the
   t.equal(await cluster.propose(cluster.leader!, 'x'), 'result of x')
 })
 
+// Both histories continue with the same term. That of the majority begins `offset` entries later.
+for (const { offset, later, isCommitted = true } of [
+  { offset: 0, later: 6 },
+  { offset: 6, later: 6 },
+  { offset: -6, later: 12 },
+  { offset: 0, later: 1, isCommitted: false }
+])
+  t.test(
+    `a forked primary with a compacted log gets no votes: ${JSON.stringify({ offset, later, isCommitted })}`,
+    async t => {
+      const world = await RollbackCluster.start(THREE)
+      const { cluster } = world
+      const { a, b, c, network } = cluster
+      const copyAll = () => new Map([a, b, c].map(node => [node, world.copyOf(node)]))
+      const restartOnly = async (nodes: readonly TestNode[], copies = copyAll()) => {
+        for (const node of [a, b, c]) if (node.isUp) cluster.crash(node)
+        for (const node of nodes) await world.restart(node, copies.get(node))
+        await world.write([])
+      }
+      await world.write(['common'])
+      const early = copyAll()
+      await world.write(texts('common', 6))
+      const late = copyAll()
+      await restartOnly([a, b, c], offset > 0 ? early : late)
+      await world.write(texts('lost', 30))
+      const { term } = a.status
+      await world.compact(a)
+      await restartOnly([b, c], offset < 0 ? early : late)
+      if (!isCommitted)
+        network.filter = (_from, _to, { message }) => message.type !== MessageType.appendResponse
+      await world.write(texts('later', later))
+      t.match(b.status, { lastTerm: term, commit: b.status.last - (isCommitted ? 0 : later) })
+      for (const node of [b, c]) await world.compact(node)
+
+      network.filter = (from, _to, { message }) => from === a.name || message.type !== MessageType.preVote
+      for (const node of [a, b, c]) await world.restart(node)
+      await cluster.advance(6000)
+      t.equal(a.status.term, term, 'no pre-vote has succeeded')
+      network.filter = () => true
+      await cluster.until(() => a.status.role === 'fatal')
+      t.equal(await cluster.propose(cluster.leader!, 'x'), 'result of x')
+    }
+  )
+
 t.test('two primaries of different histories elect no leader, and say why', async t => {
   const world = await forkOfThree(texts('lost', 2))
   const { cluster } = world

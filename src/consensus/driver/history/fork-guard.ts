@@ -3,7 +3,13 @@ import { type Index, type MemberId, type Message, MessageType, type Term } from 
 import type { Fork, GroupPosition, LogHead } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import type { Peers } from '../members/peers.js'
-import { encodeForkNotice, followsAcknowledged, forkNoticeIn, logDigestIn } from '../messages/extensions.js'
+import {
+  encodeForkNotice,
+  followsAcknowledged,
+  forkNoticeIn,
+  logDigestIn,
+  termSampleIn
+} from '../messages/extensions.js'
 import type { Sender } from '../messages/sender.js'
 import { nextDigest, termIn } from './history.js'
 
@@ -150,10 +156,21 @@ export class ForkGuard {
    */
   #interceptVote(message: Message): boolean {
     const { from, voteCommit: index, voteCommitTerm: term } = message
-    if (term === 0 || !this.#contradicts(index, term, logDigestIn(message))) return false
+    if (term === 0) return false
+    if (!this.#contradicts(index, term, logDigestIn(message)) && !this.#contradictsSample(message))
+      return false
     if (!this.needs.replica.hasLeader)
       this.#blockedElection = this.#fork('blockedElection', from, { index, term })
     return true
+  }
+
+  #contradictsSample(vote: Message): boolean {
+    const { voteCommit, voteCommitTerm: term } = vote
+    const sample = termSampleIn(vote)
+    if (sample === undefined) return false
+    // An entry that the sender has not committed may have been replaced here by one of another term.
+    const isComparable = sample.index <= voteCommit || this.needs.replica.termAt(sample.index) === term
+    return isComparable && this.#contradicts(sample.index, term, sample.digest)
   }
 
   /**
@@ -177,6 +194,12 @@ export class ForkGuard {
   #fork(kind: Fork['kind'], peer: MemberId, peerHead: LogHead): Fork {
     const { replica, peers } = this.needs
     const { lastIndex: index, lastTerm: term } = replica.core.raft.log
-    return { kind, head: { index, term }, peer: peers.nodeOf(peer) ?? `member ${peer}`, peerHead }
+    return {
+      kind,
+      head: { index, term },
+      peer: peers.nodeOf(peer) ?? `member ${peer}`,
+      peerId: peer,
+      peerHead
+    }
   }
 }

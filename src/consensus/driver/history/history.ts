@@ -106,6 +106,12 @@ export class History {
     return start?.[TERM_START_FIELDS + index - start[1]]
   }
 
+  /** The last entry of this term whose digest outlives compaction, or will once it is applied. Undefined: no entry of the term is applied. */
+  lastRememberedIn(term: Term): Index | undefined {
+    const first = this.#terms.findLast(([other]) => other === term)?.[1]
+    return first === undefined ? undefined : Math.min(first + DIGESTS_PER_TERM - 1, this.#lastIndex)
+  }
+
   /** The term of an applied entry, also of a compacted one. Undefined: it is older than the remembered terms. */
   appliedTermAt(index: Index): Term | undefined {
     return termIn({ terms: this.#terms }, index)

@@ -24,6 +24,7 @@ import { decodeTable, tableUpdate } from '../members/membership.js'
  * | log digest     | append, appendResponse without reject | context: digest at index, 0: none; response: logTerm, its term  |
  * | log digest     | heartbeat with index 0                | context: digest at commit, 0: none                              |
  * | log digest     | votes, pre-votes, and their responses | context: digest at voteCommit, which grants carry too; 0: none  |
+ * | term sample    | votes, pre-votes, and their responses | commit: an early entry of voteCommitTerm; hint: digest, 0: none |
  * | acknowledged   | append                                | hint: 1 if the receiver has acknowledged the entry at index     |
  * | fork notice    | forkNotice                            | index: the leader's last index                                  |
  * | state digest   | stateDigest                           | index: applied; hint: where it starts; context: its value       |
@@ -78,7 +79,7 @@ export function diskIn({ vote }: Message): number {
 /** What identifies the sender's log in its messages. */
 export interface IdentifiedLog {
   readonly core: Pick<RaftCore, 'raft'>
-  readonly history: Pick<History, 'digestAt'>
+  readonly history: Pick<History, 'digestAt' | 'lastRememberedIn'>
   termAt(index: Index): Term | undefined
 }
 
@@ -108,8 +109,24 @@ export function attachLogDigest(message: Message, log: IdentifiedLog): void {
       message.voteCommit = raft.log.committed
       message.voteCommitTerm = log.termAt(raft.log.committed) ?? 0
       message.context = log.history.digestAt(raft.log.committed) ?? 0
+      attachTermSample(message, log)
       break
   }
+}
+
+/** The receiver may have compacted the entry at `voteCommit`, but it remembers how each term began. */
+function attachTermSample(vote: Message, log: IdentifiedLog): void {
+  let index = log.history.lastRememberedIn(vote.voteCommitTerm)
+  if (index === undefined) return
+  // The term may have had fewer entries.
+  while (index > vote.voteCommit && log.termAt(index) !== vote.voteCommitTerm) index--
+  vote.commit = index
+  vote.hint = log.history.digestAt(index) ?? 0
+}
+
+/** Only for votes, pre-votes and their responses. The entry is of `voteCommitTerm`, and may be uncommitted. */
+export function termSampleIn({ commit, hint }: Message): { index: Index; digest: number } | undefined {
+  return hint === 0 ? undefined : { index: commit, digest: hint }
 }
 
 /** Only for the types of `attachLogDigest`. Undefined: the sender does not know it, or is of an earlier release. */

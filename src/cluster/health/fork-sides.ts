@@ -1,0 +1,57 @@
+import type { ContextFacts, ForkFacts } from './facts.js'
+
+/** The members that are known to share a history. */
+export interface Side {
+  readonly nodes: readonly string[]
+  /** Its primaries that answer, stopped or not, can elect a leader. */
+  readonly hasQuorum: boolean
+}
+
+export interface Sides {
+  /** Sorted by node, so that all nodes give the same advice. Never empty. */
+  readonly forks: readonly ForkFacts[]
+  /** Nodes whose replicas have stopped for a history that their peer no longer has. The sides mean nothing until they have restarted. */
+  readonly outdated: readonly string[]
+  /** The side of the node that reports the first fork. */
+  readonly own: Side
+  /** The side of its peer. */
+  readonly other: Side
+}
+
+/** Divides the members of a context by the forks that they report, assuming two histories. Undefined: none is reported. */
+export function sidesOf({
+  forks: reported = [],
+  members,
+  leader,
+  primaries
+}: ContextFacts): Sides | undefined {
+  const forks = reported
+    .filter(({ kind }) => kind !== 'rolledBack')
+    .sort((a, b) => (a.node < b.node ? -1 : 1))
+  if (forks.length === 0) return undefined
+  const isOwn = new Map<string, boolean>()
+  for (const pending = [...forks]; pending.length > 0; ) {
+    const linked = pending.findIndex(({ node, peer }) => isOwn.has(node) || isOwn.has(peer))
+    const { node, peer } = pending.splice(Math.max(0, linked), 1)[0]!
+    if (!isOwn.has(node)) isOwn.set(node, isOwn.get(peer) !== true)
+    if (!isOwn.has(peer)) isOwn.set(peer, !isOwn.get(node))
+  }
+  // A member that follows a leader has compared its history with the leader's. Without a leader, the side of the others is unknown.
+  if (leader !== null) {
+    const isLeadersOwn = isOwn.get(leader) ?? false
+    for (const { node, role, state } of members) {
+      const follows =
+        node === leader || (role !== 'MESSAGING_ONLY' && (state === 'works' || state === 'late'))
+      if (follows && !isOwn.has(node)) isOwn.set(node, isLeadersOwn)
+    }
+  }
+  const side = (own: boolean): Side => {
+    const nodes = [...isOwn.keys()].filter(node => isOwn.get(node) === own).sort()
+    const voters = members.filter(
+      ({ node, role, state }) => role === 'PRIMARY' && state !== 'silent' && nodes.includes(node)
+    )
+    return { nodes, hasQuorum: 2 * voters.length > primaries }
+  }
+  const outdated = forks.filter(({ isOutdated }) => isOutdated).map(({ node }) => node)
+  return { forks, outdated, own: side(true), other: side(false) }
+}

@@ -1,0 +1,69 @@
+import t from 'tap'
+import { HealthEvaluator } from '../../../src/cluster/health/evaluator.js'
+import type { ContextFacts, ForkFacts, NodeFacts } from '../../../src/cluster/health/facts.js'
+
+const NODES = ['a', 'b', 'c', 'd', 'e']
+
+function fork(node: string, peer: string, kind: ForkFacts['kind'] = 'diverged'): ForkFacts {
+  const head = { index: 9, term: 3 }
+  return { node, kind, head, peer, peerId: 1, peerHead: head, isOutdated: false }
+}
+
+function contextOf(
+  context: string,
+  primaries: string[],
+  leader: string | null,
+  forks: ForkFacts[]
+): ContextFacts {
+  const hasStopped = (node: string) => forks.some(one => one.node === node && one.kind === 'diverged')
+  return {
+    context,
+    leader,
+    primaries: primaries.length,
+    backupsNeeded: 0,
+    forks,
+    members: primaries.map(node => ({ node, role: 'PRIMARY', state: hasStopped(node) ? 'stopped' : 'works' }))
+  }
+}
+
+function findingsOf(...contexts: ContextFacts[]) {
+  const nodes = NODES.map(name => ({ name, hostName: name, httpPort: 8024, connected: true }) as NodeFacts)
+  return new HealthEvaluator().evaluate({ node: 'a', nodes, contexts }, 0).findings
+}
+
+t.test('the followers of a leader are on its side, and each command names its node', async t => {
+  const [finding, ...others] = findingsOf(contextOf('default', NODES, 'c', [fork('b', 'd'), fork('a', 'c')]))
+  t.strictSame(others, [])
+  t.match(finding, {
+    title: /^The history of default has forked between a and c$/,
+    meaning: 'The history of c, d and e has a quorum of the primaries, and that of a and b has none'
+  })
+  t.match(finding!.remedy, 'To keep that of c, d and e: stop a and b, move their directories aside')
+  t.match(finding!.remedy, 'register-node -S http://a:8024 -h c; myelin register-node -S http://b:8024 -h c.')
+  t.match(finding!.remedy, 'restart a, run "myelin continue-alone -S http://a:8024"')
+})
+
+t.test('members that refuse each other their votes are divided along a chain of reports', async t => {
+  const forks = ['ad', 'bc', 'cd'].map(([node, peer]) => fork(node!, peer!, 'blockedElection'))
+  const [finding] = findingsOf(contextOf('default', NODES, null, forks))
+  t.match(finding!.remedy, /To keep that of a and c: stop all other nodes.*To keep that of b and d: /)
+})
+
+t.test('contexts share a finding only if their sides are the same', async t => {
+  const withPrimaries = (context: string, third: string) =>
+    contextOf(context, ['a', 'b', third], 'b', [fork('a', 'b')])
+  const findings = findingsOf(withPrimaries('x', 'c'), withPrimaries('y', 'd'), withPrimaries('z', 'c'))
+  t.strictSame(
+    findings.map(({ contexts }) => contexts),
+    [['x', 'z'], ['y']]
+  )
+})
+
+t.test('a node is not emptied while another context depends on it', async t => {
+  const forked = contextOf('default', ['a', 'b', 'c'], 'b', [fork('a', 'b')])
+  const [finding] = findingsOf(forked, contextOf('other', ['a'], 'a', []))
+  t.match(
+    finding!.remedy,
+    'add primaries on other nodes to each context that has no quorum without a, stop a'
+  )
+})
