@@ -2,7 +2,7 @@ import { MemoryDisk } from './memory-node.js'
 import type { MemoryNodes } from './memory-nodes.js'
 
 /** The disk must be that of a stopped node. */
-async function copyOf({ fs, store }: MemoryDisk): Promise<MemoryDisk> {
+export async function copyOf({ fs, store }: MemoryDisk): Promise<MemoryDisk> {
   const copy = new MemoryDisk()
   for (const path of fs.paths) {
     const directory = path.slice(0, path.lastIndexOf('/'))

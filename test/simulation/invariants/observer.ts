@@ -67,8 +67,9 @@ export class Observer {
     })
   }
 
-  /** The node returns with an empty disk. The observer still remembers its votes. */
+  /** The node returns with an empty disk. It may vote again in a term; if a candidate counted that vote, other rules would break. */
   wiped(node: MemberId): void {
+    this.#votes.delete(node)
     this.#diskTerms.delete(node)
   }
 
