@@ -88,10 +88,8 @@ async function uniqueContent(
       hasState ||= addsState
     }
   }
-  if (uncovered.length > 0) {
-    const ranges = uncovered.map(([from, to]) => `${from} to ${to - 1}`).join(', ')
-    return `no other backup has the events ${ranges} of ${name}${objection}`
-  }
+  if (uncovered.length > 0)
+    return `no other backup has the events ${formatRanges(uncovered)} of ${name}${objection}`
   return hasState ? undefined : `it has the newest state of ${name}${objection}`
 }
 
@@ -119,6 +117,20 @@ function replicaOf({ folder, manifest }: Backup, group: number): SavedReplica | 
 
 /** Tokens from the first, inclusive, to the second, exclusive. */
 type Range = readonly [from: number, to: number]
+
+/** Returns the tokens of a group that are in `removed` and not in `remaining`, in order. */
+export function lostTokens(group: number, removed: readonly Backup[], remaining: readonly Backup[]): Range[] {
+  const missingFrom = (backups: readonly Backup[]) =>
+    backups
+      .flatMap(backup => replicaOf(backup, group) ?? [])
+      .map(tokensOf)
+      .reduce<Range[]>(without, [[0, Number.POSITIVE_INFINITY]])
+  return missingFrom([...removed, ...remaining]).reduce<Range[]>(without, missingFrom(remaining))
+}
+
+export function formatRanges(ranges: readonly Range[]): string {
+  return ranges.map(([from, to]) => `${from} to ${to - 1}`).join(', ')
+}
 
 function tokensOf({ context: { checkpoint } }: SavedReplica): Range {
   return [firstTokenOf(checkpoint), checkpoint.segments.nextToken]

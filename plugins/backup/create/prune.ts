@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
-import { firstTokenOf, placeholdersIn } from '../../../src/eventstore/index.js'
+import { placeholdersIn } from '../../../src/eventstore/index.js'
 import { reasonOf } from '../../../src/kernel/index.js'
 import { type FileSystem, scanFile } from '../../../src/storage/index.js'
 import type { BackupReport, KeptBackup } from '../backup-status.js'
@@ -8,7 +8,14 @@ import { type Pause, readChunks, sha256OfChunks, throttled } from '../files.js'
 import { CONTEXTS_DIRECTORY, type SavedContext, type SegmentFile } from '../manifest.js'
 import { contextProblems } from '../verify.js'
 import { type Backup, earlierBackups, removeBackup } from './earlier-backups.js'
-import { type Evidence, type PrunePolicy, planPruning, type SavedReplica } from './prune-plan.js'
+import {
+  type Evidence,
+  formatRanges,
+  lostTokens,
+  type PrunePolicy,
+  planPruning,
+  type SavedReplica
+} from './prune-plan.js'
 
 export type Pruned = Pick<BackupReport, 'removed' | 'kept' | 'warnings'>
 
@@ -69,17 +76,10 @@ function describeKept({ folder, reasons }: KeptBackup): string {
 }
 
 function describeExpired(removed: readonly Backup[], remaining: readonly Backup[]): string[] {
-  const firstTokens = (backups: readonly Backup[]) => {
-    const byGroup = new Map<number, number>()
-    for (const { group, checkpoint } of backups.flatMap(({ manifest }) => manifest.contexts))
-      byGroup.set(group, Math.min(byGroup.get(group) ?? Number.POSITIVE_INFINITY, firstTokenOf(checkpoint)))
-    return byGroup
-  }
-  const [before, after] = [firstTokens(removed), firstTokens(remaining)]
   return remaining[0]!.manifest.contexts.flatMap(({ name, group }) => {
-    const [from = Number.POSITIVE_INFINITY, to = 0] = [before.get(group), after.get(group)]
-    return from < to
-      ? `No backup has the events ${from} to ${to - 1} of ${name} any more: retention had deleted them.`
+    const lost = lostTokens(group, removed, remaining)
+    return lost.length > 0
+      ? `No backup has the events ${formatRanges(lost)} of ${name} any more: retention had deleted them.`
       : []
   })
 }
