@@ -94,9 +94,13 @@ export class ReplicaFiles {
 
   /** `isCertain`: the event files in the directory are those of this context. */
   async erase(definition: ContextDefinition, isCertain: boolean): Promise<void> {
-    const { directories, log } = this.options
+    const { directories, quarantine, log } = this.options
     const replica = await this.locate(definition)
     const { directory } = replica
+    // Nothing will finish these entries now, and the keeper of the quarantine purges only finished ones.
+    for (const entry of await quarantine.entriesOf(definition))
+      if (!entry.isComplete && entry.contextId !== undefined && entry.cluster === definition.cluster)
+        await quarantine.purge(entry, { kind: 'ordered' })
     if (await new PreservedFolder(replica).isComplete()) return
     if (isCertain) {
       await new ReturnedSegments(replica).erase()

@@ -82,6 +82,18 @@ t.test('deleting the context erases its quarantine entries, also on an unregiste
     await until(`${name} has no events`, () => eventFiles(tiered.nodes.node(name).disk).length === 0)
 })
 
+t.test('deleting the context erases an entry that a failed removal has left unfinished', async t => {
+  const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+  const { fs } = tiered.nodes.node('b').disk
+  fs.injectFault((operation, path) =>
+    operation === 'rename' && path.includes('/preserved/') ? new Error('EACCES') : undefined
+  )
+  await tiered.admin.removeMember(CONTEXT, 'b')
+  await untilKept(tiered, 'b', /still being moved/)
+  await tiered.admin.deleteContext(CONTEXT)
+  await until('b has no files left', () => fs.paths.every(path => !path.startsWith('/events/')))
+})
+
 t.test('an operator can purge an entry that nobody attests', async t => {
   const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
   corrupt(tiered.nodes.node('a').disk)

@@ -66,6 +66,7 @@ const POLL_MS = 1000
 /** With more entries, polls are further apart, so that their cost stays the same. */
 const ENTRIES_PER_POLL = 50
 const BACKOFF_MS_MAX = 10 * 60_000
+const UNFINISHED = 'its files are still being moved, or its note is lost'
 const PRESERVED = 'an operator has ordered that these files be preserved'
 
 /**
@@ -210,7 +211,7 @@ export class QuarantineKeeper {
       const known = this.#entries.get(entry.id)
       if (known?.isLocked || (entry.isComplete && isDeepStrictEqual(known?.entry, entry))) continue
       const bytes = await quarantine.bytesOf(entry)
-      const keptBecause = 'the members have not been asked yet'
+      const keptBecause = entry.isComplete ? 'the members have not been asked yet' : UNFINISHED
       if (this.#entries.get(entry.id) === known)
         this.#entries.set(entry.id, { entry, bytes, keptBecause, attempts: 0, dueMs: -Infinity })
     }
@@ -229,7 +230,7 @@ export class QuarantineKeeper {
   async #expire(progress: Progress): Promise<string | undefined> {
     const { entry } = progress
     const { contextId, member } = entry
-    if (!entry.isComplete) return 'its files are still being moved, or its note is lost'
+    if (!entry.isComplete) return UNFINISHED
     if (entry.cluster === undefined || contextId === undefined)
       return 'it is not known which context the files belonged to'
     const order = this.#orderFor(entry)
