@@ -10,6 +10,11 @@ import type { Console } from './console.js'
 const PATIENCE_MS = 3000
 const RECOVERY_PATIENCE_MS = 10_000
 
+/** A compaction reports its wait for the quarantine only when it has lasted long, so this finding may follow a healthy status. */
+export function isAboutQuarantine({ meaning }: Finding): boolean {
+  return meaning.includes('myelin quarantine')
+}
+
 /** Reads the status of any node, and does what its remedies say. It understands their words and commands, not the kinds of findings. */
 export class Advice {
   /** A fault has destroyed so many nodes that a quorum may be lost for good. */
@@ -22,14 +27,14 @@ export class Advice {
   constructor(private readonly console: Console) {}
 
   /** Call this regularly, and just before the background faults end. */
-  async follow(): Promise<void> {
+  async follow(isRelevant: (finding: Finding) => boolean = () => true): Promise<void> {
     const { world } = this.console
     const findings = this.#members().flatMap(({ administration }) => administration.health().findings)
     const nowMs = world.clock.now
     if (!world.isCalm) this.#troubledAtMs = nowMs
     this.#sinceMs = new Map(findings.map(({ remedy }) => [remedy, this.#sinceMs.get(remedy) ?? nowMs]))
     const ageOf = ({ remedy }: Finding) => nowMs - this.#sinceMs.get(remedy)!
-    const lasting = findings.filter(finding => ageOf(finding) >= PATIENCE_MS)
+    const lasting = findings.filter(finding => isRelevant(finding) && ageOf(finding) >= PATIENCE_MS)
     if (lasting.length === 0) return
     const finding = pick(this.console.random, lasting)
     await this.#follow(finding, ageOf(finding))
@@ -44,7 +49,8 @@ export class Advice {
     )
   }
 
-  async #follow({ remedy, nodes }: Finding, ageMs: number): Promise<unknown> {
+  async #follow(finding: Finding, ageMs: number): Promise<unknown> {
+    const { remedy, nodes } = finding
     const { console } = this
     const { world } = console
     const named = nodes.map(node => world.machine(node))
@@ -75,6 +81,7 @@ export class Advice {
       demand(machine.mayExit, 'sound advice', () => `no disk was rolled back, and the status says: ${remedy}`)
       return this.#moveJournalAway(machine, 'the status says so')
     }
+    if (isAboutQuarantine(finding)) return this.#purgeQuarantine(named[0]!)
     if (/The log of \w+ says why/.test(remedy)) return this.#readLog(named[0]!)
   }
 
@@ -99,6 +106,28 @@ export class Advice {
       server
     )
     for (const path of paths) disks.events.put(copyOf(path), undefined)
+  }
+
+  /**
+   * docs/operations.md, "Quarantine": some entries always wait for the operator, who gives them up if the members have every event that the
+   * context has to serve.
+   */
+  async #purgeQuarantine({ serving: server }: Machine): Promise<void> {
+    const { world } = this.console
+    if (server === undefined || !world.isCalm) return
+    const { quarantine } = server.cluster
+    const purge = async () => {
+      for (const { id, directory, keptBecause } of await quarantine.list()) {
+        if (!/is corrupt|continued alone/.test(keptBecause)) continue
+        const ids = world.copies.readableOn(server.machine.disks.events, directory)
+        const events = [...ids].map(id => world.ledger.events[id]!)
+        const needed = events.filter(({ mustBeReadable }) => mustBeReadable)
+        if (!world.copies.isSafeWithout(server.machine, needed)) continue
+        for (const event of events) event.isDestroyed ||= event.isAbandoned
+        await quarantine.purge(id)
+      }
+    }
+    await this.console.send('purge the quarantine entries that nobody can attest', purge, server)
   }
 
   /** docs/recovery.md: "With an older or damaged journal the group stops on this node: move the whole journal away". */

@@ -21,7 +21,10 @@ type Problem = readonly [Rule, string] | undefined
 export class FinalAudit {
   readonly #client: EntityClient
 
-  constructor(private readonly world: ClusterWorld) {
+  constructor(
+    private readonly world: ClusterWorld,
+    private readonly beforeRetry: () => Promise<void>
+  ) {
     this.#client = new EntityClient(world, randomFor(world.config.seed, 'audit'))
   }
 
@@ -48,6 +51,7 @@ export class FinalAudit {
           rule === 'truthful status' && status !== undefined ? 'liveness' : rule,
           `${description}; ${status ?? 'the status is healthy'}`
         )
+      await this.beforeRetry()
       await world.sleep(RETRY_MS)
     }
   }
