@@ -397,11 +397,6 @@ export class EventStore {
       isCopying: () => this.#isCopying,
       refuseWrites: () => this.#guard.refusal ?? this.writesSuspended,
       purge: (keySpace: number) => this.#purger.purge(keySpace),
-      onDamaged: (words: string) => {
-        this.#open.get(definition.name)?.stop()
-        this.#open.delete(definition.name)
-        this.unavailable.markDamaged(definition, words)
-      },
       onStorageFailure: (error: unknown) => this.#fail(definition, error)
     }
     if (options.isEmpty)

@@ -40,9 +40,10 @@ export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'>
   readonly readDropped: ReadDropped | undefined
   /** The reason why writes to all contexts are refused now; undefined when they are accepted. */
   readonly refuseWrites: () => string | undefined
-  /** Called when a state received from a peer cannot be opened: the context must refuse all calls. */
-  readonly onDamaged: (words: string) => void
-  /** Called after an I/O error in its directory, also while it opens or closes: the context must be closed, and may be reopened. */
+  /**
+   * Called after an I/O error in its directory, also while it opens or closes, and when a received state is corrupt: the context must be
+   * closed, and may be reopened.
+   */
   readonly onStorageFailure: (error: unknown) => void
   /** Removes the keys of a former state. Contexts do this together, so that a start opens few iterators. */
   readonly purge: (keySpace: number) => Promise<void>
@@ -189,8 +190,9 @@ export class RunningContext implements StateMachine {
     } catch (error) {
       this.#participant.hold()
       replaced(old)
-      if (error instanceof StorageDamagedError) this.options.onDamaged(error.message)
-      else if (error instanceof StorageIoError) this.options.onStorageFailure(error)
+      // Reopening finishes the install, and has corrupt files repaired.
+      if (error instanceof StorageDamagedError || error instanceof StorageIoError)
+        this.options.onStorageFailure(error)
       else this.options.ports.onFatal(error)
       throw error
     }
