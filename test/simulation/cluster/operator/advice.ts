@@ -81,6 +81,8 @@ export class Advice {
       demand(machine.mayExit, 'sound advice', () => `no disk was rolled back, and the status says: ${remedy}`)
       return this.#moveJournalAway(machine, 'the status says so')
     }
+    const [, refused] = /^Move (\S+) out of the event storage/.exec(remedy) ?? []
+    if (refused !== undefined) return this.#moveOut(named[0]!, refused)
     if (isAboutQuarantine(finding)) return this.#purgeQuarantine(named[0]!)
     if (/The log of \w+ says why/.test(remedy)) return this.#readLog(named[0]!)
   }
@@ -128,6 +130,15 @@ export class Advice {
       }
     }
     await this.console.send('purge the quarantine entries that nobody can attest', purge, server)
+  }
+
+  async #moveOut({ serving: server, disks: { events } }: Machine, directory: string): Promise<void> {
+    if (server === undefined) return
+    const move = async () => {
+      await events.rename(directory, `/kept-${this.console.world.randomId()}`)
+      for (const parent of ['/', EVENTS_DIRECTORY]) await events.syncDirectory(parent)
+    }
+    await this.console.send(`move ${directory} out of the event storage`, move, server)
   }
 
   /** docs/recovery.md: "With an older or damaged journal the group stops on this node: move the whole journal away". */
