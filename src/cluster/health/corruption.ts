@@ -62,7 +62,7 @@ export function corruptionTexts(
     return {
       title: `${events}: ${intact} of ${wanted} replicas are intact`,
       meaning: details.join('. '),
-      remedy: `Wait: the nodes repair their files from the intact replicas. Check the disk of ${formatList(nodes)}, and ${MANUAL}`
+      remedy: `Wait: the nodes repair their files from the intact replicas. Check the disk of ${formatList(nodes)}, and ${MANUAL}${replacementAdvice(context)}`
     }
   // A member that is empty, or still waits for these very events, has nothing to give.
   const away = context.members.filter(
@@ -82,6 +82,14 @@ export function corruptionTexts(
         ? `Bring ${formatList(away.map(({ node }) => node))} back, which may have them intact. Otherwise ${MANUAL}`
         : `Repair them from a backup, or from the old directory of another node: ${command} --from FOLDER. If there is none, give them up: ${command} --accept-loss`
   }
+}
+
+/** A closed replica follows no log, so it may wait for content that the others have transformed or deleted since. */
+function replacementAdvice({ context, leader, members }: ContextFacts): string {
+  const stuck = members.find(({ corrupt }) => corrupt?.isClosed && corrupt.problem !== undefined)
+  if (stuck === undefined || leader === null) return ''
+  const target = `-c ${context} -n ${stuck.node}`
+  return `. If the repair keeps failing on ${stuck.node} while all members answer, they have transformed or deleted these events. Then replace that replica: myelin delete-node-from-context ${target}, and myelin add-node-to-context ${target} -r ${stuck.role}`
 }
 
 function isReplica({ role }: MemberFacts): boolean {

@@ -60,10 +60,17 @@ export class Advice {
     const [, gone] = /unregister-node -n (\w+)/.exec(remedy) ?? []
     if (gone !== undefined) return console.unregister(gone)
     const [, group, node, role] = /add-node-to-context -c (\S+) -n (\w+) -r (\w+)/.exec(remedy) ?? []
-    if (group !== undefined)
+    if (group !== undefined) {
+      if (/If the repair keeps failing.*delete-node-from-context/.test(remedy)) {
+        if (!this.#isCertain(ageMs)) return
+        await console.send(`remove ${node} from ${group}`, ({ administration }) =>
+          administration.removeMember(group, node!)
+        )
+      }
       return console.send(`${node} becomes ${role} of ${group}`, ({ administration }) =>
         administration.setMember(group, { node: node!, role: role! })
       )
+    }
     const [, context, survivor] = /continue-alone(?: -c (\S+))? -S http:\/\/(\w+):/.exec(remedy) ?? []
     if (survivor !== undefined && this.#isCertain(ageMs)) {
       demand(
