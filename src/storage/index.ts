@@ -60,12 +60,19 @@ export { partKey, ReadCache } from './segments/read-cache.js'
 export { ReadSlots } from './segments/read-slots.js'
 export { RECORD_HEADER_BYTES } from './segments/record-header.js'
 export { LocalRecordSource } from './segments/record-source.js'
-export { parseSegmentFileName, REPAIR_FILE, segmentFileName, TEMPORARY_FILES } from './segments/segment.js'
+export {
+  parseSegmentFileName,
+  REPAIR_FILE,
+  REPLACEMENT_FILE,
+  segmentFileName,
+  TEMPORARY_FILES
+} from './segments/segment.js'
 export { UnreadableSegmentError } from './segments/segment-damage.js'
+export { firstTransactionOf, transactionIn } from './segments/segment-identity.js'
 export { EventDeletedError } from './segments/segment-list.js'
 export { decodePart, encodePart, PART_BYTES, type SegmentPart } from './segments/segment-part.js'
 export { removeSegments } from './segments/segment-removal.js'
-export { installRebuilt, type RebuildOptions, rebuildSegment } from './segments/segment-repair.js'
+export { type RebuildOptions, rebuildSegment, repairClosedFile } from './segments/segment-repair.js'
 export { isStubFile, writeStub, writeSynced } from './segments/segment-stub.js'
 export { sameSegment, scanFile, verifySegment } from './segments/segment-summary.js'
 export { surveySegment, type Throttle } from './segments/segment-survey.js'
@@ -77,6 +84,7 @@ export type {
   DroppedRead,
   EventRun,
   LostFrames,
+  ManifestEntry,
   ReadDropped,
   RecordLocation,
   RecordSource,

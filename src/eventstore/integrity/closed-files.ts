@@ -2,11 +2,10 @@ import { join } from 'node:path'
 import {
   type Corruption,
   type CorruptSegment,
-  installRebuilt,
   LocalRecordSource,
-  REPAIR_FILE,
   type RecordSource,
   rebuildSegment,
+  repairClosedFile,
   type SegmentSummary,
   segmentFileName,
   surveySegment,
@@ -17,10 +16,11 @@ import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint } from '../context-state.js'
 import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
 import { removeTables } from '../parts/dcb/index/table-files.js'
+import { firstTokenOf } from '../parts/retention/retention-state.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import { firstKeySpace } from '../state/keys.js'
 import { planPlaceholders } from './lost-events.js'
-import type { RepairSources, ReplicaFiles } from './replica-files.js'
+import type { GiveUpOptions, RepairSources, ReplicaFiles } from './replica-files.js'
 
 export interface ClosedFilesOptions extends ReplicaDirectory, Pick<EventStorePorts, 'store' | 'log'> {
   readonly definition: ContextDefinition
@@ -67,11 +67,22 @@ export class ClosedFiles implements ReplicaFiles {
     return [{ segment: this.options.expected.segment, path: pathOf(this.options), reason, ranges }]
   }
 
-  repair(_segment: number, sources: RepairSources): Promise<void> {
-    return this.#restore(async () => void (await rebuildSegment(this.options.fs, this.#rebuilding(sources))))
+  get firstToken(): number {
+    const { checkpointer, definition } = this.options
+    return firstTokenOf(checkpointer.newest(definition.group)?.payload as ContextCheckpoint | undefined)
   }
 
-  acceptLoss(_segment: number, sources: RepairSources): Promise<TokenRange[]> {
+  expected(): SegmentSummary {
+    return this.options.expected
+  }
+
+  repair(_segment: number, { records }: RepairSources): Promise<void> {
+    return this.#restore(
+      async path => void (await rebuildSegment(this.options.fs, this.#rebuilding(path, records)))
+    )
+  }
+
+  giveUp(_segment: number, { sources, scope, stubs = [] }: GiveUpOptions): Promise<TokenRange[]> {
     const { definition, checkpointer, expected, fs } = this.options
     const { position, payload } = checkpointer.newest(definition.group)!
     const checkpoint = payload as ContextCheckpoint
@@ -80,10 +91,13 @@ export class ClosedFiles implements ReplicaFiles {
         'AXONIQ-9000',
         `Event segment ${expected.segment} of ${definition.name} has lost its index too: repair it from a backup`
       )
-    return this.#restore(async () => {
-      const rebuilding = this.#rebuilding(sources)
+    return this.#restore(async path => {
+      const rebuilding = { ...this.#rebuilding(path, sources), deletedBefore: this.firstToken, stubs }
       const { keySpace = firstKeySpace(definition.contextId) } = checkpoint
-      const { lost, fill } = await planPlaceholders({ ...this.options, ...definition, keySpace }, rebuilding)
+      const { lost, fill } = await planPlaceholders(
+        { ...this.options, ...definition, keySpace, scope },
+        rebuilding
+      )
       const { recordsCrc, dataLength: length } = await rebuildSegment(fs, { ...rebuilding, fill })
       await removeTables(this.options)
       // After a crash before the file is patched, it is still corrupt, and the same command gives the same result.
@@ -99,17 +113,15 @@ export class ClosedFiles implements ReplicaFiles {
     await this.#work
   }
 
-  #restore<T>(rebuild: () => Promise<T>): Promise<T> {
-    const { fs, directory, expected, reopen } = this.options
-    const from = join(directory, REPAIR_FILE)
+  #restore<T>(rebuild: (path: string) => Promise<T>): Promise<T> {
+    const { fs, expected, reopen } = this.options
     const restore = async () => {
       this.#throwIfReleased()
-      const result = await rebuild()
-      await installRebuilt(
+      const result = await repairClosedFile(
         { fs, quarantineFile: path => quarantineFiles(this.options, 'unclaimed', [path]) },
-        { from, path: pathOf(this.options), expected }
+        { path: pathOf(this.options), expected },
+        rebuild
       )
-      await fs.remove(from)
       if (!this.#isReleased) await reopen()
       return result
     }
@@ -118,9 +130,8 @@ export class ClosedFiles implements ReplicaFiles {
     return restoring
   }
 
-  #rebuilding({ records }: RepairSources) {
-    const { expected: wanted, directory } = this.options
-    const path = join(directory, REPAIR_FILE)
+  #rebuilding(path: string, records: readonly RecordSource[]) {
+    const { expected: wanted } = this.options
     return { wanted, path, sources: [this.source, ...records], check: () => this.#throwIfReleased() }
   }
 

@@ -1,31 +1,32 @@
-import { defaultNumber } from '../../kernel/index.js'
+import { defaultNumber, reasonOf } from '../../kernel/index.js'
 import {
   type CorruptSegment,
   LocalRecordSource,
-  parseSegmentFileName,
   type RecordSource,
   type Repairs,
+  type SegmentSummary,
   type TokenRange
 } from '../../storage/index.js'
-import { ServerError } from '../../wire/index.js'
+import { BACKUP_SUFFIX, parseEventFileName } from '../backup/event-file-names.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDefinition, EventStoreOptions, EventStorePorts } from '../event-store-options.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
-import { BACKUP_SUFFIX } from '../removal/spare-segments.js'
+import type { SpareSegments } from '../removal/spare-segments.js'
 import { ClosedFiles, type ClosedFilesOptions } from './closed-files.js'
 import type { OpenFiles } from './open-files.js'
+import { adoptLoss } from './outdated-stubs.js'
 import { Repairer } from './repairer.js'
 import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-files.js'
 import { Scrubber } from './scrubber.js'
-import { SpareSources, type SpareSourcesOptions } from './spare-sources.js'
 import { formatRanges, joinRanges } from './token-ranges.js'
+import { acceptLossIn, restoreRemaining } from './unproven-repair.js'
 
 type ContextName = Pick<ContextDefinition, 'name' | 'group'>
 
 export interface IntegrityOptions extends Pick<EventStoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
   readonly ports: EventStorePorts
   readonly checkpointer: Checkpointer
-  readonly spareDirectories: SpareSourcesOptions['directoriesOf']
+  readonly spare: Pick<SpareSegments, 'sources'>
   /** The files of the running replicas. */
   readonly open: () => OpenFiles[]
 }
@@ -41,13 +42,16 @@ export interface CorruptReplica extends ContextName {
 export class Integrity {
   readonly scrubber: Scrubber
   readonly repairer: Repairer
-  readonly spares: SpareSources
+  /** `checks`: files that `check` has read, outside a scrub. */
+  readonly stats = { checks: 0 }
   /** The other members of a context, as sources for one attempt. The cluster sets it. */
   peers: (context: ContextName) => RepairSources = () => NO_SOURCES
   /** Called when `corrupt` may have changed. */
   onChange: () => void = () => {}
   /** By group. */
   readonly #closed = new Map<number, ClosedFiles>()
+  /** The running checks of stubs, by group and segment. */
+  readonly #stubChecks = new Map<string, Promise<void>>()
 
   constructor(private readonly options: IntegrityOptions) {
     const { ports, scrub, repairWaitMs = defaultNumber('myelin.event.secondary-timeout') } = options
@@ -56,11 +60,6 @@ export class Integrity {
       intervalMs: scrub?.intervalMs ?? defaultNumber('myelin.scrub.interval'),
       bytesPerSecondMax: scrub?.bytesPerSecondMax ?? defaultNumber('myelin.scrub.rate-max'),
       stores: () => options.open().map(({ store }) => store)
-    })
-    this.spares = new SpareSources({
-      ...ports,
-      suffixes: [options.suffix, BACKUP_SUFFIX],
-      directoriesOf: options.spareDirectories
     })
     this.repairer = new Repairer({
       ...ports,
@@ -90,7 +89,7 @@ export class Integrity {
 
   /** Everything that a repair of the context can use now, beginning with the event files in these directories. */
   async sourcesOf(context: ContextName, directories: readonly string[] = []): Promise<RepairSources> {
-    const spare = await this.spares.list(context.name).catch((error: unknown) => {
+    const spare = await this.options.spare.sources(context.name).catch((error: unknown) => {
       this.options.ports.log.warn(
         { context: context.name, error },
         'a repair cannot look for spare event files'
@@ -103,9 +102,7 @@ export class Integrity {
   async hasEventFiles(directories: readonly string[]): Promise<boolean> {
     const { ports, suffix } = this.options
     const names = (await Promise.all(directories.map(directory => ports.fs.list(directory)))).flat()
-    return names.some(name =>
-      [suffix, BACKUP_SUFFIX].some(one => parseSegmentFileName(name, one) !== undefined)
-    )
+    return names.some(name => parseEventFileName(name, suffix) !== undefined)
   }
 
   /** For the segments of a running replica. */
@@ -156,13 +153,49 @@ export class Integrity {
     this.#announce()
   }
 
-  /** Reads the files of a running replica that hold these tokens, and records what is corrupt. */
+  /** Reads the files of a running replica that hold these tokens, and records what is corrupt. Stubs go through `checkStub` too. */
   async check(context: ContextName, ranges: readonly TokenRange[]): Promise<void> {
-    const open = this.options.open().find(({ definition }) => definition.group === context.group)
-    const segments = open?.store.state.segments
-    for (const { segment, nextToken } of segments?.summaries() ?? [])
-      if (ranges.some(([from, to]) => from < nextToken && segment < to))
-        await segments!.integrity.check(segment)
+    const segments = this.#stateOf(context)?.segments
+    for (const { segment, nextToken } of segments?.summaries() ?? []) {
+      if (!ranges.some(([from, to]) => from < nextToken && segment < to)) continue
+      this.stats.checks++
+      await segments!.integrity.check(segment)
+      if (segments!.old.isDropped(segment)) await this.checkStub(context, segment)
+    }
+  }
+
+  /** The segments with any of these tokens that this node has offloaded. */
+  stubsOf(context: ContextName, [from, to]: TokenRange): SegmentSummary[] {
+    const stubs = this.#stateOf(context)?.segments.old.dropped ?? []
+    return stubs.filter(({ segment, nextToken }) => from < nextToken && segment < to)
+  }
+
+  /** Updates a stub if the members that have its file have given up events in it. Never rejects. */
+  checkStub(context: ContextName, segment: number): Promise<void> {
+    const { log } = this.options.ports
+    const state = this.#stateOf(context)
+    if (state === undefined) return Promise.resolve()
+    const fields = { context: context.name, segment }
+    const key = `${context.group}/${segment}`
+    const checking =
+      this.#stubChecks.get(key) ??
+      adoptLoss(state, segment, this.peers(context))
+        .then(isAdopted => {
+          if (isAdopted)
+            log.warn(
+              fields,
+              'other members have given up offloaded events: this node reads their placeholders now'
+            )
+        })
+        .catch((error: unknown) =>
+          log.warn(
+            { ...fields, reason: reasonOf(error) },
+            'a stub could not be compared with the files of other members; the next read tries again'
+          )
+        )
+        .finally(() => this.#stubChecks.delete(key))
+    this.#stubChecks.set(key, checking)
+    return checking
   }
 
   /** Tries at once to repair every corrupt file, or those of one context, also from the event files in these directories. */
@@ -185,20 +218,22 @@ export class Integrity {
       const lost: TokenRange[] = []
       const replica = this.#find(context)
       if (replica === undefined) return lost
-      for (const { segment } of replica.corrupt) {
-        // No checksum proves the result, so spare directories, which may hold another history, count only if the operator names them.
-        const sources = this.#withPeers(context, directories)
-        const records = sources.records
-          .filter(({ origin }) => origin !== 'spare')
-          .map(source => completeOnly(source, sources))
-        lost.push(...(await replica.acceptLoss(segment, { ...sources, records })))
-      }
+      for (const { segment } of replica.corrupt)
+        lost.push(...(await acceptLossIn(replica, segment, this.#withPeers(context, directories))))
       if (lost.length > 0)
         this.options.ports.log.warn(
           { context: context.name, tokens: formatRanges(lost) },
           'an operator has accepted the loss of events: placeholders are in their place'
         )
       return joinRanges(lost)
+    })
+  }
+
+  /** Replaces the stub of a partly deleted segment by a file, which other members may not have any more. */
+  restoreStub(context: ContextName, segment: number): Promise<void> {
+    return this.repairer.inTurn(async () => {
+      const replica = this.#find(context)
+      if (replica !== undefined) await restoreRemaining(replica, segment, this.#withPeers(context, []))
     })
   }
 
@@ -224,6 +259,10 @@ export class Integrity {
     return { ...peers, records: [...local, ...spare, ...peers.records] }
   }
 
+  #stateOf({ group }: ContextName) {
+    return this.options.open().find(({ definition }) => definition.group === group)?.store.state
+  }
+
   #corruptReplicas(): ReplicaFiles[] {
     return [...this.#closed.values(), ...this.options.open().filter(({ corrupt }) => corrupt.length > 0)]
   }
@@ -240,21 +279,5 @@ export class Integrity {
       )
     )
     this.onChange()
-  }
-}
-
-/** A source that ends the work as soon as a member turns out to be unavailable. */
-function completeOnly(source: RecordSource, sources: RepairSources): RecordSource {
-  const checked = (bytes: Buffer) => {
-    if (sources.unavailable().length === 0) return bytes
-    throw new ServerError(
-      'AXONIQ-7000',
-      `The loss is not accepted, because a member may still have the events (${sources.unavailable().join('; ')}). Start it, or remove it from the context`
-    )
-  }
-  return {
-    origin: source.origin,
-    shifts: wanted => source.shifts(wanted).then(checked),
-    records: (token, offset, length) => source.records(token, offset, length).then(checked)
   }
 }

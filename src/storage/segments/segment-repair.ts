@@ -1,11 +1,11 @@
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { FileSystem } from '../file-system.js'
 import { replaceEventFile } from '../gate.js'
-import { decodeRecordHeader, RECORD_HEADER_BYTES } from './record-header.js'
-import { Segment } from './segment.js'
+import { REPAIR_FILE, Segment } from './segment.js'
 import { type AssemblyOptions, ForeignRecordsError, SegmentAssembly } from './segment-assembly.js'
+import { firstTransactionOf } from './segment-identity.js'
 import { reader, summaryOf, verifySegment } from './segment-summary.js'
-import { openIfExists, readUnverified } from './segment-survey.js'
+import { readUnverified } from './segment-survey.js'
 import type { QuarantineFile, SegmentSummary } from './types.js'
 
 export interface RebuildOptions extends Omit<AssemblyOptions, 'write'> {
@@ -74,16 +74,29 @@ interface Disk {
   readonly quarantineFile?: QuarantineFile
 }
 
-/** Puts a rebuilt file in place, while the segments are closed. Of an active segment, what lies beyond the checkpoint stays. */
-export async function installRebuilt(
+/**
+ * Repairs a file while the segments are closed. `rebuild` writes the new content to the path that it is given, and its result is returned
+ * once that is in place. Of an active segment, what lies beyond the checkpoint stays.
+ */
+export async function repairClosedFile<T>(
   disk: Disk,
-  { from, path, expected }: { from: string; path: string; expected: SegmentSummary }
-): Promise<void> {
+  { path, expected }: { readonly path: string; readonly expected: SegmentSummary },
+  rebuild: (path: string) => Promise<T>
+): Promise<T> {
   const { fs } = disk
-  await quarantineIfForeign(disk, { from, path })
-  if (expected.fileLength === expected.dataLength) return patchFile(fs, { from, path })
-  await replaceEventFile(fs, { from, path }, { kind: 'successor' })
-  await fs.syncDirectory(dirname(path))
+  const from = join(dirname(path), REPAIR_FILE)
+  try {
+    const result = await rebuild(from)
+    await quarantineIfForeign(disk, { from, path })
+    if (expected.fileLength === expected.dataLength) await patchFile(fs, { from, path })
+    else {
+      await replaceEventFile(fs, { from, path }, { kind: 'successor' })
+      await fs.syncDirectory(dirname(path))
+    }
+    return result
+  } finally {
+    await fs.remove(from)
+  }
 }
 
 /**
@@ -98,13 +111,6 @@ export async function quarantineIfForeign(
   if (found === undefined || found === (await firstTransactionOf(fs, from))) return
   if (quarantineFile === undefined) throw new Error(`${path} holds other events, and is not overwritten`)
   await quarantineFile(path)
-}
-
-async function firstTransactionOf(fs: FileSystem, path: string): Promise<string | undefined> {
-  const file = await openIfExists(fs, path)
-  const bytes = await (file && readUnverified(file, 0, RECORD_HEADER_BYTES).finally(() => file.close()))
-  const header = bytes?.length === RECORD_HEADER_BYTES ? decodeRecordHeader(bytes, 0) : undefined
-  return header && [header.firstToken, header.logIndex, header.logTerm, header.storedAtMs].join()
 }
 
 async function writeAssembled(fs: FileSystem, options: RebuildOptions): Promise<SegmentSummary> {

@@ -15,6 +15,8 @@ import type { Trigger } from '../triggers.js'
 import type { Console } from './console.js'
 
 const APPLYING_WAITS_MAX = 16
+/** Longer than the clock of a lone node is ever wrong. */
+const RETENTION_SECONDS_MIN = 8
 const DAY_MS = 24 * 3600 * 1000
 
 /** `metadata` is what some node has at the moment, and may be out of date. */
@@ -25,11 +27,11 @@ export const ACTIONS: readonly [Trigger, weight: number, Action][] = [
   ['contexts', 2, createOrDeleteContext],
   ['preserve', 1, onContext(preserveAndCreate)],
   ['earlyMemberChange', 1, onContext(removeFounder)],
-  ['members', 5, onceFounded(changeMember)],
-  ['nodes', 2, onceFounded(registerOrUnregister)],
+  ['members', 5, changeMember],
+  ['nodes', 2, registerOrUnregister],
   ['applications', 2, changeApplication],
   ['leadership', 1, onContext(transferLeadership)],
-  ['tiering', 2, onceFounded(onContext(addTier))],
+  ['tiering', 2, onContext(addTier)],
   ['deletion', 1, onContext(changeDeletion)],
   [
     'unitlessRetention',
@@ -44,16 +46,6 @@ function onContext(
 ): Action {
   return async (console, metadata) =>
     metadata.contexts.length > 0 && act(console, pick(console.random, metadata.contexts), metadata)
-}
-
-/** Skips the action while a context has no leader, and so may not have had its first one. */
-function onceFounded(action: Action): Action {
-  return async (console, metadata) => {
-    const { world } = console
-    const isFounded = ({ group }: ContextRecord) =>
-      world.servers.some(({ consensus }) => consensus.leaderOf(group) !== undefined)
-    return (world.has('earlyMemberChange') || metadata.contexts.every(isFounded)) && action(console, metadata)
-  }
 }
 
 async function removeFounder(console: Console, context: ContextRecord): Promise<unknown> {
@@ -203,8 +195,18 @@ async function addTier(console: Console, context: ContextRecord, metadata: Clust
   await setRetention(console, context, `${between(console.random, 1, 5)}s`)
 }
 
+/** Gives a classic and a DCB context a retention time that deletes. */
+export async function startDeletion(console: Console): Promise<void> {
+  if ((await console.currentMetadata()).find('seats') === undefined)
+    await console.sendUntilCertain('create seats', ({ administration }) =>
+      administration.createContext({ context: 'seats', dcbContext: true })
+    )
+  for (const context of (await console.currentMetadata()).contexts)
+    await setRetention(console, context, `${RETENTION_SECONDS_MIN}s`, RETENTION_SECONDS_MIN * 1000)
+}
+
 function changeDeletion(console: Console, context: ContextRecord): Promise<void> {
-  const seconds = between(console.random, 8, 20)
+  const seconds = between(console.random, RETENTION_SECONDS_MIN, 20)
   return console.random.chance(0.8)
     ? setRetention(console, context, `${seconds}s`, seconds * 1000)
     : setRetention(console, context, '')
