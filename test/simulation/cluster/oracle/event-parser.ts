@@ -10,15 +10,15 @@ const CRC_SEED = 0x4d79656c
 /** The stored forms of an event have a few bytes before its identifier. */
 const PREFIX_BYTES_MAX = 16
 const IDENTIFIER = /event#(\d+)#/g
-const SECRET = /secret#(\d+)#/g
+const SECRET = /secret#(\d+)[A-Z]/g
 
 export function identifierOf(id: number): string {
   return `event#${id}#`
 }
 
-/** The content of an event that erasure must remove. */
+/** The content of an event that erasure must remove. It ends with a check letter, so that no bit flip makes it that of another event. */
 export function secretOf(id: number): string {
-  return `secret#${id}#`
+  return `secret#${id}${String.fromCharCode(65 + (id % 23))}`
 }
 
 export interface Frame {
@@ -51,5 +51,6 @@ export function idIn(event: Buffer): number | undefined {
 
 /** The ids of the events whose original content is in these bytes, intact or not. */
 export function secretsIn(bytes: Buffer): number[] {
-  return [...bytes.toString('latin1').matchAll(SECRET)].map(([, id]) => Number(id))
+  const matches = [...bytes.toString('latin1').matchAll(SECRET)]
+  return matches.flatMap(([secret, id]) => (secret === secretOf(Number(id)) ? Number(id) : []))
 }
