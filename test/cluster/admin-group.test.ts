@@ -5,6 +5,7 @@ import type { GroupPosition } from '../../src/consensus/index.js'
 import type { CheckpointParticipant } from '../../src/eventstore/checkpoint/checkpointer.js'
 import type { EventStore, GroupCheckpoint, Sequencer } from '../../src/eventstore/index.js'
 import { silentLogger } from '../../src/kernel/index.js'
+import { nodesOf } from './memory/memory-nodes.js'
 
 t.test('a checkpoint that is written before the configuration arrives records the joining', async t => {
   let participant: CheckpointParticipant | undefined
@@ -45,3 +46,19 @@ t.test('a checkpoint that is written before the configuration arrives records th
   t.same(removed, [], 'the group is not removed: the node would return under the same id with an empty log')
   t.match(again.membershipState, { kind: 'joining', member: 7 })
 })
+
+t.test(
+  'a founder that crashes after a checkpoint, and before it is initialised, starts again and again',
+  async t => {
+    const nodes = nodesOf(t)
+    const { cluster, eventStore } = await nodes.start('a')
+    await cluster.admin.found()
+    await eventStore.checkpointer.run()
+    await nodes.restart('a')
+    // The start has removed the log. This waits until that is durable.
+    await nodes.node('a').journal.beginGroup(0)
+    const { administration } = await nodes.restart('a')
+    await administration.initialise(['default'])
+    t.ok((await nodes.restart('a')).cluster.admin.metadata.find('default'))
+  }
+)

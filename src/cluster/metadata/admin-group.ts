@@ -302,7 +302,9 @@ export class AdminGroup {
   #cut(): CheckpointCut | undefined {
     const position = this.options.sequencer.applied(ADMIN_GROUP)
     const isSame = position.index <= this.#checkpointedIndex
-    if (!this.#isRunning || isSame) return undefined
+    // A start removes the log of a node that was never initialised, and a checkpoint would outlive it.
+    const isEmpty = !this.#metadata.initialised && this.#membershipState === undefined
+    if (!this.#isRunning || isSame || isEmpty) return undefined
     return {
       position,
       payload: {
