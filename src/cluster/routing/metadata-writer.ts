@@ -28,8 +28,8 @@ const APPLIED_POLL_MS = 5
 const RETRY_MS = 50
 /** Longest wait until nodes that all know the newest rules have agreed on them. */
 const AGREED_MS_MAX = 10_000
-/** Longest wait until a founder that is to be removed has created its replica. */
-const FOUNDING_MS_MAX = 3000
+/** Longest wait until a removal is safe, for example until a founder has created its replica. */
+const REMOVAL_MS_MAX = 3000
 /** The changes with which an operator takes a replica from a node. */
 const REMOVALS: readonly MetadataChange['kind'][] = ['removeMember', 'setMember', 'unregisterNode']
 
@@ -69,16 +69,43 @@ export class MetadataWriter {
 
   /** Runs on the leader. Resolves with the log index of the change. A change that would be refused is not written to the log. */
   async take(change: MetadataChange): Promise<number> {
+    if (change.kind === 'unregisterNode') await this.#untilEarlierRemovalsAreInForce(change.name)
     if (REMOVALS.includes(change.kind)) await this.#untilFirstQuorumIsSafe(change)
     const refused = this.options.admin.metadata.check(change)
     if (refused !== undefined) throw refused
     return this.options.admin.propose(change)
   }
 
+  /**
+   * An unregistered node stays until it has left the groups that list it as desired, and then gives up all its replicas. So this rejects
+   * with AXONIQ-2107 while it still votes in another group.
+   */
+  async #untilEarlierRemovalsAreInForce(node: string): Promise<void> {
+    const { admin, clock, reports } = this.options
+    const untilMs = clock.monotonicMs() + REMOVAL_MS_MAX
+    for (;;) {
+      const { metadata } = admin
+      if (metadata.nodes.every(({ name, leaving }) => name !== node || leaving !== undefined)) return
+      const pending = metadata.contexts.find(
+        context =>
+          context.settled < metadata.groupOf(context).revision &&
+          metadata.membersOf(context).every(member => member.node !== node) &&
+          reports.isVoter(node, context.group)
+      )
+      if (pending === undefined) return
+      if (clock.monotonicMs() >= untilMs)
+        throw new ServerError(
+          'AXONIQ-2107',
+          `Nothing was changed, because ${node} still votes in ${pending.name}. Repeat this when its removal from that context is in force; "myelin contexts" says what it waits for`
+        )
+      await reports.changed(RETRY_MS)
+    }
+  }
+
   /** Rejects with AXONIQ-2107 if the change takes a founder from a new context that needs its vote. Waits for a slow founder first. */
   async #untilFirstQuorumIsSafe(change: MetadataChange): Promise<void> {
     const { admin, clock, reports } = this.options
-    const untilMs = clock.monotonicMs() + FOUNDING_MS_MAX
+    const untilMs = clock.monotonicMs() + REMOVAL_MS_MAX
     for (;;) {
       const after = new ClusterMetadata(admin.metadata.snapshot())
       after.apply(change)

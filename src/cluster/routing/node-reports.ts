@@ -109,6 +109,13 @@ export class NodeReports {
     }
   }
 
+  /** Tells whether a node is a primary of a group, by the members that are in force here, or else by its own report. */
+  isVoter(node: string, group: number): boolean {
+    const members = this.options.consensus.status(group)?.membership.members ?? []
+    if (members.length === 0) return this.reportOf(node)?.get(group)?.role === 'PRIMARY'
+    return members.some(member => member.node === node && member.role === 'PRIMARY')
+  }
+
   waitsFor(group: number): string | undefined {
     const holder = [this.options.node, ...this.#held.keys()].find(node => this.heldStore(node, group)?.remedy)
     if (holder !== undefined) return `${holder}, whose preserved event store is refused`

@@ -1,0 +1,23 @@
+import t from 'tap'
+import type { MemoryNode } from '../memory/memory-node.js'
+import { nodesOf, until } from '../memory/memory-nodes.js'
+
+t.test(
+  'a node is not unregistered while a context from which it was removed still needs its vote',
+  async t => {
+    const nodes = nodesOf(t)
+    const [{ administration, cluster }] = (await nodes.form('a', 'b', 'c')) as [MemoryNode]
+    for (const context of ['_admin', 'default']) await administration.transferLeadership(context, 'a')
+    const disk = nodes.crash('c')
+    await administration.removeMember('default', 'b')
+    await t.rejects(administration.removeNode('b'), {
+      code: 'AXONIQ-2107',
+      message: /b still votes in default/
+    })
+
+    await nodes.start('c', disk)
+    await nodes.settled()
+    await administration.removeNode('b')
+    await until('b has left', () => cluster.admin.metadata.nodes.length === 2)
+  }
+)
