@@ -90,7 +90,7 @@ export class Advice {
     }
     const [, refused] = /^Move (\S+) out of the event storage/.exec(remedy) ?? []
     if (refused !== undefined) return this.#moveOut(named[0]!, refused)
-    if (isAboutQuarantine(finding)) return this.#purgeQuarantine(named[0]!)
+    if (isAboutQuarantine(finding)) return this.#purgeQuarantine(named[0]!, finding)
     if (/The log of \w+ says why/.test(remedy)) return this.#readLog(named[0]!)
   }
 
@@ -121,13 +121,13 @@ export class Advice {
    * docs/operations.md, "Quarantine": some entries always wait for the operator, who gives them up if the members have every event that the
    * context has to serve.
    */
-  async #purgeQuarantine({ serving: server }: Machine): Promise<void> {
+  async #purgeQuarantine({ serving: server }: Machine, { meaning }: Finding): Promise<void> {
     const { world } = this.console
     if (server === undefined || !world.isCalm) return
     const { quarantine } = server.cluster
     const purge = async () => {
       for (const { id, directory, keptBecause } of await quarantine.list()) {
-        if (!/is corrupt|continued alone/.test(keptBecause)) continue
+        if (!meaning.includes(`entry ${id} `) && !/is corrupt|continued alone/.test(keptBecause)) continue
         const ids = world.copies.readableOn(server.machine.disks.events, directory)
         const events = [...ids].map(id => world.ledger.events[id]!)
         const needed = events.filter(({ mustBeReadable }) => mustBeReadable)
