@@ -10,6 +10,11 @@ import type { Console } from './console.js'
 const PATIENCE_MS = 3000
 const RECOVERY_PATIENCE_MS = 10_000
 
+/** A compaction reports its wait for the quarantine only when it has lasted long, so this finding may follow a healthy status. */
+export function isAboutQuarantine({ meaning }: Finding): boolean {
+  return meaning.includes('myelin quarantine')
+}
+
 /** Reads the status of any node, and does what its remedies say. It understands their words and commands, not the kinds of findings. */
 export class Advice {
   /** A fault has destroyed so many nodes that a quorum may be lost for good. */
@@ -22,14 +27,14 @@ export class Advice {
   constructor(private readonly console: Console) {}
 
   /** Call this regularly, and just before the background faults end. */
-  async follow(): Promise<void> {
+  async follow(isRelevant: (finding: Finding) => boolean = () => true): Promise<void> {
     const { world } = this.console
     const findings = this.#members().flatMap(({ administration }) => administration.health().findings)
     const nowMs = world.clock.now
     if (!world.isCalm) this.#troubledAtMs = nowMs
     this.#sinceMs = new Map(findings.map(({ remedy }) => [remedy, this.#sinceMs.get(remedy) ?? nowMs]))
     const ageOf = ({ remedy }: Finding) => nowMs - this.#sinceMs.get(remedy)!
-    const lasting = findings.filter(finding => ageOf(finding) >= PATIENCE_MS)
+    const lasting = findings.filter(finding => isRelevant(finding) && ageOf(finding) >= PATIENCE_MS)
     if (lasting.length === 0) return
     const finding = pick(this.console.random, lasting)
     await this.#follow(finding, ageOf(finding))
@@ -44,7 +49,8 @@ export class Advice {
     )
   }
 
-  async #follow({ kind, remedy, nodes }: Finding, ageMs: number): Promise<unknown> {
+  async #follow(finding: Finding, ageMs: number): Promise<unknown> {
+    const { remedy, nodes } = finding
     const { console } = this
     const { world } = console
     const named = nodes.map(node => world.machine(node))
@@ -55,10 +61,17 @@ export class Advice {
     const [, gone] = /unregister-node -n (\w+)/.exec(remedy) ?? []
     if (gone !== undefined) return console.unregister(gone)
     const [, group, node, role] = /add-node-to-context -c (\S+) -n (\w+) -r (\w+)/.exec(remedy) ?? []
-    if (group !== undefined)
+    if (group !== undefined) {
+      if (/If the repair keeps failing.*delete-node-from-context/.test(remedy)) {
+        if (!this.#isCertain(ageMs)) return
+        await console.send(`remove ${node} from ${group}`, ({ administration }) =>
+          administration.removeMember(group, node!)
+        )
+      }
       return console.send(`${node} becomes ${role} of ${group}`, ({ administration }) =>
         administration.setMember(group, { node: node!, role: role! })
       )
+    }
     const [, context, survivor] = /continue-alone(?: -c (\S+))? -S http:\/\/(\w+):/.exec(remedy) ?? []
     if (survivor !== undefined && this.#isCertain(ageMs)) {
       demand(
@@ -76,7 +89,10 @@ export class Advice {
       demand(machine.mayExit, 'sound advice', () => `no disk was rolled back, and the status says: ${remedy}`)
       return this.#moveJournalAway(machine, 'the status says so')
     }
-    if (kind === 'copyStopped') return this.#readLog(named[0]!)
+    const [, refused] = /^Move (\S+) out of the event storage/.exec(remedy) ?? []
+    if (refused !== undefined) return this.#moveOut(named[0]!, refused)
+    if (isAboutQuarantine(finding)) return this.#purgeQuarantine(named[0]!, finding)
+    if (finding.kind === 'copyStopped') return this.#readLog(named[0]!)
   }
 
   /** The finding has lasted long enough without background faults. */
@@ -100,6 +116,37 @@ export class Advice {
       server
     )
     for (const path of paths) disks.events.put(copyOf(path), undefined)
+  }
+
+  /**
+   * docs/operations.md, "Quarantine": some entries always wait for the operator, who gives them up if the members have every event that the
+   * context has to serve.
+   */
+  async #purgeQuarantine({ serving: server }: Machine, { meaning }: Finding): Promise<void> {
+    const { world } = this.console
+    if (server === undefined || !world.isCalm) return
+    const { quarantine } = server.cluster
+    const purge = async () => {
+      for (const { id, directory, keptBecause } of await quarantine.list()) {
+        if (!meaning.includes(`entry ${id} `) && !/is corrupt|continued alone/.test(keptBecause)) continue
+        const ids = world.copies.readableOn(server.machine.disks.events, directory)
+        const events = [...ids].map(id => world.ledger.events[id]!)
+        const needed = events.filter(({ mustBeReadable }) => mustBeReadable)
+        if (!world.copies.isSafeWithout(server.machine, needed)) continue
+        for (const event of events) event.isDestroyed ||= event.isAbandoned
+        await quarantine.purge(id)
+      }
+    }
+    await this.console.send('purge the quarantine entries that nobody can attest', purge, server)
+  }
+
+  async #moveOut({ serving: server, disks: { events } }: Machine, directory: string): Promise<void> {
+    if (server === undefined) return
+    const move = async () => {
+      await events.rename(directory, `/kept-${this.console.world.randomId()}`)
+      for (const parent of ['/', EVENTS_DIRECTORY]) await events.syncDirectory(parent)
+    }
+    await this.console.send(`move ${directory} out of the event storage`, move, server)
   }
 
   /** docs/recovery.md: "With an older or damaged journal the group stops on this node: move the whole journal away". */
