@@ -35,7 +35,7 @@ const REMOVALS: readonly MetadataChange['kind'][] = ['removeMember', 'setMember'
 
 /** Takes a change of the configuration to the leader of `_admin`, wherever that is. */
 export class MetadataWriter {
-  /** Removals that have passed the check of the first quorum, and may not be applied yet. */
+  /** Removals that have passed `#untilSafe`, and may not be applied yet. */
   readonly #removals = new Set<MetadataChange>()
 
   constructor(private readonly options: MetadataWriterOptions) {}
@@ -72,8 +72,7 @@ export class MetadataWriter {
 
   /** Runs on the leader. Resolves with the log index of the change. A change that would be refused is not written to the log. */
   async take(change: MetadataChange): Promise<number> {
-    if (change.kind === 'unregisterNode') await this.#untilEarlierRemovalsAreInForce(change.name)
-    if (REMOVALS.includes(change.kind)) await this.#untilFirstQuorumIsSafe(change)
+    if (REMOVALS.includes(change.kind)) await this.#untilSafe(change)
     try {
       const refused = this.options.admin.metadata.check(change)
       if (refused !== undefined) throw refused
@@ -83,49 +82,46 @@ export class MetadataWriter {
     }
   }
 
-  /**
-   * An unregistered node stays until it has left the groups that list it as desired, and then gives up all its replicas. So this rejects
-   * with AXONIQ-2107 while it still votes in another group.
-   */
-  async #untilEarlierRemovalsAreInForce(node: string): Promise<void> {
-    const { admin, clock, reports } = this.options
+  /** Waits until a removal costs no context its quorum, and rejects with AXONIQ-2107 if that takes long. */
+  async #untilSafe(change: MetadataChange): Promise<void> {
+    const { clock, reports } = this.options
     const untilMs = clock.monotonicMs() + REMOVAL_MS_MAX
     for (;;) {
-      const { metadata } = admin
-      if (metadata.nodes.every(({ name, leaving }) => name !== node || leaving !== undefined)) return
-      const pending = metadata.contexts.find(
-        context =>
-          context.settled < metadata.groupOf(context).revision &&
-          metadata.membersOf(context).every(member => member.node !== node) &&
-          reports.isVoter(node, context.group)
-      )
-      if (pending === undefined) return
+      const obstacle = this.#pendingRemoval(change) ?? this.#pendingElection(change)
+      if (obstacle === undefined) return void this.#removals.add(change)
       if (clock.monotonicMs() >= untilMs)
-        throw new ServerError(
-          'AXONIQ-2107',
-          `Nothing was changed, because ${node} still votes in ${pending.name}. Repeat this when its removal from that context is in force; "myelin contexts" says what it waits for`
-        )
+        throw new ServerError('AXONIQ-2107', `Nothing was changed, because ${obstacle}`)
       await reports.changed(RETRY_MS)
     }
   }
 
-  /** Rejects with AXONIQ-2107 if the change takes a founder from a new context that needs its vote. Waits for a slow founder first. */
-  async #untilFirstQuorumIsSafe(change: MetadataChange): Promise<void> {
-    const { admin, clock, reports } = this.options
-    const untilMs = clock.monotonicMs() + REMOVAL_MS_MAX
-    for (;;) {
-      const after = new ClusterMetadata(admin.metadata.snapshot())
-      for (const removal of [...this.#removals, change]) after.apply(removal)
-      const stranded = findStrandedContext(admin.metadata, after, ({ group }) => reports.foundingOf(group))
-      if (stranded === undefined) return void this.#removals.add(change)
-      const { context, needed } = stranded
-      if (clock.monotonicMs() >= untilMs)
-        throw new ServerError(
-          'AXONIQ-2107',
-          `Nothing was changed, because ${context} needs ${formatList(needed)} to elect its first leader: no connected node knows that it has had one. Repeat this when the context has a leader; "myelin status" says what it waits for`
-        )
-      await reports.changed(RETRY_MS)
-    }
+  /** An unregistered node stays only until it has left the groups in which it was desired, although an earlier removal may need its vote. */
+  #pendingRemoval(change: MetadataChange): string | undefined {
+    if (change.kind !== 'unregisterNode') return undefined
+    const { name: node } = change
+    const { metadata } = this.options.admin
+    if (metadata.nodes.every(({ name, leaving }) => name !== node || leaving !== undefined)) return undefined
+    const pending = metadata.contexts.find(
+      context =>
+        context.settled < metadata.groupOf(context).revision &&
+        metadata.membersOf(context).every(member => member.node !== node) &&
+        this.options.reports.mayVote(node, context.group)
+    )
+    return (
+      pending &&
+      `${node} may still vote in ${pending.name}. Repeat this when the members of that context have changed; "myelin contexts" says what they wait for`
+    )
+  }
+
+  #pendingElection(change: MetadataChange): string | undefined {
+    const { admin, reports } = this.options
+    const after = new ClusterMetadata(admin.metadata.snapshot())
+    for (const removal of [...this.#removals, change]) after.apply(removal)
+    const stranded = findStrandedContext(admin.metadata, after, ({ group }) => reports.foundingOf(group))
+    return (
+      stranded &&
+      `${stranded.context} needs ${formatList(stranded.needed)} to elect its first leader: no connected node knows that it has had one. Repeat this when the context has a leader; "myelin status" says what it waits for`
+    )
   }
 
   /** Rejects if some node may not know a kind or field of the change. Waits if the nodes only have to agree, as in a new cluster. */

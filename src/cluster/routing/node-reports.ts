@@ -109,11 +109,14 @@ export class NodeReports {
     }
   }
 
-  /** Tells whether a node is a primary of a group, by the members that are in force here, or else by its own report. */
-  isVoter(node: string, group: number): boolean {
+  /** False only if a node is known not to be a primary of a group: by the members in force here, by its report, or by those of all primaries. */
+  mayVote(node: string, group: number): boolean {
     const members = this.options.consensus.status(group)?.membership.members ?? []
-    if (members.length === 0) return this.reportOf(node)?.get(group)?.role === 'PRIMARY'
-    return members.some(member => member.node === node && member.role === 'PRIMARY')
+    if (members.length > 0) return members.some(member => member.node === node && member.role === 'PRIMARY')
+    if (this.#reports.has(node)) return this.reportOf(node)!.get(group)?.role === 'PRIMARY'
+    const reports = [...this.#reports.values()].flatMap(groups => groups.get(group) ?? [])
+    const answering = reports.filter(({ role }) => role === 'PRIMARY').length
+    return answering === 0 || reports.some(({ primaries = 0 }) => primaries > answering)
   }
 
   waitsFor(group: number): string | undefined {

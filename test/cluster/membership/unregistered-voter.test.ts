@@ -12,7 +12,7 @@ t.test(
     await administration.removeMember('default', 'b')
     await t.rejects(administration.removeNode('b'), {
       code: 'AXONIQ-2107',
-      message: /b still votes in default/
+      message: /b may still vote in default/
     })
 
     await nodes.start('c', disk)
@@ -21,3 +21,21 @@ t.test(
     await until('b has left', () => cluster.admin.metadata.nodes.length === 2)
   }
 )
+
+t.test('this also holds if the node is down, and the leader of _admin has no replica', async t => {
+  const nodes = nodesOf(t)
+  const [{ administration }] = (await nodes.form('a', 'b', 'c')) as [MemoryNode]
+  await administration.transferLeadership('_admin', 'a')
+  const roles = ['b', 'c'].map(node => ({ node, role: 'PRIMARY' }))
+  await administration.createContext({ context: 'orders', roles })
+  await nodes.append('orders')
+  await nodes.settled()
+  const disk = nodes.crash('c')
+  await administration.removeMember('orders', 'c')
+  await t.rejects(administration.removeNode('c'), { message: /c may still vote in orders/ })
+
+  await nodes.start('c', disk)
+  await nodes.settled()
+  await administration.removeNode('c')
+  t.equal(await nodes.append('orders'), 1)
+})
