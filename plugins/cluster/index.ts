@@ -97,7 +97,9 @@ export default definePlugin({
     services.bind(ContextGate, bound => bound.get(ClusterToken).router)
     services.bind(ContextPlaces, bound => bound.get(ClusterToken).router)
     services.add(NodeService, bound => bound.get(ClusterToken).service)
-    services.add(HttpRoutes, bound => scrubRoutes(bound.get(ClusterToken).repair))
+    services.add(HttpRoutes, bound =>
+      scrubRoutes(bound.get(ClusterToken).repair, settings.string(`${PREFIX}.controldb-backup-location`)!)
+    )
     services.add(MetricsSource, bound => scrubMetrics(bound.get(ClusterToken).repair))
     services.add(HealthCheck, bound => retentionHealth(bound.get(ClusterToken)))
     services.add(MetricsSource, bound => retentionMetrics(bound.get(ClusterToken)))

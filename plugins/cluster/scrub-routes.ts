@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import type { ClusterRepair } from '../../src/cluster/index.js'
 import { formatRanges } from '../../src/eventstore/index.js'
 import type { HttpRoutes } from '../../src/wire/index.js'
@@ -19,7 +20,14 @@ const STATUS_FIELDS = {
   filesRepaired: INTEGER,
   corrupt: {
     type: 'array',
-    items: objectOf({ context: TEXT, file: TEXT, reason: TEXT, tokens: TEXT, problem: TEXT })
+    items: objectOf({
+      context: TEXT,
+      file: TEXT,
+      reason: TEXT,
+      tokens: TEXT,
+      problem: TEXT,
+      supplied: objectOf({ folders: { type: 'array', items: TEXT }, tokens: TEXT, lacking: TEXT })
+    })
   }
 }
 const STATUS = {
@@ -39,7 +47,7 @@ const STATUS = {
 const ROUTE = { path: '/v1/scrub', operation: 'ADMINISTER_NODE' } as const
 
 /** The routes of `myelin scrub` and `myelin repair`. Each is about the node that gets the request. */
-export function scrubRoutes(repair: ClusterRepair): HttpRoutes {
+export function scrubRoutes(repair: ClusterRepair, backupLocation: string): HttpRoutes {
   return {
     routes: [
       {
@@ -74,10 +82,11 @@ export function scrubRoutes(repair: ClusterRepair): HttpRoutes {
           details:
             'With `acceptLoss`, placeholders take the place of the events that no member has intact. This cannot be undone.',
           body: {
-            description: '`from` is a folder on this node: a backup, or a directory with event files.',
+            description:
+              '`from` is a folder on this node, absolute or relative to the backup location: a backup, or a directory with event files. The node remembers a folder with events that it could not keep, and uses it again, until `forgetFolders`.',
             required: true,
             schema: {
-              ...objectOf({ context: TEXT, from: TEXT, acceptLoss: BOOLEAN }),
+              ...objectOf({ context: TEXT, from: TEXT, acceptLoss: BOOLEAN, forgetFolders: BOOLEAN }),
               required: ['context']
             },
             example: { context: 'default', from: '/backups/monday' }
@@ -85,22 +94,31 @@ export function scrubRoutes(repair: ClusterRepair): HttpRoutes {
           answers: {
             200: {
               ...STATUS,
-              description: 'The corrupt files that are left. `lost` names the tokens that were given up.',
-              schema: objectOf({ ...STATUS_FIELDS, lost: TEXT })
+              description:
+                'The corrupt files that are left. `lost` names the tokens that were given up; without `acceptLoss`, `repaired` names those that were repaired.',
+              schema: objectOf({ ...STATUS_FIELDS, lost: TEXT, repaired: TEXT })
             }
           },
           errors: ['AXONIQ-1302', 'AXONIQ-2100', 'AXONIQ-7000', 'AXONIQ-9000', 'AXONIQ-9100']
         },
         handle: async ({ json }) => {
-          const { context, from, acceptLoss } = json() as {
+          const { context, from, acceptLoss, forgetFolders } = json() as {
             context: string
             from?: string | null
             acceptLoss?: boolean
+            forgetFolders?: boolean
           }
-          const folder = from ?? undefined
+          const folder = typeof from === 'string' ? resolve(backupLocation, from) : undefined
+          if (forgetFolders === true) await repair.forgetFolders(context)
           const lost = acceptLoss === true ? await repair.acceptLoss(context, folder) : []
-          if (acceptLoss !== true) await repair.repair(context, folder)
-          return { json: { ...repair.status, ...(lost.length > 0 && { lost: formatRanges(lost) }) } }
+          const repaired = acceptLoss === true ? [] : await repair.repair(context, folder)
+          return {
+            json: {
+              ...repair.status,
+              ...(lost.length > 0 && { lost: formatRanges(lost) }),
+              ...(repaired.length > 0 && { repaired: formatRanges(repaired) })
+            }
+          }
         }
       }
     ]

@@ -95,7 +95,7 @@ export class Startup {
     eventStore.checkpointer.startTimer()
     eventStore.erasure.resume()
     quarantine.start()
-    await eventStore.integrity.scrubber.start()
+    await eventStore.integrity.start()
   }
 
   /** Resolves with the position of the checkpoint of `_admin` from which the log was replayed. */

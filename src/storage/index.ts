@@ -56,10 +56,11 @@ export {
   type EventSegmentsOptions
 } from './segments/event-segments.js'
 export { findLaterTransactions, type LaterTransactions } from './segments/later-transactions.js'
+export { repairRecords } from './segments/partial-repair.js'
 export { partKey, ReadCache } from './segments/read-cache.js'
 export { ReadSlots } from './segments/read-slots.js'
 export { RECORD_HEADER_BYTES } from './segments/record-header.js'
-export { LocalRecordSource } from './segments/record-source.js'
+export { intactEventsOf, LocalRecordSource } from './segments/record-source.js'
 export {
   parseSegmentFileName,
   REPAIR_FILE,
@@ -67,6 +68,7 @@ export {
   segmentFileName,
   TEMPORARY_FILES
 } from './segments/segment.js'
+export { ForeignRecordsError } from './segments/segment-assembly.js'
 export { UnreadableSegmentError } from './segments/segment-damage.js'
 export { firstTransactionOf, transactionIn } from './segments/segment-identity.js'
 export { EventDeletedError } from './segments/segment-list.js'
@@ -75,7 +77,7 @@ export { removeSegments } from './segments/segment-removal.js'
 export { type RebuildOptions, rebuildSegment, repairClosedFile } from './segments/segment-repair.js'
 export { isStubFile, writeStub, writeSynced } from './segments/segment-stub.js'
 export { sameSegment, scanFile, verifySegment } from './segments/segment-summary.js'
-export { surveySegment, type Throttle } from './segments/segment-survey.js'
+export { MISSING_FILE, surveySegment, type Throttle } from './segments/segment-survey.js'
 export { SegmentViews } from './segments/segment-views.js'
 export type {
   Corrections,

@@ -46,7 +46,7 @@ t.test(
 )
 
 t.test('a placeholder is recognised however short it is, and a deleted event is none', async t => {
-  const found = (events: Buffer) => placeholdersIn({ ...FIRST, logIndex: 1, logTerm: 1, count: 1, events })
+  const found = (events: Buffer) => placeholdersIn({ firstToken: FIRST.firstToken, events })
   const ofAggregate = [{ aggregateId: 'a', sequenceNumber: 1, position: 48 }]
   for (const [identities, isDcb] of [
     [[], false],

@@ -53,8 +53,11 @@ export function corruptionTexts(
   const events = `${ranges.length === 1 && ranges[0]![1] - ranges[0]![0] === 1 ? 'Event' : 'Events'} ${formatRanges(ranges)} of ${name}`
   const closed = context.members.filter(({ corrupt }) => corrupt?.isClosed).map(({ node }) => node)
   const problem = context.members.find(({ corrupt }) => corrupt?.problem !== undefined)?.corrupt?.problem
+  const missing = context.members.filter(({ corrupt }) => corrupt?.isMissing).map(({ node }) => node)
+  const others = nodes.filter(node => !missing.includes(node))
   const details = [
-    `The files of ${formatList(nodes)} are corrupt`,
+    ...(others.length > 0 ? [`The files of ${formatList(others)} are corrupt`] : []),
+    ...(missing.length > 0 ? [`Event files of ${formatList(missing)} are missing`] : []),
     ...(closed.length > 0 ? [`The context is closed on ${formatList(closed)} until they are repaired`] : []),
     ...(problem === undefined ? [] : [`The last repair has failed: ${problem}`])
   ]
@@ -69,7 +72,9 @@ export function corruptionTexts(
     member =>
       isReplica(member) && !canBeRead(member) && (member.state === 'silent' || member.state === 'stopped')
   )
-  const node = facts.nodes.find(other => other.name === nodes[0])
+  const supplied = context.members.find(({ corrupt }) => corrupt?.supply !== undefined)
+  if (supplied !== undefined) details.push(describeSupply(supplied, ranges))
+  const node = facts.nodes.find(other => other.name === (supplied?.node ?? nodes[0]))
   const server = node === undefined ? '' : ` -S ${urlOf(node, facts)}`
   const command = `myelin repair -c ${name}${server}`
   return {
@@ -80,8 +85,15 @@ export function corruptionTexts(
     remedy:
       away.length > 0
         ? `Bring ${formatList(away.map(({ node }) => node))} back, which may have them intact. Otherwise ${MANUAL}`
-        : `Repair them from a backup, or from the old directory of another node: ${command} --from FOLDER. If there is none, give them up: ${command} --accept-loss`
+        : `Repair them from a backup, or from the old directory of another node: ${command} --from FOLDER. If there is none, give ${supplied ? 'up those that no folder has' : 'them up'}: ${command} --accept-loss`
   }
+}
+
+function describeSupply({ node, corrupt }: MemberFacts, unreadable: readonly TokenRange[]): string {
+  const { folders, ranges } = corrupt!.supply!
+  const lacking = subtractRanges(unreadable, ranges)
+  const has = `Tokens ${formatRanges(ranges)} are in ${formatList(folders)} on ${node}`
+  return `${has}${lacking.length > 0 ? `; ${formatRanges(lacking)} are not` : ''}. Leave that in place: --accept-loss takes them from there`
 }
 
 function isReplica({ role }: MemberFacts): boolean {

@@ -3,11 +3,14 @@ import {
   type EventStore,
   formatRanges,
   joinRanges,
+  type NamedFolder,
   type RepairSources,
-  type ScrubProgress
+  type ScrubProgress,
+  type Supply,
+  subtractRanges
 } from '../../eventstore/index.js'
 import type { PeerLink } from '../../peers/index.js'
-import type { TokenRange } from '../../storage/index.js'
+import { MISSING_FILE, type TokenRange } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
@@ -40,6 +43,10 @@ export interface ScrubStatus extends ScrubProgress {
     readonly tokens: string
     /** Why the last repair has failed; absent until one has. */
     readonly problem?: string | undefined
+    /** The folders that were named for a repair have these `tokens`, which it could not keep, and not the `lacking` ones. */
+    readonly supplied?:
+      | { readonly folders: readonly string[]; readonly tokens: string; readonly lacking: string }
+      | undefined
   }[]
 }
 
@@ -79,12 +86,19 @@ export class ClusterRepair {
       filesFound: repairer.stats.found,
       filesRepaired: repairer.stats.repaired,
       corrupt: corrupt.flatMap(({ name: context, segments }) =>
-        segments.map(({ path: file, reason, ranges, problem }) => ({
+        segments.map(({ path: file, reason, ranges, problem, supply }) => ({
           context,
           file,
           reason,
           tokens: formatRanges(ranges),
-          problem
+          problem,
+          ...(supply && {
+            supplied: {
+              folders: supply.folders,
+              tokens: formatRanges(supply.ranges),
+              lacking: formatRanges(subtractRanges(ranges, supply.ranges))
+            }
+          })
         }))
       )
     }
@@ -104,7 +118,9 @@ export class ClusterRepair {
         REPORTED_RANGES_MAX
       ),
       isClosed,
-      problem: segments.find(({ problem }) => problem !== undefined)?.problem
+      problem: segments.find(({ problem }) => problem !== undefined)?.problem,
+      isMissing: segments.every(({ reason }) => reason === MISSING_FILE),
+      supply: reportedSupply(segments.flatMap(({ supply }) => supply ?? []))
     }))
     const scrubProblem =
       problem ?? (isOverdue ? 'the present pass has taken more than twice myelin.scrub.interval' : undefined)
@@ -118,16 +134,24 @@ export class ClusterRepair {
     void this.integrity.scrubber.scrubNow(context)
   }
 
-  /** Repairs this node's replica now, also from a folder of this node: a backup, or any directory with event files of the context. */
-  async repair(context: string, folder?: string): Promise<void> {
+  /**
+   * Repairs this node's replica now, also from a folder of this node: a backup, or any directory with event files of the context. Returns
+   * the repaired tokens.
+   */
+  async repair(context: string, folder?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
-    await this.integrity.repairNow(context, await this.#directoriesIn(folder, record))
+    return this.integrity.repairNow(record, await this.#folderAt(folder, record))
+  }
+
+  /** The folders that were named for this context so far are no source any more. */
+  async forgetFolders(context: string): Promise<void> {
+    await this.integrity.forgetFolders(this.#replicaOf(context).contextId)
   }
 
   /** Like `repair`, but gives up the events that are intact nowhere, here and then on the other members. Returns their tokens. */
   async acceptLoss(context: string, folder?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
-    const lost = await this.integrity.acceptLoss(record, await this.#directoriesIn(folder, record))
+    const lost = await this.integrity.acceptLoss(record, await this.#folderAt(folder, record))
     if (lost.length === 0) return []
     for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
     // Members that have offloaded these events update their stubs. One that misses this does so when a read fails.
@@ -136,10 +160,13 @@ export class ClusterRepair {
   }
 
   /** A backup has each context under the name of its directory. Its plain name may be that of an earlier context, with other events. */
-  async #directoriesIn(folder: string | undefined, { name, directory }: ContextRecord): Promise<string[]> {
-    if (folder === undefined) return []
+  async #folderAt(
+    folder: string | undefined,
+    { name, directory }: ContextRecord
+  ): Promise<NamedFolder | undefined> {
+    if (folder === undefined) return undefined
     const directories = [join(folder, 'contexts', directory), folder]
-    if (await this.integrity.hasEventFiles(directories)) return directories
+    if (await this.integrity.hasEventFiles(directories)) return { path: folder, directories }
     throw new ServerError(
       'AXONIQ-2100',
       `${this.options.node} finds no event files in ${directories.join(' or ')}: name the folder of a backup of ${name}, or a directory with its event files, as this node sees it`
@@ -179,6 +206,15 @@ export class ClusterRepair {
         void (await Promise.all(
           records.map(member => member.check(joinRanges(ranges, REPORTED_RANGES_MAX)))
         )),
+      supplies: async () => {
+        const own = { node: this.options.node, supply: () => this.integrity.supplyOf(context) }
+        const supplies = new Map<string, Supply>()
+        for (const member of [own, ...records]) {
+          const supply = await member.supply()
+          if (supply !== undefined) supplies.set(member.node, supply)
+        }
+        return supplies
+      },
       stubs: async range => (await Promise.all(records.map(member => member.stubs(range)))).flat(),
       summaries: (segment, nextToken) => findCopies(context, segment, nextToken)
     }
@@ -196,5 +232,14 @@ export class ClusterRepair {
     const others = metadata().nodes.length > 1 ? members.filter(({ role }) => storesEvents(role)) : []
     const nodes = new Set(others.map(({ node }) => node).filter(node => node !== self))
     return [...nodes].map(node => new MemberSource(this.options, node, context))
+  }
+}
+
+/** Unlike corrupt ranges, these are cut off and not joined, because a folder must not seem to have more than it does. */
+function reportedSupply(supplies: readonly Supply[]): Supply | undefined {
+  if (supplies.length === 0) return undefined
+  return {
+    folders: [...new Set(supplies.flatMap(({ folders }) => folders))],
+    ranges: joinRanges(supplies.flatMap(({ ranges }) => ranges)).slice(0, REPORTED_RANGES_MAX)
   }
 }

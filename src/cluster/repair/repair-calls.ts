@@ -1,3 +1,4 @@
+import type { Supply } from '../../eventstore/index.js'
 import { type Clock, reasonOf } from '../../kernel/index.js'
 import { callNode, type NodeCalls } from '../../peers/index.js'
 import {
@@ -36,6 +37,7 @@ const RepairMethod = {
   records: '/myelin.Repair/ReadRecords',
   shifts: '/myelin.Repair/ReadShifts',
   stubs: '/myelin.Repair/ListStubs',
+  supply: '/myelin.Repair/GetSupply',
   check: '/myelin.Repair/Check',
   requireNoFork: '/myelin.Repair/RequireNoFork',
   acceptLoss: '/myelin.Repair/AcceptLoss'
@@ -73,6 +75,12 @@ export class MemberSource implements RecordSource {
   async stubs(range: TokenRange): Promise<SegmentSummary[]> {
     const answer = await this.#read(RepairMethod.stubs, { range })
     return answer.length === 0 ? [] : (JSON.parse(String(answer)) as SegmentSummary[])
+  }
+
+  /** What the folders that were named on the member had of its corrupt events. Sets `failure` if it does not say. */
+  async supply(): Promise<Supply | undefined> {
+    const answer = await this.#read(RepairMethod.supply, {})
+    return answer.length === 0 ? undefined : (JSON.parse(String(answer)) as Supply)
   }
 
   /** Has the member read these events, and report them if they are corrupt. Never rejects. */
@@ -152,6 +160,10 @@ export function repairMethods({
     method<StubsCall>(RepairMethod.stubs, async (_source, call) =>
       Buffer.from(JSON.stringify(integrity.stubsOf(call, call.range)))
     ),
+    method<SourceName>(RepairMethod.supply, async (_source, call) => {
+      const supply = await integrity.supplyOf(call)
+      return supply === undefined ? NOTHING : Buffer.from(JSON.stringify(supply))
+    }),
     method<CheckCall>(RepairMethod.check, (_source, call) =>
       integrity.check(call, call.ranges).then(() => NOTHING)
     ),

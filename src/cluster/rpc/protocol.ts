@@ -84,6 +84,8 @@ export interface AttestCall {
   readonly to: number
   /** The caller's transaction that ends at `to`, if the node is to compare it with its own. */
   readonly last: TransactionStamp | undefined
+  /** The tokens for which the caller has only placeholders; each range from its first token to the one after its last. */
+  readonly placeholders?: readonly (readonly [from: number, to: number])[]
 }
 
 export type AttestAnswer =
@@ -91,7 +93,8 @@ export type AttestAnswer =
   | { readonly attestation: { readonly node: string; readonly revision: number; readonly required: number } }
   /** An operator has decided what becomes of the caller's files. */
   | { readonly order: 'erase' | 'preserve' }
-  | { readonly refusal: string }
+  /** `isPlaceholder`: the refusal is for an event that the node has given up, and that is not among `placeholders`. */
+  | { readonly refusal: string; readonly isPlaceholder?: boolean }
 
 /** A change of a context that a node has not been able to carry out. */
 export interface FailingChange {
@@ -226,6 +229,12 @@ export interface CorruptionReport {
   readonly isClosed: boolean
   /** Why the last repair has failed. */
   readonly problem?: string | undefined
+  /** All the files concerned are missing. */
+  readonly isMissing?: boolean
+  /** The corrupt events that are intact in folders which an operator has named on the node. */
+  readonly supply?:
+    | { readonly folders: readonly string[]; readonly ranges: CorruptionReport['ranges'] }
+    | undefined
 }
 
 export interface ReportAnswer {

@@ -6,7 +6,9 @@ import {
   type RecordSource,
   rebuildSegment,
   repairClosedFile,
+  repairRecords,
   type SegmentSummary,
+  StorageDamagedError,
   segmentFileName,
   surveySegment,
   type TokenRange
@@ -44,7 +46,7 @@ export class ClosedFiles implements ReplicaFiles {
 
   private constructor(
     private readonly options: ClosedFilesOptions,
-    private readonly corruption: Corruption
+    private corruption: Corruption
   ) {
     const { fs, directory, suffix } = options
     this.definition = options.definition
@@ -77,9 +79,14 @@ export class ClosedFiles implements ReplicaFiles {
   }
 
   repair(_segment: number, { records }: RepairSources): Promise<void> {
-    return this.#restore(
-      async path => void (await rebuildSegment(this.options.fs, this.#rebuilding(path, records)))
-    )
+    return this.#restore(async path => {
+      try {
+        await rebuildSegment(this.options.fs, this.#rebuilding(path, records))
+      } catch (error) {
+        if (error instanceof StorageDamagedError) await this.#repairRecords(records)
+        throw error
+      }
+    })
   }
 
   giveUp(_segment: number, { sources, scope, stubs = [] }: GiveUpOptions): Promise<TokenRange[]> {
@@ -111,6 +118,20 @@ export class ClosedFiles implements ReplicaFiles {
   async release(): Promise<void> {
     this.#isReleased = true
     await this.#work
+  }
+
+  async #repairRecords(sources: readonly RecordSource[]): Promise<void> {
+    const { fs, expected } = this.options
+    const path = pathOf(this.options)
+    let isChanged = false
+    const change = (write: () => Promise<void>) => {
+      this.#throwIfReleased()
+      isChanged = true
+      return write()
+    }
+    await repairRecords(fs, { path, expected, corruption: this.corruption, sources, change })
+    // If nothing is left, the next attempt opens the replica.
+    if (isChanged) this.corruption = (await surveySegment(fs, path, expected)) ?? this.corruption
   }
 
   #restore<T>(rebuild: (path: string) => Promise<T>): Promise<T> {

@@ -1,6 +1,7 @@
 import { defaultNumber, reasonOf } from '../../kernel/index.js'
 import {
   type CorruptSegment,
+  ForeignRecordsError,
   LocalRecordSource,
   type RecordSource,
   type Repairs,
@@ -13,13 +14,14 @@ import type { ContextDefinition, EventStoreOptions, EventStorePorts } from '../e
 import type { ReplicaDirectory } from '../removal/quarantine.js'
 import type { SpareSegments } from '../removal/spare-segments.js'
 import { ClosedFiles, type ClosedFilesOptions } from './closed-files.js'
+import { type NamedFolder, NamedFolders, type Supply } from './named-folders.js'
 import type { OpenFiles } from './open-files.js'
 import { adoptLoss } from './outdated-stubs.js'
 import { Repairer } from './repairer.js'
 import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-files.js'
 import { Scrubber } from './scrubber.js'
-import { formatRanges, joinRanges } from './token-ranges.js'
-import { acceptLossIn, restoreRemaining } from './unproven-repair.js'
+import { formatRanges, joinRanges, subtractRanges } from './token-ranges.js'
+import { acceptLossIn, requireSupplies, restoreRemaining, suppliedBy } from './unproven-repair.js'
 
 type ContextName = Pick<ContextDefinition, 'name' | 'group'>
 
@@ -34,8 +36,11 @@ export interface IntegrityOptions extends Pick<EventStoreOptions, 'suffix' | 'sc
 /** A replica of this node that has corrupt files. */
 export interface CorruptReplica extends ContextName {
   readonly isClosed: boolean
-  /** `problem`: why the last attempt to repair the file has failed. */
-  readonly segments: readonly (CorruptSegment & { readonly problem: string | undefined })[]
+  readonly segments: readonly (CorruptSegment & {
+    /** Why the last attempt to repair the file has failed. */
+    readonly problem: string | undefined
+    readonly supply: Supply | undefined
+  })[]
 }
 
 /** Finds and repairs corruption in the replicas of one node (ADR 28). */
@@ -48,6 +53,7 @@ export class Integrity {
   peers: (context: ContextName) => RepairSources = () => NO_SOURCES
   /** Called when `corrupt` may have changed. */
   onChange: () => void = () => {}
+  readonly #folders: NamedFolders
   /** By group. */
   readonly #closed = new Map<number, ClosedFiles>()
   /** The running checks of stubs, by group and segment. */
@@ -61,13 +67,22 @@ export class Integrity {
       bytesPerSecondMax: scrub?.bytesPerSecondMax ?? defaultNumber('myelin.scrub.rate-max'),
       stores: () => options.open().map(({ store }) => store)
     })
+    this.#folders = new NamedFolders(ports.store)
     this.repairer = new Repairer({
       ...ports,
       corruptReplicas: () => this.#corruptReplicas(),
       sourcesOf: ({ definition }) => this.sourcesOf(definition),
       waitMs: repairWaitMs,
+      onRepaired: (replica, segment) => this.#forgetFoldersOf(replica, segment),
       onAttempt: () => this.#announce()
     })
+  }
+
+  /** Call this when the replicas are open. */
+  async start(): Promise<void> {
+    await this.#folders.load()
+    this.onChange()
+    await this.scrubber.start()
   }
 
   get corrupt(): CorruptReplica[] {
@@ -77,7 +92,8 @@ export class Integrity {
       isClosed: replica.isClosed,
       segments: replica.corrupt.map(one => ({
         ...one,
-        problem: this.repairer.problemOf(replica, one.segment)
+        problem: this.repairer.problemOf(replica, one.segment),
+        supply: this.#folders.supplyOf(replica.definition.contextId, one.ranges)
       }))
     }))
   }
@@ -198,28 +214,61 @@ export class Integrity {
     return checking
   }
 
-  /** Tries at once to repair every corrupt file, or those of one context, also from the event files in these directories. */
-  repairNow(context?: string, directories: readonly string[] = []): Promise<void> {
+  /** Tries at once to repair the corrupt files of a context, also from this folder and those named before. Returns the repaired tokens. */
+  repairNow(context: ContextName, folder?: NamedFolder): Promise<TokenRange[]> {
+    const corruptTokens = () => this.#find(context)?.corrupt.flatMap(({ ranges }) => ranges) ?? []
     return this.repairer.inTurn(async () => {
-      for (const replica of this.#corruptReplicas()) {
-        if (context !== undefined && replica.definition.name !== context) continue
-        for (const { segment } of replica.corrupt)
-          await this.repairer.attempt(replica, segment, await this.sourcesOf(replica.definition, directories))
+      const replica = this.#find(context)
+      if (replica === undefined) return []
+      const before = corruptTokens()
+      const directories = await this.#directoriesOf(replica, folder)
+      for (const { segment } of replica.corrupt) {
+        const error = await this.repairer.attempt(
+          replica,
+          segment,
+          await this.sourcesOf(context, directories)
+        )
+        if (error !== undefined) await this.#remember(folder, { replica, segment, error })
       }
+      return joinRanges(subtractRanges(before, corruptTokens()))
     })
   }
 
+  /** What the folders that operators have named on this node had of the events that are still corrupt. */
+  async supplyOf(context: ContextName): Promise<Supply | undefined> {
+    await this.#folders.load()
+    const replica = this.#find(context)
+    const corrupt = replica?.corrupt.flatMap(({ ranges }) => ranges) ?? []
+    return replica && this.#folders.supplyOf(replica.definition.contextId, corrupt)
+  }
+
+  /** From now on, accepting a loss neither uses nor misses the folders that were named so far. */
+  forgetFolders(contextId: number): Promise<void> {
+    return this.repairer.inTurn(() => this.#folders.forget(contextId))
+  }
+
   /**
-   * Puts placeholders in the place of the events that are intact neither here, nor on another member, nor in these directories, and returns their tokens. Refuses
-   * while a member cannot be asked, because it may have them.
+   * Puts placeholders in the place of the events that are intact neither here, nor on another member, nor in this folder or one named
+   * before, and returns their tokens. Refuses while a member cannot be asked, because it may have them. Also refuses to give up an event
+   * that such a folder, on any member, has had.
    */
-  acceptLoss(context: ContextName, directories: readonly string[] = []): Promise<TokenRange[]> {
+  acceptLoss(context: ContextName, folder?: NamedFolder): Promise<TokenRange[]> {
     return this.repairer.inTurn(async () => {
       const lost: TokenRange[] = []
       const replica = this.#find(context)
       if (replica === undefined) return lost
-      for (const { segment } of replica.corrupt)
-        lost.push(...(await acceptLossIn(replica, segment, this.#withPeers(context, directories))))
+      const directories = await this.#directoriesOf(replica, folder)
+      try {
+        await requireSupplies(replica, this.#withPeers(context, directories))
+        for (const { segment } of replica.corrupt) {
+          lost.push(...(await acceptLossIn(replica, segment, this.#withPeers(context, directories))))
+          await this.#forgetFoldersOf(replica, segment)
+        }
+      } catch (error) {
+        if (!(error instanceof ForeignRecordsError))
+          for (const { segment } of replica.corrupt) await this.#remember(folder, { replica, segment, error })
+        throw error
+      }
       if (lost.length > 0)
         this.options.ports.log.warn(
           { context: context.name, tokens: formatRanges(lost) },
@@ -249,14 +298,43 @@ export class Integrity {
     directories: readonly string[],
     spare: readonly RecordSource[] = []
   ): RepairSources {
+    const peers = this.peers(context)
+    return { ...peers, records: [...this.#named(directories), ...spare, ...peers.records] }
+  }
+
+  #named(directories: readonly string[]): RecordSource[] {
     const { ports, suffix } = this.options
-    const local = directories.map(directory =>
+    return directories.map(directory =>
       Object.assign(LocalRecordSource.inDirectory(ports.fs, directory, [suffix, BACKUP_SUFFIX]), {
         origin: 'named' as const
       })
     )
-    const peers = this.peers(context)
-    return { ...peers, records: [...local, ...spare, ...peers.records] }
+  }
+
+  async #directoriesOf({ definition }: ReplicaFiles, folder: NamedFolder | undefined): Promise<string[]> {
+    await this.#folders.load()
+    const folders = [folder, ...this.#folders.of(definition.contextId)]
+    return [...new Set(folders.flatMap(one => one?.directories ?? []))]
+  }
+
+  /** After a failure with this folder. If it has all the events, and they were not the right ones, it is of another history. */
+  async #remember(
+    folder: NamedFolder | undefined,
+    { replica, segment, error }: { replica: ReplicaFiles; segment: number; error: unknown }
+  ): Promise<void> {
+    if (folder === undefined) return
+    const supplied = await suppliedBy(this.#named(folder.directories), replica, segment)
+    const { ranges = [] } = replica.corrupt.find(one => one.segment === segment) ?? {}
+    if (error instanceof ForeignRecordsError && subtractRanges(ranges, supplied).length === 0) return
+    await this.#folders.add(replica.definition.contextId, folder, supplied)
+  }
+
+  /** If this fails, the folders count again when the same events become corrupt once more. */
+  async #forgetFoldersOf(replica: ReplicaFiles, segment: number): Promise<void> {
+    const { nextToken = segment } = replica.expected(segment) ?? {}
+    await this.#folders
+      .forget(replica.definition.contextId, [segment, nextToken])
+      .catch((error: unknown) => this.options.ports.log.debug({ error }, 'a named folder was not forgotten'))
   }
 
   #stateOf({ group }: ContextName) {

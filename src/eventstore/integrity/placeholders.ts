@@ -69,7 +69,10 @@ export function placeholderFrames(
 }
 
 /** Returns the tokens of the placeholders among the frames of a record. */
-export function placeholdersIn({ firstToken, events }: TransactionRecord): number[] {
+export function placeholdersIn({
+  firstToken,
+  events
+}: Pick<TransactionRecord, 'firstToken' | 'events'>): number[] {
   if (!events.includes(EMPTY)) return []
   return [...iterateEvents(events)].flatMap((event, i) =>
     isPlaceholder(event, firstToken + i) ? firstToken + i : []

@@ -12,6 +12,8 @@ export interface RepairerOptions {
   readonly sourcesOf: (replica: ReplicaFiles) => Promise<RepairSources>
   /** How long a read waits for a repair. */
   readonly waitMs: number
+  /** Must not reject. */
+  readonly onRepaired: (replica: ReplicaFiles, segment: number) => Promise<void>
   /** A repair has succeeded or failed. */
   readonly onAttempt: () => void
 }
@@ -109,12 +111,13 @@ export class Repairer {
     return result
   }
 
-  /** One attempt. Must run `inTurn`. */
-  async attempt(replica: ReplicaFiles, segment: number, sources: RepairSources): Promise<void> {
+  /** One attempt. Resolves with its error, if it fails. Must run `inTurn`. */
+  async attempt(replica: ReplicaFiles, segment: number, sources: RepairSources): Promise<unknown> {
     const { log, clock } = this.options
     const fields = { context: replica.definition.name, segment }
     const task = this.#find(replica, segment)
-    if (task === undefined) return
+    if (task === undefined) return undefined
+    let failure: unknown
     // Set before the attempt, so that a `retryNow` during it is not lost.
     const delayMs = Math.min(RETRY_MS_MIN * 2 ** task.failures++, RETRY_MS_MAX)
     task.dueMs = Number.POSITIVE_INFINITY
@@ -122,7 +125,9 @@ export class Repairer {
       await repairSegment(replica, segment, sources)
       this.stats.repaired++
       log.info(fields, 'an event segment is repaired')
+      await this.options.onRepaired(replica, segment)
     } catch (error) {
+      failure = error
       this.stats.failedAttempts++
       const problem = [reasonOf(error), ...sources.unavailable()].join('; ')
       if (problem !== task.problem && !this.#isStopped)
@@ -143,6 +148,7 @@ export class Repairer {
       if (task.isHopeless) release(task, false)
     }
     if (task.dueMs > 0) task.dueMs = clock.monotonicMs() + delayMs
+    return failure
   }
 
   stop(): void {

@@ -1,5 +1,6 @@
 import type { CorruptSegment, RecordSource, SegmentSummary, TokenRange } from '../../storage/index.js'
 import type { ContextDefinition } from '../event-store-options.js'
+import type { Supply } from './named-folders.js'
 
 /** The event files of one replica, whether it runs or corruption keeps it closed. */
 export interface ReplicaFiles {
@@ -11,7 +12,7 @@ export interface ReplicaFiles {
   readonly firstToken: number
   /** Its records, for the repair of other replicas. */
   readonly source: RecordSource
-  /** Restores a corrupt file. Throws a StorageDamagedError, and changes nothing, unless each of its events is intact somewhere. */
+  /** Restores a corrupt file. Unless each of its events is intact somewhere, it keeps what it can prove, and throws a StorageDamagedError. */
   repair(segment: number, sources: RepairSources): Promise<void>
   /** What the file of a segment should hold; undefined if nothing says. */
   expected(segment: number): SegmentSummary | undefined
@@ -41,6 +42,8 @@ export interface RepairSources {
   excludeForked(): Promise<void>
   /** Has the other members check these events. Until one has noticed that they are corrupt there too, it counts as intact. */
   check(ranges: readonly TokenRange[]): Promise<void>
+  /** By node, including this one: what the folders that were named there had of its corrupt events. */
+  supplies(): Promise<ReadonlyMap<string, Supply>>
   /** The segments with any of these tokens that other members have offloaded. */
   stubs(range: TokenRange): Promise<readonly SegmentSummary[]>
   /** The files that other members have from this token on, the newest version first. With `nextToken`, those that they would have up to there. */
@@ -52,6 +55,7 @@ export const NO_SOURCES: RepairSources = {
   unavailable: () => [],
   excludeForked: async () => {},
   check: async () => {},
+  supplies: async () => new Map(),
   stubs: async () => [],
   summaries: async () => []
 }

@@ -27,6 +27,10 @@ export function subtractRanges(ranges: readonly TokenRange[], removed: readonly 
   )
 }
 
+export function intersectRanges(a: readonly TokenRange[], b: readonly TokenRange[]): TokenRange[] {
+  return subtractRanges(a, subtractRanges(a, b))
+}
+
 /** For operators, who count inclusively: "7, 20-29". */
 export function formatRanges(ranges: readonly TokenRange[]): string {
   const joined = joinRanges(ranges)

@@ -1,5 +1,6 @@
 import {
   FRAME_HEADER_BYTES,
+  intactEventsOf,
   RECORD_HEADER_BYTES,
   type RecordSource,
   StorageDamagedError,
@@ -8,7 +9,8 @@ import {
 } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import { isPlaceholder } from './placeholders.js'
-import type { RepairSources, ReplicaFiles } from './replica-files.js'
+import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-files.js'
+import { formatRanges, intersectRanges, joinRanges, subtractRanges } from './token-ranges.js'
 
 // A file with placeholders cannot have the checksum of its manifest entry. So nothing proves its other records right, and these repairs
 // must choose their sources: none from another history, and none with erased content (ADR 28).
@@ -60,6 +62,49 @@ export async function acceptLossIn(
   const stubs = await sources.stubs([segment, replica.expected(segment)?.nextToken ?? segment])
   const chosen = await chooseSources({ replica, segment }, complete)
   return replica.giveUp(segment, { sources: chosen, scope: 'any', stubs })
+}
+
+/** The corrupt events of a segment that `acceptLossIn` would take from these local sources. None if they contradict the replica. */
+export async function suppliedBy(
+  records: readonly RecordSource[],
+  replica: ReplicaFiles,
+  segment: number
+): Promise<TokenRange[]> {
+  const corrupt = replica.corrupt.find(one => one.segment === segment)?.ranges ?? []
+  if (corrupt.length === 0) return []
+  const { nextToken = corrupt.at(-1)![1] } = replica.expected(segment) ?? {}
+  const chosen = await chooseSources({ replica, segment }, { ...NO_SOURCES, records }).catch(
+    (error: unknown) => {
+      if (error instanceof ServerError) return []
+      throw error
+    }
+  )
+  const intact: TokenRange[] = []
+  for (const source of chosen)
+    for (const from of new Set([segment, Math.max(segment, replica.firstToken)]))
+      for await (const { firstToken, count } of intactEventsOf(source, [from, nextToken]))
+        intact.push([firstToken, firstToken + count])
+  return intersectRanges(corrupt, joinRanges(intact))
+}
+
+/** Throws unless the named sources have each corrupt event that a folder on any member has had. */
+export async function requireSupplies(replica: ReplicaFiles, sources: RepairSources): Promise<void> {
+  if (replica.corrupt.length === 0) return
+  const supplies = await sources.supplies()
+  requireAllMembers(sources)
+  if (supplies.size === 0) return
+  const named = sources.records.filter(({ origin }) => origin === 'named')
+  const lacking: TokenRange[] = []
+  for (const { segment, ranges } of replica.corrupt)
+    lacking.push(...subtractRanges(ranges, await suppliedBy(named, replica, segment)))
+  for (const [node, { folders, ranges }] of supplies) {
+    const needless = intersectRanges(lacking, ranges)
+    if (needless.length > 0)
+      throw new ServerError(
+        'AXONIQ-7000',
+        `The loss is not accepted, because the tokens ${formatRanges(needless)} were in ${folders.join(', ')} on ${node}. Send this command to ${node} while that is in place, or name a copy with --from. If it is gone for good, send the command to ${node} with --forget-folders`
+      )
+  }
 }
 
 interface Place {
@@ -135,15 +180,20 @@ async function transactionAt(source: RecordSource, token: number): Promise<strin
 /** A source that ends the work as soon as a member turns out to be unavailable. */
 function completeOnly(source: RecordSource, sources: RepairSources): RecordSource {
   const checked = (bytes: Buffer) => {
-    if (sources.unavailable().length === 0) return bytes
-    throw new ServerError(
-      'AXONIQ-7000',
-      `The loss is not accepted, because a member may still have the events (${sources.unavailable().join('; ')}). Start it, or remove it from the context`
-    )
+    requireAllMembers(sources)
+    return bytes
   }
   return {
     origin: source.origin,
     shifts: wanted => source.shifts(wanted).then(checked),
     records: (token, offset, length) => source.records(token, offset, length).then(checked)
   }
+}
+
+function requireAllMembers(sources: RepairSources): void {
+  if (sources.unavailable().length === 0) return
+  throw new ServerError(
+    'AXONIQ-7000',
+    `The loss is not accepted, because a member may still have the events (${sources.unavailable().join('; ')}). Start it, or remove it from the context`
+  )
 }

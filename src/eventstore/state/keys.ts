@@ -16,7 +16,7 @@ export const KeyKind = {
   segmentPart: 0x51,
   /** suffix: first token of a sealed segment; value: what its file should hold. Local to the node, so it is neither sent nor backed up */
   manifest: 0x49,
-  /** the whole key; value: how far the scrub is */
+  /** the whole key; value: how far the scrub is. With the suffix 1: the folders that were named for repairs */
   scrub: 0x4a,
   checkpoint: 0x43,
   /** kind and context id; value: name of a deleted context whose remains are still to be erased */

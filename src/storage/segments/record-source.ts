@@ -1,11 +1,12 @@
 import { basename, join } from 'node:path'
 import type { FileSystem } from '../file-system.js'
-import { ByteWindow, type RecordBoundary, walkRecords } from './record-walk.js'
+import { RECORD_HEADER_BYTES } from './record-header.js'
+import { ByteWindow, isIntactRecord, mergeFrames, type RecordBoundary, walkRecords } from './record-walk.js'
 import { parseSegmentFileName, type Segment } from './segment.js'
 import { decodeTrailer, TRAILER_BYTES } from './segment-footer.js'
 import { openIfExists, readUnverified } from './segment-survey.js'
 import { correctedContent, decodeShifts, ShiftTableWriter } from './shift-table.js'
-import type { RecordSource, SegmentSummary } from './types.js'
+import type { RecordSource, SegmentSummary, TokenRange } from './types.js'
 
 type Extent = Readonly<
   Pick<Segment, 'fs' | 'path' | 'firstToken' | 'nextToken' | 'dataLength' | 'fileLength' | 'version'>
@@ -111,6 +112,33 @@ export class LocalRecordSource implements RecordSource {
       token = end
     }
     return slices
+  }
+}
+
+/** Yields the frames of the intact events that a local source has, in runs. A record must begin with `from`. */
+export async function* intactEventsOf(
+  source: RecordSource,
+  [from, to]: TokenRange
+): AsyncGenerator<{ readonly firstToken: number; readonly count: number; readonly events: Buffer }> {
+  const limit = { position: Number.POSITIVE_INFINITY, token: to }
+  // Each round reads one file of the source.
+  for (let token = from, before = -1; before < token && token < to; ) {
+    const first = token
+    before = token
+    const window = new ByteWindow((offset, length) => source.records(first, offset, length))
+    for await (const { start, end, header } of walkRecords(window, { position: 0, token }, limit)) {
+      if (header === undefined) continue
+      token = end.token
+      const record = await window.at(start.position, header.length)
+      const corrupt = isIntactRecord(record, header) ? [] : mergeFrames([record], header).corrupt
+      let run = { index: 0, offset: RECORD_HEADER_BYTES }
+      for (const next of [...corrupt, { index: header.count, count: 0, offset: header.length, end: 0 }]) {
+        const events = record.subarray(run.offset, next.offset)
+        if (next.index > run.index)
+          yield { firstToken: start.token + run.index, count: next.index - run.index, events }
+        run = { index: next.index + next.count, offset: next.end }
+      }
+    }
   }
 }
 

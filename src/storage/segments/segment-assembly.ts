@@ -251,7 +251,7 @@ export class SegmentAssembly {
 }
 
 /** Reads on until the candidate has `length` bytes, or its source has no more. */
-async function extended({ source, bytes }: Candidate, token: number, length: number): Promise<Buffer> {
+export async function extended({ source, bytes }: Candidate, token: number, length: number): Promise<Buffer> {
   const pieces = [bytes]
   for (let offset = bytes.length; offset < length; offset += pieces.at(-1)!.length) {
     pieces.push(await source.records(token, offset, Math.min(RECORDS_BYTES_MAX, length - offset)))

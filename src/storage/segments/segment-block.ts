@@ -23,7 +23,8 @@ export class SegmentBlock {
     readonly place: BlockPlace,
     readonly bytes: Buffer,
     /** Where each event's frame begins in `bytes`. */
-    private readonly offsets: Uint32Array
+    private readonly offsets: Uint32Array,
+    private readonly holes: readonly Hole[]
   ) {}
 
   /** Verifies every event, and every record that is completely in the block. Done once for all readers. Skips the known `holes`. */
@@ -31,7 +32,7 @@ export class SegmentBlock {
     const offsets = new Uint32Array(place.nextToken - place.firstToken)
     const walk = new BlockWalk(place, bytes, offsets)
     walk.run(holes)
-    return new SegmentBlock(place, bytes, offsets)
+    return new SegmentBlock(place, bytes, offsets, holes)
   }
 
   get byteLength(): number {
@@ -45,8 +46,13 @@ export class SegmentBlock {
     let bytes = 0
     for (let i = token - this.place.firstToken; i < end; i++) {
       if (this.offsets[i] === CORRUPT && events.length > 0) break
-      if (this.offsets[i] === CORRUPT)
-        throw damaged(this.place, `the event with token ${token} does not match its checksum`)
+      if (this.offsets[i] === CORRUPT) {
+        const { position } = this.holes.find(({ nextToken }) => nextToken > token)!
+        throw damaged(
+          { ...this.place, position },
+          `the event with token ${token} does not match its checksum`
+        )
+      }
       const start = this.offsets[i]! + FRAME_HEADER_BYTES
       const length = readU32(this.bytes, this.offsets[i]!)
       bytes += length

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { StorageDamagedError, StorageIoError } from '../log-storage.js'
 import type { EventSource } from './event-cursor.js'
 import type { OldSegments } from './old-segments.js'
+import { repairRecords } from './partial-repair.js'
 import { LocalRecordSource, RecordFile } from './record-source.js'
 import { REPAIR_FILE, REPLACEMENT_FILE, type Segment } from './segment.js'
 import type { WantedSegment } from './segment-assembly.js'
@@ -89,8 +90,9 @@ export class SegmentIntegrity {
   }
 
   /**
-   * Restores a corrupt file from its own intact records and those of other sources. Throws a StorageDamagedError, and changes nothing,
-   * when they do not have all its events. `summaries` is asked only if neither the manifest nor a footer says what the file should hold.
+   * Restores a corrupt file from its own intact records and those of other sources. When they do not have all its events, it keeps the
+   * records that can be proved, and throws a StorageDamagedError. `summaries` is asked only if neither the manifest nor a footer says
+   * what the file should hold.
    */
   repair(
     firstToken: number,
@@ -228,11 +230,28 @@ export class SegmentIntegrity {
         if (segment.corruption !== undefined) throw new Error('the patched file is corrupt again')
       }
     } catch (error) {
-      if (error instanceof StorageDamagedError) await this.#check(segment)
+      if (!(error instanceof StorageDamagedError)) throw error
+      await this.#repairRecords(segment, sources)
+      await this.#check(segment)
       throw error
     } finally {
       await this.options.fs.remove(rebuilding.path)
     }
+  }
+
+  async #repairRecords(segment: Segment, sources: readonly RecordSource[]): Promise<void> {
+    const { path, corruption } = segment
+    const expected = summaryOf(segment)
+    if (expected === undefined || corruption === undefined) return
+    const change = (write: () => Promise<void>) => segment.changeInPlace(write)
+    await repairRecords(this.options.fs, { path, expected, corruption, sources, change }).catch(
+      (error: unknown) => {
+        // The failed fsync may have dropped appended records too.
+        if (error instanceof StorageIoError && segment.writer !== undefined)
+          throw this.parts.failWriter(error)
+        this.options.log.warn({ file: path, error }, 'repaired records could not be written')
+      }
+    )
   }
 
   async #fileOf(token: number): Promise<RecordFile | undefined> {

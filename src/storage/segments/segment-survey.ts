@@ -7,6 +7,7 @@ import { TRAILER_BYTES } from './segment-footer.js'
 import { isFooterOf, sameSegment, summaryInTrailer } from './segment-summary.js'
 import type { Corruption, Hole, SegmentSummary } from './types.js'
 
+export const MISSING_FILE = 'the file is missing'
 export const FOREIGN_FILE = 'the file is an older version, or belongs to another segment'
 
 /** Closing the segments waits for one pause, so a large record is announced in pieces. */
@@ -26,7 +27,7 @@ export async function surveySegment(
   throttle?: Throttle
 ): Promise<Corruption | undefined> {
   const file = await openIfExists(fs, path)
-  if (file === undefined) return whollyCorrupt(expected, 'unproven', 'the file is missing')
+  if (file === undefined) return whollyCorrupt(expected, 'unproven', MISSING_FILE)
   const read: ReadBytes = async (position, length) => {
     for (let left = Math.min(length, expected.fileLength); left > 0; left -= THROTTLE_BYTES)
       await throttle?.(Math.min(left, THROTTLE_BYTES))

@@ -124,7 +124,10 @@ t.test('three nodes under load give no wrong answer and heal, whatever bits flip
 })
 
 t.test('a single node names lost events, and goes on with a backup or without them', async t => {
-  const cluster = new ClusterProcesses({ 'axoniq.axonserver.event.segment-size': '64KB' })
+  const cluster = new ClusterProcesses({
+    'axoniq.axonserver.event.segment-size': '64KB',
+    'axoniq.axonserver.controldb-backup-location': 'backups'
+  })
   t.teardown(() => cluster.remove())
   const server = await cluster.start('n1', { standalone: true })
   const client = new EventClient(server.address)
@@ -147,9 +150,12 @@ t.test('a single node names lost events, and goes on with a backup or without th
     output: `Events 0, ${late} of default: no replica is intact`
   })
   t.not((await cluster.run('n1', 'backup', 'create', 'tuesday')).exitCode, 0)
+  t.match(await cluster.run('n1', 'repair', '-c', 'default', '--from', 'sunday'), {
+    errors: `${join(server.directory, 'backups', 'sunday')}: name the folder`
+  })
   t.match(await cluster.run('n1', 'repair', '-c', 'default', '--from', 'monday'), {
     exitCode: 1,
-    output: new RegExp(`^default: tokens ${late} in`)
+    output: new RegExp(`^Repaired the tokens 0\ndefault: tokens ${late} in`)
   })
   t.match(await cluster.run('n1', 'repair', '-c', 'default', '--accept-loss'), {
     exitCode: 0,

@@ -13,11 +13,16 @@ export const repair: AdminCommand = {
     { flags: '-c, --context <name>', description: 'the context', isRequired: true },
     {
       flags: '--from <folder>',
-      description: 'a backup, or a directory with event files of the context, as the node sees it'
+      description:
+        'a backup, or a directory with event files of the context, on the node; absolute, or relative to its backup location'
     },
     {
       flags: '--accept-loss',
       description: 'put empty events in the place of those that are intact nowhere; this cannot be undone'
+    },
+    {
+      flags: '--forget-folders',
+      description: 'do without the folders that earlier commands have named with --from'
     },
     YES_OPTION
   ],
@@ -27,10 +32,16 @@ export const repair: AdminCommand = {
     const acceptLoss = given.has('accept-loss')
     if (acceptLoss)
       await confirmName(given, context, `The corrupt events of ${context} will be lost for good.`)
-    const answer = await call.change('POST', '/v1/repair', { context, from: given.text('from'), acceptLoss })
-    const status = JSON.parse(answer) as ScrubStatus & { readonly lost?: string }
+    const answer = await call.change('POST', '/v1/repair', {
+      context,
+      from: given.text('from'),
+      acceptLoss,
+      forgetFolders: given.has('forget-folders')
+    })
+    const status = JSON.parse(answer) as ScrubStatus & { readonly lost?: string; readonly repaired?: string }
     const corrupt = status.corrupt.filter(one => one.context === context)
     const lines = [
+      ...(status.repaired === undefined ? [] : [`Repaired the tokens ${status.repaired}`]),
       ...(status.lost === undefined
         ? []
         : [`Empty events have taken the place of the tokens ${status.lost}`]),

@@ -41,10 +41,14 @@ export const scrub: AdminCommand = {
 }
 
 export function corruptLines({ corrupt }: ScrubStatus): string[] {
-  const lines = corrupt.map(
-    ({ context, tokens, file, reason, problem }) =>
-      `${context}: tokens ${tokens} in ${file}: ${reason}. Not repaired: ${problem ?? 'the node is working on it'}`
-  )
+  const lines = corrupt.flatMap(({ context, tokens, file, reason, problem, supplied }) => [
+    `${context}: tokens ${tokens} in ${file}: ${reason}. Not repaired: ${problem ?? 'the node is working on it'}`,
+    ...(supplied === undefined
+      ? []
+      : [
+          `  Tokens ${supplied.tokens} are in ${supplied.folders.join(', ')}${supplied.lacking && `; ${supplied.lacking} are not`}. Leave that in place: --accept-loss takes them from there`
+        ])
+  ])
   return lines.length === 0 ? [] : [...lines, '"myelin status" says what to do']
 }
 

@@ -18,8 +18,8 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       {
         file: 'src/eventstore/integrity/integrity',
-        find: '[...local, ...spare, ...peers.records]',
-        replace: 'local'
+        find: ', ...spare, ...peers.records]',
+        replace: ']'
       }
     ],
     rule: 'liveness',

@@ -1,0 +1,70 @@
+import type { FileSystem } from '../file-system.js'
+import { RECORD_HEADER_BYTES, type RecordHeader } from './record-header.js'
+import { ByteWindow, headerOf, isIntactRecord, mergeFrames, walkRecords } from './record-walk.js'
+import { extended } from './segment-assembly.js'
+import { openIfExists, readUnverified } from './segment-survey.js'
+import type { Corruption, RecordSource, SegmentSummary } from './types.js'
+
+export interface PartialRepairOptions {
+  readonly path: string
+  readonly expected: SegmentSummary
+  readonly corruption: Corruption
+  /** Any source will do, because none is trusted. */
+  readonly sources: readonly RecordSource[]
+  /** Runs each write. It throws to end the work. */
+  readonly change: (write: () => Promise<void>) => Promise<void>
+}
+
+/**
+ * For a file that cannot be repaired as a whole: overwrites, and fsyncs, each corrupt record whose events the sources have. The record's
+ * own header proves them, so records without a valid one stay as they are. A crash leaves the file no worse than it was.
+ */
+export async function repairRecords(fs: FileSystem, options: PartialRepairOptions): Promise<void> {
+  const { path, expected, corruption, sources, change } = options
+  const file = corruption.holes.length > 0 ? await openIfExists(fs, path) : undefined
+  if (file === undefined) return
+  try {
+    const window = new ByteWindow((position, length) => readUnverified(file, position, length))
+    const from = { position: 0, token: expected.segment }
+    const to = { position: expected.dataLength, token: expected.nextToken }
+    for await (const { start, end, header } of walkRecords(window, from, to)) {
+      if (start.position >= corruption.holes.at(-1)!.end) break
+      if (header === undefined) continue
+      const own = await window.at(start.position, end.position - start.position)
+      const record = isIntactRecord(own, header) ? undefined : await completed(own, header, sources)
+      if (record !== undefined) await change(() => overwrite(fs, { path, position: start.position }, record))
+    }
+  } finally {
+    await file.close()
+  }
+}
+
+/** Undefined unless the record and its copies have all its events between them. */
+async function completed(own: Buffer, header: RecordHeader, sources: readonly RecordSource[]) {
+  const copies = [own]
+  for (const source of sources) {
+    const copy = await extended({ source, bytes: Buffer.alloc(0) }, header.firstToken, header.length)
+    if ((headerOf(copy, header.firstToken) ?? header).framesCrc !== header.framesCrc) continue
+    copies.push(copy)
+    const { record, corrupt } = mergeFrames(copies, header)
+    if (corrupt.length === 0) return record
+  }
+  return undefined
+}
+
+async function overwrite(
+  fs: FileSystem,
+  { path, position }: { readonly path: string; readonly position: number },
+  record: Buffer
+): Promise<void> {
+  const file = await fs.open(path, 'write')
+  try {
+    // Another version of the segment, or a stub, may have taken the file's place.
+    const head = await readUnverified(file, position, RECORD_HEADER_BYTES)
+    if (!head.equals(record.subarray(0, RECORD_HEADER_BYTES))) return
+    await file.write([record], position)
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+}
