@@ -70,7 +70,8 @@ export function quarantineRoutes(quarantine: QuarantineKeeper): HttpRoutes {
         description: {
           group: 'Cluster',
           summary: 'Make a quarantine entry the event store of a new context',
-          details: 'Reads all its files. The context begins with them when it is created on this node.',
+          details:
+            'Reads all its files. The context begins with them when it is created with this node as a member.',
           parameters: [ID],
           body: {
             description: 'The name of the new context.',
@@ -80,12 +81,20 @@ export function quarantineRoutes(quarantine: QuarantineKeeper): HttpRoutes {
           },
           answers: {
             200: {
-              description: '`hasState` is false if only the events could be restored.',
+              description:
+                '`hasState` is false if only the events could be restored. `adminNode` is where to create the context, if `node` is no member of `_admin`.',
               schema: {
                 type: 'object',
-                properties: { context: TEXT, dcb: BOOLEAN, events: INTEGER, hasState: BOOLEAN }
+                properties: {
+                  context: TEXT,
+                  dcb: BOOLEAN,
+                  events: INTEGER,
+                  hasState: BOOLEAN,
+                  node: TEXT,
+                  adminNode: { type: 'object', properties: { host: TEXT, httpPort: INTEGER } }
+                }
               },
-              example: { context: 'orders-recovered', dcb: false, events: 42, hasState: true }
+              example: { context: 'orders-recovered', dcb: false, events: 42, hasState: true, node: 'node-4' }
             }
           },
           errors: ['AXONIQ-1302', 'AXONIQ-1304', 'AXONIQ-1900', 'AXONIQ-2308', 'AXONIQ-9000']

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { QuarantineStatus } from '../../src/cluster/index.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses, runMyelin, until } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
 
 t.test('an operator lists, restores and purges what an unregistered node has kept', async t => {
@@ -56,11 +56,46 @@ t.test('an operator lists, restores and purges what an unregistered node has kep
   await run('node-2', 'init-cluster')
   t.match(
     await run('node-2', `quarantine restore ${kept} --as saved`),
-    /Restored 3 events\. .*\n {2}myelin register-context -c saved\n/
+    new RegExp(
+      `Restored 3 events\\. .*\n {2}myelin register-context -c saved -S http://localhost:${(await nodes.ports('node-2')).http}\n`
+    )
   )
   await run('node-2', 'register-context -c saved')
   await nodes.settled('node-2')
   const client = new EventClient(second.address, 'saved')
   t.equal(await client.lastToken().finally(() => client.close()), 2)
   t.match(await run('node-2', 'quarantine list'), /is empty/)
+})
+
+t.test('the command that a restore prints works for a node that is no member of _admin', async t => {
+  const nodes = new ClusterProcesses()
+  t.teardown(() => nodes.remove())
+  const [first, second] = await Promise.all([
+    nodes.start('node-1'),
+    nodes.start('node-2'),
+    nodes.start('node-3')
+  ])
+  const run = async (node: string, line: string) => (await nodes.run(node, ...line.split(' '))).output
+  await run('node-1', 'init-cluster')
+  for (const node of ['node-2', 'node-3']) {
+    await run(node, `register-node -h localhost -p ${(await nodes.ports('node-1')).internal} --no-contexts`)
+    await run('node-1', `add-node-to-context -c default -n ${node} -r PASSIVE_BACKUP`)
+    await nodes.settled('node-1')
+  }
+  const writer = new EventClient(first.address)
+  await writer.append('a', 0, 3).finally(() => writer.close())
+  const lastToken = (context: string) => {
+    const client = new EventClient(second.address, context)
+    return client.lastToken().finally(() => client.close())
+  }
+  // So that the entry is not purged.
+  await nodes.kill('node-3')
+  await run('node-1', 'delete-node-from-context -c default -n node-2')
+  await until('there is an entry', async () => /too few/.test(await run('node-2', 'quarantine list')))
+  const [id] = (await run('node-2', 'quarantine list')).split('\n')
+  const [, command] = /myelin (register-context .*)/.exec(
+    await run('node-2', `quarantine restore ${id} --as old`)
+  )!
+  t.match(await runMyelin(command!.split(' ')), { exitCode: 0 }, command!)
+  await until('the context has its events', async () => (await lastToken('old').catch(() => -1)) === 2)
 })

@@ -3,7 +3,13 @@ import { hostname } from 'node:os'
 import type { GivenOptions } from '../../../src/cli/index.js'
 import { DELETES_LAST_COPY, type NodeDescription, SavedCluster } from '../../../src/cluster/index.js'
 import { firstTokenOf } from '../../../src/eventstore/index.js'
-import { type Kernel, nodeIdentity, type Settings } from '../../../src/kernel/index.js'
+import {
+  formatAddress,
+  type Kernel,
+  nodeIdentity,
+  type Settings,
+  tlsDemand
+} from '../../../src/kernel/index.js'
 import { KeyValueStore, NodeFileSystem } from '../../../src/storage/index.js'
 import { gapsOf } from '../gaps.js'
 import type { Manifest } from '../manifest.js'
@@ -36,10 +42,15 @@ export async function restoreCommand(given: GivenOptions, prepareKernel: Prepare
     const options = { fs, folder, manifest, names, target: targetOf(kernel.settings) }
     if (given.has('into-cluster')) {
       const stores = await restoreIntoCluster(options)
+      const node = describeNode(kernel.settings)
+      const server = urlOf(node, kernel.settings)
       return lines([
         ...describeRestored(manifest, names),
-        'The files are in place. Send this to the same node:',
-        ...stores.map(({ name, dcb }) => `  myelin register-context -c ${name}${dcb ? ' --dcb' : ''}`)
+        'The files are in place. While the node runs, send:',
+        ...stores.map(
+          ({ name, dcb }) => `  myelin register-context -c ${name}${dcb ? ' --dcb' : ''} -S ${server}`
+        ),
+        `If ${node.name} is no member of _admin, add -n ${node.name}, and send it to a node that is.`
       ])
     }
     kernel.register()
@@ -76,6 +87,12 @@ function describeNode(settings: Settings): NodeDescription {
     tags: {},
     disk: 0
   }
+}
+
+function urlOf({ host, httpPort }: NodeDescription, settings: Settings): string {
+  const scheme = tlsDemand(settings, 'http') === undefined ? 'http' : 'https'
+  const path = (settings.string('server.servlet.context-path') ?? '').replace(/\/+$/, '')
+  return `${scheme}://${formatAddress(host, httpPort)}${path}`
 }
 
 /** New names by the names in the backup. */

@@ -3,12 +3,16 @@ import {
   ClosedSegments,
   type FileSystem,
   findLaterTransactions,
+  intactEventsOf,
   isStubFile,
+  LocalRecordSource,
   parseSegmentFileName,
   StorageDamagedError,
   type TransactionStamp
 } from '../../storage/index.js'
 import { areClassic } from '../append/transaction-scan.js'
+import { placeholdersIn } from '../integrity/placeholders.js'
+import { joinRanges } from '../integrity/token-ranges.js'
 import { FROM_BACKUP, PreservedFolder } from '../preserved/preserved-folder.js'
 import type { Quarantine, QuarantineEntry } from './quarantine.js'
 
@@ -62,6 +66,18 @@ export async function findQuarantinedEvents(
     to = from
   }
   return { ranges, last }
+}
+
+/** The tokens in one of the ranges of an entry for which it has placeholders. Reads the whole file. */
+export async function findPlaceholders(
+  { directory }: QuarantineEntry,
+  { from, to }: TokenRange,
+  { fs, suffix }: Storage
+) {
+  const tokens: number[][] = []
+  for await (const run of intactEventsOf(LocalRecordSource.inDirectory(fs, directory, [suffix]), [from, to]))
+    tokens.push(placeholdersIn(run))
+  return joinRanges(tokens.flat().map(token => [token, token + 1]))
 }
 
 /**

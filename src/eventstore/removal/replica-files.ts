@@ -19,7 +19,13 @@ import type { PreservedStores } from '../preserved/preserved-stores.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { removeIncoming } from '../transfer/segment-install.js'
 import type { Quarantine, QuarantineEntry, QuarantineNote, ReplicaDirectory } from './quarantine.js'
-import { findQuarantinedEvents, type QuarantinedEvents, restoreQuarantined } from './quarantined-events.js'
+import {
+  findPlaceholders,
+  findQuarantinedEvents,
+  type QuarantinedEvents,
+  restoreQuarantined,
+  type TokenRange
+} from './quarantined-events.js'
 import { LABEL_FILE, readLabel, removeLabel, writeLabel } from './replica-label.js'
 import { RESTORED } from './spare-segments.js'
 
@@ -65,6 +71,11 @@ export class ReplicaFiles {
   /** Finds out which events a quarantine entry holds. */
   quarantinedEvents(entry: QuarantineEntry): Promise<QuarantinedEvents> {
     return findQuarantinedEvents(entry, this.options)
+  }
+
+  /** See `findPlaceholders`. */
+  quarantinedPlaceholders(entry: QuarantineEntry, range: TokenRange): ReturnType<typeof findPlaceholders> {
+    return findPlaceholders(entry, range, this.options)
   }
 
   /** Makes a quarantine entry the store with which the next context of this name begins. See `restoreQuarantined`. */

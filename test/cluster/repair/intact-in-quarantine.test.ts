@@ -39,3 +39,19 @@ t.test('a placeholder is no reason to purge the real event', async t => {
     )
   )
 })
+
+t.test('an entry that has only the same placeholder is purged', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', x: 'PASSIVE_BACKUP' })
+  const [a, x] = [tiered.nodes.node('a'), tiered.nodes.node('x')]
+  await tiered.fill(25)
+  await tiered.untilEvent(24, 'x')
+  for (const node of [a, x]) {
+    await checkpointed(node, tiered.group)
+    flip(node.disk.fs, 12, 22)
+  }
+  for (const name of ['a', 'x']) await scrub(tiered, name)
+  t.equal((await a.cluster.repair.acceptLoss(CONTEXT)).length, 2)
+  await tiered.admin.removeMember(CONTEXT, 'x')
+  await until('x has an entry', async () => (await x.cluster.quarantine.list()).length === 1)
+  await until('x has purged it', async () => (await x.cluster.quarantine.list()).length === 0)
+})

@@ -38,6 +38,8 @@ t.test('the last intact copy stays, and can be restored with its snapshots', asy
   await t.rejects(a.cluster.quarantine.restore('../orders', 'again'), { code: 'AXONIQ-1302' })
   t.strictSame(await a.cluster.quarantine.restore(id, 'again'), {
     context: 'again',
+    node: 'a',
+    adminNode: undefined,
     events: 25,
     dcb: false,
     hasState: true

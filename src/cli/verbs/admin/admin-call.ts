@@ -56,6 +56,11 @@ export class AdminCall {
 
   constructor(private readonly options: AdminCallOptions) {}
 
+  /** The URL that gets the requests. */
+  get server(): string {
+    return this.options.server
+  }
+
   /** The user wants JSON (`-o json`). */
   get isJson(): boolean {
     return this.options.isJson

@@ -1,4 +1,5 @@
 import type { QuarantineStatus, RestoredEntry } from '../../../cluster/index.js'
+import { formatAddress } from '../../../kernel/index.js'
 import type { AdminCommand } from './admin-command.js'
 import { askForName } from './confirm-name.js'
 
@@ -34,11 +35,12 @@ export const quarantineCommands: readonly AdminCommand[] = [
         as: given.required('as')
       })
       if (call.isJson) return `${answer}\n`
-      const { context, dcb, events, hasState } = JSON.parse(answer) as RestoredEntry
+      const restored = JSON.parse(answer) as RestoredEntry
+      const { context, dcb, events, hasState } = restored
       const without = hasState
         ? ''
         : ', without snapshots, scheduled events, persistent streams and changed tags'
-      return `Restored ${events} events${without}. Create the context on this node, which must be a member of _admin:\n  myelin register-context -c ${context}${dcb ? ' --dcb' : ''}\n`
+      return `Restored ${events} events${without}. Create the context, after "myelin init-cluster" if the node is in no cluster:\n  myelin register-context -c ${context}${dcb ? ' --dcb' : ''} ${targetOptions(restored, call.server)}\n`
     }
   },
   {
@@ -61,6 +63,13 @@ export const quarantineCommands: readonly AdminCommand[] = [
     }
   }
 ]
+
+/** Only a member of `_admin` creates contexts, and by default only such nodes become members. */
+function targetOptions({ node, adminNode }: RestoredEntry, server: string): string {
+  if (adminNode === undefined) return `-S ${server}`
+  const { protocol, pathname } = new URL(server)
+  return `-n ${node} -S ${protocol}//${formatAddress(adminNode.host, adminNode.httpPort)}${pathname.replace(/\/$/, '')}`
+}
 
 function pathOf([id]: readonly string[]): string {
   return `${PATH}/${encodeURIComponent(id!)}`

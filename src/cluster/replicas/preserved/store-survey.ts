@@ -21,18 +21,18 @@ type Stores = ReadonlyMap<string, StoreFacts | undefined>
 const WAIT_MS_MAX = 10_000
 const RETRY_MS = 100
 
-/** Finds the store with which a new context begins: one that was restored on this node, or else the newest preserved one. */
+/** Finds the store with which a new context begins: one that was restored on a connected node, or else the newest preserved one. */
 export class StoreSurvey {
   constructor(private readonly options: StoreSurveyOptions) {}
 
   /** The fields for the change `createContext`; none for an ordinary context. Throws if confirmed events might be left behind. */
   async fieldsFor(name: string, dcb: boolean): Promise<{ follows?: number; firstStore?: FirstStore }> {
-    const { node, metadata, ask } = this.options
+    const { metadata } = this.options
     const before = metadata()
       .snapshot()
       .preserved?.find(context => context.name === name)
-    const { store: restored } = await ask(node, { name, contextId: FROM_BACKUP })
-    const stores = before && !restored ? await this.#askAll(before) : new Map([[node, restored]])
+    const restored = await this.#findRestored(name, before !== undefined)
+    const stores = before && restored.size === 0 ? await this.#askAll(before) : restored
     const follows = before && { follows: before.contextId }
     const [newest] = [...stores.values()].filter(store => store !== undefined).sort(newerFirst)
     if (newest === undefined) return { ...follows }
@@ -47,6 +47,34 @@ export class StoreSurvey {
         `The event store of ${name} on ${nodes.join(', ')} is that of a ${wasDcb ? 'DCB' : 'classic'} context. Nothing was changed: create the context ${wasDcb ? 'with' : 'without'} --dcb, or under another name`
       )
     return { ...follows, firstStore: { nodes, contextId: newest.contextId } }
+  }
+
+  /** At most one store. By sending the command to a node, the operator chooses its store; any other must be the only candidate. */
+  async #findRestored(name: string, isPreserved: boolean): Promise<Stores> {
+    const { node: self, ask, connected } = this.options
+    const call = { name, contextId: FROM_BACKUP }
+    const { store: own } = await ask(self, call)
+    if (own !== undefined) return new Map([[self, own]])
+    const found = new Map<string, StoreFacts>()
+    const askOne = async (node: string) => {
+      const { store } = await ask(node, call).catch((error: unknown): StoreAnswer => {
+        // A corrupt store. A node that does not answer, or is of release 0.3.0, must not prevent every new context.
+        if (error instanceof ServerError && error.code === 'AXONIQ-9000')
+          throw new ServerError('AXONIQ-9000', `${node}: ${error.message}`)
+        return {}
+      })
+      if (store !== undefined) found.set(node, store)
+    }
+    await Promise.all(connected().map(askOne))
+    const candidates = [
+      ...(isPreserved ? ['its preserved store'] : []),
+      ...[...found.keys()].sort().map(node => `a restored store on ${node}`)
+    ]
+    if (candidates.length <= 1) return found
+    throw new ServerError(
+      'AXONIQ-2311',
+      `Context ${name} could begin with ${candidates.join(', and ')}. Nothing was changed: send this to the node whose restored store you want, or move the unwanted directories ${name}.from.backup away`
+    )
   }
 
   /** A majority of the former primaries is enough, because one of them has every confirmed entry (Raft 5.4.1). */

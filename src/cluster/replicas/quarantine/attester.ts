@@ -31,6 +31,8 @@ export interface AttesterOptions {
 /** With two, one more disk can fail right after a purge. */
 const ATTESTATIONS_MAX = 2
 
+class PlaceholderError extends Error {}
+
 /** The members that must keep all events of a context. Primaries offload old ones if there is a SECONDARY, and so do not count then. */
 export function archivingMembers(members: readonly Member[]): Member[] {
   const hasSecondary = members.some(({ role }) => role === 'SECONDARY')
@@ -49,7 +51,12 @@ export class Attester {
     if (call.cluster !== metadata().cluster) return { refusal: 'it is in another cluster, or in none' }
     const order = metadata().orderFor(call.contextId, call.member)
     if (order !== undefined) return { order }
-    return this.#slot.run(() => this.#attest(call)).catch((error: unknown) => ({ refusal: reasonOf(error) }))
+    return this.#slot
+      .run(() => this.#attest(call))
+      .catch((error: unknown) => ({
+        refusal: reasonOf(error),
+        ...(error instanceof PlaceholderError && { isPlaceholder: true })
+      }))
   }
 
   async #attest(call: AttestCall): Promise<AttestAnswer> {
@@ -93,7 +100,7 @@ export class Attester {
   }
 
   /** Reads every file with tokens of the range from this node's disk. Events that retention has deleted for good need no replica. */
-  async #verify(store: ContextStore, { from, to, last }: AttestCall): Promise<void> {
+  async #verify(store: ContextStore, { from, to, last, placeholders = [] }: AttestCall): Promise<void> {
     const { clock } = this.options
     const { segments, options } = store.state
     const summaries = segments.summaries()
@@ -110,9 +117,12 @@ export class Attester {
     // The caller may have the real event.
     const refusePlaceholders = (record: TransactionRecord) => {
       const lost = placeholdersIn(record).find(
-        token => Math.max(from, segments.firstToken) <= token && token < to
+        token =>
+          Math.max(from, segments.firstToken) <= token &&
+          token < to &&
+          !placeholders.some(([first, next]) => first <= token && token < next)
       )
-      if (lost !== undefined) throw new Error(`it has given up the event with token ${lost}`)
+      if (lost !== undefined) throw new PlaceholderError(`it has given up the event with token ${lost}`)
     }
     for (let token = Math.max(from, segments.firstToken); token < to; ) {
       const summary = summaries.find(({ segment, nextToken }) => segment <= token && token < nextToken)

@@ -16,7 +16,10 @@ import type { AttestAnswer, AttestCall, FailingChange } from '../../rpc/protocol
 import { archivingMembers } from './attester.js'
 
 export interface QuarantineKeeperOptions {
+  /** Name of this node. */
+  readonly node: string
   readonly metadata: () => ClusterMetadata
+  readonly connected: () => readonly string[]
   readonly eventStore: EventStore
   /** Asks a node, which may be this one: by name within the cluster, by address outside it. */
   readonly attest: (node: string | PeerAddress, call: AttestCall) => Promise<AttestAnswer>
@@ -46,6 +49,10 @@ export interface RestoredEntry {
   readonly events: number
   /** False: snapshots, scheduled events, persistent streams and changed tags are not restored. */
   readonly hasState: boolean
+  /** The node that has the store. */
+  readonly node: string
+  /** Where the context can be created. Absent if `node` is a member of `_admin`, or in no cluster. */
+  readonly adminNode?: { readonly host: string; readonly httpPort: number } | undefined
 }
 
 interface Progress {
@@ -171,8 +178,18 @@ export class QuarantineKeeper {
           )
         })
       log.info({ id, context }, 'quarantine entry restored')
-      return { context, events: nextToken, ...store }
+      return { context, events: nextToken, ...store, node: this.options.node, adminNode: this.#adminNode() }
     })
+  }
+
+  #adminNode(): RestoredEntry['adminNode'] {
+    const { node: self, connected } = this.options
+    const metadata = this.options.metadata()
+    if (!metadata.nodes.some(({ name }) => name === self)) return undefined
+    const admins = metadata.groupOf(metadata.admin).members.map(({ node }) => node)
+    const chosen = admins.find(node => connected().includes(node)) ?? admins[0]
+    const record = admins.includes(self) ? undefined : metadata.nodes.find(({ name }) => name === chosen)
+    return record && { host: record.host, httpPort: record.httpPort }
   }
 
   async #find(id: string): Promise<Progress> {
@@ -245,7 +262,7 @@ export class QuarantineKeeper {
     const isDoubtful = (range: TokenRange) => Number(range === progress.doubtful)
     const attested: Attested[] = []
     for (const range of ranges.toReversed().sort((a, b) => isDoubtful(b) - isDoubtful(a))) {
-      const outcome = await this.#collect(nodes, {
+      const outcome = await this.#collect(entry, nodes, {
         cluster,
         contextId,
         member,
@@ -289,6 +306,7 @@ export class QuarantineKeeper {
   }
 
   async #collect(
+    entry: QuarantineEntry,
     nodes: readonly (string | PeerAddress)[],
     call: AttestCall
   ): Promise<Attested | { readonly missing: string } | 'erase' | 'preserve'> {
@@ -301,6 +319,11 @@ export class QuarantineKeeper {
         .catch((error: unknown) => ({ refusal: reasonOf(error) }))
       if ('order' in answer) return answer.order
       if ('refusal' in answer) {
+        // Losses are rare, so the file is read only now.
+        if ('isPlaceholder' in answer && call.placeholders === undefined) {
+          const placeholders = await this.options.eventStore.files.quarantinedPlaceholders(entry, call)
+          return this.#collect(entry, nodes, { ...call, placeholders })
+        }
         reasons.push(
           `${typeof node === 'string' ? node : formatAddress(node.host, node.port)}: ${answer.refusal}`
         )
