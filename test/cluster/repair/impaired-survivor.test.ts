@@ -79,7 +79,7 @@ for (const [which, segment] of [
         .slice(0, 1),
       ['eventsUnreadable']
     )
-    await a.eventStore.integrity.repairNow(CONTEXT, [BACKUP])
+    await a.cluster.repair.repair(CONTEXT, BACKUP)
     await virtualTime.sleep(RETRIES_MS)
     t.strictSame(await tiered.read('a'), range(0, 25))
   })
