@@ -8,9 +8,9 @@ export function retentionHealth({ retention }: Cluster): HealthCheck {
     check: () => {
       const contexts = retention.status()
       const details: Record<string, unknown> = {}
-      for (const { context, firstToken, droppedSegments, problem } of contexts) {
+      for (const { context, firstToken, offloadedSegments, problem } of contexts) {
         if (firstToken > 0) details[`${context}.firstEvent`] = firstToken
-        if (droppedSegments > 0) details[`${context}.droppedSegments`] = droppedSegments
+        if (offloadedSegments > 0) details[`${context}.droppedSegments`] = offloadedSegments
         if (problem !== undefined) details[`${context}.problem`] = problem
       }
       return { status: contexts.every(({ problem }) => problem === undefined) ? 'UP' : 'WARN', details }
@@ -22,7 +22,7 @@ export function retentionMetrics({ retention }: Cluster): MetricsSource {
   const prefix = 'myelin.retention'
   return {
     *measurements() {
-      for (const { context, firstToken, droppedBytes, tombstones, problem } of retention.status()) {
+      for (const { context, firstToken, offloadedBytes, tombstones, problem } of retention.status()) {
         const tags = { context }
         yield gauge(`${prefix}.deleted`, 'Events that were deleted for good', firstToken, tags)
         yield counter(
@@ -34,7 +34,7 @@ export function retentionMetrics({ retention }: Cluster): MetricsSource {
         yield gauge(
           `${prefix}.dropped`,
           'Segments that are read from other nodes',
-          droppedBytes,
+          offloadedBytes,
           tags,
           'bytes'
         )

@@ -27,7 +27,7 @@ export interface GroupInfo extends PendingChange {
   readonly name: string
   /** Name of the leader's node. */
   readonly leader: string | null
-  /** The wanted roles. */
+  /** The desired roles. */
   readonly roles: readonly NodeAndRole[]
   readonly contexts: readonly string[]
 }

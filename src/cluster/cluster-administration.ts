@@ -28,7 +28,7 @@ export interface ClusterAdministrationOptions {
   readonly randomId: () => string
   readonly clock: Clock
   readonly wait?: Readonly<ClusterWait>
-  /** Warnings about the configuration of this node, which every verdict includes. */
+  /** Warnings about the configuration of this node, which every health report includes. */
   readonly warnings?: HealthReport['findings']
   /** For the commands in remedies. Absent: plain HTTP. */
   readonly http?: HttpEndpoint

@@ -157,12 +157,12 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const router = new ContextRouter({ ...common, ownName, local, reports, isConnected })
 
   // Work on the groups.
-  const replication = new ReplicationMonitor({ ...common, adminDamage: () => admin.damage })
+  const replication = new ReplicationMonitor({ ...common, adminCorruption: () => admin.damage })
   const retention: Retention = new Retention({ ...common, calls: options.calls })
   const repair: ClusterRepair = new ClusterRepair({
     ...common,
     calls: options.calls,
-    findCopies: (...range) => retention.reads.findCopies(...range),
+    findSummaries: (...range) => retention.reads.findSummaries(...range),
     changed: () => reports.notify()
   })
   const reconciler: MembershipReconciler = new MembershipReconciler({

@@ -6,7 +6,7 @@ import { Admission } from './membership/admission.js'
 import type { AdminGroup } from './metadata/admin-group.js'
 import type { MetadataChange } from './metadata/change.js'
 import { ADMIN_GROUP } from './metadata/names.js'
-import { fateOf } from './recovery/fence.js'
+import { identityOf } from './recovery/fence.js'
 import type { StoreAnswers } from './replicas/preserved/store-answers.js'
 import type { Attester } from './replicas/quarantine/attester.js'
 import type { MetadataWriter } from './routing/metadata-writer.js'
@@ -14,14 +14,14 @@ import type { NodeReports } from './routing/node-reports.js'
 import type { ReplicaSummary } from './rpc/protocol.js'
 import {
   type AttestCall,
+  type ClusterIdentityCall,
   ClusterMethod,
-  type FateCall,
   type HistoryCall,
   type JoinCall,
   type NodeReport,
   type RejoinCall,
+  type RemovalCall,
   type ReportAnswer,
-  type StandingCall,
   type StoreCall,
   type TransferCall
 } from './rpc/protocol.js'
@@ -65,14 +65,14 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
       jsonMethod(ClusterMethod.change, async (change: MetadataChange) => ({
         index: await changes.take(change)
       })),
-      jsonMethod(ClusterMethod.standing, async ({ group, member }: StandingCall, node) => ({
+      jsonMethod(ClusterMethod.removal, async ({ group, member }: RemovalCall, node) => ({
         isRemoved:
           isGone(consensus.status(group)?.membership, member, node) ||
           (group === ADMIN_GROUP && admin.metadata.hasRemoved(node, member)),
         hasConfiguration: admin.metadata.nodes.length > 0
       })),
-      jsonMethod(ClusterMethod.fate, async (call: FateCall) => ({
-        ...fateOf(call, admin.metadata),
+      jsonMethod(ClusterMethod.clusterIdentity, async (call: ClusterIdentityCall) => ({
+        ...identityOf(call, admin.metadata),
         self: self()
       })),
       jsonMethod(ClusterMethod.attest, (call: AttestCall) => options.attester.attest(call)),

@@ -11,12 +11,12 @@ t.test('a node without the configuration does not tell the founder that it was r
   await nodes.form('a')
   await nodes.start('b')
   const calls = new ClusterCalls(nodes.links.callsOf('a'), virtualTime)
-  t.match(await calls.standing('b', { group: ADMIN_GROUP, member: FOUNDER }), { isRemoved: false })
+  t.match(await calls.removal('b', { group: ADMIN_GROUP, member: FOUNDER }), { isRemoved: false })
 })
 
 t.test('the founder does not believe release 0.2.0, which says so while it starts', async t => {
   const believes = (member: number, answer: { isRemoved: boolean; hasConfiguration?: boolean }) =>
-    new Removals({ standing: async () => answer }, { status: () => undefined }).has(ADMIN_GROUP, member, [
+    new Removals({ removal: async () => answer }, { status: () => undefined }).has(ADMIN_GROUP, member, [
       'b'
     ])
   t.notOk(await believes(FOUNDER, { isRemoved: true }))

@@ -52,7 +52,7 @@ t.test('known properties must be readable, and others are named as unread', asyn
 
 t.test('a member is needed until others have its old events', async t => {
   const member = (id: number, role: GroupRole) => ({ id, node: `node-${id}`, role, priority: 0 })
-  const wanted = [member(1, 'PRIMARY'), member(2, 'PRIMARY'), member(3, 'SECONDARY')]
+  const desired = [member(1, 'PRIMARY'), member(2, 'PRIMARY'), member(3, 'SECONDARY')]
   const has = (id: number, from: number, more: Partial<Holding> = {}): Holding => ({
     member: id,
     revision: 5,
@@ -78,5 +78,5 @@ t.test('a member is needed until others have its old events', async t => {
     ['a dead primary is replaced', 'PRIMARY', [has(1, 30)], false]
   ]
   for (const [name, role, holdings, expected] of cases)
-    t.equal(isNeeded(member(9, role), { wanted, revision: 5, holdings }), expected, name)
+    t.equal(isNeeded(member(9, role), { desired, revision: 5, holdings }), expected, name)
 })

@@ -14,7 +14,7 @@ export interface IntactCount {
   /** The events that have only so many. */
   readonly ranges: readonly TokenRange[]
   /** The replicas that the context should have. */
-  readonly wanted: number
+  readonly desired: number
 }
 
 const MANUAL = 'see "Corruption" in docs/operations.md'
@@ -39,7 +39,7 @@ export function countIntact({ members }: ContextFacts): IntactCount | undefined 
     nodes: affected.map(({ node }) => node),
     intact,
     ranges: joinRanges(byCount[intact]!),
-    wanted: replicas.length
+    desired: replicas.length
   }
 }
 
@@ -49,7 +49,7 @@ export function corruptionTexts(
   facts: ClusterFacts
 ): Pick<Finding, 'title' | 'meaning' | 'remedy'> {
   const context = facts.contexts.find(({ context }) => context === name)!
-  const { nodes, intact, ranges, wanted } = countIntact(context)!
+  const { nodes, intact, ranges, desired } = countIntact(context)!
   const events = `${ranges.length === 1 && ranges[0]![1] - ranges[0]![0] === 1 ? 'Event' : 'Events'} ${formatRanges(ranges)} of ${name}`
   const closed = context.members.filter(({ corrupt }) => corrupt?.isClosed).map(({ node }) => node)
   const problem = context.members.find(({ corrupt }) => corrupt?.problem !== undefined)?.corrupt?.problem
@@ -63,7 +63,7 @@ export function corruptionTexts(
   ]
   if (intact > 0)
     return {
-      title: `${events}: ${intact} of ${wanted} replicas are intact`,
+      title: `${events}: ${intact} of ${desired} replicas are intact`,
       meaning: details.join('. '),
       remedy: `Wait: the nodes repair their files from the intact replicas. Check the disk of ${formatList(nodes)}, and ${MANUAL}${replacementAdvice(context)}`
     }

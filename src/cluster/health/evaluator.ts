@@ -3,12 +3,12 @@ import { isCorruption, type Problem, problemsOf } from './problems.js'
 import type { HealthReport } from './report.js'
 import { type Subject, textsOf } from './texts.js'
 
-/** Makes the verdict from the facts, and remembers since when there is each problem. */
+/** Makes the health report from the facts, and remembers since when there is each problem. */
 export class HealthEvaluator {
   /** In milliseconds since the epoch, by the key of the problem. */
   #sinceMs: ReadonlyMap<string, number> = new Map()
 
-  /** `isVisible`: the contexts that the verdict may name. */
+  /** `isVisible`: the contexts that the health report may name. */
   evaluate(
     facts: ClusterFacts,
     nowMs: number,

@@ -2,7 +2,7 @@ import type { Fork } from '../../consensus/index.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import type { CorruptionReport, FailingChange, HeldStore } from '../rpc/protocol.js'
 
-/** What a node knows of its cluster. The verdict depends on nothing else. */
+/** What a node knows of its cluster. The health report depends on nothing else. */
 export interface ClusterFacts {
   /** Name of the node that knows this. */
   readonly node: string
@@ -48,11 +48,11 @@ export interface ContextFacts {
   readonly primaries: number
   /** Active backups that have to confirm every append. */
   readonly backupsNeeded: number
-  /** Every copy that answers lacks events that retention has dropped. */
+  /** Every replica that answers lacks events that were offloaded. */
   readonly lacksOldEvents?: boolean
   /** Why the leader does not delete expired events, and what to do. */
   readonly deletionSuspended?: string | undefined
-  /** The wanted members, and those that are still to leave. */
+  /** The desired members, and those that are still to leave. */
   readonly members: readonly MemberFacts[]
   /** What the nodes report, also those that only follow `_admin`. */
   readonly forks?: readonly ForkFacts[]
@@ -85,7 +85,7 @@ export type MemberState =
   | 'late'
   /** Stores nothing more, because its disk is full. */
   | 'full'
-  /** Its node is connected, and its copy does not follow the leader. */
+  /** Its node is connected, and its replica does not follow the leader. */
   | 'stopped'
   /** Not in force yet: it still fetches the events. */
   | 'incomplete'

@@ -114,7 +114,7 @@ export function rollbackTexts({ node, contexts }: HistorySubject, facts: Cluster
 
 /** The texts for a node whose applied state differs from the leader's, although their logs are equal. */
 export function stateTexts({ node, contexts }: HistorySubject, facts: ClusterFacts): Texts {
-  const places = named(contexts, facts)
+  const positions = named(contexts, facts)
     .slice(0, HEADS_MAX)
     .map(({ context, leader, differingStates }) => {
       const { index } = differingStates!.find(other => other.node === node)!
@@ -122,7 +122,7 @@ export function stateTexts({ node, contexts }: HistorySubject, facts: ClusterFac
     })
   return {
     title: `The state of ${formatList(contexts)} on ${node} differs from the leader's`,
-    meaning: `The replicas have applied the same log with different results, so they may give different answers. On ${node}, ${places.join('; ')}`,
+    meaning: `The replicas have applied the same log with different results, so they may give different answers. On ${node}, ${positions.join('; ')}`,
     remedy:
       'Keep all data, report this as a bug, and replace the replica that differs from the majority: see "Replicas whose states differ" in docs/recovery.md'
   }

@@ -16,11 +16,11 @@ export interface Observation {
   readonly contexts: readonly ContextRecord[]
   readonly metadata: ClusterMetadata
   readonly reports: NodeReports
-  /** The members of a group that are in force, if this node has a copy. */
+  /** The members of a group that are in force, if this node has a replica. */
   readonly membersOf: (group: number) => readonly Member[] | undefined
 }
 
-/** Gathers the facts for the verdict. It waits for nothing: the nodes report to each other all the time. */
+/** Gathers the facts for the health report. It waits for nothing: the nodes report to each other all the time. */
 export function observe(observation: Observation): ClusterFacts {
   const { node, notJoined, split, http, nodes, contexts, metadata, reports } = observation
   const connected = new Set(nodes.filter(({ connected }) => connected).map(({ name }) => name))
@@ -60,21 +60,21 @@ interface Knowledge extends Observation {
 
 function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
   const { node: self, metadata, reports, membersOf, groupsOf, connected } = knowledge
-  const wanted = metadata.groupOf(record).members
+  const desired = metadata.groupOf(record).members
   const leader = reports.leaderOf(record.group) ?? null
   const leading = leader === null ? undefined : groupsOf(leader)?.get(record.group)
   const known = leading ?? groupsOf(self)?.get(record.group)
   // Primaries that are still to leave count for the majority until then.
   const leavers = (membersOf(record.group) ?? []).filter(
-    ({ node, role }) => role === 'PRIMARY' && !wanted.some(member => member.node === node)
+    ({ node, role }) => role === 'PRIMARY' && !desired.some(member => member.node === node)
   )
   const replicas = [...connected].map(node => ({ node, report: groupsOf(node)?.get(record.group) }))
   return {
     context: record.name,
     leader,
-    primaries: known?.primaries || wanted.filter(({ role }) => role === 'PRIMARY').length,
+    primaries: known?.primaries || desired.filter(({ role }) => role === 'PRIMARY').length,
     backupsNeeded: leading?.backupsNeeded ?? 0,
-    lacksOldEvents: leading?.hasDropped === true && !hasWholeCopy(record.group, knowledge),
+    lacksOldEvents: leading?.hasDropped === true && !hasCompleteReplica(record.group, knowledge),
     deletionSuspended: leading?.deletionSuspended,
     forks: replicas.flatMap(({ node, report }) =>
       report?.fork ? forkFacts(node, report.fork, record.group, knowledge) : []
@@ -82,7 +82,7 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
     differingStates: replicas.flatMap(({ node, report }) =>
       report?.stateDiffersAt === undefined ? [] : [{ node, index: report.stateDiffersAt }]
     ),
-    members: [...wanted, ...leavers].map(member => ({
+    members: [...desired, ...leavers].map(member => ({
       node: member.node,
       role: member.role,
       held: reports.heldStore(member.node, record.group),
@@ -113,18 +113,18 @@ function forkFacts(
   return isOutdated && kind === 'blockedElection' ? [] : [{ node, ...fork, isOutdated }]
 }
 
-/** Release 0.3.0 does not say how much it has dropped. */
+/** Release 0.3.0 does not say how much it has offloaded. */
 function offloadedBefore(report: GroupReport | undefined): number | undefined {
   return report?.hasDropped ? (report.droppedBefore ?? Number.MAX_SAFE_INTEGER) : undefined
 }
 
 /** Members that are to leave count too. A node that has not reported yet is taken to have everything. */
-function hasWholeCopy(group: number, { connected, groupsOf, reports }: Knowledge): boolean {
+function hasCompleteReplica(group: number, { connected, groupsOf, reports }: Knowledge): boolean {
   return [...connected].some(node => {
     const groups = groupsOf(node)
     if (groups === undefined) return !reports.isEmpty(node)
-    const copy = groups.get(group)
-    return copy?.role !== undefined && !copy.hasDropped
+    const replica = groups.get(group)
+    return replica?.role !== undefined && !replica.hasDropped
   })
 }
 
@@ -147,9 +147,9 @@ function stateOf(
   }
   if (reports.isFull(node)) return 'full'
   const groups = groupsOf(node)
-  const copy = groups?.get(record.group)
-  if (copy?.isStuck) return 'stopped'
+  const replica = groups?.get(record.group)
+  if (replica?.isStuck) return 'stopped'
   // A node that was connected a moment ago has not reported yet.
-  if (groups !== undefined && copy?.role !== role) return isSettled ? 'stopped' : 'incomplete'
+  if (groups !== undefined && replica?.role !== role) return isSettled ? 'stopped' : 'incomplete'
   return leading?.late?.includes(node) ? 'late' : 'works'
 }

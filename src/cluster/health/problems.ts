@@ -132,8 +132,8 @@ function problemsIn(facts: ContextFacts): Problem[] {
   const stoppage = stoppageOf(facts)
   if (stoppage !== undefined) return [{ severity: 'broken', context, ...stoppage }]
   const spare = members.filter(isRunningPrimary).length - majorityOf(primaries)
-  const wanted = members.filter(isPrimary).length
-  const isShort = spare < wanted - majorityOf(wanted)
+  const desired = members.filter(isPrimary).length
+  const isShort = spare < desired - majorityOf(desired)
   return members.flatMap(member => {
     const { node, role, state } = member
     if (isClosed(member)) return []

@@ -33,8 +33,8 @@ export interface FollowerStatus {
 
 export interface ReplicationMonitorOptions {
   readonly metadata: () => ClusterMetadata
-  /** How the log of `_admin` is damaged, in which case its group does not run; undefined: it is not. */
-  readonly adminDamage: () => string | undefined
+  /** How the log of `_admin` is corrupt, in which case its group does not run; undefined: it is not. */
+  readonly adminCorruption: () => string | undefined
   readonly consensus: Pick<Consensus, 'status' | 'groups'>
   readonly clock: Clock
 }
@@ -61,19 +61,19 @@ export class ReplicationMonitor {
     if (!metadata.initialised) return []
     return [metadata.admin, ...metadata.contexts].flatMap(context => {
       const status = this.options.consensus.status(context.group)
-      if (status === undefined) return context.group === ADMIN_GROUP ? this.#damagedAdmin() : []
+      if (status === undefined) return context.group === ADMIN_GROUP ? this.#corruptAdmin() : []
       const { role, term, commit, applied, failure } = status
       // Nodes outside `_admin` follow its log as well, but are not shown to operators as members.
-      const wanted = new Set(metadata.groupOf(context).members.map(({ node }) => node))
+      const desired = new Set(metadata.groupOf(context).members.map(({ node }) => node))
       const followers = this.followers(status).filter(
-        ({ node }) => context.group !== ADMIN_GROUP || wanted.has(node)
+        ({ node }) => context.group !== ADMIN_GROUP || desired.has(node)
       )
       return [{ context: context.name, state: role, term, committed: commit, applied, failure, followers }]
     })
   }
 
-  #damagedAdmin(): ReplicaStatus[] {
-    const failure = this.options.adminDamage()
+  #corruptAdmin(): ReplicaStatus[] {
+    const failure = this.options.adminCorruption()
     const nothing = { term: 0, committed: 0, applied: 0, followers: [] }
     return failure === undefined ? [] : [{ context: ADMIN_CONTEXT, state: 'fatal', failure, ...nothing }]
   }

@@ -6,7 +6,7 @@ export type FindingKind =
   | 'notJoined'
   /** Too few primaries answer, so that there is no leader. */
   | 'noMajority'
-  /** Too many copies are lost, and those that are left are no majority. */
+  /** Too many replicas are lost, and those that are left are no majority. */
   | 'copiesLost'
   /** Enough primaries answer, and have no leader yet. */
   | 'noLeader'
@@ -18,15 +18,15 @@ export type FindingKind =
   | 'nodeSilent'
   /** The node runs without its data, and is in no cluster. */
   | 'nodeEmpty'
-  /** The node answers, and its copy does not follow the leader. */
+  /** The node answers, and its replica does not follow the leader. */
   | 'copyStopped'
-  /** The copy of the node is far behind the leader. */
+  /** The replica of the node is far behind the leader. */
   | 'copyLate'
   /** The node still fetches the events, and counts for no majority yet. */
   | 'copyIncomplete'
   /** The preserved event store of the node is being checked, or was refused. */
   | 'storeHeld'
-  /** Every copy that answers lacks events that retention has dropped. */
+  /** Every replica that answers lacks events that were offloaded. */
   | 'oldEventsMissing'
   /** A node cannot carry out a change of a context, such as its creation, removal or erasure. */
   | 'changeFailing'

@@ -137,11 +137,11 @@ function brokenTexts(subject: Subject, facts: ClusterFacts): Texts {
   const title = `${text[0]!.toUpperCase()}${text.slice(1)}`
   const isAlsoAdmin = stores.length > 0 && stores.length < contexts.length
   const also = isAlsoAdmin ? '. Nodes, contexts and users cannot be changed either' : ''
-  const { why, remedy } = kind === 'copiesLost' ? lostCopies(subject, facts) : stoppage(subject, facts)
+  const { why, remedy } = kind === 'copiesLost' ? lostReplicas(subject, facts) : stoppage(subject, facts)
   return { title, meaning: `${why}${also}`, remedy }
 }
 
-function lostCopies({ contexts, nodes }: Subject, facts: ClusterFacts) {
+function lostReplicas({ contexts, nodes }: Subject, facts: ClusterFacts) {
   const members = facts.contexts
     .filter(({ context }) => contexts.includes(context))
     .flatMap(({ members }) => members)
@@ -165,7 +165,7 @@ function lostCopies({ contexts, nodes }: Subject, facts: ClusterFacts) {
   }
 }
 
-/** The command for a majority that is lost for good, addressed to a node that still has a copy. It must end the remedy. */
+/** The command for a majority that is lost for good, addressed to a node that still has a replica. It must end the remedy. */
 function quorumRecovery(contexts: readonly string[], facts: ClusterFacts): string {
   // A single context can be continued only while `_admin` has its majority.
   const admin = facts.admin ?? facts.contexts.find(({ context }) => context === ADMIN_CONTEXT)
@@ -265,7 +265,7 @@ function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, fact
     : tiered.length > 0 && atRisk.length === 0
       ? `Events can be stored, but ${node} is a SECONDARY of ${formatList(tiered)}: old events that only it has may be unreadable, and the primaries drop no more. Keep its data`
       : riskText(atRisk)
-  const place = `of ${formatList(contexts)} on ${node}`
+  const where = `of ${formatList(contexts)} on ${node}`
   switch (kind) {
     case 'oldEventsMissing':
       return {
@@ -290,20 +290,20 @@ function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, fact
       }
     case 'copyStopped':
       return {
-        title: `The copy ${place} does not follow the leader`,
+        title: `The copy ${where} does not follow the leader`,
         meaning: risk,
         remedy:
           whyClosed(node, contexts, facts) ?? `The log of ${node} says why, and so does its /actuator/health`
       }
     case 'copyLate':
       return {
-        title: `The copy ${place} is far behind`,
+        title: `The copy ${where} is far behind`,
         meaning: risk,
         remedy: `It catches up by itself. If it does not, look for a slow disk or network on ${node}`
       }
     case 'copyIncomplete':
       return {
-        title: `The copy ${place} is not complete yet`,
+        title: `The copy ${where} is not complete yet`,
         meaning: risk,
         remedy: 'Wait: the events are being copied. "myelin contexts" shows the progress'
       }

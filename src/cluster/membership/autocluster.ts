@@ -1,7 +1,7 @@
 import { type Clock, formatAddress, isSameHost, type Logger, reasonOf } from '../../kernel/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
-import type { FoundingGuard, FoundingRules } from './founding-guard.js'
+import type { FoundingGuard, FoundingPolicy } from './founding-guard.js'
 import type { JoinRequest } from './joiner.js'
 
 export interface AutoclusterOptions {
@@ -21,7 +21,7 @@ export interface AutoclusterOptions {
     join(request: JoinRequest): Promise<void>
   }
   readonly guard: Pick<FoundingGuard, 'findCluster' | 'foundProvisionally'>
-  readonly rules: FoundingRules
+  readonly rules: FoundingPolicy
   readonly clock: Clock
   readonly log: Logger
   /** Called with the reason why the node is not in its cluster yet, and with undefined once it is. */

@@ -38,8 +38,8 @@ export function progressAfter(before: Progress | undefined, facts: ChangeFacts, 
   const behind = peers.filter(peer => !hasCaughtUp(peer, facts) && peer.isActive).map(({ match }) => match)
   const mark = JSON.stringify([membership.members, membership.conf.outgoing, behind, oldEventsHeld])
   // A transfer that does not advance ends by itself and counts as a failure. One that has not begun waits for those of other contexts.
-  const isCopying = peers.some(({ isActive, state }) => isActive && state !== 'replicate')
-  return before?.mark === mark && !isCopying ? before : { mark, atMs: nowMs }
+  const isCatchingUp = peers.some(({ isActive, state }) => isActive && state !== 'replicate')
+  return before?.mark === mark && !isCatchingUp ? before : { mark, atMs: nowMs }
 }
 
 /** Why the change is stuck, and what to do; undefined while it advances. `idleMs`: the time since its last progress. */

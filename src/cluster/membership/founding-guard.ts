@@ -16,7 +16,7 @@ export interface FoundingGuardOptions {
   readonly eventStore: EventStore
   readonly consensus: Pick<Consensus, 'status' | 'halt'>
   readonly link: Pick<PeerLink, 'onGreeting'>
-  readonly calls: Pick<ClusterCalls, 'fate'>
+  readonly calls: Pick<ClusterCalls, 'clusterIdentity'>
   readonly markers: Markers
   /** Rejects if the host name cannot be resolved. */
   readonly resolve: (host: string) => Promise<unknown>
@@ -26,7 +26,7 @@ export interface FoundingGuardOptions {
   readonly log: Logger
 }
 
-export interface FoundingRules {
+export interface FoundingPolicy {
   /** myelin.autocluster.peers, without this node. */
   readonly peers: readonly PeerAddress[]
   /** myelin.event.take-over-unknown: the operator wants a new cluster on the event files of an earlier one. */
@@ -74,7 +74,7 @@ export class FoundingGuard {
    * Resolves with the address of a node whose cluster this empty node must join, or with undefined if it may found one. Rejects, with a text
    * for operators, while that is not known.
    */
-  async findCluster({ peers, mayTakeOver }: FoundingRules): Promise<PeerAddress | undefined> {
+  async findCluster({ peers, mayTakeOver }: FoundingPolicy): Promise<PeerAddress | undefined> {
     const answers = await Promise.all(peers.map(peer => this.#ask(peer)))
     const [label] = mayTakeOver ? [] : await this.options.eventStore.files.labels()
     const member = this.#caller?.address ?? peers.find((_, i) => answers[i] === 'member')
@@ -204,7 +204,7 @@ export class FoundingGuard {
     } catch (error) {
       return (error as NodeJS.ErrnoException).code === 'ENOTFOUND' ? 'empty' : 'unknown'
     }
-    const { self } = await calls.fate(peer, { cluster: '' }).catch(() => ({ self: undefined }))
+    const { self } = await calls.clusterIdentity(peer, { cluster: '' }).catch(() => ({ self: undefined }))
     return self === undefined ? 'unknown' : self.cluster === null || self.node === node ? 'empty' : 'member'
   }
 }

@@ -54,9 +54,9 @@ export class Joiner {
   async #ask({ first, contexts, isAutomatic }: JoinRequest): Promise<void> {
     const { admin, calls, describe, log, admitted } = this.options
     const node = describe()
-    const place = formatAddress(first.host, first.port)
+    const address = formatAddress(first.host, first.port)
     if (isSameHost(first.host, node.internalHost) && first.port === node.internalPort)
-      throw new ServerError('AXONIQ-2502', `${place} is this node itself: name a node that is in a cluster`)
+      throw new ServerError('AXONIQ-2502', `${address} is this node itself: name a node that is in a cluster`)
     const problem = this.options.problem()
     if (problem !== undefined)
       throw new ServerError('AXONIQ-2502', `The cluster could not reach this node. ${problem}`)
@@ -73,13 +73,13 @@ export class Joiner {
         isAutomatic
       })
       .catch((error: unknown) => {
-        throw own === undefined && !initialised ? notAdmitted(place, error) : hasCluster(error)
+        throw own === undefined && !initialised ? notAdmitted(address, error) : hasCluster(error)
       })
     if (answer.cluster === own) return
     if (own !== undefined || initialised) throw hasCluster(undefined)
     await this.#enter(answer)
     admitted(answer.cluster, answer.nodes)
-    log.info({ through: place, member: answer.member }, 'this node has joined a cluster')
+    log.info({ through: address, member: answer.member }, 'this node has joined a cluster')
   }
 
   #enter({ cluster, member, nodes }: JoinAnswer): Promise<void> {
@@ -99,11 +99,11 @@ export class Joiner {
 }
 
 /** Keeps the errors of the other node. If nothing answers, there may be no node at this address. */
-function notAdmitted(place: string, error: unknown): unknown {
+function notAdmitted(address: string, error: unknown): unknown {
   if (!(error instanceof ServerError) || error.code !== 'AXONIQ-1500') return error
   return new ServerError(
     'AXONIQ-2502',
-    `No node of a cluster answers at ${place} (${error.message}). Give the internal port of a node that is there, by default 8224; ports for clients and HTTP do not take nodes`
+    `No node of a cluster answers at ${address} (${error.message}). Give the internal port of a node that is there, by default 8224; ports for clients and HTTP do not take nodes`
   )
 }
 

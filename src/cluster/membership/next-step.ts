@@ -7,7 +7,7 @@ export interface GroupFacts {
   /** Index of the last entry of the leader's log. */
   readonly last: number
   readonly peers: readonly PeerStatus[]
-  /** Monotonic time since when this leader knows the wanted members. A member that died before may still count as active. */
+  /** Monotonic time since when this leader knows the desired members. A member that died before may still count as active. */
   readonly sinceMs: number
 }
 
@@ -15,7 +15,7 @@ export type Step =
   | { readonly kind: 'change'; readonly changes: readonly MemberChange[] }
   /** Nothing can be done now. `for`: what the change waits for, as a text for operators. */
   | { readonly kind: 'wait'; readonly for: string }
-  /** The members are as they are wanted. */
+  /** The members are as they are desired. */
   | { readonly kind: 'settled' }
 
 /** A member that is at most this many entries behind may get a role in which it counts. */
@@ -25,31 +25,31 @@ const LAG_MAX = 1000
 const WEIGHTS = { PRIMARY: 2, ACTIVE_BACKUP: 1, PASSIVE_BACKUP: 0, SECONDARY: 0.5, MESSAGING_ONLY: 0 }
 
 /**
- * The next step from the current members of a group to the wanted ones. The leader takes it and asks again. So nothing is lost when the
- * leader dies between two steps, and only the latest wanted members count.
+ * The next step from the current members of a group to the desired ones. The leader takes it and asks again. So nothing is lost when the
+ * leader dies between two steps, and only the latest desired members count.
  *
  * New members begin as PASSIVE_BACKUP, for which the group never waits: they may have to copy a large store, or never start.
  */
-export function nextStep(wanted: readonly Member[], facts: GroupFacts): Step {
+export function nextStep(desired: readonly Member[], facts: GroupFacts): Step {
   const { membership, peers } = facts
   if (membership.conf.outgoing.length > 0) return { kind: 'wait', for: 'the last change of the members' }
   const isDead = ({ id }: Member) =>
     id !== membership.self && !peers.some(peer => peer.id === id && peer.isActive)
-  const leavers = membership.members.filter(member => !wanted.some(({ id }) => id === member.id))
+  const leavers = membership.members.filter(member => !desired.some(({ id }) => id === member.id))
   const steps = [
-    () => renames(wanted, membership),
-    () => removalOfDead(leavers.filter(isDead), wanted, facts),
-    () => joins(wanted, membership),
-    () => promotion(wanted, facts),
-    () => (isAnybodyComing(wanted, facts) ? undefined : departure(wanted, leavers, facts))
+    () => renames(desired, membership),
+    () => removalOfDead(leavers.filter(isDead), desired, facts),
+    () => joins(desired, membership),
+    () => promotion(desired, facts),
+    () => (isAnybodyComing(desired, facts) ? undefined : departure(desired, leavers, facts))
   ]
   for (const step of steps) {
     const changes = step()
     if (changes !== undefined && changes.length > 0) return { kind: 'change', changes }
   }
   const missing =
-    wanted.find(member => roleOf(membership, member) !== member.role) ??
-    (leavers.length === 0 ? wanted.find(member => isCopying(member, facts)) : undefined)
+    desired.find(member => roleOf(membership, member) !== member.role) ??
+    (leavers.length === 0 ? desired.find(member => isCatchingUp(member, facts)) : undefined)
   if (missing === undefined && leavers.length === 0) return { kind: 'settled' }
   return {
     kind: 'wait',
@@ -60,10 +60,10 @@ export function nextStep(wanted: readonly Member[], facts: GroupFacts): Step {
 /** Like `nextStep`, but the `needed` members stay as they are. All other changes go on meanwhile. */
 export function nextStepKeeping(
   needed: readonly Member[],
-  wanted: readonly Member[],
+  desired: readonly Member[],
   facts: GroupFacts
 ): Step {
-  const others = wanted.filter(
+  const others = desired.filter(
     ({ id, node }) => !needed.some(member => member.id === id || member.node === node)
   )
   const step = nextStep([...others, ...needed], facts)
@@ -74,44 +74,44 @@ export function nextStepKeeping(
   }
 }
 
-function renames(wanted: readonly Member[], { members }: Membership): MemberChange[] {
+function renames(desired: readonly Member[], { members }: Membership): MemberChange[] {
   return members.flatMap(({ id, node }) => {
-    const now = wanted.find(member => member.id === id)
+    const now = desired.find(member => member.id === id)
     return now === undefined || now.node === node ? [] : [{ kind: 'rename', id, node: now.node }]
   })
 }
 
-/** Dead members go first, because other steps may wait for them. If the node is wanted under a new id, the same change adds that member. */
+/** Dead members go first, because other steps may wait for them. If the node is desired under a new id, the same change adds that member. */
 function removalOfDead(
   dead: readonly Member[],
-  wanted: readonly Member[],
+  desired: readonly Member[],
   facts: GroupFacts
 ): MemberChange[] | undefined {
   const { membership } = facts
   const gone = dead.find(member => staysUsable(facts, member))
   if (gone === undefined) return undefined
-  const successor = wanted.find(
+  const successor = desired.find(
     ({ node, id }) => node === gone.node && roleOf(membership, { id }) === undefined
   )
   return [{ kind: 'remove', id: gone.id }, ...(successor === undefined ? [] : [addition(successor)])]
 }
 
 /** A node has one member in a group, so a new member waits until the old one of the same node is removed. */
-function joins(wanted: readonly Member[], { members }: Membership): MemberChange[] {
-  return wanted
+function joins(desired: readonly Member[], { members }: Membership): MemberChange[] {
+  return desired
     .filter(({ id, node }) => !members.some(member => member.id === id || member.node === node))
     .map(addition)
 }
 
 /** Promotes one member at a time: each change needs a majority that includes the promoted member. */
-function promotion(wanted: readonly Member[], facts: GroupFacts): MemberChange[] | undefined {
-  const next = wanted.find(member => rise(facts.membership, member) > 0 && hasCaughtUp(member, facts))
+function promotion(desired: readonly Member[], facts: GroupFacts): MemberChange[] | undefined {
+  const next = desired.find(member => rise(facts.membership, member) > 0 && hasCaughtUp(member, facts))
   return next === undefined ? undefined : [{ kind: 'role', id: next.id, role: next.role }]
 }
 
 /** True if an active member is still to become PRIMARY. `departure` waits for it, because it may replace a member that leaves. */
-function isAnybodyComing(wanted: readonly Member[], { membership, peers }: GroupFacts): boolean {
-  return wanted.some(
+function isAnybodyComing(desired: readonly Member[], { membership, peers }: GroupFacts): boolean {
+  return desired.some(
     member =>
       member.role === 'PRIMARY' &&
       roleOf(membership, member) !== 'PRIMARY' &&
@@ -121,15 +121,15 @@ function isAnybodyComing(wanted: readonly Member[], { membership, peers }: Group
 
 /** Removes or demotes one member. The leader itself goes last, because it has to hand over the leadership first. */
 function departure(
-  wanted: readonly Member[],
+  desired: readonly Member[],
   leavers: readonly Member[],
   facts: GroupFacts
 ): MemberChange[] | undefined {
   const { membership } = facts
   const { self } = membership
-  const demoted = wanted.filter(member => rise(membership, member) < 0)
+  const demoted = desired.filter(member => rise(membership, member) < 0)
   const going = [...leavers, ...demoted].filter(member => staysUsable(facts, member))
-  const primaries = wanted.filter(({ role }) => role === 'PRIMARY')
+  const primaries = desired.filter(({ role }) => role === 'PRIMARY')
   // As the last primary, a member could never make room for the new member of its own node. So it goes while there are others.
   const urgent = primaries.some(member => roleOf(membership, member) === 'PRIMARY')
     ? undefined
@@ -140,7 +140,7 @@ function departure(
   const isThere = next.id === self || facts.peers.some(({ id, isActive }) => id === next.id && isActive)
   if (demoted.includes(next))
     return [{ kind: 'role', id: next.id, role: isThere ? next.role : 'PASSIVE_BACKUP' }]
-  const successor = wanted.find(
+  const successor = desired.find(
     ({ node, id }) => node === next.node && roleOf(membership, { id }) === undefined
   )
   return [{ kind: 'remove', id: next.id }, ...(successor === undefined ? [] : [addition(successor)])]
@@ -165,14 +165,14 @@ function isCounting({ role }: Member): boolean {
   return role === 'PRIMARY' || role === 'ACTIVE_BACKUP'
 }
 
-/** Above 0: the wanted role counts for more than the current one; below 0: for less. */
+/** Above 0: the desired role counts for more than the current one; below 0: for less. */
 function rise(membership: Membership, member: Member): number {
   const role = roleOf(membership, member)
   return role === undefined || !storesEvents(role) ? 0 : WEIGHTS[member.role] - WEIGHTS[role]
 }
 
-/** A member without the events is no copy yet, so its role is not in force. A dead one does not hold up the group. */
-function isCopying({ id }: Member, { peers }: GroupFacts): boolean {
+/** A member without the events is not a replica yet, so its role is not in force. A dead one does not hold up the group. */
+function isCatchingUp({ id }: Member, { peers }: GroupFacts): boolean {
   return peers.some(peer => peer.id === id && peer.isActive && peer.state !== 'replicate')
 }
 

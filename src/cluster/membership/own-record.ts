@@ -9,7 +9,7 @@ export interface OwnRecordOptions {
   readonly changes: MetadataWriter
   readonly describe: () => NodeDescription
   readonly randomId: () => string
-  /** The node runs at the new place that `recovery.json` gives it, which is not recorded yet. */
+  /** The node runs at the new address that `recovery.json` gives it, which is not recorded yet. */
   readonly isMoving: () => boolean
   readonly log: Logger
 }

@@ -43,7 +43,7 @@ const POLL_MS = 250
 const CHANGES_MAX = 256
 
 /**
- * Changes the members of every group that this node leads, until they are the wanted ones. It stores no tasks: after a crash, the next
+ * Changes the members of every group that this node leads, until they are the desired ones. It stores no tasks: after a crash, the next
  * leader compares the two again and goes on.
  */
 export class MembershipReconciler {
@@ -101,7 +101,7 @@ export class MembershipReconciler {
     return { context: name, revision, term, sinceMs: this.options.clock.monotonicMs() }
   }
 
-  /** Takes the next step. True when the members are the wanted ones. */
+  /** Takes the next step. True when the members are the desired ones. */
   #advance(context: ContextRecord, status: GroupStatus, change: PendingChange): boolean {
     const { step, needed = [] } = this.#nextStep(context, status, change)
     if (step !== LAST_CHANGE) {

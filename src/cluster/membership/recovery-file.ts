@@ -44,9 +44,9 @@ export class RecoveryFile {
     this.#entries = entries
   }
 
-  /** The new places by member id, also of nodes that have moved already. Throws if the file does not fit these nodes. */
+  /** The new addresses by member id, also of nodes that have moved already. Throws if the file does not fit these nodes. */
   addressesOf(nodes: readonly NodeRecord[]): ReadonlyMap<number, NodeAddress> {
-    const places = new Map<number, NodeAddress>()
+    const addresses = new Map<number, NodeAddress>()
     for (const { name, oldName = name, internalHostName, grpcInternalPort } of this.#entries) {
       const [node, second] = nodes.filter(other => other.name === oldName || other.name === name)
       if (node === undefined)
@@ -54,8 +54,8 @@ export class RecoveryFile {
           `the cluster has no node ${oldName}, only ${nodes.map(other => other.name).join(', ')}`
         )
       if (second !== undefined) throw this.#mistake(`${oldName} cannot get the name of the node ${name}`)
-      if (places.has(node.member)) throw this.#mistake(`${node.name} has two entries`)
-      places.set(node.member, {
+      if (addresses.has(node.member)) throw this.#mistake(`${node.name} has two entries`)
+      addresses.set(node.member, {
         name,
         internalHost: bareHost(internalHostName ?? node.internalHost),
         internalPort: grpcInternalPort ?? node.internalPort
@@ -63,15 +63,17 @@ export class RecoveryFile {
     }
     const all = nodes
       .filter(({ leaving }) => leaving === undefined)
-      .map(node => places.get(node.member) ?? node)
-    for (const place of all) {
-      const others = all.filter(other => other !== place)
-      if (others.some(({ name }) => name === place.name))
-        throw this.#mistake(`two nodes would be named ${place.name}`)
-      if (others.some(other => isSameAddress(other, place)))
-        throw this.#mistake(`two nodes would be at ${formatAddress(place.internalHost, place.internalPort)}`)
+      .map(node => addresses.get(node.member) ?? node)
+    for (const address of all) {
+      const others = all.filter(other => other !== address)
+      if (others.some(({ name }) => name === address.name))
+        throw this.#mistake(`two nodes would be named ${address.name}`)
+      if (others.some(other => isSameAddress(other, address)))
+        throw this.#mistake(
+          `two nodes would be at ${formatAddress(address.internalHost, address.internalPort)}`
+        )
     }
-    return places
+    return addresses
   }
 
   /** Clients are told what the properties of a node say. Throws if its entry says something else. */

@@ -19,7 +19,7 @@ export interface RejoinerOptions {
 }
 
 const RETRY_MS = 250
-/** A cluster that works answers within this time. Only afterwards is the last resort named in the log. */
+/** A cluster that works answers within this time. Only afterwards is quorum-loss recovery named in the log. */
 const PATIENCE_MS = 5000
 const REPEAT_LOG_MS = 60_000
 
@@ -29,7 +29,7 @@ const REPEAT_LOG_MS = 60_000
  */
 export class Rejoiner {
   #obstacle = 'no other node has answered yet'
-  #turn = 0
+  #roundRobin = 0
   #logAtMs = 0
   #timer: Timer | undefined
   #hasStarted = false
@@ -74,7 +74,7 @@ export class Rejoiner {
   async #attempt(position: GroupPosition): Promise<void> {
     const { admin, connected, clock, log } = this.options
     const nodes = connected()
-    const node = nodes[this.#turn++ % nodes.length]
+    const node = nodes[this.#roundRobin++ % nodes.length]
     if (node === undefined) this.#obstacle = 'no other node is connected'
     else
       await this.#ask(node, position).catch((error: unknown) => {

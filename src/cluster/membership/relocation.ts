@@ -29,19 +29,19 @@ const POLLS_PER_ADDRESS = 5
 
 /**
  * Carries out `recovery.json`. The file only says where to look for nodes: no replicated state is rewritten, so nodes with different files
- * cannot come to differ. A node that runs at its new place has that recorded in `_admin`, as any other change.
+ * cannot come to differ. A node that runs at its new address has that recorded in `_admin`, as any other change.
  */
 export class Relocation {
-  /** New places by member id; empty when all are recorded. */
+  /** New addresses by member id; empty when all are recorded. */
   #addresses: ReadonlyMap<number, NodeAddress> = new Map()
-  /** Members that are looked for at their old place, because they may not have moved yet. */
+  /** Members that are looked for at their old address, because they may not have moved yet. */
   readonly #atOldAddress = new Set<number>()
   #polls = 0
   #isAsking = false
 
   constructor(private readonly options: RelocationOptions) {}
 
-  /** This node runs at its new place, and `_admin` still has the old one. */
+  /** This node runs at its new address, and `_admin` still has the old one. */
   get isMoving(): boolean {
     const { ownId, isJournalLost } = this.options.admin
     return (
@@ -106,8 +106,8 @@ export class Relocation {
   #greeted({ node: name, address, cluster }: Greeting): void {
     if (cluster !== this.options.admin.metadata.cluster) return
     const caller = { name, internalHost: address.host, internalPort: address.port }
-    for (const [member, place] of this.#addresses)
-      if (isSameNodeAddress(place, caller) && this.#atOldAddress.delete(member)) this.options.changed()
+    for (const [member, address] of this.#addresses)
+      if (isSameNodeAddress(address, caller) && this.#atOldAddress.delete(member)) this.options.changed()
   }
 
   /** Asks all nodes, because a leader that has only the old address cannot make itself known here. A second change has no effect. */
@@ -124,7 +124,7 @@ export class Relocation {
     this.#isAsking = false
   }
 
-  /** A start after a crash needs the file until a checkpoint has the new places. */
+  /** A start after a crash needs the file until a checkpoint has the new addresses. */
   async #finish(): Promise<void> {
     const { admin, eventStore, recoveryFile, log } = this.options
     this.#addresses = new Map()

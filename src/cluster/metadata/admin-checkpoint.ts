@@ -2,7 +2,7 @@ import type { GroupPosition } from '../../consensus/index.js'
 import type { GroupCheckpoint } from '../../eventstore/index.js'
 import type { MembershipState } from './admin-group.js'
 
-/** This node's member id at a checkpoint. A damaged group does not run, so only its last checkpoint has the id. */
+/** This node's member id at a checkpoint. A group with a corrupt log does not run, so only its last checkpoint has the id. */
 export function ownIdAt(position: GroupPosition | undefined): number | undefined {
   return position?.membership?.self
 }

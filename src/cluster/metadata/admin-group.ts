@@ -55,8 +55,8 @@ export class AdminGroup {
   #metadata = new ClusterMetadata()
   #membershipState: MembershipState | undefined
   #damage: string | undefined
-  /** Position of the last checkpoint, if the log is damaged or lost. */
-  #damagedAt: GroupPosition | undefined
+  /** Position of the last checkpoint, if the log is corrupt or lost. */
+  #corruptAt: GroupPosition | undefined
   #isJournalLost = false
   #checkpointedIndex = 0
   #featureVersion = 1
@@ -77,7 +77,7 @@ export class AdminGroup {
     return this.#membershipState
   }
 
-  /** How the log is damaged; undefined: it is not. With a damaged log, nothing can be changed, and some contexts may be missing. */
+  /** How the log is corrupt; undefined: it is not. With a corrupt log, nothing can be changed, and some contexts may be missing. */
   get damage(): string | undefined {
     return this.#damage
   }
@@ -95,7 +95,7 @@ export class AdminGroup {
   /** This node's id in the group; undefined while it belongs to no cluster. */
   get ownId(): number | undefined {
     if (this.#membershipState?.kind === 'joining') return this.#membershipState.member
-    const position = this.#isRunning ? this.options.sequencer.applied(ADMIN_GROUP) : this.#damagedAt
+    const position = this.#isRunning ? this.options.sequencer.applied(ADMIN_GROUP) : this.#corruptAt
     return (position?.membership as { self: number } | undefined)?.self
   }
 
@@ -104,12 +104,12 @@ export class AdminGroup {
     return this.#isRunning ? this.options.sequencer.applied(ADMIN_GROUP).index : 0
   }
 
-  /** The version of the rules that all nodes know, and have agreed on. */
+  /** The feature version that all nodes know, and have agreed on. */
   get featureVersion(): number {
     return this.#featureVersion
   }
 
-  /** The newest version of the rules that this node knows. */
+  /** The newest feature version that this node knows. */
   get featureVersionMax(): number {
     return newestFeatureVersion(this.options.schema)
   }
@@ -145,7 +145,7 @@ export class AdminGroup {
     else if (opened?.damage !== undefined) this.#refuse(opened.damage, restored)
     else if (isJournalLost && here?.kind !== 'leaving') {
       this.#isJournalLost = true
-      this.#damagedAt = position
+      this.#corruptAt = position
     } else if (here?.kind !== 'leaving' && (restored !== undefined || opened !== undefined))
       await this.#start(position)
     this.#isOpen = true
@@ -156,7 +156,7 @@ export class AdminGroup {
   closed(): void {
     this.#isRunning = false
     this.#isJournalLost = false
-    this.#damagedAt = undefined
+    this.#corruptAt = undefined
     this.#isOpen = false
   }
 
@@ -181,7 +181,7 @@ export class AdminGroup {
     await beginLog()
     await this.#start(position)
     this.#isJournalLost = false
-    this.#damagedAt = undefined
+    this.#corruptAt = undefined
   }
 
   /**
@@ -200,7 +200,7 @@ export class AdminGroup {
     sequencer.remove(ADMIN_GROUP)
     this.#metadata = new ClusterMetadata()
     this.#isJournalLost = false
-    this.#damagedAt = undefined
+    this.#corruptAt = undefined
     const isAsNew = this.#membershipState?.kind === 'leaving' && this.#membershipState.asNew
     await this.#write(START, isAsNew ? {} : { here: { kind: 'left', cluster } })
   }
@@ -232,7 +232,7 @@ export class AdminGroup {
     // Without a checkpoint the node could serve nothing, and every context would seem not to exist.
     if (restored === undefined) throw new ServerError('AXONIQ-9000', damage)
     this.#damage = damage
-    this.#damagedAt = restored.position
+    this.#corruptAt = restored.position
     this.options.log.error({ reason: damage }, 'the log of _admin is damaged: contexts cannot be changed')
   }
 

@@ -36,7 +36,7 @@ import { applyTemplate, takePlannedRoles } from './template-changes.js'
 
 const NO_GROUP: GroupRecord = { name: '', members: [], revision: 0, changedAtMs: 0, isImplicit: false }
 
-/** The wanted configuration of the cluster. Deterministic: only committed entries of `_admin` change it. */
+/** The desired configuration of the cluster. Deterministic: only committed entries of `_admin` change it. */
 export class ClusterMetadata {
   #state: MetadataState
 
@@ -127,7 +127,7 @@ export class ClusterMetadata {
     return findByName(this.#state.groups, replicationGroup) ?? NO_GROUP
   }
 
-  /** The wanted members of the Raft group of a context. For `_admin` these are all nodes, because every node follows its log. */
+  /** The desired members of the Raft group of a context. For `_admin` these are all nodes, because every node follows its log. */
   membersOf(context: ContextRecord): readonly Member[] {
     const { members } = this.groupOf(context)
     if (context.group !== ADMIN_GROUP) return members

@@ -106,8 +106,8 @@ function withGroupFor(
   }
   const admins = state.groups.find(group => group.name === ADMIN_CONTEXT)!.members
   const primaries = admins.filter(({ role }) => role === 'PRIMARY')
-  const wanted = roles.length > 0 ? roles : primaries
-  return createGroup(state, { name, roles: wanted, atMs }, true)
+  const desired = roles.length > 0 ? roles : primaries
+  return createGroup(state, { name, roles: desired, atMs }, true)
 }
 
 function addContext(

@@ -51,10 +51,10 @@ export function deleteGroup(state: MetadataState, { name, preserve }: Change<'de
 
 export function setMember(
   state: MetadataState,
-  { group: name, node, role: wanted, atMs }: Change<'setMember'>
+  { group: name, node, role: desired, atMs }: Change<'setMember'>
 ): MetadataState {
   const group = findGroup(state, name)
-  const role = checkRole(wanted)
+  const role = checkRole(desired)
   checkNode(state, node)
   if (role !== 'PRIMARY') checkPrimaryLeft(group, node)
   if (name === ADMIN_CONTEXT && role === 'MESSAGING_ONLY')

@@ -145,11 +145,11 @@ export function continueAlone(
     members.find(({ node, role }) => node === name && storesEvents(role))
   const groups = state.groups.flatMap(group => {
     const own = ownIn(group)
-    const copyIds = state.contexts
+    const replicaIds = state.contexts
       .filter(context => context.replicationGroup === group.name)
       .flatMap(context => copies[context.group] ?? [])
-    if (own === undefined && copyIds.length === 0 && group.name !== ADMIN_CONTEXT) return []
-    const id = Math.max(own?.id ?? 0, member, ...copyIds)
+    if (own === undefined && replicaIds.length === 0 && group.name !== ADMIN_CONTEXT) return []
+    const id = Math.max(own?.id ?? 0, member, ...replicaIds)
     const members = [{ priority: 0, node: name, ...own, id, role: 'PRIMARY' as const }]
     return [{ ...group, members, revision: group.revision + 1 }]
   })

@@ -15,8 +15,8 @@ export function waitingMember(id: number): Membership {
 export function firstMembership({ founders }: ContextRecord, { id }: Member): Membership | undefined {
   if (founders === undefined) return id === FOUNDER ? undefined : waitingMember(id)
   if (!founders.some(founder => founder.id === id)) return waitingMember(id)
-  const idsOf = (isWanted: (member: Member) => boolean) =>
-    founders.filter(isWanted).map(founder => founder.id)
+  const idsOf = (isDesired: (member: Member) => boolean) =>
+    founders.filter(isDesired).map(founder => founder.id)
   return {
     self: id,
     conf: {

@@ -37,7 +37,7 @@ export interface NodeRecord extends NodeDescription {
   readonly leaving?: Readonly<Record<number, number>>
 }
 
-/** The wanted members. The members that are in force are in the log of each context's own Raft group. */
+/** The desired members. The members that are in force are in the log of each context's own Raft group. */
 export interface GroupRecord {
   readonly name: string
   readonly members: readonly Member[]
@@ -85,13 +85,13 @@ export interface PreservedContext {
   readonly primaries: readonly string[]
 }
 
-/** One copy of a context has continued alone. */
+/** One replica of a context has continued alone. */
 export interface Continuation {
-  /** The id of this copy. */
+  /** The id of this replica. */
   readonly member: number
   /** Members from this id on were added afterwards. */
   readonly firstNewId: number
-  /** The other wanted members of that time. The log of the copy may not know all of them. */
+  /** The other desired members of that time. The log of the replica may not know all of them. */
   readonly dropped: readonly number[]
 }
 
@@ -122,7 +122,7 @@ export interface PlannedRole {
   readonly isStandIn?: true
 }
 
-/** The wanted configuration of a cluster, as JSON. */
+/** The desired configuration of a cluster, as JSON. */
 export interface MetadataState {
   readonly initialised: boolean
   /** Random name that the cluster got when it was founded. Absent before that, and on a standalone node of an earlier version. */
@@ -162,7 +162,7 @@ export const EMPTY_STATE: MetadataState = {
   generations: {}
 }
 
-/** True if a member with this role has a copy of the log. */
+/** True if a member with this role has a replica. */
 export function storesEvents(role: GroupRole): boolean {
   return role !== 'MESSAGING_ONLY'
 }

@@ -7,7 +7,7 @@ import type { ContextRecord, Continuation, GroupRecord, MetadataState, Recovery 
 /** Of each of the two kinds, so that recoveries of contexts never displace the names of lost clusters. */
 const RECOVERIES_MAX = 20
 
-/** Makes one copy the only member of contexts. If their replication group has other contexts, they leave it for a new one. */
+/** Makes one replica the only member of contexts. If their replication group has other contexts, they leave it for a new one. */
 export function continueContexts(
   state: MetadataState,
   { group: name, node, member, recovery }: Extract<MetadataChange, { kind: 'continueContexts' }>
@@ -16,7 +16,7 @@ export function continueContexts(
   const group = findGroup(state, name)
   const names = new Set(recovery.contexts.map(context => context.name))
   const all = state.contexts.filter(({ replicationGroup }) => replicationGroup === name)
-  // Of two nodes that try this at the same time, the second finds its copy superseded.
+  // Of two nodes that try this at the same time, the second finds its replica superseded.
   const chosen = all.filter(context => names.has(context.name) && !isSuperseded(context.continued, member))
   if (chosen.length === 0 || chosen.length < names.size)
     throw new ServerError('AXONIQ-2107', `The contexts of ${name} have just changed: look at them again`)
@@ -38,14 +38,14 @@ export function continueContexts(
   }
 }
 
-/** The copy of this member is from before another copy continued alone, so its events may differ from the valid ones. */
+/** The replica of this member is from before another replica continued alone, so its events may differ from the valid ones. */
 export function isSuperseded(continued: Continuation | undefined, id: number | undefined): boolean {
   return continued !== undefined && id !== undefined && id !== continued.member && id < continued.firstNewId
 }
 
 /**
- * A context of which one copy is left, which is valid under any member id. Retention stops deleting: without a SECONDARY, or on an old
- * copy, it would at once delete the events that were just saved.
+ * A context of which one replica is left, which is valid under any member id. Retention stops deleting: without a SECONDARY, or on an old
+ * replica, it would at once delete the events that were just saved.
  */
 export function asRescued({ continued: _, ...context }: ContextRecord): ContextRecord {
   const { [DELETES_LAST_COPY]: _deletes, ...metaData } = context.metaData
@@ -61,8 +61,8 @@ export function withRecovery(state: MetadataState, recovery: Recovery): Metadata
   return { ...state, recoveries: all.filter(other => other !== oldest) }
 }
 
-function freeName(groups: readonly GroupRecord[], wanted: string): string {
-  let name = wanted
-  for (let i = 2; groups.some(group => group.name === name); i++) name = `${wanted}-${i}`
+function freeName(groups: readonly GroupRecord[], desired: string): string {
+  let name = desired
+  for (let i = 2; groups.some(group => group.name === name); i++) name = `${desired}-${i}`
   return name
 }

@@ -1,7 +1,7 @@
 import type { MetadataChange } from './change.js'
 
 /**
- * For each part of a value, the version of the rules that brought it. Objects list all their fields, and unions all their kinds, so a new
+ * For each part of a value, the feature version that brought it. Objects list all their fields, and unions all their kinds, so a new
  * field or kind does not compile until it has its version. Lists are described by their items.
  */
 type Since<T> = [T] extends [readonly (infer Item)[]]
@@ -40,7 +40,7 @@ const RECOVERY = { atMs: 2, by: 2, contexts: { name: 2, lastToken: 2 } }
 const USER = { name: 1, password: 1, grants: GRANT }
 
 /**
- * What the log of `_admin` may contain, by version of the rules. Release 0.2.0 knows version 1. Give new words the version after that of
+ * What the log of `_admin` may contain, by feature version. Release 0.2.0 knows version 1. Give new words the version after that of
  * the last release, and leave a new field out of a change where it has its default: then only its use has to wait for the other nodes.
  */
 export const CHANGE_SCHEMA: Since<MetadataChange> = {
@@ -98,25 +98,30 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
   settled: { kind: 1, revisions: 1 }
 }
 
-/** The newest version of the rules in a schema. */
+/** The newest feature version in a schema. */
 export function newestFeatureVersion(schema: ChangeSchema): number {
   return typeof schema === 'number' ? schema : Math.max(...Object.values(schema).map(newestFeatureVersion))
 }
 
 /** The kinds and fields in a change that came after version `rules`. Words that the schema lacks do not count: no rule reads them. */
-export function fieldsNewerThan(rules: number, value: unknown, schema: ChangeSchema | undefined): string[] {
+export function fieldsNewerThan(
+  featureVersion: number,
+  value: unknown,
+  schema: ChangeSchema | undefined
+): string[] {
   if (typeof schema !== 'object' || typeof value !== 'object' || value === null) return []
-  if (Array.isArray(value)) return [...new Set(value.flatMap(item => fieldsNewerThan(rules, item, schema)))]
+  if (Array.isArray(value))
+    return [...new Set(value.flatMap(item => fieldsNewerThan(featureVersion, item, schema)))]
   const kind = 'kind' in value ? String(value.kind) : undefined
   const fields = kind === undefined ? schema : schema[kind]
   if (typeof fields !== 'object') return []
-  if (kind !== undefined && oldestFeatureVersion(fields) > rules) return [kind]
+  if (kind !== undefined && oldestFeatureVersion(fields) > featureVersion) return [kind]
   return Object.entries(fields).flatMap(([field, since]) => {
-    const part = (value as Record<string, unknown>)[field]
-    if (part === undefined) return []
-    if (field === 'role' && part === 'SECONDARY' && rules < SECONDARY_SINCE) return [part]
-    if (oldestFeatureVersion(since) <= rules) return fieldsNewerThan(rules, part, since)
-    return [field === 'kind' ? String(part) : field]
+    const content = (value as Record<string, unknown>)[field]
+    if (content === undefined) return []
+    if (field === 'role' && content === 'SECONDARY' && featureVersion < SECONDARY_SINCE) return [content]
+    if (oldestFeatureVersion(since) <= featureVersion) return fieldsNewerThan(featureVersion, content, since)
+    return [field === 'kind' ? String(content) : field]
   })
 }
 

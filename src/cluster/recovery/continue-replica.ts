@@ -13,12 +13,12 @@ export interface ContinueReplicaOptions {
 }
 
 /**
- * Makes this node's copy the only member of its group, if `_admin` has chosen it. It compares and stores no task, so a start finishes
- * what a crash has interrupted. True: the copy was opened anew.
+ * Makes this node's replica the only member of its group, if `_admin` has chosen it. It compares and stores no task, so a start finishes
+ * what a crash has interrupted. True: the replica was opened anew.
  */
 export async function continueReplica(
   record: ContextRecord,
-  wanted: Member | undefined,
+  desired: Member | undefined,
   options: ContinueReplicaOptions
 ): Promise<boolean> {
   const { eventStore, consensus, orphans, log } = options
@@ -27,8 +27,8 @@ export async function continueReplica(
   if (isSuperseded(continued, consensus.observed.get(group)?.self)) consensus.observed.forget(group)
   if (continued === undefined) return false
   const status = consensus.status(group)
-  if (orphans.has(record) && wanted?.id === continued.member)
-    await orphans.openAlone(record, wanted, continued.dropped)
+  if (orphans.has(record) && desired?.id === continued.member)
+    await orphans.openAlone(record, desired, continued.dropped)
   else if (status !== undefined && status.failure === undefined && isDue(continued, status.membership))
     await dropOthers(record, continued, options)
   else return false

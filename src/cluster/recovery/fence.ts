@@ -6,7 +6,7 @@ import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { Markers } from '../metadata/markers.js'
 import type { Continuation, NodeRecord } from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
-import type { ClusterCalls, FateAnswer, FateCall } from '../rpc/protocol.js'
+import type { ClusterCalls, ClusterIdentityAnswer, ClusterIdentityCall } from '../rpc/protocol.js'
 
 export interface FenceOptions {
   readonly eventStore: EventStore
@@ -59,7 +59,7 @@ export class Fence {
     )
   }
 
-  /** The copy of this member must never run again. */
+  /** The replica of this member must never run again. */
   excludes(
     { group, continued }: { readonly group: number; readonly continued?: Continuation | undefined },
     id: number | undefined
@@ -74,7 +74,7 @@ export class Fence {
     const others = nodes.filter(({ member }) => member !== admin.ownId)
     const answers = await Promise.all(
       others.map(({ internalHost: host, internalPort: port }) =>
-        calls.fate({ host, port }, { cluster }).catch(() => undefined)
+        calls.clusterIdentity({ host, port }, { cluster }).catch(() => undefined)
       )
     )
     if (admin.metadata.cluster !== cluster) return
@@ -112,7 +112,10 @@ export class Fence {
 }
 
 /** What this node knows of recoveries in the cluster of the asking node. */
-export function fateOf({ cluster }: FateCall, metadata: ClusterMetadata): FateAnswer {
+export function identityOf(
+  { cluster }: ClusterIdentityCall,
+  metadata: ClusterMetadata
+): ClusterIdentityAnswer {
   if (cluster !== metadata.cluster)
     return { survivor: metadata.recoveries.find(({ lostCluster }) => lostCluster === cluster)?.node }
   return {

@@ -8,7 +8,7 @@ export interface RecoveryPreview {
   readonly cluster: string
   /** The nodes that would be dropped. */
   readonly without: readonly string[]
-  /** The copies that would continue. */
+  /** The replicas that would continue. */
   readonly copies: readonly ReplicaSummary[]
   /** What may be missing afterwards, as sentences for operators. */
   readonly warnings: readonly string[]
@@ -20,25 +20,27 @@ export interface Comparison {
   /** Those of them that still have a majority. */
   readonly working: readonly string[]
   readonly copies: readonly ReplicaSummary[]
-  /** By node, also this one: the contexts whose replicas an I/O error or corruption keeps closed. They are not among the copies. */
+  /** By node, also this one: the contexts whose replicas an I/O error or corruption keeps closed. They are not among the replicas. */
   readonly stoppedOn: (node: string) => readonly string[]
   /** The contexts of which this node has corrupt events. */
   readonly corrupt: readonly string[]
   readonly node: string
-  /** The copies of the nodes that would be dropped. Undefined: the node has not answered. */
+  /** The replicas of the nodes that would be dropped. Undefined: the node has not answered. */
   readonly others: ReadonlyMap<string, readonly ReplicaSummary[] | undefined>
 }
 
-/** Compares the copies of this node with what the others have. */
+/** Compares the replicas of this node with what the others have. */
 export function warningsOf(comparison: Comparison): string[] {
   const { contexts, working, copies, others, stoppedOn, corrupt } = comparison
   const stopped = stoppedOn(comparison.node)
-  const own = new Map(copies.map(copy => [copy.context, copy]))
+  const own = new Map(copies.map(replica => [replica.context, replica]))
   const about = (names: readonly string[], text: (list: string) => string) =>
     names.length === 0 ? [] : [text(formatList(names))]
   const namesOf = (some: readonly ReplicaSummary[]) => some.map(({ context }) => context)
-  const isBetter = (copy: ReplicaSummary) =>
-    own.has(copy.context) ? isAhead(copy, own.get(copy.context)!) : contexts.includes(copy.context)
+  const isBetter = (replica: ReplicaSummary) =>
+    own.has(replica.context)
+      ? isAhead(replica, own.get(replica.context)!)
+      : contexts.includes(replica.context)
   const silent = [...others.keys()].filter(node => others.get(node) === undefined)
   return [
     'Events after these tokens may have been confirmed by the other nodes. They will be missing, and their tokens are given again.',
@@ -74,13 +76,13 @@ export function warningsOf(comparison: Comparison): string[] {
       names => `This node has no usable copy of ${names}: ALL these events will be missing.`
     ),
     ...about(
-      namesOf(copies.filter(copy => copy.hasDroppedEvents)),
+      namesOf(copies.filter(replica => replica.hasDroppedEvents)),
       names =>
         `The OLD events of ${names} are on a SECONDARY, and will be unreadable until it is a member again, with its files. Better let the SECONDARY continue.`
     ),
     ...about(working, names => `Not lost, and given up on all other nodes too: ${names}.`),
     ...about(
-      namesOf(copies.filter(copy => copy.isJournalLost)),
+      namesOf(copies.filter(replica => replica.isJournalLost)),
       names => `The journal of ${names} is lost. Later events that are in the files are taken over too.`
     )
   ]

@@ -41,7 +41,7 @@ export interface RecoveryRequest extends RecoveryScope, Pick<RecoveryPreview, 'n
 const LEADING_MS_MAX = 60_000
 const POLL_MS = 100
 
-/** Lets an operator go on with the copies of this node when a majority is lost for good (docs/adr/0019-lost-majority.md). */
+/** Lets an operator go on with the replicas of this node when a majority is lost for good (docs/adr/0019-lost-majority.md). */
 export class QuorumRecovery {
   #isBusy = false
 
@@ -77,7 +77,7 @@ export class QuorumRecovery {
     })
     const group = records[0]?.replicationGroup
     const staying = metadata.contexts.filter(
-      other => other.replicationGroup === group && !copies.some(copy => copy.context === other.name)
+      other => other.replicationGroup === group && !copies.some(replica => replica.context === other.name)
     )
     if (!isCluster(scope) && staying.length > 0)
       warnings.push(
@@ -86,7 +86,7 @@ export class QuorumRecovery {
     return { node, cluster: metadata.cluster!, without, copies, warnings }
   }
 
-  /** Resolves with the copies as they go on. `node` and `cluster` must be those of the preview, which a proxy may have sent elsewhere. */
+  /** Resolves with the replicas as they go on. `node` and `cluster` must be those of the preview, which a proxy may have sent elsewhere. */
   async recover(request: RecoveryRequest): Promise<readonly ReplicaSummary[]> {
     const { node, admin, changes, clock, reopenAlone } = this.options
     const { records, copies } = this.#plan(request)
@@ -111,7 +111,7 @@ export class QuorumRecovery {
     } finally {
       this.#isBusy = false
     }
-    return this.#copiesOf(records)
+    return this.#summariesOf(records)
   }
 
   async #untilLeading(records: readonly ContextRecord[]): Promise<void> {
@@ -146,7 +146,7 @@ export class QuorumRecovery {
         `${ADMIN_CONTEXT} has no majority. Start its nodes, or leave out -c and -g to continue the whole cluster`
       )
     const records = isCluster(scope) ? metadata.contexts : this.#lostContexts(scope)
-    return { records, copies: this.#copiesOf(records) }
+    return { records, copies: this.#summariesOf(records) }
   }
 
   #lostContexts({ context, replicationGroup }: RecoveryScope): ContextRecord[] {
@@ -166,7 +166,7 @@ export class QuorumRecovery {
     const lost = named.filter(record => !working.has(record))
     if (lost.length === 0)
       throw refusal(`${context ?? replicationGroup} has its majority. Remove lost nodes with unregister-node`)
-    const stored = new Set(this.#copiesOf(lost).map(copy => copy.context))
+    const stored = new Set(this.#summariesOf(lost).map(replica => replica.context))
     const usable = lost.filter(record => stored.has(record.name) && this.#ownIdIn(record) !== undefined)
     if (usable.length === 0)
       throw refusal(
@@ -199,12 +199,12 @@ export class QuorumRecovery {
     return this.options.reports.integrityOf(node)?.corrupt.find(({ group }) => group === record.group)
   }
 
-  #copiesOf(records: readonly ContextRecord[]): ReplicaSummary[] {
+  #summariesOf(records: readonly ContextRecord[]): ReplicaSummary[] {
     const names = new Set(records.map(({ name }) => name))
     return this.options.copies().filter(({ context }) => names.has(context))
   }
 
-  /** A copy whose journal was lost does not run, and continues under the new id of this node. */
+  /** A replica whose journal was lost does not run, and continues under the new id of this node. */
   #ownIdIn(record: ContextRecord): number | undefined {
     const { node, admin, consensus } = this.options
     return (

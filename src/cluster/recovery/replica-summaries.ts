@@ -10,10 +10,10 @@ interface Sources {
   readonly orphans: OrphanedReplicas
 }
 
-/** The copies on this node that could continue alone. Damaged ones, and those that have received nothing yet, are left out. */
+/** The replicas on this node that could continue alone. Corrupt ones, and those that have received nothing yet, are left out. */
 export function localReplicaSummaries(records: readonly ContextRecord[], sources: Sources): ReplicaSummary[] {
   return records.flatMap(record =>
-    sources.orphans.has(record) ? keptCopy(record, sources) : (runningCopy(record, sources) ?? [])
+    sources.orphans.has(record) ? orphanedReplica(record, sources) : (runningReplica(record, sources) ?? [])
   )
 }
 
@@ -22,7 +22,7 @@ export function isAhead({ lastEntry: one }: ReplicaSummary, { lastEntry: other }
   return one.term === other.term ? one.index > other.index : one.term > other.term
 }
 
-function keptCopy({ name, group }: ContextRecord, { eventStore }: Sources): ReplicaSummary {
+function orphanedReplica({ name, group }: ContextRecord, { eventStore }: Sources): ReplicaSummary {
   const { position, payload } = eventStore.checkpointer.newest(group)!
   return {
     context: name,
@@ -33,7 +33,7 @@ function keptCopy({ name, group }: ContextRecord, { eventStore }: Sources): Repl
   }
 }
 
-function runningCopy(
+function runningReplica(
   { name, group }: ContextRecord,
   { eventStore, consensus }: Sources
 ): ReplicaSummary | undefined {

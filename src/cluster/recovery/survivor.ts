@@ -52,7 +52,7 @@ export async function continueAlone(lostCluster: string, options: SurvivorOption
     const surviving =
       !hasLog && hasState ? surviveWithoutLog(group, options) : consensus.surviveAlone(group, position)
     await surviving.catch((error: unknown) => {
-      // A context that is damaged, or has no events here yet, must not keep the others from going on.
+      // A context that is corrupt, or has no events here yet, must not keep the others from going on.
       if (group === ADMIN_GROUP || !(error instanceof StorageDamagedError)) throw error
       log.error(
         { group, reason: reasonOf(error) },
@@ -75,8 +75,8 @@ export async function renameCluster(
 ): Promise<void> {
   const { ownId } = admin
   const before = admin.metadata.contexts.map(({ name }) => name)
-  const unwanted = unwantedCopies(admin, checkpointer)
-  const copies = unwanted.length > 0 && { copies: Object.fromEntries(unwanted) }
+  const undesired = undesiredReplicas(admin, checkpointer)
+  const copies = undesired.length > 0 && { copies: Object.fromEntries(undesired) }
   if (ownId !== undefined)
     await admin.propose({
       kind: 'continueAlone',
@@ -104,18 +104,18 @@ export function foundLogs(
   { eventStore, consensus }: { eventStore: EventStore; consensus: Pick<Consensus, 'groups' | 'found'> }
 ): OpenedGroup[] {
   const { refused, checkpointer, integrity } = eventStore
-  // A replica with a damaged log is not opened again, so no repair would learn of its corrupt event files.
+  // A replica with a corrupt log is not opened again, so no repair would learn of its corrupt event files.
   const repairable = new Set(integrity.corrupt.map(({ group }) => group))
-  const damages = new Map(
+  const corruptions = new Map(
     contexts
       .filter(({ name, group }) => refused.has(name) && !repairable.has(group))
       .map(({ name, group }) => [group, refused.get(name)!])
   )
-  const groups = new Set([...consensus.groups(), ...checkpointer.positions().keys(), ...damages.keys()])
+  const groups = new Set([...consensus.groups(), ...checkpointer.positions().keys(), ...corruptions.keys()])
   return [...groups].map(group => ({
     group,
     lastIndex: consensus.found.lastIndex(group),
-    ...(damages.has(group) && { damage: damages.get(group)! })
+    ...(corruptions.has(group) && { damage: corruptions.get(group)! })
   }))
 }
 
@@ -131,15 +131,15 @@ function checkpointedTokens(
 }
 
 /** Contexts that this node was to give up, and still stores. They must stay, because these may be the last copies now. */
-function unwantedCopies(
+function undesiredReplicas(
   { metadata }: AdminGroup,
   checkpointer: EventStore['checkpointer']
 ): [group: number, member: number][] {
   return metadata.contexts.flatMap(record => {
     const id = ownIdAt(checkpointer.newest(record.group)?.position)
     if (id === undefined || checkpointer.isBeingRemoved(record.group)) return []
-    const isWanted = metadata.membersOf(record).some(member => member.id === id && storesEvents(member.role))
-    return isWanted ? [] : [[record.group, id]]
+    const isDesired = metadata.membersOf(record).some(member => member.id === id && storesEvents(member.role))
+    return isDesired ? [] : [[record.group, id]]
   })
 }
 

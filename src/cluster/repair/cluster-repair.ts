@@ -24,7 +24,7 @@ export interface ClusterRepairOptions extends RetentionOptions {
   /** Name of this node. */
   readonly node: string
   readonly link: Pick<PeerLink, 'onConnection'>
-  readonly findCopies: RemoteReads['findCopies']
+  readonly findSummaries: RemoteReads['findSummaries']
   /** Called when `report` may have changed. */
   readonly changed: () => void
 }
@@ -189,7 +189,7 @@ export class ClusterRepair {
   }
 
   #peers(context: ContextName): RepairSources {
-    const { connected, findCopies, consensus } = this.options
+    const { connected, findSummaries, consensus } = this.options
     const records = this.#members(context)
     for (const source of records)
       if (!connected().includes(source.node)) source.failure = 'it is not connected'
@@ -221,7 +221,7 @@ export class ClusterRepair {
         return supplies
       },
       stubs: async range => (await Promise.all(records.map(member => member.stubs(range)))).flat(),
-      summaries: (segment, nextToken) => findCopies(context, segment, nextToken)
+      summaries: (segment, nextToken) => findSummaries(context, segment, nextToken)
     }
   }
 

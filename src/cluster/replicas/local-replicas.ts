@@ -130,8 +130,8 @@ export class LocalReplicas {
   async discover(logs: readonly OpenedGroup[]): Promise<void> {
     const { eventStore, metadata, ownIdIn, orphans } = this.options
     const { checkpointer } = eventStore
-    const damages = new Map(logs.map(({ group, damage }) => [group, damage]))
-    const groups = new Set([...checkpointer.positions().keys(), ...damages.keys()])
+    const corruptions = new Map(logs.map(({ group, damage }) => [group, damage]))
+    const groups = new Set([...checkpointer.positions().keys(), ...corruptions.keys()])
     groups.delete(ADMIN_GROUP)
     const records = metadata().contexts.filter(({ group }) => groups.has(group))
     const labels = await this.#unclaimed.scan(new Set(records.map(({ directory }) => directory)))
@@ -149,7 +149,7 @@ export class LocalReplicas {
         context: this.#replicas.get(group)?.context ?? (label && { ...label, group }),
         phase: checkpointer.isBeingRemoved(group) ? 'removing' : 'closed',
         member: ownIdIn(group) ?? label?.member,
-        damage: damages.get(group)
+        damage: corruptions.get(group)
       })
     }
     for (const record of records) if (orphans.has(record)) orphans.announce(record)
@@ -279,7 +279,7 @@ export class LocalReplicas {
         await this.options.eventStore.convertContext(this.#contextOf(id)!)
         this.#replicas.get(id)!.isConverted = true
       }
-      // A replica whose creation has failed may not be wanted any more.
+      // A replica whose creation has failed may not be desired any more.
       if (!this.#replicas.has(id)) this.options.eventStore.unavailable.clear({ name, group: id })
       if (this.#failures.delete(id)) this.options.failuresChanged()
     } catch (error) {

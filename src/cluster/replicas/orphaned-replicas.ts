@@ -37,14 +37,14 @@ export class OrphanedReplicas {
   }
 
   /** No other node stores the context, or is to store it. So none relies on the votes of this one, and none could admit it. */
-  isOnlyCopy({ group }: ContextRecord, wanted: readonly Member[]): boolean {
+  isOnlyReplica({ group }: ContextRecord, desired: readonly Member[]): boolean {
     const position = this.#positionOf(group)!
     const isOne = (members: readonly Member[]) =>
       members.filter(({ role }) => storesEvents(role)).length === 1
-    return isOwnMember(position) && isOne(position.membership!.members) && isOne(wanted)
+    return isOwnMember(position) && isOne(position.membership!.members) && isOne(desired)
   }
 
-  /** Opens the only copy as a single node does: with all events that are in its files. It will not listen to `dropped` members. */
+  /** Opens the only replica as a single node does: with all events that are in its files. It will not listen to `dropped` members. */
   async openAlone(record: ContextRecord, member: Member, dropped: readonly number[] = []): Promise<void> {
     const { eventStore } = this.options
     const { payload } = eventStore.checkpointer.newest(record.group)!

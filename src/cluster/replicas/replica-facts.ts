@@ -31,7 +31,7 @@ export interface FactSources {
   readonly ownName: string | undefined
   readonly orphans: {
     has(record: ContextRecord): boolean
-    isOnlyCopy(record: ContextRecord, desired: readonly Member[]): boolean
+    isOnlyReplica(record: ContextRecord, desired: readonly Member[]): boolean
   }
   readonly eventStore: Pick<EventStore, 'hasFailed'>
   /** The metadata or a peer says that the replica with this id was given up. */
@@ -85,7 +85,7 @@ export function factsOf(
     isMemberKnown: replica.member === undefined || metadata.hasGivenId(replica.member),
     hasDirectory: context !== undefined,
     fenced: isCommitted ? 'committed' : isReported ? 'reported' : undefined,
-    isOnlyReplica: isOrphaned && orphans.isOnlyCopy(record, members),
+    isOnlyReplica: isOrphaned && orphans.isOnlyReplica(record, members),
     isRemovedByGroup: replica.isRemovedByGroup === true
   }
   return [desired, local]

@@ -30,7 +30,7 @@ export interface ContextRouterOptions {
 /** Which calls this node serves for each context, and which nodes serve the others. */
 export class ContextRouter implements ContextPlaces, ContextGate {
   readonly node: string
-  #turn = 0
+  #roundRobin = 0
 
   constructor(private readonly options: ContextRouterOptions) {
     this.node = options.node
@@ -39,13 +39,13 @@ export class ContextRouter implements ContextPlaces, ContextGate {
   nodeFor(context: string, place: CallPlace): string | undefined {
     const record = this.options.metadata().find(context)
     if (record === undefined) return undefined
-    if (this.#isDamagedAndAlone(record)) return this.node
+    if (this.#isCorruptAndAlone(record)) return this.node
     const leader = this.options.reports.leaderOf(record.group)
     if (place === 'leader') return leader
     const isHere = this.#storesHere(record)
     const { consensus, eventStore } = this.options
     if (isHere && !consensus.isStuck(record.group) && !eventStore.hasFailed(record)) return this.node
-    return this.#otherCopy(record, isHere) ?? (isHere ? this.node : leader)
+    return this.#otherReplica(record, isHere) ?? (isHere ? this.node : leader)
   }
 
   changed(_context: string, timeoutMs: number): Promise<void> {
@@ -95,24 +95,24 @@ export class ContextRouter implements ContextPlaces, ContextGate {
     return this.#roleOf(record) !== undefined || this.#storesHere(record)
   }
 
-  /** A copy that does not follow the leader is used only if no other copy does, and this node has none itself. */
-  #otherCopy(record: ContextRecord, isHere: boolean): string | undefined {
+  /** A replica that does not follow the leader is used only if no other replica does, and this node has none itself. */
+  #otherReplica(record: ContextRecord, isHere: boolean): string | undefined {
     const { reports, isConnected } = this.options
     const primaries = reports.primariesOf(record.group).filter(({ node }) => isConnected(node))
     const following = primaries.filter(({ isStuck }) => !isStuck)
     const choice = following.length > 0 || isHere ? following : primaries
-    return choice[this.#turn++ % Math.max(1, choice.length)]?.node
+    return choice[this.#roundRobin++ % Math.max(1, choice.length)]?.node
   }
 
-  /** The wanted role, because a node that still copies the events takes messages already. */
+  /** The desired role, because a node that still fetches the events takes messages already. */
   #roleOf(record: ContextRecord): string | undefined {
     const { members } = this.options.metadata().groupOf(record)
     const ownName = this.options.ownName()
     return members.find(({ node }) => node === ownName)?.role
   }
 
-  /** This node has the only copy, which is damaged. Calls stay here, because this node can report the damage. */
-  #isDamagedAndAlone(record: ContextRecord): boolean {
+  /** This node has the only replica, which is corrupt. Calls stay here, because this node can report the corruption. */
+  #isCorruptAndAlone(record: ContextRecord): boolean {
     if (
       !this.options.local.has(record.name) ||
       this.options.consensus.membershipOf(record.group) !== undefined

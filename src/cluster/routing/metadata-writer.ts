@@ -26,7 +26,7 @@ export interface MetadataWriterOptions {
 const APPLIED_MS_MAX = 5000
 const APPLIED_POLL_MS = 5
 const RETRY_MS = 50
-/** Longest wait until nodes that all know the newest rules have agreed on them. */
+/** Longest wait until nodes that all know the newest feature version have agreed on it. */
 const AGREED_MS_MAX = 10_000
 /** Longest wait until a removal is safe, for example until a founder has created its replica. */
 const REMOVAL_MS_MAX = 3000

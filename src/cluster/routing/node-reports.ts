@@ -24,7 +24,7 @@ export interface NodeReportsOptions {
   readonly node: string
   readonly consensus: Pick<Consensus, 'status' | 'groups' | 'leaderOf' | 'isStuck' | 'subscribe'>
   readonly clock: Clock
-  /** The newest rules of `_admin` that this node knows. */
+  /** The newest feature version of `_admin` that this node knows. */
   readonly rulesMax: number
   /** What a change of the members of this group waits for, where this node leads it. */
   readonly waitsFor: (group: number) => string | undefined
@@ -164,7 +164,7 @@ export class NodeReports {
     return this.#empty.has(node)
   }
 
-  /** The node is connected, and knows only earlier rules of `_admin` than this one. */
+  /** The node is connected, and knows only an earlier feature version of `_admin` than this one. */
   isOlder(node: string): boolean {
     return this.#older.has(node)
   }

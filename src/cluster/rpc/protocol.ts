@@ -10,10 +10,10 @@ export const ClusterMethod = {
   join: '/myelin.Cluster/Join',
   rejoin: '/myelin.Cluster/Rejoin',
   change: '/myelin.Cluster/Change',
-  standing: '/myelin.Cluster/Standing',
+  removal: '/myelin.Cluster/Standing',
   store: '/myelin.Cluster/PreservedStore',
   history: '/myelin.Cluster/History',
-  fate: '/myelin.Cluster/Fate',
+  clusterIdentity: '/myelin.Cluster/Fate',
   attest: '/myelin.Cluster/Attest',
   copies: '/myelin.Cluster/Copies',
   report: '/myelin.Cluster/Report',
@@ -25,7 +25,7 @@ export const CLUSTER_PROTOCOL = 1
 
 export interface JoinCall {
   readonly protocol: number
-  /** The newest rules of `_admin` that the node knows; absent: 1. */
+  /** The newest feature version of `_admin` that the node knows; absent: 1. */
   readonly rulesMax?: number
   readonly node: NodeDescription
   readonly contexts: 'all' | readonly string[]
@@ -56,17 +56,17 @@ export interface RejoinAnswer {
  * Asks whether this member of the calling node was removed from the group. A node confirms it only if it has applied the removal, or
  * the addition of a later member of the same node.
  */
-export interface StandingCall {
+export interface RemovalCall {
   readonly group: number
   readonly member: number
 }
 
 /** Asks whether this cluster, or some of its contexts, have continued with a single node. */
-export interface FateCall {
+export interface ClusterIdentityCall {
   readonly cluster: string
 }
 
-export interface FateAnswer {
+export interface ClusterIdentityAnswer {
   /** The node that has continued the whole cluster, under a new name. */
   readonly survivor?: string | undefined
   readonly continued?: readonly (readonly [group: number, Continuation])[]
@@ -118,7 +118,7 @@ export interface ReplicaSummary {
   readonly newestEventMs?: number
   /** The end of its log. */
   readonly lastEntry: { readonly index: number; readonly term: number }
-  /** Entries after `lastToken` that may or may not have been confirmed. They count as confirmed if this copy continues. */
+  /** Entries after `lastToken` that may or may not have been confirmed. They count as confirmed if this replica continues. */
   readonly undecidedEntries: number
   /** Retention has left old events to a SECONDARY. */
   readonly hasDroppedEvents?: true
@@ -182,7 +182,7 @@ export interface GroupReport {
   readonly role?: GroupRole | undefined
   /** The replica has no entry from an elected leader. */
   readonly isNew?: true | undefined
-  /** The copy of this node does not follow the leader, for example because its disk is full. */
+  /** The replica of this node does not follow the leader, for example because its disk is full. */
   readonly isStuck?: true | undefined
   readonly fork?: Fork | undefined
   /** The log index at which the applied state was found to differ from the leader's. */
@@ -209,7 +209,7 @@ export type RetentionReport = Pick<GroupReport, 'hasDropped' | 'droppedBefore' |
 /** Sent to all other nodes whenever its content changes. */
 export interface NodeReport {
   readonly groups: readonly GroupReport[]
-  /** The newest rules of `_admin` that the node knows; absent: 1. */
+  /** The newest feature version of `_admin` that the node knows; absent: 1. */
   readonly rulesMax?: number
   /** The node stores nothing more, because its disk is full or nearly full. */
   readonly isFull?: true | undefined
@@ -276,15 +276,15 @@ export class ClusterCalls {
     return this.#ask(leader, ClusterMethod.change, change, CHANGE_TIMEOUT_MS)
   }
 
-  standing(
+  removal(
     node: string,
-    call: StandingCall
+    call: RemovalCall
   ): Promise<{ readonly isRemoved: boolean; readonly hasConfiguration?: boolean }> {
-    return this.#ask(node, ClusterMethod.standing, call, TIMEOUT_MS)
+    return this.#ask(node, ClusterMethod.removal, call, TIMEOUT_MS)
   }
 
-  fate(address: PeerAddress, call: FateCall): Promise<FateAnswer> {
-    return this.#ask({ ...address, inAnyCluster: true }, ClusterMethod.fate, call, TIMEOUT_MS)
+  clusterIdentity(address: PeerAddress, call: ClusterIdentityCall): Promise<ClusterIdentityAnswer> {
+    return this.#ask({ ...address, inAnyCluster: true }, ClusterMethod.clusterIdentity, call, TIMEOUT_MS)
   }
 
   attest(node: string | PeerAddress, call: AttestCall): Promise<AttestAnswer> {

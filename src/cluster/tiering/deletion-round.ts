@@ -19,7 +19,7 @@ export class DeletionSuspendedError extends Error {
 }
 
 export interface DeletionInput {
-  readonly copy: LocalReplica
+  readonly replica: LocalReplica
   readonly policy: RetentionPolicy
   /** For how long this node has seen the policy, by its monotonic clock. */
   readonly policyAgeMs: number
@@ -43,13 +43,13 @@ export class DeletionRound {
 
   /** Rejects only with DeletionSuspendedError. */
   async run(): Promise<void> {
-    const { policy, copy } = this.input
+    const { policy, replica } = this.input
     try {
       await this.#takeSteps()
     } catch (cause) {
       if (policy.deletes) throw new DeletionSuspendedError(reasonOf(cause), { cause })
       this.options.log.debug(
-        { context: copy.record.name, reason: reasonOf(cause) },
+        { context: replica.record.name, reason: reasonOf(cause) },
         'full segments are not dated yet'
       )
     }
@@ -57,16 +57,16 @@ export class DeletionRound {
   }
 
   get #calls() {
-    return this.input.copy.store.parts.retention
+    return this.input.replica.store.parts.retention
   }
 
   get #isLeader(): boolean {
-    return this.options.consensus.status(this.input.copy.record.group)?.role === 'leader'
+    return this.options.consensus.status(this.input.replica.record.group)?.role === 'leader'
   }
 
   async #takeSteps(): Promise<void> {
-    const { copy, policy } = this.input
-    const { segments, parts } = copy.state
+    const { replica, policy } = this.input
+    const { segments, parts } = replica.state
     if (!this.#calls.isSupported) {
       if (!policy.deletes) return
       throw new Error(
@@ -74,7 +74,7 @@ export class DeletionRound {
       )
     }
     if (policy.ignoresDeleted !== parts.retention.ignoresDeleted && this.#isLeader) {
-      if (!(await copy.hasNewestConfiguration())) return
+      if (!(await replica.hasNewestConfiguration())) return
       await this.#calls.ignoreDeleted(policy.ignoresDeleted)
     }
     if (!policy.deletes && !(segments.activeSegment > parts.retention.markedBefore && this.#isLeader)) return
@@ -87,8 +87,8 @@ export class DeletionRound {
   }
 
   async #plan(): Promise<DeletionStep> {
-    const { copy, clusterClock, policyAgeMs } = this.input
-    const { segments, parts } = copy.state
+    const { replica, clusterClock, policyAgeMs } = this.input
+    const { segments, parts } = replica.state
     const oldestMark = await parts.retention.oldestMark()
     const time = await clusterClock.recent()
     return planDeletion({
@@ -116,16 +116,19 @@ export class DeletionRound {
 
   /** False: the round ends. */
   async #delete(before: number): Promise<boolean> {
-    const { copy } = this.input
+    const { replica } = this.input
     const deletion = await this.#calls.prepareDeletion(before).catch((cause: unknown) => {
       throw new Error(
-        `the expired events cannot be read, which is needed to record their tags: ${reasonOf(cause)}. If they are lost for good, delete them unread: myelin update-context -c ${copy.record.name} -prop ${DELETED_EVENTS}=ignore`,
+        `the expired events cannot be read, which is needed to record their tags: ${reasonOf(cause)}. If they are lost for good, delete them unread: myelin update-context -c ${replica.record.name} -prop ${DELETED_EVENTS}=ignore`,
         { cause }
       )
     })
-    if (!(await copy.hasNewestConfiguration()) || !(await this.#calls.delete(deletion))) return false
+    if (!(await replica.hasNewestConfiguration()) || !(await this.#calls.delete(deletion))) return false
     if (deletion.to === before)
-      this.options.log.info({ context: copy.record.name, firstToken: before }, 'old events deleted for good')
+      this.options.log.info(
+        { context: replica.record.name, firstToken: before },
+        'old events deleted for good'
+      )
     return true
   }
 }

@@ -13,7 +13,7 @@ interface Inquiry {
 }
 
 const ASK_AGAIN_MS = 1000
-/** Longer than the steward of a node with very many contexts takes to look again. */
+/** Longer than the membership reconciler of a node with very many contexts takes to look again. */
 const VALID_MS = 30_000
 
 /** Runs on the leader of a context. Keeps a member in its role for as long as it may have the last copy of old events. */
@@ -31,14 +31,14 @@ export class LeaveGuard {
   needed(record: ContextRecord, actual: readonly Member[]): Member[] {
     const leaving = leavers(actual, this.options.metadata().membersOf(record))
     if (leaving.length === 0 || record.group === ADMIN_GROUP) return []
-    const copy = LocalReplica.of(this.options, record)
-    if (copy === undefined) return leaving
-    if (copy.state.parts.retention.expiredBefore === 0 && !actual.some(({ role }) => role === 'SECONDARY'))
+    const replica = LocalReplica.of(this.options, record)
+    if (replica === undefined) return leaving
+    if (replica.state.parts.retention.expiredBefore === 0 && !actual.some(({ role }) => role === 'SECONDARY'))
       return []
-    const { revision, answer } = this.#inquiries.get(copy.store) ?? {}
+    const { revision, answer } = this.#inquiries.get(replica.store) ?? {}
     const ageMs = answer === undefined ? 0 : this.options.clock.monotonicMs() - answer.atMs
-    const isOfRevision = revision === copy.wanted.revision
-    if (!isOfRevision || ageMs > ASK_AGAIN_MS) void this.#inquire(copy, leaving)
+    const isOfRevision = revision === replica.desired.revision
+    if (!isOfRevision || ageMs > ASK_AGAIN_MS) void this.#inquire(replica, leaving)
     return isOfRevision && ageMs <= VALID_MS
       ? leaving.filter(({ id }) => !answer?.free.includes(id))
       : leaving
@@ -50,46 +50,46 @@ export class LeaveGuard {
     return (store && this.#oldEventsHeld.get(store)) ?? 0
   }
 
-  async #inquire(copy: LocalReplica, leaving: readonly Member[]): Promise<void> {
-    const inquiry: Inquiry = { revision: copy.wanted.revision }
-    this.#inquiries.set(copy.store, inquiry)
+  async #inquire(replica: LocalReplica, leaving: readonly Member[]): Promise<void> {
+    const inquiry: Inquiry = { revision: replica.desired.revision }
+    this.#inquiries.set(replica.store, inquiry)
     // Fails when this node loses the leadership, and while an active backup without a replica keeps a new leader from committing.
     // Only the removal of that backup ends the latter, and its files stay or go to quarantine. Nobody else leaves.
-    const free = await this.#findFree(copy, leaving).catch(() => this.#lostBackups(copy, leaving))
+    const free = await this.#findFree(replica, leaving).catch(() => this.#lostBackups(replica, leaving))
     inquiry.answer = { atMs: this.options.clock.monotonicMs(), free }
   }
 
   /** The active backups whose node has lost its log, or says that it has no such replica any more. */
-  async #lostBackups(copy: LocalReplica, leaving: readonly Member[]): Promise<number[]> {
+  async #lostBackups(replica: LocalReplica, leaving: readonly Member[]): Promise<number[]> {
     const lost: number[] = []
     for (const backup of leaving.filter(({ role }) => role === 'ACTIVE_BACKUP')) {
-      const holding = copy.hasLostLog(backup)
+      const holding = replica.hasLostLog(backup)
         ? null
-        : await this.calls.holding(backup.node, copy.record).catch(() => undefined)
+        : await this.calls.holding(backup.node, replica.record).catch(() => undefined)
       if (holding !== undefined && holding?.member !== backup.id) lost.push(backup.id)
     }
     return lost
   }
 
-  async #findFree(copy: LocalReplica, leaving: readonly Member[]): Promise<number[]> {
+  async #findFree(replica: LocalReplica, leaving: readonly Member[]): Promise<number[]> {
     const { connected } = this.options
-    const { members, self } = copy.membership
+    const { members, self } = replica.membership
     // A new leader may not have applied the last entry that lets primaries drop events.
-    await copy.store.caughtUp()
+    await replica.store.caughtUp()
     const others = members.filter(
       ({ id, node, role }) => id !== self && storesEvents(role) && connected().includes(node)
     )
     const answers = await Promise.all(
-      others.map(({ node }) => this.calls.holding(node, copy.record).catch(() => undefined))
+      others.map(({ node }) => this.calls.holding(node, replica.record).catch(() => undefined))
     )
-    const holdings = [await copy.holding(), ...answers.flatMap(answer => answer ?? [])]
-    this.#oldEventsHeld.set(copy.store, oldEventsIn(holdings))
+    const holdings = [await replica.holding(), ...answers.flatMap(answer => answer ?? [])]
+    this.#oldEventsHeld.set(replica.store, oldEventsIn(holdings))
     // Such a node goes on under its new id, with all events that it still has.
     const isReplaced = ({ id, node }: Member) =>
-      copy.hasLostLog({ id, node }) &&
-      copy.wanted.members.some(member => member.node === node && storesEvents(member.role)) &&
+      replica.hasLostLog({ id, node }) &&
+      replica.desired.members.some(member => member.node === node && storesEvents(member.role)) &&
       !holdings.some(({ member }) => member === id)
-    const facts = { wanted: copy.wanted.members, revision: copy.wanted.revision, holdings }
+    const facts = { desired: replica.desired.members, revision: replica.desired.revision, holdings }
     return leaving.filter(member => isReplaced(member) || !isNeeded(member, facts)).map(({ id }) => id)
   }
 }

@@ -6,9 +6,9 @@ import type { ContextRecord, GroupRecord } from '../metadata/records.js'
 import type { Holding } from './needed-members.js'
 import type { RetentionOptions } from './retention-options.js'
 
-/** This node's copy of a context, with the configuration of one moment. */
+/** This node's replica of a context, with the configuration of one moment. */
 export class LocalReplica {
-  readonly wanted: GroupRecord
+  readonly desired: GroupRecord
   readonly state: ContextStore['state']
 
   private constructor(
@@ -17,7 +17,7 @@ export class LocalReplica {
     readonly store: ContextStore,
     readonly membership: Membership
   ) {
-    this.wanted = options.metadata().groupOf(record)
+    this.desired = options.metadata().groupOf(record)
     this.state = store.state
   }
 
@@ -31,29 +31,29 @@ export class LocalReplica {
       : undefined
   }
 
-  /** False once the wanted members, the properties or the whole state have changed. */
+  /** False once the desired members, the properties or the whole state have changed. */
   get isCurrent(): boolean {
     const now = LocalReplica.of(this.options, this.record)
     return (
       now?.state === this.state &&
-      now.wanted.revision === this.wanted.revision &&
+      now.desired.revision === this.desired.revision &&
       now.record.metaData === this.record.metaData
     )
   }
 
   /** Undefined: this member is to leave. */
-  get wantedRole(): GroupRole | undefined {
-    return this.wanted.members.find(({ id }) => id === this.membership.self)?.role
+  get desiredRole(): GroupRole | undefined {
+    return this.desired.members.find(({ id }) => id === this.membership.self)?.role
   }
 
   get secondaries(): Member[] {
-    return this.wanted.members.filter(({ role }) => role === 'SECONDARY')
+    return this.desired.members.filter(({ role }) => role === 'SECONDARY')
   }
 
-  /** True if the role is both wanted and in force. */
+  /** True if the role is both desired and in force. */
   is(role: GroupRole): boolean {
     const { members, self } = this.membership
-    return this.wantedRole === role && members.some(member => member.id === self && member.role === role)
+    return this.desiredRole === role && members.some(member => member.id === self && member.role === role)
   }
 
   /** True if the member's node has lost its disk or its journal, and has a newer id since. */
@@ -94,7 +94,7 @@ export class LocalReplica {
       if (ranges.at(-1)?.[1] !== summary.segment) ranges.push([summary.segment, summary.segment])
       ranges.at(-1)![1] = Math.min(summary.nextToken, nextToken)
     }
-    const { revision } = this.wanted
+    const { revision } = this.desired
     const transformations = parts.transformations.effective
     const { firstToken } = segments
     const corrupt = segments.integrity.corrupt.flatMap(({ ranges }) => ranges)

@@ -7,10 +7,10 @@ type TokenRange = readonly [from: number, to: number]
 /** Which events a member has on its own disk. */
 export interface Holding {
   readonly member: number
-  /** Of the wanted members. From its answer on, the member drops nothing because of a SECONDARY of an earlier revision. */
+  /** Of the desired members. From its answer on, the member drops nothing because of a SECONDARY of an earlier revision. */
   readonly revision: number
   readonly firstToken: number
-  /** No member has dropped an event from this token on. */
+  /** No member has offloaded an event from this token on. */
   readonly expiredBefore: number
   /** How many transformations the member knows as applied or being applied. It has their changes, in its files or its keys. */
   readonly transformations: number
@@ -18,17 +18,17 @@ export interface Holding {
 }
 
 export interface ReplicaFacts {
-  readonly wanted: readonly Member[]
+  readonly desired: readonly Member[]
   readonly revision: number
   /** Of the members that have answered, the leader among them. */
   readonly holdings: readonly Holding[]
 }
 
-/** The members that are to give up their copy, or the duty to keep all of it. */
-export function leavers(actual: readonly Member[], wanted: readonly Member[]): Member[] {
+/** The members that are to give up their replica, or the duty to keep all of it. */
+export function leavers(actual: readonly Member[], desired: readonly Member[]): Member[] {
   return actual.filter(({ id, role }) => {
-    const wantedRole = wanted.find(member => member.id === id)?.role
-    return role === 'SECONDARY' ? wantedRole !== role : storesEvents(role) && wantedRole === undefined
+    const desiredRole = desired.find(member => member.id === id)?.role
+    return role === 'SECONDARY' ? desiredRole !== role : storesEvents(role) && desiredRole === undefined
   })
 }
 
@@ -43,13 +43,13 @@ export function oldEventsIn(holdings: readonly Holding[]): number {
  * True while the member may have old events that would be lost without it. Events are safe on a SECONDARY that stays, or on all primaries
  * that stay and answer. A silent member is taken to have everything, unless the group needs its removal to confirm appends.
  */
-export function isNeeded(leaver: Member, { wanted, revision, holdings }: ReplicaFacts): boolean {
+export function isNeeded(leaver: Member, { desired, revision, holdings }: ReplicaFacts): boolean {
   const from = Math.max(...holdings.map(({ firstToken }) => firstToken))
   const to = Math.max(...holdings.map(({ expiredBefore }) => expiredBefore))
   // A member that has missed a transformation may need the rewritten files of the leaver.
   const transformations = Math.max(...holdings.map(holding => holding.transformations))
   const staying = (role: string) =>
-    holdings.filter(({ member }) => wanted.some(other => other.id === member && other.role === role))
+    holdings.filter(({ member }) => desired.some(other => other.id === member && other.role === role))
   const own = holdings.find(({ member }) => member === leaver.id)
   if (own === undefined && (leaver.role === 'PRIMARY' || leaver.role === 'ACTIVE_BACKUP')) return false
   const primaries = staying('PRIMARY')

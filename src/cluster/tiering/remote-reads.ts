@@ -10,7 +10,7 @@ const RETRY_MS = 250
 const READS_MAX = 32
 
 /**
- * Reads dropped segments from the members that have them, or else from the spare files of any node. A read waits for one of them, so that
+ * Reads offloaded segments from the members that have them, or else from the spare files of any node. A read waits for one of them, so that
  * clients do not notice a restart.
  */
 export class RemoteReads {
@@ -28,7 +28,7 @@ export class RemoteReads {
     try {
       for (let at = 0; at < read.target.length; at += READ_BYTES_MAX) {
         const target = read.target.subarray(at, at + READ_BYTES_MAX)
-        await this.#readPiece(context, { ...read, target, position: read.position + at })
+        await this.#readChunk(context, { ...read, target, position: read.position + at })
         this.stats.bytes += target.length
       }
     } finally {
@@ -37,7 +37,7 @@ export class RemoteReads {
   }
 
   /** The files that the answering members have of a segment. They differ while a transformation rewrites it: the newest comes first. */
-  async findCopies(
+  async findSummaries(
     { name, group }: ContextName,
     segment: number,
     nextToken?: number
@@ -52,7 +52,7 @@ export class RemoteReads {
       .sort((a, b) => (b.version ?? 0) - (a.version ?? 0))
   }
 
-  async #readPiece(
+  async #readChunk(
     { name, group }: ContextName,
     { summary, target, position, firstCopy, signal }: DroppedRead
   ): Promise<void> {

@@ -15,7 +15,7 @@ interface ReadCall extends ContextName {
 
 interface ConfirmCall extends ContextName {
   readonly summary: SegmentSummary
-  /** Of the wanted members, as the caller knows them. */
+  /** Of the desired members, as the caller knows them. */
   readonly revision: number
 }
 
@@ -37,7 +37,7 @@ const TIMEOUT_MS = 10_000
 /** Long enough to read a segment of 2 GiB from a slow disk. */
 const CONFIRM_TIMEOUT_MS = 10 * 60_000
 
-/** What a node asks another about its copy of a context. Requests are JSON. */
+/** What a node asks another about its replica of a context. Requests are JSON. */
 export class ReplicaCalls {
   constructor(private readonly options: Pick<RetentionOptions, 'calls' | 'clock'>) {}
 
@@ -81,7 +81,7 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
       if (!(position >= 0 && length <= READ_BYTES_MAX && position + length <= summary.fileLength))
         throw new Error(`${length} bytes at ${position} cannot be read at once`)
       try {
-        const { old, views } = runningCopy(options, call).state.segments
+        const { old, views } = runningReplica(options, call).state.segments
         return await (old.has(summary) ? old : views).read(summary, position, length)
       } catch (error) {
         const bytes = await options.eventStore.spare.read(name, summary, position, length)
@@ -90,15 +90,15 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
       }
     }),
     method(ReplicaMethod.confirm, async (call: ConfirmCall) => {
-      const copy = runningCopy(options, call)
-      if (copy.wanted.revision !== call.revision || !copy.is('SECONDARY'))
+      const replica = runningReplica(options, call)
+      if (replica.desired.revision !== call.revision || !replica.is('SECONDARY'))
         throw new Error('its role is changing')
       await requireVolume(options)
-      if (copy.state.segments.nextToken < call.summary.nextToken)
+      if (replica.state.segments.nextToken < call.summary.nextToken)
         throw new Error('it does not have the segment')
-      await copy.makeDurable(call.summary, 'nextToken')
-      await verifyRecords(copy, call.summary)
-      if (!copy.isCurrent) throw new Error('its role is changing')
+      await replica.makeDurable(call.summary, 'nextToken')
+      await verifyRecords(replica, call.summary)
+      if (!replica.isCurrent) throw new Error('its role is changing')
       return Buffer.alloc(0)
     }),
     method(ReplicaMethod.summary, async (call: SummaryCall) => {
@@ -113,9 +113,9 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
   ]
 }
 
-async function summaryFor(copy: LocalReplica | undefined, { segment, nextToken }: SummaryCall) {
-  if (copy === undefined) return undefined
-  const { segments, parts } = copy.state
+async function summaryFor(replica: LocalReplica | undefined, { segment, nextToken }: SummaryCall) {
+  if (replica === undefined) return undefined
+  const { segments, parts } = replica.state
   const own = segments.old.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)
   if (nextToken === undefined || own?.nextToken === nextToken) return own
   // While a transformation is under way, one of the files with these tokens may have its changes, and the next one not.
@@ -133,10 +133,10 @@ async function requireVolume({ metadata, eventStore }: RetentionOptions): Promis
   }
 }
 
-function runningCopy(options: RetentionOptions, context: ContextName): LocalReplica {
-  const copy = LocalReplica.of(options, context)
-  if (copy === undefined) throw new Error('the context does not run there')
-  return copy
+function runningReplica(options: RetentionOptions, context: ContextName): LocalReplica {
+  const replica = LocalReplica.of(options, context)
+  if (replica === undefined) throw new Error('the context does not run there')
+  return replica
 }
 
 /** Reads the events of the segment from this node's disk, whichever files hold them. Starts a repair if one is corrupt. */

@@ -5,7 +5,7 @@ import type { LocalReplica } from './local-replica.js'
 import type { ReplicaCalls } from './replica-calls.js'
 import type { RetentionOptions } from './retention-options.js'
 
-/** A round drops or fetches at most this many segments, so that other contexts get their turn. */
+/** A round offloads or fetches at most this many segments, so that other contexts get their turn. */
 const SEGMENTS_MAX = 64
 
 /** Brings the files of one context closer to what its properties and roles say. Stores no tasks, so a round may end at any point. */
@@ -13,26 +13,27 @@ export class RetentionRound {
   constructor(
     private readonly options: RetentionOptions,
     private readonly calls: ReplicaCalls,
-    private readonly copy: LocalReplica
+    private readonly replica: LocalReplica
   ) {}
 
   /** Rejects with what holds it up, as a text for operators. */
   async run({ keptMs, deletes }: RetentionPolicy): Promise<void> {
-    const { copy } = this
+    const { replica } = this
     const { clock, consensus } = this.options
     // One clock is enough here: a wrong one only moves events to the secondaries at the wrong time.
     const oldBefore =
       Number.isFinite(keptMs) && !deletes ? await this.#old.endOfFullAt(clock.now() - keptMs) : 0
-    if (oldBefore > 0 && consensus.status(copy.record.group)?.role === 'leader') await this.#expire(oldBefore)
+    if (oldBefore > 0 && consensus.status(replica.record.group)?.role === 'leader')
+      await this.#expire(oldBefore)
     if (this.#old.hasDeleted && !this.#old.isHeld)
-      await this.#old.removeBefore((await copy.checkpoint()).firstToken)
-    if (copy.wantedRole === undefined) return
-    const [cut] = this.#old.dropped.filter(({ segment }) => segment < copy.state.segments.firstToken)
+      await this.#old.removeBefore((await replica.checkpoint()).firstToken)
+    if (replica.desiredRole === undefined) return
+    const [cut] = this.#old.dropped.filter(({ segment }) => segment < replica.state.segments.firstToken)
     // Its failure must not keep the other segments from being fetched, and a fetch may still succeed for this one.
     const failure = cut && (await this.#restore(cut).then(() => undefined, reasonOf))
-    if (copy.wantedRole !== 'PRIMARY' || !this.#hasSecondary) await this.#fetch()
-    else if (copy.is('PRIMARY'))
-      await this.#drop(Math.min(oldBefore, copy.state.parts.retention.expiredBefore))
+    if (replica.desiredRole !== 'PRIMARY' || !this.#hasSecondary) await this.#fetch()
+    else if (replica.is('PRIMARY'))
+      await this.#offload(Math.min(oldBefore, replica.state.parts.retention.expiredBefore))
     if (cut !== undefined && this.#old.isDropped(cut.segment))
       throw new Error(
         `The remaining events of the partly deleted segment ${cut.segment} cannot be fetched: ${failure}`
@@ -42,44 +43,44 @@ export class RetentionRound {
   /** A member with other boundaries removes the deleted events of a segment, and then cannot serve its file any more. */
   async #restore(summary: SegmentSummary): Promise<void> {
     if (this.#old.isHeld) throw new Error('a backup or a transfer is copying the files of this node')
-    await this.options.eventStore.integrity.restoreStub(this.copy.record, summary.segment)
+    await this.options.eventStore.integrity.restoreStub(this.replica.record, summary.segment)
     this.#log(summary, 'the remaining events of a partly deleted segment were fetched')
   }
 
   get #old() {
-    return this.copy.state.segments.old
+    return this.replica.state.segments.old
   }
 
   /** A node that was removed and added again does not count: it begins empty, and only after its earlier member has left. */
   get #hasSecondary(): boolean {
-    const { secondaries, membership } = this.copy
+    const { secondaries, membership } = this.replica
     return secondaries.some(
       ({ id, node }) =>
         !membership.members.some(
-          other => other.node === node && other.id !== id && !this.copy.hasLostLog(other)
+          other => other.node === node && other.id !== id && !this.replica.hasLostLog(other)
         )
     )
   }
 
   async #expire(token: number): Promise<void> {
-    const { state, store } = this.copy
+    const { state, store } = this.replica
     if (token > state.parts.retention.expiredBefore) await store.parts.retention.expireBefore(token)
   }
 
-  async #drop(token: number): Promise<void> {
-    const { copy } = this
+  async #offload(token: number): Promise<void> {
+    const { replica } = this
     // A SECONDARY with other boundaries may have removed the deleted events of a segment, and could not serve it.
     const whole = this.#old
       .storedBefore(token)
-      .filter(({ segment }) => segment >= copy.state.segments.firstToken)
+      .filter(({ segment }) => segment >= replica.state.segments.firstToken)
     for (const summary of whole.slice(0, SEGMENTS_MAX)) {
-      if (this.#old.isHeld || !copy.isCurrent) return
-      await copy.makeDurable(summary, 'fullBefore')
-      const nodes = await Promise.all(copy.secondaries.map(({ node }) => this.#confirm(node, summary)))
-      const evidence = { kind: 'attested', nodes, required: copy.secondaries.length } as const
+      if (this.#old.isHeld || !replica.isCurrent) return
+      await replica.makeDurable(summary, 'fullBefore')
+      const nodes = await Promise.all(replica.secondaries.map(({ node }) => this.#confirm(node, summary)))
+      const evidence = { kind: 'attested', nodes, required: replica.secondaries.length } as const
       if (
-        !(await copy.hasNewestConfiguration()) ||
-        !(await this.#old.drop(summary, evidence, () => copy.isCurrent))
+        !(await replica.hasNewestConfiguration()) ||
+        !(await this.#old.drop(summary, evidence, () => replica.isCurrent))
       )
         return
       this.#log(summary, 'old events dropped: they are read from a SECONDARY')
@@ -87,13 +88,13 @@ export class RetentionRound {
   }
 
   async #confirm(node: string, summary: SegmentSummary): Promise<string> {
-    const { record, wanted } = this.copy
+    const { record, desired } = this.replica
     try {
       if (!this.options.connected().includes(node)) throw new Error('it is not connected')
       await this.calls.confirm(node, {
         name: record.name,
         group: record.group,
-        revision: wanted.revision,
+        revision: desired.revision,
         summary
       })
       return node
@@ -107,10 +108,10 @@ export class RetentionRound {
 
   /** The newest come first. If the oldest are lost everywhere, the others are still saved. */
   async #fetch(): Promise<void> {
-    const { fs, directory, freeBytesMin } = this.copy.store.options
+    const { fs, directory, freeBytesMin } = this.replica.store.options
     await this.#takeBack()
     for (const summary of this.#old.dropped.reverse().slice(0, SEGMENTS_MAX)) {
-      if (!this.copy.isCurrent) return
+      if (!this.replica.isCurrent) return
       // Twice the minimum stays free, so that old events do not take the space that appends need.
       if ((await fs.freeBytes(directory)) - summary.fileLength < 2 * freeBytesMin)
         throw new Error(
@@ -124,7 +125,7 @@ export class RetentionRound {
   async #takeBack(): Promise<void> {
     const dropped = new Map(this.#old.dropped.map(summary => [summary.segment, summary]))
     if (dropped.size === 0) return
-    for (const { segment, path } of await this.options.eventStore.spare.movable(this.copy.record.name)) {
+    for (const { segment, path } of await this.options.eventStore.spare.movable(this.replica.record.name)) {
       const summary = dropped.get(segment)
       if (summary === undefined) continue
       try {
@@ -141,7 +142,7 @@ export class RetentionRound {
 
   #log({ segment, nextToken, fileLength }: SegmentSummary, message: string): void {
     const fields = {
-      context: this.copy.record.name,
+      context: this.replica.record.name,
       firstToken: segment,
       lastToken: nextToken - 1,
       bytes: fileLength

@@ -18,8 +18,8 @@ export interface RetentionStatus {
   /** Earlier events are deleted. */
   readonly firstToken: number
   /** Segments that this node reads from other members. */
-  readonly droppedSegments: number
-  readonly droppedBytes: number
+  readonly offloadedSegments: number
+  readonly offloadedBytes: number
   /** Tombstones that deletions have written. */
   readonly tombstones: number
   readonly problem: string | undefined
@@ -43,7 +43,7 @@ const RETRY_MS_MAX = 10_000
 /** Single failures are normal: a SECONDARY is a moment behind, or the leader changes. */
 const FAILURES_TO_REPORT = 3
 
-/** Retention on one node: runs the rounds of its contexts, and connects their stores with the copies on other nodes. */
+/** Retention on one node: runs the rounds of its contexts, and connects their stores with the replicas on other nodes. */
 export class Retention {
   readonly reads: RemoteReads
   readonly guard: LeaveGuard
@@ -73,12 +73,15 @@ export class Retention {
 
   /** The contexts whose rounds keep failing. A suspended deletion has a finding of its own. */
   get failures(): FailingChange[] {
-    return this.#copies().flatMap(copy => {
-      const { problem, suspension } = this.#progressOf(copy)
-      // A new SECONDARY confirms nothing before it has its copy. If that does not advance, the change of members is reported.
-      const awaitsMember = copy.wantedRole === 'PRIMARY' && copy.record.settled < copy.wanted.revision
+    return this.#replicas().flatMap(replica => {
+      const { problem, suspension } = this.#progressOf(replica)
+      // A new SECONDARY confirms nothing before it has its replica. If that does not advance, the change of members is reported.
+      const awaitsMember =
+        replica.desiredRole === 'PRIMARY' && replica.record.settled < replica.desired.revision
       if (problem === undefined || suspension !== undefined || awaitsMember) return []
-      return [{ context: copy.record.name, work: 'retention', reason: problem, remedy: 'Remove the cause' }]
+      return [
+        { context: replica.record.name, work: 'retention', reason: problem, remedy: 'Remove the cause' }
+      ]
     })
   }
 
@@ -89,17 +92,18 @@ export class Retention {
 
   /** The contexts that have or had a full segment, or are to delete old events. */
   status(): RetentionStatus[] {
-    return this.#copies().map(copy => {
-      const { firstToken, old } = copy.state.segments
+    return this.#replicas().map(replica => {
+      const { firstToken, old } = replica.state.segments
       const { dropped } = old
       return {
-        context: copy.record.name,
+        context: replica.record.name,
         firstToken,
-        droppedSegments: dropped.length,
-        droppedBytes: dropped.reduce((sum, { fileLength }) => sum + fileLength, 0),
-        tombstones: copy.state.parts.retention.tombstonesWritten,
+        offloadedSegments: dropped.length,
+        offloadedBytes: dropped.reduce((sum, { fileLength }) => sum + fileLength, 0),
+        tombstones: replica.state.parts.retention.tombstonesWritten,
         problem:
-          this.#progressOf(copy).problem ?? (dropped.length > 0 ? this.#missingSecondaries(copy) : undefined)
+          this.#progressOf(replica).problem ??
+          (dropped.length > 0 ? this.#missingSecondaries(replica) : undefined)
       }
     })
   }
@@ -107,11 +111,11 @@ export class Retention {
   /** What this node reports to the others, for the groups where there is something to report. */
   reports(): Map<number, RetentionReport> {
     const reports = new Map<number, RetentionReport>()
-    for (const copy of this.#copies()) {
-      const { hasDropped, dropped } = copy.state.segments.old
-      const { suspension } = this.#progressOf(copy)
+    for (const replica of this.#replicas()) {
+      const { hasDropped, dropped } = replica.state.segments.old
+      const { suspension } = this.#progressOf(replica)
       if (hasDropped || suspension !== undefined)
-        reports.set(copy.record.group, {
+        reports.set(replica.record.group, {
           ...(hasDropped && { hasDropped, droppedBefore: dropped.at(-1)!.nextToken }),
           deletionSuspended: suspension
         })
@@ -119,13 +123,13 @@ export class Retention {
     return reports
   }
 
-  #missingSecondaries({ secondaries, wantedRole }: LocalReplica): string | undefined {
-    if (wantedRole !== 'PRIMARY' || secondaries.length === 0) return undefined
+  #missingSecondaries({ secondaries, desiredRole }: LocalReplica): string | undefined {
+    if (desiredRole !== 'PRIMARY' || secondaries.length === 0) return undefined
     if (secondaries.some(({ node }) => this.options.connected().includes(node))) return undefined
     return `No SECONDARY is connected, so reads of old events may fail: start ${secondaries.map(({ node }) => node).join(' or ')}`
   }
 
-  #copies(): LocalReplica[] {
+  #replicas(): LocalReplica[] {
     const { metadata, eventStore } = this.options
     return metadata()
       .contexts.filter(
@@ -138,7 +142,7 @@ export class Retention {
   #poll(): void {
     if (this.#waiting.length > 0) return
     const nowMs = this.options.clock.monotonicMs()
-    this.#waiting = this.#copies().filter(copy => this.#progressOf(copy).dueMs <= nowMs)
+    this.#waiting = this.#replicas().filter(replica => this.#progressOf(replica).dueMs <= nowMs)
     while (this.#workers < ROUNDS_MAX && this.#waiting.length > 0) void this.#work()
   }
 
@@ -148,11 +152,11 @@ export class Retention {
     this.#workers--
   }
 
-  async #run(copy: LocalReplica): Promise<void> {
+  async #run(replica: LocalReplica): Promise<void> {
     const { clock, retentionMs = Number.POSITIVE_INFINITY } = this.options
-    const progress = this.#progressOf(copy)
+    const progress = this.#progressOf(replica)
     progress.dueMs = Number.POSITIVE_INFINITY
-    const policy = retentionPolicy(copy.record.metaData, copy.secondaries.length > 0, retentionMs)
+    const policy = retentionPolicy(replica.record.metaData, replica.secondaries.length > 0, retentionMs)
     const nowMs = clock.monotonicMs()
     if (!policy.deletes) progress.deletion = undefined
     else if (progress.deletion?.keptMs !== policy.keptMs)
@@ -161,22 +165,22 @@ export class Retention {
     // Neither holds up the other: files are removed and fetched while deletion is suspended.
     const errors: unknown[] = []
     const failed = (error: unknown) => void errors.push(error)
-    await new DeletionRound(this.options, { copy, policy, policyAgeMs, clusterClock: this.#clusterClock })
+    await new DeletionRound(this.options, { replica, policy, policyAgeMs, clusterClock: this.#clusterClock })
       .run()
       .catch(failed)
-    await new RetentionRound(this.options, this.#calls, copy).run(policy).catch(failed)
+    await new RetentionRound(this.options, this.#calls, replica).run(policy).catch(failed)
     progress.failures = errors.length === 0 ? 0 : progress.failures + 1
-    if (progress.failures === 0 || progress.failures >= FAILURES_TO_REPORT) this.#report(copy, errors[0])
+    if (progress.failures === 0 || progress.failures >= FAILURES_TO_REPORT) this.#report(replica, errors[0])
     progress.dueMs = clock.monotonicMs() + Math.min((progress.failures - 1) * POLL_MS, RETRY_MS_MAX)
   }
 
   /** `error`: undefined when the round has succeeded. */
-  #report(copy: LocalReplica, error: unknown): void {
+  #report(replica: LocalReplica, error: unknown): void {
     const { log } = this.options
-    const progress = this.#progressOf(copy)
+    const progress = this.#progressOf(replica)
     const problem = error === undefined ? undefined : reasonOf(error)
     if (problem === progress.problem) return
-    const context = copy.record.name
+    const context = replica.record.name
     const suspension = error instanceof DeletionSuspendedError ? error.reason : undefined
     if (suspension !== undefined) log.warn({ context, reason: suspension }, 'deletion by age is suspended')
     else if (progress.suspension !== undefined)

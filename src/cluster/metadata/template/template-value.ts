@@ -15,7 +15,7 @@ export class TemplateValue {
   private constructor(
     private readonly source: Source,
     node: unknown,
-    private readonly place: { readonly key: string; readonly offset: number }
+    private readonly position: { readonly key: string; readonly offset: number }
   ) {
     this.#node = source.yaml.isAlias(node) ? node.resolve(source.document) : node
     if (node !== undefined && this.#node === undefined) throw this.mistake('its alias has no anchor')
@@ -74,9 +74,9 @@ export class TemplateValue {
   /** The value below a dotted path, whose parts may be nested or written in one key. */
   find(path: string): TemplateValue | undefined {
     for (const [written, value] of this.entries()) {
-      const [wanted, key] = [relaxed(path), relaxed(written)]
-      if (wanted === key) return value
-      const found = wanted.startsWith(`${key}.`) ? value.find(wanted.slice(key.length + 1)) : undefined
+      const [desired, key] = [relaxed(path), relaxed(written)]
+      if (desired === key) return value
+      const found = desired.startsWith(`${key}.`) ? value.find(desired.slice(key.length + 1)) : undefined
       if (found !== undefined) return found
     }
     return undefined
@@ -93,7 +93,7 @@ export class TemplateValue {
 
   mistake(what: string): Error {
     const { file, lines } = this.source
-    const { key, offset } = this.place
+    const { key, offset } = this.position
     const where = `line ${lines.linePos(offset).line}${key && `, ${key.slice(1)}`}`
     return new TemplateMistake(
       `${file}, ${where}: ${what}. Nothing was changed: correct the template, and start again`
@@ -101,8 +101,8 @@ export class TemplateValue {
   }
 
   #child(step: string, node: unknown, at: unknown): TemplateValue {
-    const offset = (this.source.yaml.isNode(at) ? at.range?.[0] : undefined) ?? this.place.offset
-    return new TemplateValue(this.source, node, { key: this.place.key + step, offset })
+    const offset = (this.source.yaml.isNode(at) ? at.range?.[0] : undefined) ?? this.position.offset
+    return new TemplateValue(this.source, node, { key: this.position.key + step, offset })
   }
 }
 
