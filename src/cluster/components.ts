@@ -162,6 +162,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const repair: ClusterRepair = new ClusterRepair({
     ...common,
     calls: options.calls,
+    runningOn: group => reports.foundingOf(group).running,
     findSummaries: (...range) => retention.reads.findSummaries(...range),
     changed: () => reports.notify()
   })

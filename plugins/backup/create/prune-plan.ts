@@ -118,14 +118,22 @@ function replicaOf({ folder, manifest }: Backup, group: number): SavedReplica | 
 /** Tokens from the first, inclusive, to the second, exclusive. */
 type Range = readonly [from: number, to: number]
 
-/** Returns the tokens of a group that are in `removed` and not in `remaining`, in order. */
-export function lostTokens(group: number, removed: readonly Backup[], remaining: readonly Backup[]): Range[] {
-  const missingFrom = (backups: readonly Backup[]) =>
-    backups
-      .flatMap(backup => replicaOf(backup, group) ?? [])
-      .map(tokensOf)
-      .reduce<Range[]>(without, [[0, Number.POSITIVE_INFINITY]])
-  return missingFrom([...removed, ...remaining]).reduce<Range[]>(without, missingFrom(remaining))
+/** Returns the tokens of a group that are in `removed`, and intact in none of `remaining`, in order. */
+export async function lostTokens(
+  group: number,
+  removed: readonly Backup[],
+  remaining: readonly Backup[],
+  evidence: Pick<Evidence, 'isIntact'>
+): Promise<Range[]> {
+  const replicasIn = (backups: readonly Backup[]) => backups.flatMap(backup => replicaOf(backup, group) ?? [])
+  const all: Range[] = [[0, Number.POSITIVE_INFINITY]]
+  const notRemoved = replicasIn(removed).map(tokensOf).reduce<Range[]>(without, all)
+  let lost = notRemoved.reduce<Range[]>(without, all)
+  for (const witness of replicasIn(remaining)) {
+    const rest = without(lost, tokensOf(witness))
+    if (countOf(rest) < countOf(lost) && (await evidence.isIntact(witness))) lost = rest
+  }
+  return lost
 }
 
 export function formatRanges(ranges: readonly Range[]): string {

@@ -31,7 +31,8 @@ export async function prune(
   const { owner } = created.manifest
   const { complete, interrupted } = await earlierBackups(fs, created.folder, owner)
   const backups = [created, ...complete]
-  const plan = await planPruning(backups, policy, new FileEvidence(fs, created, pause))
+  const evidence = new FileEvidence(fs, created, pause)
+  const plan = await planPruning(backups, policy, evidence)
   const remaining = backups.filter(backup => !plan.remove.includes(backup))
   const unfinished = await Promise.all(interrupted.map(folder => judgeInterrupted(fs, folder, remaining)))
   const kept = [...plan.kept, ...unfinished.filter(({ reasons }) => reasons.length > 0)]
@@ -45,7 +46,7 @@ export async function prune(
       warnings.push(`The older backup ${folder} could not be removed: ${reasonOf(error)}`)
     }
   }
-  if (policy.pruneExpired) warnings.push(...describeExpired(plan.remove, remaining))
+  if (policy.pruneExpired) warnings.push(...(await describeExpired(plan.remove, remaining, evidence)))
   return { removed, kept, warnings }
 }
 
@@ -75,13 +76,20 @@ function describeKept({ folder, reasons }: KeptBackup): string {
   return `The older backup ${folder} is kept, because ${because}. If you do not need it, delete that folder.`
 }
 
-function describeExpired(removed: readonly Backup[], remaining: readonly Backup[]): string[] {
-  return remaining[0]!.manifest.contexts.flatMap(({ name, group }) => {
-    const lost = lostTokens(group, removed, remaining)
-    return lost.length > 0
-      ? `No backup has the events ${formatRanges(lost)} of ${name} any more: retention had deleted them.`
-      : []
-  })
+async function describeExpired(
+  removed: readonly Backup[],
+  remaining: readonly Backup[],
+  evidence: Evidence
+): Promise<string[]> {
+  const warnings: string[] = []
+  for (const { name, group } of remaining[0]!.manifest.contexts) {
+    const lost = await lostTokens(group, removed, remaining, evidence)
+    if (lost.length > 0)
+      warnings.push(
+        `No backup has the events ${formatRanges(lost)} of ${name} any more: retention had deleted them.`
+      )
+  }
+  return warnings
 }
 
 class FileEvidence implements Evidence {

@@ -24,6 +24,8 @@ export interface ClusterRepairOptions extends RetentionOptions {
   /** Name of this node. */
   readonly node: string
   readonly link: Pick<PeerLink, 'onConnection'>
+  /** The connected nodes that report a replica of a group. */
+  readonly runningOn: (group: number) => readonly string[]
   readonly findSummaries: RemoteReads['findSummaries']
   /** Called when `report` may have changed. */
   readonly changed: () => void
@@ -227,7 +229,7 @@ export class ClusterRepair {
 
   /** The other members, also those that are still to leave. A closed replica knows only those that the metadata names. */
   #members(context: ContextName): MemberSource[] {
-    const { metadata, consensus, node: self } = this.options
+    const { metadata, consensus, runningOn, node: self } = this.options
     const record = metadata().find(context.name)
     const members = [
       ...(record?.group === context.group ? metadata().membersOf(record) : []),
@@ -235,7 +237,9 @@ export class ClusterRepair {
     ]
     // A node without peers may have been renamed, so that its own member has another name.
     const others = metadata().nodes.length > 1 ? members.filter(({ role }) => storesEvents(role)) : []
-    const nodes = new Set(others.map(({ node }) => node).filter(node => node !== self))
+    // A closed replica does not know the members in force, and one that is to leave may have the last intact copy.
+    const running = metadata().nodes.length > 1 ? runningOn(context.group) : []
+    const nodes = new Set([...others.map(({ node }) => node), ...running].filter(node => node !== self))
     return [...nodes].map(node => new MemberSource(this.options, node, context))
   }
 }

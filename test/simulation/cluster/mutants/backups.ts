@@ -27,7 +27,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     rule: 'kept backups',
     with: ['backups', 'interruptedBackups', 'transformations'],
     isExclusive: true,
-    seed: 20
+    seed: 13
   },
   {
     name: 'keep-prunes-expired',
@@ -54,7 +54,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     patches: [{ file: 'plugins/backup/create/node-state', find: ' && position.index >= index', replace: '' }],
     rule: 'current backup',
     with: ['backups', 'fullDisk'],
-    seed: 7
+    seed: 10
   },
   {
     name: 'backup-hides-unstored',
@@ -64,7 +64,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'current backup',
     with: ['backups', 'members'],
-    seed: 1
+    seed: 2
   },
   {
     name: 'backup-copies-corruption',
@@ -72,7 +72,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     patches: [{ file: WRITER, find: 'if (damage === undefined)', replace: 'if (true)' }],
     rule: 'current backup',
     with: ['backups', 'bitFlips'],
-    seed: 4
+    seed: 3
   },
   {
     name: 'backup-links-corruption',
@@ -86,7 +86,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'current backup',
     with: ['backups', 'corruptBackups'],
-    seed: 1
+    seed: 2
   },
   {
     name: 'backup-unsynced-directory',
@@ -130,7 +130,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'kept backups',
     with: ['backups', 'corruptBackups', 'contexts'],
-    seed: 11
+    seed: 13
   },
   {
     name: 'repair-ignores-generation',
@@ -144,6 +144,6 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'restorable backup',
     with: ['repairFromBackup', 'contexts'],
-    seed: 4
+    seed: 1
   }
 ]

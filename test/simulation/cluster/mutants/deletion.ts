@@ -36,6 +36,6 @@ export const DELETION_MUTANTS: readonly ClusterMutant[] = [
     patches: [{ file: PLAN, find: 'Number.isFinite(keptMs) && isSealDue', replace: 'false' }],
     rule: 'timely deletion',
     with: ['deletion', 'awaitExpiry'],
-    seed: 1
+    seed: 5
   }
 ]

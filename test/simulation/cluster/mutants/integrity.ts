@@ -10,7 +10,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'truthful status',
     with: ['bitFlips'],
-    seed: 2
+    seed: 7
   },
   {
     name: 'no-repair-from-members',
@@ -34,7 +34,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'truthful status',
     with: ['repairFromBackup'],
-    seed: 1
+    seed: 4
   },
   {
     name: 'stale-file-accepted',
@@ -48,7 +48,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'erasure',
     with: ['staleFile'],
-    seed: 5
+    seed: 10
   },
   {
     name: 'no-log-chain-check',
@@ -59,7 +59,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     rule: 'detected fork',
     with: ['diskRollback'],
     isExclusive: true,
-    seed: 2
+    seed: 37
   },
   {
     name: 'no-transfer-proof',
@@ -73,6 +73,6 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
       { file: 'src/eventstore/transfer/continuation', find: 'if (last === undefined)', replace: 'if (true)' }
     ],
     with: ['diskRollback'],
-    seed: 1
+    seed: 18
   }
 ]

@@ -27,7 +27,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
     patches: [{ file: 'src/eventstore/parts/all-parts', find: 'KeyKind.erasure,', replace: '' }],
     with: ['contexts', 'powerLoss', 'schedules'],
-    seed: 4
+    seed: 1
   },
   {
     name: 'no-residue-erasure',
@@ -40,7 +40,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['contexts', 'schedules'],
-    seed: 2
+    seed: 4
   },
   {
     name: 'founding-ignores-callers',
@@ -71,7 +71,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'last copy',
     with: ['lateVolume', 'tiering'],
-    seed: 5
+    seed: 3
   },
   {
     name: 'preserve-unsynced-directory',
@@ -97,7 +97,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['earlyCrash', 'applications'],
-    seed: 1
+    seed: 2
   },
   {
     name: 'no-leave-guard',
@@ -112,7 +112,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['tiering', 'members'],
-    seed: 36
+    seed: 7
   },
   {
     name: 'secondary-on-bare-mount',
@@ -132,7 +132,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['segmentSizes', 'tiering', 'restart', 'kill'],
-    seed: 2
+    seed: 7
   },
   {
     name: 'no-spare-segments',
@@ -158,7 +158,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['deletion'],
-    seed: 1
+    seed: 5
   },
   {
     name: 'no-spare-sources',
