@@ -89,19 +89,27 @@ t.test(
   }
 )
 
-t.test('expired events that go are named, also if a backup of earlier ones stays', async t => {
-  const { tiered, volume, node, create } = await withBackups(t)
-  await tiered.admin.createContext({ context: 'other' })
-  await create('3')
-  await tiered.admin.deleteContext('other')
-  await tiered.fill(35)
-  await create('4')
-  await tiered.deleteFullSegments()
-  await until('events are deleted', () => node().eventStore.durableRange(tiered.group).firstToken === 30)
-  const { warnings } = await create('5', { keep: 1, pruneExpired: true })
-  t.same(await volume.folders, ['3', '5'])
-  t.match(warnings.at(-1), /No backup has the events 15 to 29 of orders any more/)
-})
+for (const isCorrupt of [false, true])
+  t.test(
+    `expired events that go are named, also if ${isCorrupt ? 'a corrupt' : 'an intact'} backup of earlier ones stays`,
+    async t => {
+      const { tiered, volume, node, create } = await withBackups(t)
+      await tiered.admin.createContext({ context: 'other' })
+      await create('3')
+      await tiered.admin.deleteContext('other')
+      await tiered.fill(35)
+      await create('4')
+      await tiered.deleteFullSegments()
+      await until('events are deleted', () => node().eventStore.durableRange(tiered.group).firstToken === 30)
+      if (isCorrupt)
+        await writeFile(volume.fs, '/backups/3/contexts/orders/00000000000000000010.events', [
+          Buffer.from('x')
+        ])
+      const { warnings } = await create('5', { keep: 1, pruneExpired: true })
+      t.same(await volume.folders, ['3', '5'])
+      t.match(warnings.at(-1), `No backup has the events ${isCorrupt ? 0 : 15} to 29 of orders any more`)
+    }
+  )
 
 t.test('the only intact backup of a context stays, beside the corrupt one that has more', async t => {
   const { volume, node, create } = await withBackups(t)

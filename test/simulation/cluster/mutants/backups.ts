@@ -9,9 +9,9 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     description: 'a backup counts as current without a context whose events it could not read',
     patches: [{ file: WRITER, find: 'gaps.set(context, ', replace: 'void (context, ' }],
     rule: 'current backup',
-    with: ['backups', 'tiering', 'kill'],
+    with: ['backups', 'tiering', 'bitFlips', 'partition'],
     isExclusive: true,
-    seed: 28
+    seed: 4
   },
   {
     name: 'backup-overwrites-links',
@@ -116,7 +116,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     patches: [{ file: PLAN, find: 'if (isCurrent(candidate) &&', replace: 'if (false &&' }],
     rule: 'kept backups',
     with: ['backups', 'partition'],
-    seed: 8
+    seed: 3
   },
   {
     name: 'keep-trusts-corruption',

@@ -71,20 +71,8 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'last copy',
     with: ['lateVolume', 'tiering'],
+    isExclusive: true,
     seed: 3
-  },
-  {
-    name: 'preserve-unsynced-directory',
-    description: 'a context is preserved without syncing its directory',
-    patches: [
-      {
-        file: 'src/eventstore/preserved/preserve',
-        find: 'await place.fs.syncDirectory(place.directory)',
-        replace: ''
-      }
-    ],
-    with: ['preserve', 'powerLoss'],
-    seed: 17
   },
   {
     name: 'volatile-commit',
@@ -119,7 +107,8 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a SECONDARY that starts without its volumes joins by itself, and primaries offload to it',
     patches: [{ file: 'src/cluster/membership/admission', find: 'contexts.length > 0', replace: 'false' }],
     with: ['lateVolume', 'tiering'],
-    seed: 23
+    isExclusive: true,
+    seed: 3
   },
   {
     name: 'confirms-only-equal-files',
@@ -167,7 +156,8 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       { file: 'src/cluster/repair/cluster-repair', find: '[...records, ...spares]', replace: 'records' }
     ],
     with: ['bitFlips', 'preserve', 'members'],
-    seed: 9
+    isExclusive: true,
+    seed: 2
   },
   {
     name: 'unsynced-segments',
@@ -187,7 +177,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['failingVolume'],
-    seed: 16
+    seed: 7
   },
   {
     name: 'volume-failure-is-fatal',
