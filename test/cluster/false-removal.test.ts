@@ -16,9 +16,7 @@ t.test('a node without the configuration does not tell the founder that it was r
 
 t.test('the founder does not believe release 0.2.0, which says so while it starts', async t => {
   const believes = (member: number, answer: { isRemoved: boolean; hasConfiguration?: boolean }) =>
-    new Removals({ removal: async () => answer }, { status: () => undefined }).has(ADMIN_GROUP, member, [
-      'b'
-    ])
+    new Removals({ removal: async () => answer }, { status: () => undefined }).has(ADMIN_GROUP, member, ['b'])
   t.notOk(await believes(FOUNDER, { isRemoved: true }))
   t.ok(await believes(FOUNDER, { isRemoved: true, hasConfiguration: true }))
   t.ok(await believes(FOUNDER + 1, { isRemoved: true }))
