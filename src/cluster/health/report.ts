@@ -6,7 +6,7 @@ export type FindingKind =
   | 'notJoined'
   /** Too few primaries answer, so that there is no leader. */
   | 'noMajority'
-  /** Too many replicas are lost, and those that are left are no majority. */
+  /** Too many replicas are lost, and the remaining ones do not form a quorum. */
   | 'copiesLost'
   /** Enough primaries answer, and have no leader yet. */
   | 'noLeader'

@@ -200,7 +200,7 @@ export class SegmentAssembly {
     return Buffer.concat(records)
   }
 
-  /** Where stubs end between the next record and `end`, in order. Each does so its `dataLength` after its first record. */
+  /** Returns the ends of stubs between the next record and `end`, in order. A stub ends `dataLength` bytes after its first record. */
   async #stubEndsBefore(end: RecordBoundary): Promise<RecordBoundary[]> {
     const { nextToken: token, dataLength: position } = this.next
     const { wanted, stubs = [] } = this.options
