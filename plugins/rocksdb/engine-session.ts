@@ -21,7 +21,9 @@ export interface EngineSessionOptions extends OpenedEngine {
  */
 export class EngineSession {
   readonly #iterations = new Set<StoreIteration>()
+  #openBatches = 0
   #callsUnderWay = 0
+  #whenDrained: (() => void) | undefined
   #whenIdle: (() => void) | undefined
   #ended: Error | undefined
 
@@ -33,6 +35,23 @@ export class EngineSession {
 
   get openIterations(): number {
     return this.#iterations.size
+  }
+
+  /** Batches that are being filled or written. */
+  get openBatches(): number {
+    return this.#openBatches
+  }
+
+  /** Resolves with true when no iteration is open, and with false after the timeout. The caller holds new iterations back. */
+  drain(timeoutMs: number): Promise<boolean> {
+    if (this.#iterations.size === 0) return Promise.resolve(true)
+    return new Promise(resolve => {
+      const timer = setTimeout(resolve, timeoutMs, false)
+      this.#whenDrained = () => {
+        clearTimeout(timer)
+        resolve(true)
+      }
+    })
   }
 
   assertUsable(): void {
@@ -49,9 +68,20 @@ export class EngineSession {
     return sealed.map((value, i) => (value === undefined ? undefined : this.#verified(keys[i]!, value)))
   }
 
+  /** The batch must be written or discarded, once. */
   batch(): EngineBatch {
     this.assertUsable()
-    return this.options.engine.batch()
+    const batch = this.options.engine.batch()
+    this.#openBatches++
+    return {
+      put: (key, value) => batch.put(key, value),
+      delete: key => batch.delete(key),
+      write: sync => this.call(() => batch.write(sync)).finally(() => this.#openBatches--),
+      discard: () => {
+        this.#openBatches--
+        if (this.#ended === undefined) batch.discard()
+      }
+    }
   }
 
   iterate(range: KeyRange): StoreIteration {
@@ -70,6 +100,7 @@ export class EngineSession {
   /** Also allowed after `end` was called, because `end` closes the iterations that are still open. */
   closeIterator(iteration: StoreIteration, iterator: EngineIterator): Promise<void> {
     this.#iterations.delete(iteration)
+    if (this.#iterations.size === 0) this.#whenDrained?.()
     return this.#count(() => iterator.close())
   }
 

@@ -9,14 +9,15 @@ import {
   StorageFullError,
   StoreClosedError
 } from '../../src/storage/index.js'
+import { DeferredBatch, deferredIteration } from './deferred-calls.js'
 import type { EngineBatch, Entry } from './engine.js'
 import { EngineSession, type OpenedEngine } from './engine-session.js'
-import { BATCH_BYTES_MAX, StoreBatch } from './store-batch.js'
+import { BATCH_BYTES_MAX, StoreBatch, type WriteOptions } from './store-batch.js'
 import { WriteQueue } from './write-queue.js'
 
 export interface EngineStoreOptions {
   readonly directory: string
-  /** Opens an engine, the first time and after a full disk. */
+  /** Opens an engine: the first time, after a full disk, and for `eraseKeyTraces`. */
   readonly openEngine: () => Promise<OpenedEngine>
   readonly log: Logger
   /** Free bytes on the disk of the directory. */
@@ -26,6 +27,8 @@ export interface EngineStoreOptions {
   readonly waitingWritesMax?: number
   /** Minimum time between two attempts to open the store again after a full disk. */
   readonly reopenIntervalMs?: number
+  /** How long `eraseKeyTraces` holds new calls back while it waits for the open iterations to end. */
+  readonly drainMs?: number
 }
 
 export interface EngineStoreStats {
@@ -41,6 +44,7 @@ export interface EngineStoreStats {
 const ITERATIONS_MAX = 1000
 const WAITING_WRITES_MAX = 256
 const REOPEN_INTERVAL_MS = 1000
+const DRAIN_MS = 50
 const KEYS_PER_READ = 1000
 /** Free space that an engine needs to open, because it then writes its log to a table. */
 const REOPEN_FREE_BYTES = 64 * 1024 * 1024
@@ -67,8 +71,8 @@ export class EngineStore implements KeyValueStore {
   #opening: Promise<void> | undefined
   #closing: Promise<void> | undefined
   #recovery: Promise<void> | undefined
-  /** Set while the engine is closed and opened again. */
-  #reopening: Promise<void> | undefined
+  /** Set while the engine is drained, closed and opened again. */
+  #reopening: Promise<unknown> | undefined
   #nextRecoveryMs = 0
 
   constructor(private readonly options: EngineStoreOptions) {
@@ -115,9 +119,10 @@ export class EngineStore implements KeyValueStore {
   async getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
     for (const key of keys) checkKey(key)
     this.stats.reads += keys.length
-    const session = this.#usableNow() ?? (await this.#usableSoon())
+    this.#assertOpen()
     const values: (Buffer | undefined)[] = []
     for (let at = 0; at < keys.length; at += KEYS_PER_READ) {
+      const session = this.#usableNow() ?? (await this.#usableSoon())
       for (const value of await session.getMany(keys.slice(at, at + KEYS_PER_READ))) values.push(value)
     }
     return values
@@ -126,24 +131,31 @@ export class EngineStore implements KeyValueStore {
   batch(): KeyValueBatch {
     this.#assertOpen()
     const { failure } = this.#writes
-    if (failure !== undefined || this.#session === undefined) {
+    if (failure !== undefined) {
       this.#recover()
-      throw failure ?? this.#closedError
+      throw failure
     }
+    const bytesMax = this.options.batchBytesMax ?? BATCH_BYTES_MAX
     const session = this.#session
-    return new StoreBatch(
-      session.batch(),
-      (batch, sync, changes) => this.#write(session, batch, { sync, changes }),
-      this.options.batchBytesMax ?? BATCH_BYTES_MAX
-    )
+    if (session !== undefined && this.#reopening === undefined) {
+      const batch = session.batch()
+      return new StoreBatch(batch, options => this.#write(session, batch, options), bytesMax)
+    }
+    const deferred = new DeferredBatch()
+    const write = async (options: WriteOptions) => {
+      const next = await this.#usableSoon()
+      await this.#write(next, deferred.replay(next.batch()), options)
+    }
+    return new StoreBatch(deferred, write, bytesMax)
   }
 
   iterate(range: KeyRange): AsyncIterable<Entry> {
     this.#assertOpen()
     this.stats.iterations++
     if (isEmptyRange(range)) return noEntries()
-    if (this.#session === undefined) return this.#iterateWhenOpen(range)
-    return this.#session.iterate(range)
+    if (this.#session !== undefined && this.#reopening === undefined) return this.#session.iterate(range)
+    // Batches that are written after this call wait for the same promise, behind it. So the iteration does not see them.
+    return deferredIteration(this.#usableSoon().then(session => session.iterate(range)))
   }
 
   async approximateSize(range: KeyRange): Promise<number> {
@@ -156,6 +168,31 @@ export class EngineStore implements KeyValueStore {
     if (!isEmptyRange(range)) await session.call(engine => engine.compact(range))
   }
 
+  /** An engine writes a new `MANIFEST` only when it opens. */
+  async eraseKeyTraces(): Promise<boolean> {
+    this.#assertOpen()
+    if ((await this.options.freeBytes()) < REOPEN_FREE_BYTES) return false
+    const session = this.#usableNow()
+    if (session === undefined || session.openBatches > 0) return false
+    if (this.#reopening !== undefined || this.#writes.failure !== undefined) return false
+    return this.#whileReopening(async () => {
+      if (!(await session.drain(this.options.drainMs ?? DRAIN_MS))) return false
+      this.#session = undefined
+      // If the engine does not open, the store behaves as after a failed write.
+      await this.#writes.run(() => session.end(this.#closedError).then(() => this.#openSession()))
+      this.stats.reopenings++
+      return true
+    })
+  }
+
+  #whileReopening<T>(work: () => Promise<T>): Promise<T> {
+    const result = work().finally(() => {
+      this.#reopening = undefined
+    })
+    this.#reopening = result
+    return result
+  }
+
   async #openSession(): Promise<void> {
     const { directory, iterationsMax = ITERATIONS_MAX } = this.options
     const opened = await this.options.openEngine()
@@ -163,7 +200,7 @@ export class EngineStore implements KeyValueStore {
   }
 
   async #close(): Promise<void> {
-    await Promise.allSettled([this.#opening, this.#recovery, this.#writes.whenIdle()])
+    await Promise.allSettled([this.#opening, this.#recovery, this.#reopening, this.#writes.whenIdle()])
     const session = this.#session
     const hasFailed = this.#writes.failure !== undefined
     this.#opening = undefined
@@ -177,20 +214,19 @@ export class EngineStore implements KeyValueStore {
     }
   }
 
-  async #write(
-    session: EngineSession,
-    batch: EngineBatch,
-    { sync, changes }: { readonly sync: boolean; readonly changes: number }
-  ): Promise<void> {
+  async #write(session: EngineSession, batch: EngineBatch, { sync, changes }: WriteOptions): Promise<void> {
     session.assertUsable()
-    await this.#writes.run(() =>
-      session
-        .call(() => batch.write(sync))
-        .catch(error => {
-          this.stats.failedWrites++
-          throw error
-        })
-    )
+    let isStarted = false
+    try {
+      await this.#writes.run(() => {
+        isStarted = true
+        return batch.write(sync)
+      })
+    } catch (error) {
+      if (isStarted) this.stats.failedWrites++
+      else batch.discard()
+      throw error
+    }
     this.stats.batches++
     this.stats.changes += changes
     if (sync) this.stats.syncedBatches++
@@ -216,10 +252,7 @@ export class EngineStore implements KeyValueStore {
     if ((await this.options.freeBytes()) < REOPEN_FREE_BYTES) return
     const session = this.#session
     this.#session = undefined
-    this.#reopening = this.#reopen(session).finally(() => {
-      this.#reopening = undefined
-    })
-    await this.#reopening
+    await this.#whileReopening(() => this.#reopen(session))
   }
 
   async #reopen(session: EngineSession | undefined): Promise<void> {
@@ -246,13 +279,9 @@ export class EngineStore implements KeyValueStore {
     throw this.#writes.failure ?? this.#closedError
   }
 
-  async *#iterateWhenOpen(range: KeyRange): AsyncGenerator<Entry> {
-    yield* (await this.#usableSoon()).iterate(range)
-  }
-
   #assertOpen(): void {
     if (this.#opening === undefined || this.#closing !== undefined) throw this.#closedError
-    if (this.#session === undefined && this.#writes.failure === undefined) throw this.#closedError
+    if ((this.#session ?? this.#reopening ?? this.#writes.failure) === undefined) throw this.#closedError
   }
 }
 

@@ -8,7 +8,7 @@ const DESCRIPTIONS = {
   syncedBatches: 'Batches that were synced to disk',
   changes: 'Changes in batches that were written',
   failedWrites: 'Batches that could not be written',
-  reopenings: 'Times the state store was opened again after a full disk'
+  reopenings: 'Times the state store was reopened, after a full disk or to erase a removed replica'
 } as const
 
 export function stateStoreMetrics(store: EngineStore): MetricsSource {

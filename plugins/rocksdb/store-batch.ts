@@ -9,7 +9,11 @@ import { sealValue } from './value-seal.js'
  */
 export const BATCH_BYTES_MAX = 1500 * 1024 * 1024
 
-export type BatchWriter = (batch: EngineBatch, sync: boolean, changes: number) => Promise<void>
+export interface WriteOptions {
+  readonly sync: boolean
+  /** The number of puts and deletes in the batch. */
+  readonly changes: number
+}
 
 /** Passes each change to the engine's own batch at once, so that a large batch is built in steps and written in one. */
 export class StoreBatch implements KeyValueBatch {
@@ -18,8 +22,8 @@ export class StoreBatch implements KeyValueBatch {
   #isUsed = false
 
   constructor(
-    private readonly batch: EngineBatch,
-    private readonly writer: BatchWriter,
+    private readonly batch: Omit<EngineBatch, 'write'>,
+    private readonly writer: (options: WriteOptions) => Promise<void>,
     private readonly bytesMax: number
   ) {}
 
@@ -40,7 +44,7 @@ export class StoreBatch implements KeyValueBatch {
   async write({ sync }: { readonly sync: boolean }): Promise<void> {
     this.#assertUnused()
     this.#isUsed = true
-    await this.writer(this.batch, sync, this.#length)
+    await this.writer({ sync, changes: this.#length })
   }
 
   discard(): void {

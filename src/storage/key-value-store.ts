@@ -44,6 +44,12 @@ export interface KeyValueStore {
   /** Estimated bytes on disk in the range. */
   approximateSize(range: KeyRange): Promise<number>
   compact(range: KeyRange): Promise<void>
+  /**
+   * Erases deleted and compacted keys from the engine's own metadata: RocksDB's `MANIFEST` names the first and last key of every table that
+   * it has had. Other calls may have to wait meanwhile, but do not fail. Resolves with false if the store is busy or short of space; call it
+   * again later. A store without such metadata omits this method.
+   */
+  eraseKeyTraces?(): Promise<boolean>
 }
 
 export const KeyValueStore = token<KeyValueStore>('storage/KeyValueStore@1')

@@ -21,6 +21,13 @@ interface Task {
   isReady: boolean
 }
 
+/** The tasks that are done together. */
+interface Pass {
+  readonly tasks: ReadonlyMap<number, Task>
+  readonly isJournalErased: (() => Promise<boolean>) | undefined
+  isCompacted: boolean
+}
+
 const PREFIX = Buffer.of(KeyKind.erasure)
 const POLL_MS = 500
 /** Each pass begins a new journal file, so contexts that are deleted in quick succession share one. */
@@ -35,9 +42,7 @@ export class ResidueEraser {
   readonly #tasks = new Map<number, Task>()
   #timer: Timer | undefined
   #running: Promise<void> | undefined
-  #pass:
-    | { readonly tasks: ReadonlyMap<number, Task>; readonly isJournalErased?: () => Promise<boolean> }
-    | undefined
+  #pass: Pass | undefined
   #nextPassAtMs = Number.NEGATIVE_INFINITY
   #waitingSinceMs: number | undefined
   #obstacle: string | undefined
@@ -112,34 +117,45 @@ export class ResidueEraser {
 
   /** Goes on with the current pass, or begins one. Returns what it has to wait for. */
   async #advance(): Promise<string | undefined> {
-    const { sequencer, checkpointer, isCopying, clock } = this.options
+    const { store, sequencer, checkpointer, isCopying, clock } = this.options
     if (this.#pass === undefined) {
       const tasks = new Map([...this.#tasks].filter(([, task]) => task.isReady))
       this.#nextPassAtMs = clock.monotonicMs() + PAUSE_MS
-      const isJournalErased = await sequencer.beginErasure?.()
-      this.#pass = { tasks, ...(isJournalErased && { isJournalErased }) }
+      this.#pass = { tasks, isJournalErased: await sequencer.beginErasure?.(), isCompacted: false }
     }
-    const { tasks, isJournalErased } = this.#pass
+    const pass = this.#pass
     await checkpointer.releaseLog()
-    if ((await isJournalErased?.()) === false)
+    if ((await pass.isJournalErased?.()) === false)
       return 'the entries of other contexts are not yet copied out of old journal files. If this lasts, the log of the node says why'
     if (isCopying()) return 'a backup or a state transfer is reading the state store'
-    for (const [contextId, task] of tasks) if (!this.#isStopped) await this.#compact(contextId, task)
+    for (const [contextId, task] of pass.isCompacted ? [] : pass.tasks)
+      if (this.#isDue(contextId, task)) await this.#compact(contextId)
+    pass.isCompacted = true
+    if (!this.#isStopped && (await store.eraseKeyTraces?.()) === false)
+      return 'the state store is busy, or its disk is nearly full, so that its engine cannot be reopened'
+    for (const [contextId, task] of pass.tasks)
+      if (this.#isDue(contextId, task)) await this.#finish(contextId, task)
     this.#pass = undefined
     return undefined
   }
 
-  async #compact(contextId: number, task: Task): Promise<void> {
-    const { store, log } = this.options
-    if (this.#tasks.get(contextId) !== task) return
+  /** A replica that was added and removed again during the pass has a new task. */
+  #isDue(contextId: number, task: Task): boolean {
+    return !this.#isStopped && this.#tasks.get(contextId) === task
+  }
+
+  async #compact(contextId: number): Promise<void> {
     const keySpace = firstKeySpace(contextId)
     for (const kind of CONTEXT_KEY_KINDS) {
       for (const space of [keySpace, otherKeySpace(keySpace)]) {
         const gte = contextBucket(kind, space)
-        await store.compact({ gte, lt: prefixEnd(gte) })
+        await this.options.store.compact({ gte, lt: prefixEnd(gte) })
       }
     }
-    if (this.#tasks.get(contextId) !== task) return
+  }
+
+  async #finish(contextId: number, task: Task): Promise<void> {
+    const { store, log } = this.options
     this.#tasks.delete(contextId)
     const batch = store.batch()
     batch.delete(contextBucket(KeyKind.erasure, contextId))

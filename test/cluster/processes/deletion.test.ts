@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
@@ -100,9 +100,21 @@ t.test('a node and a context come back with the commands of the manual, while a 
     await atTerminal(command, 'orders')
     t.same(await names(), ['_admin'])
     await until('the files are gone', () => NODES.every(name => !existsSync(at(name, 'orders.2'))))
+    await until('no file has an aggregate id', () => NODES.every(name => !isInAnyFile('order-', at(name))))
     t.match(await atTerminal(`${command} --yes`, ''), /There is no context orders/)
   })
 })
+
+/** A file that vanishes during the search counts, so that the caller searches again. */
+function isInAnyFile(text: string, directory: string): boolean {
+  try {
+    return readdirSync(directory, { recursive: true, encoding: 'utf8' })
+      .map(file => join(directory, file))
+      .some(path => statSync(path).isFile() && readFileSync(path).includes(text))
+  } catch {
+    return true
+  }
+}
 
 /** Runs a command in a pseudo-terminal, and answers its question. Resolves with what the terminal shows. */
 async function atTerminal(command: string, answer: string): Promise<string> {

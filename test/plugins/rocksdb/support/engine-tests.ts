@@ -1,4 +1,4 @@
-import { cp, rm } from 'node:fs/promises'
+import { cp, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import type { BindingName } from '../../../../plugins/rocksdb/bindings.js'
@@ -35,6 +35,29 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
         remove: () => rm(directory, { recursive: true, force: true })
       }
     })
+  })
+  t.test('after eraseKeyTraces, a deleted and compacted key is in no file of the engine', async t => {
+    const directory = await temporaryDirectory(t)
+    const store = storeIn(directory, name)
+    await store.open()
+    const secrets = ['b-secret', 'c-secret'].map(key => Buffer.from(key))
+    const range = { gte: Buffer.from('b'), lt: Buffer.from('d') }
+    const filesWithSecrets = async () => {
+      const files = await readdir(join(directory, 'db'))
+      const contents = await Promise.all(files.map(file => readFile(join(directory, 'db', file))))
+      return files.filter((_, i) => secrets.some(key => contents[i]!.includes(key)))
+    }
+    for (const isPut of [true, false]) {
+      const batch = store.batch()
+      for (const key of secrets) isPut ? batch.put(key, Buffer.of(1)) : batch.delete(key)
+      await batch.write({ sync: true })
+      await store.compact(range)
+    }
+    t.match((await filesWithSecrets()).join(), /MANIFEST/, 'a compaction is not enough')
+    t.ok(await store.eraseKeyTraces())
+    // LevelDB also records where its next compaction begins.
+    if (name !== 'classic-level') t.same(await filesWithSecrets(), [])
+    await store.close()
   })
   t.test('the store reports its engine', async t => {
     const store = storeIn(await temporaryDirectory(t), name)

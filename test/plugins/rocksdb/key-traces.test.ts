@@ -1,0 +1,79 @@
+import t from 'tap'
+import { StorageFullError } from '../../../src/storage/index.js'
+import { eventually, fixture, MIB, put, ROWS } from './support/engine-store-fixture.js'
+
+async function keysOf(iteration: AsyncIterable<readonly [Buffer, Buffer]>): Promise<string[]> {
+  const keys: string[] = []
+  for await (const [key] of iteration) keys.push(String(key))
+  return keys
+}
+
+/** Lets `eraseKeyTraces` get as far as it can. */
+const turn = () => new Promise(resolve => setImmediate(resolve))
+
+t.test(
+  'the engine is reopened when the open iterations have ended, and later calls keep their order',
+  async t => {
+    const { store, engines } = fixture(t, { drainMs: 600_000 })
+    await store.open()
+    await put(store, 'row-1')
+    const open = store.iterate(ROWS)
+    const erasing = store.eraseKeyTraces()
+    await turn()
+    const before = store.iterate(ROWS)
+    const unread = store.iterate(ROWS)[Symbol.asyncIterator]()
+    const writing = put(store, 'row-2')
+    t.equal(String(await store.get(Buffer.from('row-1'))), 'x', 'single reads go on')
+    t.equal(engines.length, 1)
+    t.same(await keysOf(open), ['row-1'])
+    t.ok(await erasing)
+    await writing
+    t.same(await keysOf(before), ['row-1'], 'an iteration shows the data as of its call')
+    t.same(await keysOf(store.iterate(ROWS)), ['row-1', 'row-2'])
+    await unread.return!()
+    t.equal(store.openIterations, 0)
+    t.same(
+      engines.map(({ isClosed, writes }) => [isClosed, writes]),
+      [
+        [true, 1],
+        [false, 1]
+      ]
+    )
+  }
+)
+
+t.test('a long iteration, an open batch or a nearly full disk postpones it, and no call fails', async t => {
+  const { store, engines, disk } = fixture(t, { drainMs: 1 })
+  await store.open()
+  const open = store.iterate(ROWS)
+  const erasing = store.eraseKeyTraces()
+  await turn()
+  const writing = put(store, 'row-1')
+  t.notOk(await erasing)
+  await writing
+  t.same(await keysOf(open), [])
+  const batch = store.batch()
+  t.notOk(await store.eraseKeyTraces())
+  batch.discard()
+  disk.freeBytes = MIB
+  t.notOk(await store.eraseKeyTraces())
+  t.equal(engines.length, 1)
+  disk.freeBytes = 1024 * MIB
+  t.ok(await store.eraseKeyTraces())
+  t.same(await keysOf(store.iterate(ROWS)), ['row-1'])
+})
+
+t.test(
+  'if the disk fills up while the engine is closed, the store recovers as after a failed write',
+  async t => {
+    const { store, disk } = fixture(t)
+    await store.open()
+    disk.openError = new StorageFullError('no space')
+    await t.rejects(store.eraseKeyTraces(), StorageFullError)
+    delete disk.openError
+    t.throws(() => store.batch(), StorageFullError)
+    await eventually(() => store.writeFailure === undefined)
+    await put(store, 'row-1')
+    t.same(await keysOf(store.iterate(ROWS)), ['row-1'])
+  }
+)
