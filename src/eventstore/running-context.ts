@@ -234,9 +234,13 @@ export class RunningContext implements StateMachine {
     )
   }
 
-  /** A client's read gives up waiting for a repair. The log cannot: a failure would stop the group on this node until its restart. */
+  /**
+   * A client's read may fail. The log cannot, because a failure would stop the group on this node until its restart. So it waits for the
+   * repair of a corrupt event, and has the replica reopened after an I/O error.
+   */
   async #prepareAfterRepair(data: Buffer, error: unknown): Promise<void> {
     const isRunning = () => this.#phase === 'running'
+    if (error instanceof StorageIoError && isRunning()) this.options.onStorageFailure(error)
     if (!(error instanceof StorageDamagedError) || !isRunning() || this.files.corrupt.length === 0)
       throw error
     const { clock, log } = this.options.ports

@@ -1,10 +1,11 @@
-import t from 'tap'
+import t, { type Test } from 'tap'
+import { StorageIoError } from '../../../src/storage/index.js'
 import { append } from '../../eventstore/dcb/dcb-fixture.js'
 import type { MemoryDisk } from '../memory/memory-node.js'
 import { checkpointed, until } from '../memory/memory-nodes.js'
 import { virtualTime } from '../memory/virtual-time.js'
 import { CONTEXT, TieredNodes } from '../retention/tiered-nodes.js'
-import { flip, scrub } from './corruption.js'
+import { fileOf, flip, scrub } from './corruption.js'
 
 t.test('a start that replays a condition over a corrupt event repairs it, and goes on', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' }, { dcb: true })
@@ -36,7 +37,8 @@ t.test('a start that replays a condition over a corrupt event repairs it, and go
   t.equal(eventStore.knownHead(CONTEXT), 13)
 })
 
-t.test('a follower whose condition meets a corrupt event goes on after a late repair', async t => {
+/** Crashes follower b just before an entry whose condition makes it search the events 8 to 11. */
+async function crashBeforeCondition(t: Test) {
   const roles = { a: 'PRIMARY', b: 'PASSIVE_BACKUP' }
   const tiered = await TieredNodes.form(t, roles, { dcb: true, secondaryTimeoutMs: 500 })
   const { nodes, group } = tiered
@@ -55,6 +57,29 @@ t.test('a follower whose condition meets a corrupt event goes on after a late re
   const tags = ['seat=1']
   t.equal(await append(store, [{ id: 'seat', name: 'Booked', tags }], { from: 8, criteria: [{ tags }] }), 12)
   for (const path of disk.fs.paths.filter(path => path.endsWith('.tags'))) await disk.fs.remove(path)
+  return { tiered, nodes, group, disk }
+}
+
+t.test('a follower whose condition meets an I/O error goes on when its volume works again', async t => {
+  const { tiered, nodes, group, disk } = await crashBeforeCondition(t)
+  const context = { name: CONTEXT, group }
+  // The first read is that of the footer, with which the replica opens.
+  let reads = 0
+  disk.fs.injectFault((operation, path) =>
+    operation === 'read' && path === fileOf(0) && ++reads > 1
+      ? new StorageIoError(`${path}: ESTALE`)
+      : undefined
+  )
+  const { eventStore } = await nodes.start('b', disk)
+  await until('b has stopped the context', () => eventStore.hasFailed(context))
+  disk.fs.injectFault(undefined)
+  await until('b has reopened it', () => !eventStore.hasFailed(context))
+  await tiered.untilEvent(12, 'b')
+  t.strictSame(nodes.fatals, [])
+})
+
+t.test('a follower whose condition meets a corrupt event goes on after a late repair', async t => {
+  const { tiered, nodes, group, disk } = await crashBeforeCondition(t)
   const leaderFs = nodes.node('a').disk.fs
   for (const fs of [disk.fs, leaderFs]) flip(fs, 9)
   const { eventStore, consensus } = await nodes.start('b', disk)
