@@ -1,13 +1,13 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readdirSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
+import { readdirSync, writeFileSync } from 'node:fs'
+import { availableParallelism, constants, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { endWithThisProcess } from '../support/process-guard.js'
 import { repository } from '../support/repository.js'
 import { type Report, readReport } from './report.js'
-import { isSlow, RUN_ALONE } from './slow-files.js'
+import { isSlow, RUN_ALONE, runsInBackground } from './slow-files.js'
 
 // `run.js [--all] [--jobs N] [PART_OF_A_PATH…]` runs test files, each in a plain Node process. The command `tap` would add loaders to
 // each process, which take longer than most files do.
@@ -21,6 +21,7 @@ const { values, positionals } = parseArgs({
 // Many quick tests wait for disks and elections, so one more of them runs. The slow ones start several processes each.
 const jobs = Number(values.jobs ?? availableParallelism() + (values.all ? 0 : 1))
 const TIMEOUT_SECONDS = Number(process.env.TAP_TIMEOUT ?? (process.env.CI_FULL === '1' ? 7200 : 900))
+const BACKGROUND_TIMEOUT_SECONDS = Math.max(TIMEOUT_SECONDS, 3600)
 const REPEATED_CHARACTERS = 500
 
 const files = readdirSync(join(repository, 'test'), { recursive: true, encoding: 'utf8' })
@@ -30,21 +31,22 @@ const files = readdirSync(join(repository, 'test'), { recursive: true, encoding:
 const chosen = files.filter(file =>
   positionals.length > 0 ? positionals.some(part => file.includes(part)) : values.all || !isSlow(file)
 )
-const waiting = chosen.filter(file => !RUN_ALONE.includes(file))
+const background = chosen.filter(runsInBackground)
+const ordinary = chosen.filter(file => !RUN_ALONE.includes(file) && !runsInBackground(file))
 const totals = { passed: 0, failed: 0, skipped: 0 }
 /** The beginning of each failure is repeated at the end, because a long log is often shown only in part. */
 const failures: string[] = []
 
-await Promise.all(Array.from({ length: jobs }, work))
-waiting.push(...chosen.filter(file => RUN_ALONE.includes(file)))
-await work()
+const workers = Array.from({ length: jobs }, () => work(ordinary).then(() => work(background)))
+await Promise.all([...workers, work(background)])
+await work(chosen.filter(file => RUN_ALONE.includes(file)))
 for (const failure of failures) console.log(failure)
 if (chosen.length < files.length)
   console.log(`${chosen.length} of ${files.length} files ran; npm run test:all runs all`)
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`)
 process.exitCode = totals.failed > 0 || totals.passed + totals.skipped === 0 ? 1 : 0
 
-async function work(): Promise<void> {
+async function work(waiting: string[]): Promise<void> {
   for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
     const startMs = performance.now()
     const { passed, failed, skipped, details } = await run(file)
@@ -62,16 +64,18 @@ async function work(): Promise<void> {
 }
 
 async function run(file: string): Promise<Report> {
+  const timeoutSeconds = runsInBackground(file) ? BACKGROUND_TIMEOUT_SECONDS : TIMEOUT_SECONDS
   const child = spawn(process.execPath, [join('dist', file.replace(/\.ts$/, '.js'))], {
     cwd: repository,
-    env: { ...process.env, TAP_TIMEOUT: String(TIMEOUT_SECONDS) },
+    env: { ...process.env, TAP_TIMEOUT: String(timeoutSeconds) },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
     // Ends a test that is too busy to notice its own timeout.
-    timeout: (TIMEOUT_SECONDS + 30) * 1000,
+    timeout: (timeoutSeconds + 30) * 1000,
     killSignal: 'SIGKILL'
   })
   endWithThisProcess(child)
+  if (runsInBackground(file)) lowerPriority(child.pid!)
   let [output, errors] = ['', '']
   child.stdout.setEncoding('utf8').on('data', text => (output += text))
   child.stderr.setEncoding('utf8').on('data', text => (errors += text))
@@ -79,4 +83,15 @@ async function run(file: string): Promise<Report> {
   child.once('exit', () => setTimeout(() => child.stdio.map(pipe => pipe?.destroy()), 10_000).unref())
   const [exitCode] = (await once(child, 'close')) as [number | null]
   return readReport(`${output}\n${errors}`, exitCode)
+}
+
+function lowerPriority(pid: number): void {
+  const nice = constants.priority.PRIORITY_LOW
+  setPriority(pid, nice)
+  try {
+    // Linux may share the processor between sessions first, and a detached process has one of its own: see sched(7).
+    writeFileSync(`/proc/${pid}/autogroup`, String(nice))
+  } catch {
+    // Elsewhere the priority of the process is enough.
+  }
 }

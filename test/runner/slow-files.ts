@@ -82,6 +82,16 @@ export const RUN_ALONE = [
   'test/hostile/bounds.test.ts'
 ]
 
+/**
+ * Beginnings of the paths of long tests that run on simulated time. Being slowed down cannot change their result, so they run beside the
+ * others at the lowest priority, on the processor time that those leave while they wait.
+ */
+const RUN_IN_BACKGROUND = ['test/simulation/cluster/', 'test/simulation/simulation.test.ts']
+
+export function runsInBackground(file: string): boolean {
+  return RUN_IN_BACKGROUND.some(start => file.startsWith(start))
+}
+
 export function isSlow(file: string): boolean {
   return SLOW_FILES.some(start => file.startsWith(start)) && !ALWAYS_RUN.includes(file)
 }

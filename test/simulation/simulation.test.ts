@@ -16,8 +16,6 @@ const NODE_STEPS = 300
 const NEW_SHARE = 0.1
 const NEWEST_SEED = 2 ** 31
 
-t.setTimeout(IS_FULL ? 1_800_000 : 900_000)
-
 t.test('seeds that failed in the past now keep every rule', async t => {
   for (const { found, ...request } of keptSeeds()) {
     const { failure } = await runSeed(request)
