@@ -7,6 +7,7 @@ import { BytesClient } from './client.js'
 import { median, verdict } from './raft/figures.js'
 import { cpuMicros } from './raft/process-cpu.js'
 import { Appender } from './scenarios/append.js'
+import { timeRestart } from './scenarios/restart.js'
 
 const IN_FLIGHT = 64
 /** Time for the last checkpoint, and for groups to come to rest. */
@@ -50,16 +51,10 @@ async function measure(count: number) {
 
 /** Resolves with the median time of a start in milliseconds. */
 async function restartAll(cluster: ManyContexts): Promise<number> {
-  const startsMs: number[] = []
-  const cpuMs: number[] = []
-  for (const node of NODES) {
-    await cluster.nodes.server(node).stop('SIGTERM', cluster.deadlineMs)
-    const beganMs = performance.now()
-    const { pid } = await cluster.nodes.start(node)
-    startsMs.push(performance.now() - beganMs)
-    cpuMs.push(cpuMicros([pid]) / 1000)
-    await cluster.ready(node)
-  }
+  const starts = []
+  for (const node of NODES) starts.push(await timeRestart(cluster, node))
+  const startsMs = starts.map(start => start.startMs)
+  const cpuMs = starts.map(start => start.cpuMs)
   show('start, ms', startsMs)
   show('start, ms of processor time', cpuMs)
   return median(startsMs)

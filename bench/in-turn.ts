@@ -19,7 +19,12 @@ export interface Turns {
   readonly seconds: number
   /** Duration of the warm-up of each case, before the first round. */
   readonly warmUpSeconds: number
+  /** Default: all. */
+  readonly scenarios?: readonly Scenario[] | undefined
 }
+
+export const SCENARIOS = ['append', 'stream', 'command'] as const
+type Scenario = (typeof SCENARIOS)[number]
 
 /** Server time per operation of each candidate in one case: the median, and the median ratio to the first candidate in the same round. */
 export interface Comparison {
@@ -43,11 +48,11 @@ export async function inTurn(candidates: readonly Candidate[], turns: Turns): Pr
     for (const candidate of candidates) all.push(await start(candidate))
     for (const one of all) {
       await fill(one.clients, PERMITS * 2)
-      await measure(one, turns.warmUpSeconds)
+      await measure(one, turns.warmUpSeconds, turns.scenarios)
     }
     for (let round = 0; round < turns.rounds; round++) {
       for (const one of round % 2 === 0 ? all : all.toReversed())
-        one.rows.push(await measure(one, turns.seconds))
+        one.rows.push(await measure(one, turns.seconds, turns.scenarios))
     }
   } finally {
     for (const { server, clients } of all) {
@@ -72,14 +77,18 @@ async function start(candidate: Candidate): Promise<Running> {
   return { ...candidate, server, connect, clients: [connect(), connect()], rows: [] }
 }
 
-async function measure({ server, connect, clients }: Running, seconds: number): Promise<Row[]> {
+async function measure(
+  { server, connect, clients }: Running,
+  seconds: number,
+  scenarios: readonly Scenario[] = SCENARIOS
+): Promise<Row[]> {
   const load = { seconds, warmUpSeconds: 0.1, serverPid: server.pid }
-  return [
-    ...(await append(clients[0], load)),
-    ...(await stream(clients[0], load)),
-    ...(await commands(...clients, load)),
-    ...(await commandsOfMany(connect, clients[1], load))
-  ]
+  const rows: Row[] = []
+  if (scenarios.includes('append')) rows.push(...(await append(clients[0], load)))
+  if (scenarios.includes('stream')) rows.push(...(await stream(clients[0], load)))
+  if (scenarios.includes('command'))
+    rows.push(...(await commands(...clients, load)), ...(await commandsOfMany(connect, clients[1], load)))
+  return rows
 }
 
 function compare(all: readonly Running[]): Comparison[] {

@@ -1,18 +1,25 @@
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { comparisonText, inTurn } from './in-turn.js'
+import { comparisonText, inTurn, SCENARIOS } from './in-turn.js'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { rounds: { type: 'string', default: '15' }, seconds: { type: 'string', default: '0.5' } }
+  options: {
+    rounds: { type: 'string', default: '15' },
+    seconds: { type: 'string', default: '0.5' },
+    only: { type: 'string' }
+  }
 })
-if (positionals.length < 2) {
-  console.error('usage: npm run bench:versions -- [--rounds N] [--seconds N] NAME=CHECKOUT NAME=CHECKOUT ...')
+const scenarios = SCENARIOS.filter(name => (values.only ?? name) === name)
+if (positionals.length < 2 || scenarios.length === 0) {
+  console.error(
+    'usage: npm run bench:versions -- [--rounds N] [--seconds N] [--only append|stream|command] NAME=CHECKOUT NAME=CHECKOUT ...'
+  )
   process.exit(2)
 }
 const candidates = positionals.map(argument => {
   const [name = '', checkout = '.'] = argument.split('=')
   return { name, options: { checkout: resolve(checkout) } }
 })
-const turns = { rounds: Number(values.rounds), seconds: Number(values.seconds), warmUpSeconds: 4 }
+const turns = { rounds: Number(values.rounds), seconds: Number(values.seconds), warmUpSeconds: 4, scenarios }
 for (const comparison of await inTurn(candidates, turns)) console.log(comparisonText(comparison))

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ClusterProcesses, type ListedContext, until } from '../../support/cluster-processes.js'
+import type { ServerProcess, ServerProcessOptions } from '../../support/server-process.js'
 
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 export const NEWCOMER = 'node-4'
@@ -14,7 +15,10 @@ export class ManyContexts {
   readonly names: readonly string[]
   readonly deadlineMs: number
 
-  constructor(count: number) {
+  constructor(
+    count: number,
+    private readonly options: Pick<ServerProcessOptions, 'checkout'> = {}
+  ) {
     this.names = Array.from({ length: count }, (_, i) => `tenant-${i}`)
     this.deadlineMs = 120_000 + 500 * count
   }
@@ -34,10 +38,15 @@ export class ManyContexts {
       NODES.map(node => {
         const directory = mkdtempSync(join(tmpdir(), 'myelin-server-'))
         writeFileSync(join(directory, 'cluster-template.yml'), text)
-        return this.nodes.start(node, { directory, startDeadlineMs: this.deadlineMs })
+        return this.nodes.start(node, { ...this.options, directory, startDeadlineMs: this.deadlineMs })
       })
     )
     await this.#haveMembers(NODES.length)
+  }
+
+  /** Starts a node again that has been stopped. */
+  start(node: string): Promise<ServerProcess> {
+    return this.nodes.start(node, this.options)
   }
 
   /** Registers a fourth node, and waits until it is a primary of all contexts. */

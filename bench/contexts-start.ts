@@ -1,0 +1,43 @@
+// Compares the start of a node that has many contexts with that of the last release. Both clusters run, and restart their nodes in turn.
+import { parseArgs } from 'node:util'
+import { ContextHistories } from '../test/cluster/processes/context-histories.js'
+import { ManyContexts, NODES } from '../test/cluster/processes/many-contexts.js'
+import { LAST_RELEASE, lastReleaseServer } from '../test/upgrade/last-release.js'
+import { median, verdict } from './raft/figures.js'
+import { timeRestart } from './scenarios/restart.js'
+
+const RATIO_MAX = 1.2
+
+const { values } = parseArgs({
+  options: { contexts: { type: 'string', default: '1000' }, rounds: { type: 'string', default: '9' } }
+})
+const before = new ManyContexts(Number(values.contexts), { checkout: lastReleaseServer() })
+const now = new ManyContexts(Number(values.contexts))
+try {
+  for (const cluster of [before, now]) {
+    await cluster.form()
+    const clients = new ContextHistories(cluster)
+    await clients.appendToAll(NODES[0]).finally(() => clients.close())
+  }
+  const ratios = { startMs: [] as number[], cpuMs: [] as number[] }
+  for (let round = 0; round < Number(values.rounds); round++) {
+    const node = NODES[round % NODES.length]!
+    const isReversed = round % 2 === 1
+    const first = await timeRestart(isReversed ? now : before, node)
+    const second = await timeRestart(isReversed ? before : now, node)
+    const [old, current] = isReversed ? [second, first] : [first, second]
+    for (const figure of ['startMs', 'cpuMs'] as const) ratios[figure].push(current[figure] / old[figure])
+    const texts = [old, current].map(
+      one => `${one.startMs.toFixed(0)} ms (${one.cpuMs.toFixed(0)} ms of CPU)`
+    )
+    console.log(`${node}: ${LAST_RELEASE} ${texts[0]}, now ${texts[1]}`)
+  }
+  const ratio = median(ratios.startMs)
+  console.log(`CPU time of a start: ${median(ratios.cpuMs).toFixed(2)} times that of ${LAST_RELEASE}`)
+  console.log(
+    `start: ${ratio.toFixed(2)} times as long ${verdict(ratio <= RATIO_MAX, `at most ${RATIO_MAX}`)}`
+  )
+  if (ratio > RATIO_MAX) process.exitCode = 1
+} finally {
+  await Promise.all([before.nodes.remove(), now.nodes.remove()])
+}
