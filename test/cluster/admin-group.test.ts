@@ -30,6 +30,7 @@ t.test('a checkpoint that is written before the configuration arrives records th
   const options = {
     eventStore: { checkpointer } as unknown as EventStore,
     sequencer: sequencer as unknown as Sequencer,
+    consensus: { membershipOf: () => undefined },
     log: silentLogger,
     changed: async () => {},
     schema: CHANGE_SCHEMA,

@@ -1,4 +1,10 @@
-import type { CommittedEntry, GroupPosition, OpenedGroup, StateMachine } from '../../consensus/index.js'
+import type {
+  CommittedEntry,
+  Consensus,
+  GroupPosition,
+  OpenedGroup,
+  StateMachine
+} from '../../consensus/index.js'
 import {
   type CheckpointCut,
   type EventStore,
@@ -39,6 +45,7 @@ type Payload = Partial<MetadataState> & {
 export interface AdminGroupOptions {
   readonly eventStore: EventStore
   readonly sequencer: Sequencer
+  readonly consensus: Pick<Consensus, 'membershipOf'>
   readonly log: Logger
   /** The changes that this node knows. */
   readonly schema: ChangeSchema
@@ -95,8 +102,11 @@ export class AdminGroup {
   /** This node's id in the group; undefined while it belongs to no cluster. */
   get ownId(): number | undefined {
     if (this.#membershipState?.kind === 'joining') return this.#membershipState.member
-    const position = this.#isRunning ? this.options.sequencer.applied(ADMIN_GROUP) : this.#corruptAt
-    return (position?.membership as { self: number } | undefined)?.self
+    // Every client call asks for this, and `applied` would copy the history of the log.
+    const membership = this.#isRunning
+      ? this.options.consensus.membershipOf(ADMIN_GROUP)
+      : this.#corruptAt?.membership
+    return (membership as { self: number } | undefined)?.self
   }
 
   /** Log index up to which the configuration is known here. */
