@@ -1,9 +1,9 @@
-import t from 'tap'
+import t, { type Test } from 'tap'
 import type { QuarantineStatus } from '../../src/cluster/index.js'
 import { ClusterProcesses, runMyelin, until } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
 
-t.test('an operator lists, restores and purges what an unregistered node has kept', async t => {
+async function startThreeNodes(t: Test) {
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
   const [first, second] = await Promise.all([
@@ -11,6 +11,11 @@ t.test('an operator lists, restores and purges what an unregistered node has kep
     nodes.start('node-2'),
     nodes.start('node-3')
   ])
+  return { nodes, first, second }
+}
+
+t.test('an operator lists, restores and purges what an unregistered node has kept', async t => {
+  const { nodes, first, second } = await startThreeNodes(t)
   const run = async (node: string, line: string) => {
     const { exitCode, output, errors } = await nodes.run(node, ...line.split(' '))
     t.equal(exitCode, 0, `${line} ${errors}`)
@@ -68,13 +73,7 @@ t.test('an operator lists, restores and purges what an unregistered node has kep
 })
 
 t.test('the command that a restore prints works for a node that is no member of _admin', async t => {
-  const nodes = new ClusterProcesses()
-  t.teardown(() => nodes.remove())
-  const [first, second] = await Promise.all([
-    nodes.start('node-1'),
-    nodes.start('node-2'),
-    nodes.start('node-3')
-  ])
+  const { nodes, first, second } = await startThreeNodes(t)
   const run = async (node: string, line: string) => (await nodes.run(node, ...line.split(' '))).output
   await run('node-1', 'init-cluster')
   for (const node of ['node-2', 'node-3']) {

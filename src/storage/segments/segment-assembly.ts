@@ -31,8 +31,10 @@ export interface AssemblyOptions {
   readonly sources: readonly RecordSource[]
   /** Gets the bytes of the file in order. They are right only if the assembly succeeds. */
   readonly write: (bytes: Buffer) => Promise<void>
-  /** Gives frames that take the place of events which no source has. Without it, such an event ends the assembly. With it,
-   * the records are proved to be the right ones only if all their headers are left. */
+  /**
+   * Gives frames that take the place of events which no source has. Without it, such an event ends the assembly. With it, the records are
+   * proved to be the right ones only if all their headers are left.
+   */
   readonly fill?: ((lost: LostFrames) => Buffer) | undefined
   /** With `fill`: the events before this token are deleted, so the files of a source may begin here. */
   readonly deletedBefore?: number

@@ -1,7 +1,10 @@
 import t, { type Test } from 'tap'
 import { source } from '../../eventstore/dcb/dcb-fixture.js'
+import { event } from '../../eventstore/store-fixture.js'
+import { transform } from '../../eventstore/transformations/transformation-fixture.js'
 import { BackupVolume, gapsIn } from '../../plugins/backup/memory-backups.js'
 import type { MemoryDisk } from '../memory/memory-node.js'
+import { until } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, flip, recordOf, scrub, untilHealed, whileDown } from './corruption.js'
 
@@ -78,3 +81,22 @@ for (const [what, destroy, lost] of [
     await untilHealed(tiered, 'a', 's')
     t.same(await tiered.read('a'), range(0, 35))
   })
+
+t.test('after a transformed file is given up, the primaries get new replicas as the manual says', async t => {
+  const tiered = await offloaded(t, { segmentBytes: 100_000 })
+  const { admin, nodes, group } = tiered
+  const applied = (name: string) => nodes.node(name).consensus.status(group)?.applied
+  await transform(tiered.store('a'), new Map([[18, event('long', 18, 1018, 'erased')]]))
+  await until('s has caught up', () => applied('s') === applied('a'))
+  await whileDown(tiered, ['s'], fs => fs.remove(fileOf(16)))
+  await scrub(tiered, 's')
+  t.same(await eventually(() => nodes.node('s').cluster.repair.acceptLoss(CONTEXT)), [[16, 32]])
+
+  await admin.setMember(CONTEXT, { node: 's', role: 'PRIMARY' })
+  await eventually(() => admin.removeMember(CONTEXT, 'a'))
+  await until('a has left', () => applied('a') === undefined)
+  await admin.setMember(CONTEXT, { node: 'a', role: 'PRIMARY' })
+  await tiered.untilEvent(34, 'a')
+  await untilHealed(tiered, 'a', 's')
+  t.same(await tiered.read('a'), range(0, 35))
+})

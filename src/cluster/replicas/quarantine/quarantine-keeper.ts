@@ -82,6 +82,7 @@ const PRESERVED = 'an operator has ordered that these files be preserved'
  */
 export class QuarantineKeeper {
   readonly #entries = new Map<string, Progress>()
+  #refreshing = Promise.resolve()
   #timer: Timer | undefined
   #isStopped = false
 
@@ -219,7 +220,14 @@ export class QuarantineKeeper {
     this.start()
   }
 
-  async #refresh(): Promise<void> {
+  /** One at a time, because an older listing that ends later would drop the entries that a newer one has found. */
+  #refresh(): Promise<void> {
+    const readEntries = () => this.#readEntries()
+    this.#refreshing = this.#refreshing.then(readEntries, readEntries)
+    return this.#refreshing
+  }
+
+  async #readEntries(): Promise<void> {
     const { quarantine } = this.options.eventStore
     const entries = await quarantine.list()
     const ids = new Set(entries.map(({ id }) => id))
