@@ -194,8 +194,8 @@ export class RunningContext implements StateMachine {
     } catch (error) {
       this.#participant.hold()
       replaced(old)
-      // Reopening finishes the install, and has corrupt files repaired.
-      if (error instanceof StorageDamagedError || error instanceof StorageIoError)
+      // Reopening finishes the install once there is space, and has corrupt files repaired.
+      if ([StorageDamagedError, StorageIoError, StorageFullError].some(kind => error instanceof kind))
         this.options.onStorageFailure(error)
       else this.options.ports.onFatal(error)
       throw error
