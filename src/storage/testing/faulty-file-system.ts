@@ -228,8 +228,12 @@ export class FaultyFileSystem implements FileSystem {
 
   async syncDirectory(path: string): Promise<boolean> {
     this.#step('syncDirectory', path)
-    const isHere = (change: DirectoryChange) =>
-      dirname(change.kind === 'rename' ? change.to : change.path) === path
+    // A directory without files does not exist here, so nobody can list and remove it. The sync of its parent makes its end durable.
+    const isGone = (directory: string) => dirname(directory) === path && this.#pathsBelow(directory).length === 0
+    const isHere = (change: DirectoryChange) => {
+      const directory = dirname(change.kind === 'rename' ? change.to : change.path)
+      return directory === path || isGone(directory)
+    }
     for (const change of this.#unsynced.filter(isHere)) applyTo(this.#durable, change)
     this.#unsynced = this.#unsynced.filter(change => !isHere(change))
     return true

@@ -35,7 +35,7 @@ export async function repairFromBackup(operator: Operator, metadata: ClusterMeta
     .map(([path, { content }]) => [path.slice(folder.length), Buffer.from(content)] as const)
   const directory = `${EVENTS_DIRECTORY}/${context.directory}`
   const isRepaired = () =>
-    event.isDeletable ||
+    members.some(({ serving }) => (serving?.eventStore.find(context)?.firstToken() ?? 0) > event.token!) ||
     members.some(({ disks }) => world.copies.readableOn(disks.events, directory).has(event.id))
   const corrupt = ({ disks: { events }, name }: Machine) => {
     for (const [path, file] of events.files) {

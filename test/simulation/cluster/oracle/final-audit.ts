@@ -12,7 +12,10 @@ import type { EventRecord } from './history.js'
 import { statusProblem } from './status.js'
 
 const RETRY_MS = 3000
-const AUDIT_MS_MAX = 60_000
+/** A compaction reports its wait for the quarantine after a minute, and then the operator has to act. */
+const AUDIT_MS_MAX = 90_000
+/** Events with a longer retention time need not expire during the audit. */
+const RETENTION_MS_MAX = 30_000
 
 /** Something that is wrong now, and that the cluster may still put right by itself. */
 type Problem = readonly [Rule, string] | undefined
@@ -135,7 +138,7 @@ export class FinalAudit {
     const first = history.at(store.firstToken())
     const isDeleting =
       metaData['event.retention-deletes-last-copy'] === 'true' && Number.isFinite(history.retentionMs)
-    if (!isDeleting || first === undefined || history.retentionMs > AUDIT_MS_MAX / 2) return undefined
+    if (!isDeleting || first === undefined || history.retentionMs > RETENTION_MS_MAX) return undefined
     return [
       'timely deletion',
       `${server.name} still has ${first}, ${this.world.clock.now - first.sentAtMs} ms after it was sent`
