@@ -88,7 +88,7 @@ function removalOfDead(
   facts: GroupFacts
 ): MemberChange[] | undefined {
   const { membership } = facts
-  const gone = dead.find(member => staysUsable(facts, member))
+  const gone = dead.find(member => mayGo(member, desired, facts))
   if (gone === undefined) return undefined
   const successor = desired.find(
     ({ node, id }) => node === gone.node && roleOf(membership, { id }) === undefined
@@ -128,7 +128,7 @@ function departure(
   const { membership } = facts
   const { self } = membership
   const demoted = desired.filter(member => rise(membership, member) < 0)
-  const going = [...leavers, ...demoted].filter(member => staysUsable(facts, member))
+  const going = [...leavers, ...demoted].filter(member => mayGo(member, desired, facts))
   const primaries = desired.filter(({ role }) => role === 'PRIMARY')
   // As the last primary, a member could never make room for the new member of its own node. So it goes while there are others.
   const urgent = primaries.some(member => roleOf(membership, member) === 'PRIMARY')
@@ -149,6 +149,18 @@ function departure(
 /** A new member gets a role in which it counts only after it has caught up. */
 function addition(member: Member): MemberChange {
   return { kind: 'add', member: isCounting(member) ? { ...member, role: 'PASSIVE_BACKUP' } : member }
+}
+
+function mayGo(member: Member, desired: readonly Member[], facts: GroupFacts): boolean {
+  return staysUsable(facts, member) && !mustLeadMeanwhile(member, desired, facts.membership)
+}
+
+/** The only desired primary is a new member on the node of the only other primary. This one has to lead while that node starts anew. */
+function mustLeadMeanwhile(member: Member, desired: readonly Member[], membership: Membership): boolean {
+  const [next, ...more] = desired.filter(({ role }) => role === 'PRIMARY')
+  if (next === undefined || more.length > 0 || roleOf(membership, member) !== 'PRIMARY') return false
+  const others = membership.members.filter(({ id, role }) => role === 'PRIMARY' && id !== member.id)
+  return others.length > 0 && others.every(({ id, node }) => node === next.node && id !== next.id)
 }
 
 /** True if a majority of the other primaries answers. Without it, the group could confirm nothing after this member is gone. */

@@ -76,6 +76,18 @@ const TABLE: readonly [claim: string, wanted: Member[], GroupFacts, Step | 'wait
     }
   ],
   [
+    'the second of two primaries stays, also while it is down, if it has to lead while the first starts anew',
+    [member(3, P, 'n1'), member(2, AB)],
+    facts([member(1), member(2)], { 2: { isActive: false } }),
+    'wait'
+  ],
+  [
+    'a dead primary that is to leave stays for the same reason',
+    [member(3, P, 'n1')],
+    facts([member(1), member(2)], { 2: { isActive: false } }),
+    'wait'
+  ],
+  [
     'a new primary is first added as a passive backup',
     [member(1), member(2)],
     facts([member(1)]),
