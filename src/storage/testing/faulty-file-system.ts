@@ -229,13 +229,19 @@ export class FaultyFileSystem implements FileSystem {
   async syncDirectory(path: string): Promise<boolean> {
     this.#step('syncDirectory', path)
     // A directory without files does not exist here, so nobody can list and remove it. The sync of its parent makes its end durable.
-    const isGone = (directory: string) => dirname(directory) === path && this.#pathsBelow(directory).length === 0
-    const isHere = (change: DirectoryChange) => {
-      const directory = dirname(change.kind === 'rename' ? change.to : change.path)
-      return directory === path || isGone(directory)
+    const isGone = (directory: string) =>
+      dirname(directory) === path && this.#pathsBelow(directory).length === 0
+    const due = new Set<DirectoryChange>()
+    // A durable rename includes the creation of its source, which could otherwise bring the file back under its old name.
+    const sources = new Set<string>()
+    for (const change of this.#unsynced.toReversed()) {
+      const target = change.kind === 'rename' ? change.to : change.path
+      if (dirname(target) !== path && !isGone(dirname(target)) && !sources.has(target)) continue
+      due.add(change)
+      if (change.kind === 'rename') sources.add(change.from)
     }
-    for (const change of this.#unsynced.filter(isHere)) applyTo(this.#durable, change)
-    this.#unsynced = this.#unsynced.filter(change => !isHere(change))
+    for (const change of this.#unsynced) if (due.has(change)) applyTo(this.#durable, change)
+    this.#unsynced = this.#unsynced.filter(change => !due.has(change))
     return true
   }
 
