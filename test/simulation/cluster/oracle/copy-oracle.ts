@@ -63,7 +63,11 @@ export class CopyOracle {
         ({ node, role }) => node !== machine.name && !(isSecondary && role === 'PRIMARY')
       )
       const directory = `${EVENTS_DIRECTORY}/${context.directory}`
-      const copies = holders.map(({ node }) => this.readableOn(world.machine(node).disks.events, directory))
+      // A member may discard what it has received of an unfinished transfer.
+      const isKept = (path: string) => !path.includes('/incoming-')
+      const copies = holders.map(({ node }) =>
+        this.readableOn(world.machine(node).disks.events, directory, isKept)
+      )
       const history = world.ledger.historyOf(context)
       // A context with a SECONDARY deletes nothing, so it still has to serve the events that it was once allowed to delete.
       return events.every(
@@ -74,8 +78,8 @@ export class CopyOracle {
   }
 
   /** The events that are intact in the files of a volume, or in those below a directory. */
-  readableOn(volume: FaultyFileSystem, directory = ''): Set<number> {
-    const files = [...volume.files].filter(([path]) => path.startsWith(`${directory}/`))
+  readableOn(volume: FaultyFileSystem, directory = '', isWanted = (_path: string) => true): Set<number> {
+    const files = [...volume.files].filter(([path]) => path.startsWith(`${directory}/`) && isWanted(path))
     return new Set(files.flatMap(([, file]) => [...this.#parse(file).readable]))
   }
 
