@@ -63,10 +63,17 @@ export function nextStepKeeping(
   desired: readonly Member[],
   facts: GroupFacts
 ): Step {
+  const { membership } = facts
+  // `nextStep` cannot see this once a needed member hides its successor.
+  const mustStay = (member: Member) =>
+    needed.length > 0 &&
+    !needed.some(({ id }) => id === member.id) &&
+    mustLeadMeanwhile(member, desired, membership)
+  const kept = [...needed, ...membership.members.filter(mustStay)]
   const others = desired.filter(
-    ({ id, node }) => !needed.some(member => member.id === id || member.node === node)
+    ({ id, node }) => !kept.some(member => member.id === id || member.node === node)
   )
-  const step = nextStep([...others, ...needed], facts)
+  const step = nextStep([...others, ...kept], facts)
   if (step.kind !== 'settled' || needed.length === 0) return step
   return {
     kind: 'wait',

@@ -1,5 +1,10 @@
 import t from 'tap'
-import { type GroupFacts, nextStep, type Step } from '../../../src/cluster/membership/next-step.js'
+import {
+  type GroupFacts,
+  nextStep,
+  nextStepKeeping,
+  type Step
+} from '../../../src/cluster/membership/next-step.js'
 import type { GroupRole, Member, MemberChange } from '../../../src/consensus/index.js'
 
 interface Peer {
@@ -290,3 +295,14 @@ function taking(members: readonly Member[], taken: MemberChange): readonly Membe
   if (taken.kind === 'remove') return members.filter(({ id }) => id !== taken.id)
   return members.map(other => (other.id === taken.id ? { ...other, ...taken } : other))
 }
+
+t.test(
+  'the second of two primaries also stays while the first, which is to start anew, is still needed',
+  async t => {
+    const desired = [member(3, P, 'n1'), member(2, 'SECONDARY')]
+    t.same(nextStepKeeping([member(1)], desired, facts([member(1), member(2)])), {
+      kind: 'wait',
+      for: 'other members to fetch the old events of n1'
+    })
+  }
+)
