@@ -34,6 +34,7 @@ export type { ChangeRequest } from './parts/transformations/transformation-calls
 export { Sequencer } from './ports.js'
 export { FROM_BACKUP, PreservedFolder } from './preserved/preserved-folder.js'
 export type { StoreEnd } from './preserved/preserved-stores.js'
+export { ReturnedSegments } from './preserved/returned-segments.js'
 export type { EventTracker } from './read/event-tracker.js'
 export type { QuarantineEntry, QuarantineReason } from './removal/quarantine.js'
 export type { QuarantinedEvents, TokenRange } from './removal/quarantined-events.js'

@@ -223,7 +223,7 @@ export class ClusterRepair {
         return supplies
       },
       stubs: async range => (await Promise.all(records.map(member => member.stubs(range)))).flat(),
-      summaries: (segment, nextToken) => findSummaries(context, segment, nextToken)
+      summaries: (...wanted) => findSummaries(context, ...wanted)
     }
   }
 

@@ -40,11 +40,14 @@ export class RemoteReads {
   async findSummaries(
     { name, group }: ContextName,
     segment: number,
-    nextToken?: number
+    nextToken?: number,
+    versionMin?: number
   ): Promise<SegmentSummary[]> {
     const nodes = this.#candidates(group).filter(node => this.options.connected().includes(node))
     const answers = await Promise.all(
-      nodes.map(node => this.calls.summary(node, { name, group, segment, nextToken }).catch(() => null))
+      nodes.map(node =>
+        this.calls.summary(node, { name, group, segment, nextToken, versionMin }).catch(() => null)
+      )
     )
     return answers
       .filter(summary => summary !== null)

@@ -1,3 +1,4 @@
+import { ReturnedSegments } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { callNode } from '../../peers/index.js'
 import { type SegmentSummary, StorageDamagedError } from '../../storage/index.js'
@@ -23,6 +24,8 @@ interface SummaryCall extends ContextName {
   readonly segment: number
   /** Absent: only a file that the node really has. Release 0.3.0 ignores it. */
   readonly nextToken?: number | undefined
+  /** With this, files of at least this version count too if the node has brought them back in a preserved store. */
+  readonly versionMin?: number | undefined
 }
 
 const ReplicaMethod = {
@@ -113,9 +116,15 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
   ]
 }
 
-async function summaryFor(replica: LocalReplica | undefined, { segment, nextToken }: SummaryCall) {
+async function summaryFor(
+  replica: LocalReplica | undefined,
+  { segment, nextToken, versionMin }: SummaryCall
+) {
   if (replica === undefined) return undefined
-  const { segments, parts } = replica.state
+  const { segments, parts, options } = replica.state
+  // Such a member is empty until its first transfer, for which the caller may need this very segment.
+  if (segments.nextToken === 0 && nextToken !== undefined && versionMin !== undefined)
+    return new ReturnedSegments(options).describeRewritten([segment, nextToken], versionMin)
   const own = segments.old.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)
   if (nextToken === undefined || own?.nextToken === nextToken) return own
   // While a transformation is under way, one of the files with these tokens may have its changes, and the next one not.

@@ -46,8 +46,11 @@ export interface RepairSources {
   supplies(): Promise<ReadonlyMap<string, Supply>>
   /** The segments with any of these tokens that other members have offloaded. */
   stubs(range: TokenRange): Promise<readonly SegmentSummary[]>
-  /** The files that other members have from this token on, the newest version first. With `nextToken`, those that they would have up to there. */
-  summaries(segment: number, nextToken?: number): Promise<readonly SegmentSummary[]>
+  /**
+   * The files that other members have from this token on, the newest version first. With `nextToken`, those that they would have up to
+   * there. With `versionMin`, also files of at least that version in preserved stores that new members have brought back.
+   */
+  summaries(segment: number, nextToken?: number, versionMin?: number): Promise<readonly SegmentSummary[]>
 }
 
 export const NO_SOURCES: RepairSources = {

@@ -1,5 +1,11 @@
 import { join } from 'node:path'
-import { parseSegmentFileName, removeSegments, type SegmentSummary } from '../../storage/index.js'
+import {
+  parseSegmentFileName,
+  removeSegments,
+  type SegmentSummary,
+  SegmentViews,
+  type TokenRange
+} from '../../storage/index.js'
 import { quarantineBeside, quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import { RETURNED } from '../transfer/segment-install.js'
 import { PRESERVED, PreservedFolder } from './preserved-folder.js'
@@ -41,6 +47,17 @@ export class ReturnedSegments {
     const { segments } = await this.#folder.manifest()
     const dropped = new Set(segments.filter(({ isDropped }) => isDropped).map(({ segment }) => segment))
     return { directory: this.#folder.path, segments, dropped }
+  }
+
+  /**
+   * The file that these tokens would make. Undefined unless all files that hold them have at least this version, because a transformation
+   * may have been under way when the store was preserved.
+   */
+  async describeRewritten([from, to]: TokenRange, versionMin: number): Promise<SegmentSummary | undefined> {
+    const { directory, segments = [] } = (await this.find()) ?? {}
+    const holding = segments.filter(({ segment, nextToken }) => segment < to && from < nextToken)
+    if (holding.length === 0 || holding.some(({ version = 0 }) => version < versionMin)) return undefined
+    return SegmentViews.inDirectory(this.place.fs, directory!, [this.place.suffix]).describe(from, to)
   }
 
   /** Gives up the files that no transfer has taken. They go to quarantine, because the leader may have only stubs of them. */

@@ -4,7 +4,7 @@ import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { beginApplying, isFinished } from '../../eventstore/transformations/transformation-fixture.js'
 import { until } from '../memory/memory-nodes.js'
-import { CONTEXT, range, TieredNodes } from '../retention/tiered-nodes.js'
+import { AT_ONCE, CONTEXT, range, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf } from './corruption.js'
 
 const CHANGES = new Map([3, 13].map(token => [token, event('long', token, 1000 + token, 'erased')]))
@@ -56,3 +56,31 @@ t.test('a rewritten file that the manifest does not know yet is not repaired to 
   await until('both have finished', () => ['a', 'b'].every(name => isFinished(tiered.store(name))))
   t.ok(fs.contentOf(fileOf(0).replace(CONTEXT, `${CONTEXT}.2`)).equals(rewritten))
 })
+
+t.test(
+  'a primary with outdated stubs gets the rewritten files from the preserved store of a SECONDARY',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' }, { secondaryTimeoutMs: 500 })
+    const { admin, nodes } = tiered
+    await tiered.fill(25)
+    await admin.updateContext(CONTEXT, AT_ONCE)
+    await tiered.untilFiles({ a: '--E', s: 'EEE' })
+    const { fs } = nodes.node('a').disk
+    fs.injectFault((operation, path) =>
+      operation === 'write' && path.endsWith('rewritten.unfinished')
+        ? new StorageFullError('full')
+        : undefined
+    )
+    await beginApplying(tiered.store('a'), CHANGES)
+    await until(
+      's has rewritten its files',
+      () => tiered.logged('an event segment was rewritten').length === 2
+    )
+    await preserveAndCreate(tiered, 'a')
+    await admin.setMember(CONTEXT, { node: 's', role: 'SECONDARY' })
+    fs.injectFault(undefined)
+    await until('a has finished', () => isFinished(tiered.store('a')))
+    await tiered.untilEvent(24, 's')
+    t.same(await tiered.read('a'), range(0, 25))
+  }
+)

@@ -81,7 +81,7 @@ async function fetchRewritten(
 ): Promise<boolean> {
   const { context } = place.state
   const { records: sources, summaries } = await place.repairSources()
-  const [wanted] = await summaries(segment, context.segments.segmentOf(segment).nextToken)
+  const [wanted] = await summaries(segment, context.segments.segmentOf(segment).nextToken, number)
   if (wanted === undefined || (wanted.version ?? 0) < number) return false
   await withNewFile(context, async path => {
     const { replace } = await context.segments.versions.rebuild({ wanted, sources, path })
@@ -109,7 +109,7 @@ function adoptSegment(
   const { segments } = state.context
   const { nextToken } = segments.segmentOf(segment)
   return waits.until(`no SECONDARY has rewritten the events from token ${segment} on yet`, async () => {
-    const newer = (await (await repairSources()).summaries(segment, nextToken)).find(
+    const newer = (await (await repairSources()).summaries(segment, nextToken, number)).find(
       copy => (copy.version ?? 0) >= number
     )
     if (newer === undefined) return !segments.old.isDropped(segment)
