@@ -137,7 +137,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     },
     created: (record, member) => startFirstElection(record, member, { ...options, isConnected, isStopped }),
     ownIdIn: group =>
-      consensus.status(group)?.self ?? ownIdAt(eventStore.checkpointer.newest(group)?.position),
+      consensus.membershipOf(group)?.self ?? ownIdAt(eventStore.checkpointer.newest(group)?.position),
     isRemoved: (group, id) => removals.has(group, id, connected()),
     failuresChanged: () => reports.notify()
   })

@@ -45,8 +45,10 @@ export class ContextDirectories {
       isEmpty: names.length === 0,
       hasOtherFiles: !names.every(file => this.#isSegment(file) || file === LABEL_FILE)
     })
-    if (await fs.exists(other)) return found(other, await fs.list(other))
     const names = await fs.list(own)
+    // A directory with a label has always been free, so the other one was never needed.
+    if (names.includes(LABEL_FILE)) return found(own, names)
+    if (await fs.exists(other)) return found(other, await fs.list(other))
     return (await this.#isFree(own, names)) ? found(own, names) : found(other, [])
   }
 

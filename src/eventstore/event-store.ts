@@ -158,9 +158,14 @@ export class EventStore {
     assert(!this.#open.has(definition.name), 'an earlier context of the same name is closed first')
     if (damage !== undefined) return this.unavailable.markDamaged(definition, damage)
     try {
-      const storage = { checkpointer: this.checkpointer, directories: this.#directories }
-      await claimUnknownDirectory(definition, { ...this.ports, ...this.options, ...storage })
-      if (!this.#hasState(definition.group)) await this.files.labelIfEmpty(definition)
+      const { fs, sequencer } = this.ports
+      const storage = { fs, sequencer, checkpointer: this.checkpointer, directories: this.#directories }
+      await claimUnknownDirectory(definition, {
+        ...storage,
+        takeOverUnknown: this.options.takeOverUnknown ?? false
+      })
+      const isNew = !this.#hasState(definition.group)
+      if (isNew) await this.files.labelIfEmpty(definition)
       const context = await this.#openContext(definition)
       // An I/O error shows in `failure`, and a full disk is no reason to stay closed.
       if (this.hasFailed(definition)) await context.state.syncEvents().catch(() => {})
@@ -169,7 +174,9 @@ export class EventStore {
       this.unavailable.clear(definition)
       this.integrity.scrubber.opened(context.store)
       if (context.files.corrupt.length > 0) this.integrity.changed()
-      await this.files.label(definition, context.state.options.directory)
+      const label = () => this.files.label(definition, context.state.options.directory)
+      if (isNew || definition.resumeAt !== undefined) await label()
+      else this.files.labelQueue.add(definition.group, label)
     } catch (error) {
       await this.#notOpened(definition, error)
     }
@@ -254,6 +261,7 @@ export class EventStore {
 
   /** Closes a context and keeps its data, so that it can be opened again. `stopGroup` must end the applying of entries. */
   async closeContext(definition: ContextDefinition, stopGroup: () => Promise<void>): Promise<void> {
+    await this.files.labelQueue.finish(definition.group)
     await this.integrity.release(definition.group)
     const open = this.#running(definition)
     open?.stop()
@@ -345,6 +353,7 @@ export class EventStore {
   /** Finishes running operations, writes a last checkpoint, and closes all stores. */
   async close(): Promise<void> {
     this.#guard.stop()
+    await this.files.labelQueue.stop()
     await this.erasure.stop()
     await this.integrity.stop()
     for (const context of this.#open.values()) context.stop()

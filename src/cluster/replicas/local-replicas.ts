@@ -53,6 +53,8 @@ interface Failure extends FailingChange {
 const CONCURRENCY = 32
 /** A replica that is replaced needs a removal and a creation. More steps than this mean that one has not had its effect. */
 const STEPS_MAX = 8
+/** Begins what stands for the name of a context that neither the metadata nor a label has. */
+const UNNAMED = 'with id '
 const INQUIRY_INTERVAL_MS = 500
 const RETRY_MS = 5000
 /** Later changes do not wait for a step that has taken this long, such as the preserving of a large store. */
@@ -240,7 +242,7 @@ export class LocalReplicas {
   }
 
   #nameOf(id: number): string {
-    return (this.options.metadata().findById(id) ?? this.#replicas.get(id)?.context)?.name ?? `with id ${id}`
+    return (this.options.metadata().findById(id) ?? this.#replicas.get(id)?.context)?.name ?? UNNAMED + id
   }
 
   #needsConversion(id: number): boolean {
@@ -258,8 +260,13 @@ export class LocalReplicas {
   async #reconcileName(name: string): Promise<void> {
     const { metadata, clock } = this.options
     this.#busySinceMs.set(name, clock.monotonicMs())
-    const isLive = (id: number) => metadata().findById(id) !== undefined
-    const former = [...this.#replicas.keys()].filter(id => !isLive(id) && this.#nameOf(id) === name)
+    const former: number[] = []
+    // A start runs this for each of thousands of contexts, so the cheap comparison comes first.
+    const isUnnamed = name.startsWith(UNNAMED)
+    this.#replicas.forEach(({ context }, id) => {
+      if (context === undefined ? !isUnnamed : context.name !== name) return
+      if (metadata().findById(id) === undefined && this.#nameOf(id) === name) former.push(id)
+    })
     const live = metadata().find(name)?.contextId
     for (const id of live === undefined ? former : [...former, live]) await this.#reconcileContext(id, name)
     this.#busySinceMs.delete(name)

@@ -20,6 +20,7 @@ import type { PreservedStores } from '../preserved/preserved-stores.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { mayBeUnmounted } from '../recovery/missing-directory.js'
 import { removeIncoming } from '../transfer/segment-install.js'
+import { LabelQueue } from './label-queue.js'
 import type { Quarantine, QuarantineEntry, QuarantineNote, ReplicaDirectory } from './quarantine.js'
 import {
   findPlaceholders,
@@ -43,6 +44,8 @@ export interface ReplicaFilesOptions extends EventStorePorts {
 
 /** Labels and inspects the directories of replicas, and disposes of their files when a replica is removed. Every step can be repeated after a crash. */
 export class ReplicaFiles {
+  readonly labelQueue = new LabelQueue()
+
   constructor(private readonly options: ReplicaFilesOptions) {}
 
   async locate({ directory }: ContextDefinition): Promise<ReplicaDirectory> {

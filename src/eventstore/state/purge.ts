@@ -1,9 +1,8 @@
-import { type KeyValueStore, ReadSlots } from '../../storage/index.js'
+import type { KeyValueStore } from '../../storage/index.js'
 import { CONTEXT_KEY_KINDS } from '../parts/all-parts.js'
 import { contextBucket, KeyKind, prefixEnd } from './keys.js'
 
 const PURGE_BATCH = 1000
-const SEARCHES_AT_ONCE = 4
 
 /**
  * Removes every key of these key spaces. Keys that a crash leaves behind are removed when the context is opened again. Most of the
@@ -11,11 +10,8 @@ const SEARCHES_AT_ONCE = 4
  */
 export async function purgeKeySpaces(store: KeyValueStore, keySpaces: readonly number[]): Promise<void> {
   const sorted = keySpaces.toSorted((a, b) => a - b)
-  const kinds = [...CONTEXT_KEY_KINDS, KeyKind.manifest]
-  const slots = new ReadSlots(SEARCHES_AT_ONCE)
-  const firsts = await Promise.all(kinds.map(kind => slots.run(() => firstUsed(store, kind, sorted))))
-  for (const [i, kind] of kinds.entries()) {
-    for (let next = firsts[i]; next !== undefined; ) {
+  for (const kind of [...CONTEXT_KEY_KINDS, KeyKind.manifest]) {
+    for (let next = await firstUsed(store, kind, sorted); next !== undefined; ) {
       const used = next
       const gte = contextBucket(kind, used)
       if (sorted.includes(used)) await purgeRange(store, gte, prefixEnd(gte))

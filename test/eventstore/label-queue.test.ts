@@ -1,0 +1,23 @@
+import t from 'tap'
+import { LabelQueue } from '../../src/eventstore/removal/label-queue.js'
+
+t.test('tasks run one at a time, except for that of a replica that is being closed', async t => {
+  const queue = new LabelQueue()
+  const begun: number[] = []
+  const ends = new Map<number, () => void>()
+  for (const group of [1, 2, 3, 4])
+    queue.add(group, () => {
+      begun.push(group)
+      return new Promise(resolve => ends.set(group, resolve))
+    })
+  const finished: number[] = []
+  const finishing = [1, 3].map(group => queue.finish(group).then(() => finished.push(group)))
+  await new Promise(resolve => setImmediate(resolve))
+  t.strictSame({ begun, finished }, { begun: [1, 3], finished: [] })
+  for (const group of [1, 3]) ends.get(group)!()
+  await Promise.all(finishing)
+  const stopping = queue.stop()
+  ends.get(2)!()
+  await stopping
+  t.strictSame(begun, [1, 3, 2])
+})
