@@ -1,4 +1,5 @@
-// Compares the start of a node that has many contexts with that of the last release. Both clusters run, and restart their nodes in turn.
+// Compares the start of a node that has many contexts with that of the last release. Both run, and are restarted in turn. They are single
+// nodes, because the peers of two such clusters would keep the cores busy.
 import { parseArgs } from 'node:util'
 import { ContextHistories } from '../test/cluster/processes/context-histories.js'
 import { ManyContexts, NODES } from '../test/cluster/processes/many-contexts.js'
@@ -9,19 +10,20 @@ import { timeRestart } from './scenarios/restart.js'
 const RATIO_MAX = 1.2
 
 const { values } = parseArgs({
-  options: { contexts: { type: 'string', default: '1000' }, rounds: { type: 'string', default: '9' } }
+  options: { contexts: { type: 'string', default: '1000' }, rounds: { type: 'string', default: '15' } }
 })
-const before = new ManyContexts(Number(values.contexts), { checkout: lastReleaseServer() })
-const now = new ManyContexts(Number(values.contexts))
+const [node] = NODES
+const nodes = [node]
+const before = new ManyContexts(Number(values.contexts), { checkout: lastReleaseServer(), nodes })
+const now = new ManyContexts(Number(values.contexts), { nodes })
 try {
   for (const cluster of [before, now]) {
     await cluster.form()
     const clients = new ContextHistories(cluster)
-    await clients.appendToAll(NODES[0]).finally(() => clients.close())
+    await clients.appendToAll(node).finally(() => clients.close())
   }
   const ratios = { startMs: [] as number[], cpuMs: [] as number[] }
   for (let round = 0; round < Number(values.rounds); round++) {
-    const node = NODES[round % NODES.length]!
     const isReversed = round % 2 === 1
     const first = await timeRestart(isReversed ? now : before, node)
     const second = await timeRestart(isReversed ? before : now, node)
@@ -30,7 +32,7 @@ try {
     const texts = [old, current].map(
       one => `${one.startMs.toFixed(0)} ms (${one.cpuMs.toFixed(0)} ms of CPU)`
     )
-    console.log(`${node}: ${LAST_RELEASE} ${texts[0]}, now ${texts[1]}`)
+    console.log(`${LAST_RELEASE} ${texts[0]}, now ${texts[1]}`)
   }
   const ratio = median(ratios.startMs)
   console.log(`CPU time of a start: ${median(ratios.cpuMs).toFixed(2)} times that of ${LAST_RELEASE}`)

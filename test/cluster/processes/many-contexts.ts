@@ -9,7 +9,7 @@ export const NODES = ['node-1', 'node-2', 'node-3'] as const
 export const NEWCOMER = 'node-4'
 const CALLS_AT_ONCE = 16
 
-/** Three nodes with many contexts, each in a replication group of its own. */
+/** Nodes, by default three, with many contexts, each in a replication group of its own. */
 export class ManyContexts {
   readonly nodes = new ClusterProcesses()
   readonly names: readonly string[]
@@ -17,7 +17,9 @@ export class ManyContexts {
 
   constructor(
     count: number,
-    private readonly options: Pick<ServerProcessOptions, 'checkout'> = {}
+    private readonly options: Pick<ServerProcessOptions, 'checkout'> & {
+      readonly nodes?: readonly string[]
+    } = {}
   ) {
     this.names = Array.from({ length: count }, (_, i) => `tenant-${i}`)
     this.deadlineMs = 120_000 + 500 * count
@@ -25,7 +27,8 @@ export class ManyContexts {
 
   /** Starts empty nodes with a template, and waits until all have all contexts. */
   async form(): Promise<void> {
-    const roles = NODES.map(node => ({ node, role: 'PRIMARY' }))
+    const { nodes = NODES } = this.options
+    const roles = nodes.map(node => ({ node, role: 'PRIMARY' }))
     const template = {
       first: `localhost:${(await this.nodes.ports(NODES[0])).internal}`,
       replicationGroups: [
@@ -35,13 +38,13 @@ export class ManyContexts {
     }
     const text = JSON.stringify({ axoniq: { axonserver: { 'cluster-template': template } } })
     await Promise.all(
-      NODES.map(node => {
+      nodes.map(node => {
         const directory = mkdtempSync(join(tmpdir(), 'myelin-server-'))
         writeFileSync(join(directory, 'cluster-template.yml'), text)
         return this.nodes.start(node, { ...this.options, directory, startDeadlineMs: this.deadlineMs })
       })
     )
-    await this.#haveMembers(NODES.length)
+    await this.#haveMembers(nodes.length)
   }
 
   /** Starts a node again that has been stopped. */
@@ -87,7 +90,7 @@ export class ManyContexts {
   #haveMembers(count: number): Promise<void> {
     return this.#all(
       `have ${count} members`,
-      NODES[1],
+      this.options.nodes?.at(-1) ?? NODES[1],
       ({ leader, roles, changePending }) => leader !== null && !changePending && roles.length === count
     )
   }
