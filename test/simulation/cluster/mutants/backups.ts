@@ -27,7 +27,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     rule: 'kept backups',
     with: ['backups', 'interruptedBackups', 'transformations'],
     isExclusive: true,
-    seed: 13
+    seed: 40
   },
   {
     name: 'keep-prunes-expired',
@@ -54,7 +54,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     patches: [{ file: 'plugins/backup/create/node-state', find: ' && position.index >= index', replace: '' }],
     rule: 'current backup',
     with: ['backups', 'fullDisk'],
-    seed: 10
+    seed: 14
   },
   {
     name: 'backup-hides-unstored',
@@ -130,7 +130,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'kept backups',
     with: ['backups', 'corruptBackups', 'contexts'],
-    seed: 13
+    seed: 7
   },
   {
     name: 'repair-ignores-generation',

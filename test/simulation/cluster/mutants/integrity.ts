@@ -24,7 +24,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     ],
     rule: 'liveness',
     with: ['bitFlips'],
-    seed: 2
+    seed: 1
   },
   {
     name: 'status-ignores-corruption',

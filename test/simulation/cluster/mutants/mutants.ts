@@ -20,7 +20,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a founder is removed before the first election, which needs its vote',
     patches: [{ file: 'src/cluster/metadata/first-quorum', find: '!hasHadLeader &&', replace: 'false &&' }],
     with: ['earlyMemberChange', 'slowDisk'],
-    seed: 7
+    seed: 1
   },
   {
     name: 'erasure-forgotten',
@@ -72,7 +72,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     rule: 'last copy',
     with: ['lateVolume', 'tiering'],
     isExclusive: true,
-    seed: 3
+    seed: 5
   },
   {
     name: 'volatile-commit',
@@ -121,7 +121,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['segmentSizes', 'tiering', 'restart', 'kill'],
-    seed: 7
+    seed: 2
   },
   {
     name: 'no-spare-segments',
@@ -177,7 +177,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['failingVolume'],
-    seed: 7
+    seed: 21
   },
   {
     name: 'volume-failure-is-fatal',
@@ -203,6 +203,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['transformations'],
-    seed: 12
+    seed: 4
   }
 ]
