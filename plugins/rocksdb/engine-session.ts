@@ -42,7 +42,7 @@ export class EngineSession {
     return this.#openBatches
   }
 
-  /** Resolves with true when no iteration is open, and with false after the timeout. The caller holds new iterations back. */
+  /** Waits until all iterations are closed; false on timeout. The caller must not open new ones meanwhile. */
   drain(timeoutMs: number): Promise<boolean> {
     if (this.#iterations.size === 0) return Promise.resolve(true)
     return new Promise(resolve => {

@@ -46,7 +46,7 @@ export class ContextDirectories {
       hasOtherFiles: !names.every(file => this.#isSegment(file) || file === LABEL_FILE)
     })
     const names = await fs.list(own)
-    // A directory with a label has always been free, so the other one was never needed.
+    // A label shows that a replica was created here, so the fallback directory is not in use. This saves each context a stat.
     if (names.includes(LABEL_FILE)) return found(own, names)
     if (await fs.exists(other)) return found(other, await fs.list(other))
     return (await this.#isFree(own, names)) ? found(own, names) : found(other, [])

@@ -153,7 +153,7 @@ export class RunningContext implements StateMachine {
   }
 
   prepare(data: Buffer): Promise<void> | undefined {
-    return this.state.prepare(data)?.catch((error: unknown) => this.#prepareAfterRepair(data, error))
+    return this.state.prepare(data)?.catch((error: unknown) => this.#recoverFromFailedPrepare(data, error))
   }
 
   apply(entry: CommittedEntry): unknown {
@@ -238,7 +238,7 @@ export class RunningContext implements StateMachine {
    * A client's read may fail. The log cannot, because a failure would stop the group on this node until its restart. So it waits for the
    * repair of a corrupt event, and has the replica reopened after an I/O error.
    */
-  async #prepareAfterRepair(data: Buffer, error: unknown): Promise<void> {
+  async #recoverFromFailedPrepare(data: Buffer, error: unknown): Promise<void> {
     const isRunning = () => this.#phase === 'running'
     if (error instanceof StorageIoError && isRunning()) this.options.onStorageFailure(error)
     if (!(error instanceof StorageDamagedError) || !isRunning() || this.files.corrupt.length === 0)

@@ -64,7 +64,7 @@ export function nextStepKeeping(
   facts: GroupFacts
 ): Step {
   const { membership } = facts
-  // `nextStep` cannot see this once a needed member hides its successor.
+  // Below, each needed member replaces the desired member of its node, so `nextStep` could not apply this rule itself.
   const mustStay = (member: Member) =>
     needed.length > 0 &&
     !needed.some(({ id }) => id === member.id) &&
@@ -162,7 +162,10 @@ function mayGo(member: Member, desired: readonly Member[], facts: GroupFacts): b
   return staysUsable(facts, member) && !mustLeadMeanwhile(member, desired, facts.membership)
 }
 
-/** The only desired primary is a new member on the node of the only other primary. This one has to lead while that node starts anew. */
+/**
+ * True if `member` is one of two primaries, and the only desired primary is a new replica on the other one's node. A node has one replica
+ * of a group, so `member` must stay and lead while the old replica is removed and the new one catches up.
+ */
 function mustLeadMeanwhile(member: Member, desired: readonly Member[], membership: Membership): boolean {
   const [next, ...more] = desired.filter(({ role }) => role === 'PRIMARY')
   if (next === undefined || more.length > 0 || roleOf(membership, member) !== 'PRIMARY') return false

@@ -53,7 +53,7 @@ interface Failure extends FailingChange {
 const CONCURRENCY = 32
 /** A replica that is replaced needs a removal and a creation. More steps than this mean that one has not had its effect. */
 const STEPS_MAX = 8
-/** Begins what stands for the name of a context that neither the metadata nor a label has. */
+/** Prefix of the placeholder name for a context whose name is in neither the metadata nor a label. */
 const UNNAMED = 'with id '
 const INQUIRY_INTERVAL_MS = 500
 const RETRY_MS = 5000

@@ -122,7 +122,8 @@ async function summaryFor(
 ) {
   if (replica === undefined) return undefined
   const { segments, parts, options } = replica.state
-  // Such a member is empty until its first transfer, for which the caller may need this very segment.
+  // A replica that rejoins with a preserved store is empty until the leader sends it a snapshot, and the leader may need this segment to
+  // do so. Answering from the preserved files breaks that deadlock.
   if (segments.nextToken === 0 && nextToken !== undefined && versionMin !== undefined)
     return new ReturnedSegments(options).describeRewritten([segment, nextToken], versionMin)
   const own = segments.old.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)

@@ -13,13 +13,13 @@ export class LabelQueue {
     if (this.#running === undefined) this.#runNext()
   }
 
-  /** Resolves when the task of this group is done, which is out of turn. Call this before the replica is closed or its files are moved. */
+  /** Runs this group's task now if it is queued, and waits for it. Call this before the replica is closed or its files are moved. */
   async finish(group: number): Promise<void> {
     if (this.#running?.group === group) await this.#running.done
     await this.#take(group)?.()
   }
 
-  /** Drops the waiting tasks, which the next start repeats. */
+  /** Waits for the running task, and drops the queued ones. That is safe, because every start checks all labels again. */
   async stop(): Promise<void> {
     this.#waiting.clear()
     await this.#running?.done

@@ -228,7 +228,7 @@ export class FaultyFileSystem implements FileSystem {
 
   async syncDirectory(path: string): Promise<boolean> {
     this.#step('syncDirectory', path)
-    // A directory without files does not exist here, so nobody can list and remove it. The sync of its parent makes its end durable.
+    // Empty directories do not exist in this model, so they count as removed, and an fsync of the parent makes that durable.
     const isGone = (directory: string) =>
       dirname(directory) === path && this.#pathsBelow(directory).length === 0
     const due = new Set<DirectoryChange>()
