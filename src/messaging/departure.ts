@@ -28,6 +28,11 @@ const LOOK_EVERY_MS = 20
 const STREAMS_MS = 1000
 /** Share of the timeout in which clients move to other nodes while this node still accepts all their messages. */
 const HAND_OVER_SHARE = 0.8
+/**
+ * How long the node still accepts messages after its last client has left. Another node may have sent a client here just before it
+ * learned of the stop, and a client's last call may arrive after the end of its platform stream.
+ */
+const LINGER_MS = 500
 
 /**
  * Prepares the stop of a node, so that no answer is lost. If there are other nodes, the clients first move there; meanwhile their
@@ -43,6 +48,8 @@ class Departure {
   readonly #work: WorkInProgress
   /** Ids of streams that were asked to reconnect. By stream, because a client that comes back must be asked again. */
   readonly #asked = new Set<string>()
+  /** Since when neither a client nor another node uses this node. */
+  #unusedSinceMs: number | undefined
 
   constructor(
     private readonly node: DepartingNode,
@@ -88,7 +95,13 @@ class Departure {
 
   #isHandedOver(): boolean {
     const { clients, peers } = this.node
-    return clients.size === 0 && peers?.links.isLeftAlone !== false
+    if (clients.size > 0 || peers?.links.isLeftAlone === false) {
+      this.#unusedSinceMs = undefined
+      return false
+    }
+    const nowMs = this.ports.clock.monotonicMs()
+    this.#unusedSinceMs ??= nowMs
+    return nowMs - this.#unusedSinceMs >= LINGER_MS
   }
 
   /** Asks only clients that are not busy, because the Java connector closes its connection within five seconds after that. */

@@ -69,7 +69,7 @@ t.test('a node that is stopping', async t => {
       'a later command waits for a handler on another node'
     )
     for (const { session } of [idle, caller, other, commands, queries, late]) session.close('left')
-    clock.advance(20)
+    clock.advance(520)
     t.throws(() => dispatchMany(messaging.commands, 1, answers), elsewhere, 'all clients have disconnected')
     clock.advance(5000)
     await leaving

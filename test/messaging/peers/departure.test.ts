@@ -64,7 +64,7 @@ t.test('a node that stops loses no command and no query, even if it had the only
     .then(() => {
       isReady = true
     })
-  await passMs(400)
+  await passMs(900)
   t.ok(isReady, 'the node does not wait for callers on other nodes')
   cluster.get('a').stop()
   cluster.kill('a')
@@ -153,4 +153,39 @@ t.test('messages that a moving client did not receive wait until it registers on
   cluster.network.arrive('a')
   for (const { awaited } of [b.commands.context('default'), b.queries.context('default')])
     t.equal(awaited.waiting, 1, 'the message waits until the client registers again')
+})
+
+t.test('a node that stops still serves a client that was on its way there', async t => {
+  const cluster = new TestCluster(['a', 'b'])
+  const a = cluster.get('a')
+  const worker = handler(cluster.get('b').commands, { clientId: 'worker' })
+  const answers = new Answers()
+  let isReady = false
+  const passMs = async (ms: number) => {
+    cluster.network.settle()
+    cluster.clock.advance(ms)
+    await Promise.resolve()
+  }
+  const dispatch = (id: string) => {
+    a.commands.dispatch('default', command({ id }), answers.reply)
+    cluster.network.settle()
+    worker.stream.respond(commandResponse(id))
+    cluster.network.settle()
+  }
+  cluster.network.settle()
+  void a.leave(5000).then(() => {
+    isReady = true
+  })
+  await passMs(400)
+  const { out, session } = connect(a, { clientId: 'late' })
+  dispatch('first')
+  await passMs(400)
+  t.match(out.instructions(), [{ request: { $case: 'requestReconnect' } }])
+  session.close('left')
+  await passMs(400)
+  dispatch('sent before the client left')
+  t.same(answers.codes, ['', ''])
+  t.notOk(isReady)
+  await passMs(200)
+  t.ok(isReady, 'messages alone do not prolong the wait')
 })
