@@ -11,6 +11,7 @@ import {
   segmentFileName
 } from '../../storage/index.js'
 import { contextBucket, encodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
+import { keysIn } from '../state/purge.js'
 
 export interface ManifestPlace {
   readonly store: KeyValueStore
@@ -55,9 +56,10 @@ export class SegmentManifest {
     keySpace: number,
     sealed: readonly SegmentSummary[]
   ): Promise<void> {
-    const batch = store.batch()
     const gte = contextBucket(KeyKind.manifest, keySpace)
-    for await (const [key] of store.iterate({ gte, lt: prefixEnd(gte) })) batch.delete(key)
+    const earlier = await keysIn(store, { gte, lt: prefixEnd(gte) })
+    const batch = store.batch()
+    for (const key of earlier) batch.delete(key)
     putEntries(batch, keySpace, new Map(sealed.map(one => [one.segment, [one]])))
     await batch.write({ sync: true })
   }

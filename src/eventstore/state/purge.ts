@@ -1,4 +1,4 @@
-import type { KeyValueStore } from '../../storage/index.js'
+import type { KeyRange, KeyValueStore } from '../../storage/index.js'
 import { CONTEXT_KEY_KINDS } from '../parts/all-parts.js'
 import { contextBucket, KeyKind, prefixEnd } from './keys.js'
 
@@ -45,11 +45,18 @@ async function firstUsed(
 
 export async function purgeRange(store: KeyValueStore, gte: Buffer, lt: Buffer): Promise<void> {
   for (;;) {
+    const keys = await keysIn(store, { gte, lt, limit: PURGE_BATCH })
+    if (keys.length === 0) return
     const batch = store.batch()
-    for await (const [key] of store.iterate({ gte, lt, limit: PURGE_BATCH })) batch.delete(key)
-    const { length } = batch
-    if (length === 0) batch.discard()
-    else await batch.write({ sync: false })
-    if (length < PURGE_BATCH) return
+    for (const key of keys) batch.delete(key)
+    await batch.write({ sync: false })
+    if (keys.length < PURGE_BATCH) return
   }
+}
+
+/** Read keys with this before opening a batch for them, so that a read error leaves no batch open. */
+export async function keysIn(store: KeyValueStore, range: KeyRange): Promise<Buffer[]> {
+  const keys: Buffer[] = []
+  for await (const [key] of store.iterate(range)) keys.push(key)
+  return keys
 }

@@ -1,0 +1,26 @@
+import t from 'tap'
+import { SegmentManifest } from '../../src/eventstore/integrity/segment-manifest.js'
+import { purgeRange } from '../../src/eventstore/state/purge.js'
+import { type KeyValueBatch, MemoryKeyValueStore } from '../../src/storage/index.js'
+
+class UnreadableStore extends MemoryKeyValueStore {
+  batches = 0
+
+  override batch(): KeyValueBatch {
+    this.batches++
+    return super.batch()
+  }
+
+  override iterate(): never {
+    throw new Error('EIO')
+  }
+}
+
+// An open batch keeps the engine from being reopened, which is the last step of an erasure.
+t.test('a read error leaves no batch open', async t => {
+  const store = new UnreadableStore()
+  await store.open()
+  await t.rejects(purgeRange(store, Buffer.of(1), Buffer.of(2)), /EIO/)
+  await t.rejects(SegmentManifest.create(store, 1, []), /EIO/)
+  t.equal(store.batches, 0)
+})
