@@ -1,6 +1,7 @@
 import t from 'tap'
 import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
 import { StoreSurvey } from '../../src/cluster/replicas/preserved/store-survey.js'
+import { StorageFullError } from '../../src/storage/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { beginApplying, isFinished } from '../eventstore/transformations/transformation-fixture.js'
 import { Gate } from './memory/gate.js'
@@ -244,6 +245,29 @@ t.test('a store that cannot be preserved yet keeps its data, and is preserved la
   await until('the events are back', () => lastToken(a) === 1)
   const snapshots = await a.eventStore.get('default').parts.snapshots.list('order-0', 0, 9, 0)
   t.equal(snapshots.length, 1, 'so is what only the log had')
+})
+
+t.test('a store is taken up only with its label, by which a later deletion finds it', async t => {
+  const nodes = nodesOf(t)
+  let [a] = (await nodes.form('a')) as [MemoryNode]
+  await fill(a, 2)
+  await a.administration.deleteContext('default', KEEP)
+  const { disk } = a
+  let refused = 0
+  disk.fs.injectFault((operation, path) => {
+    if (operation !== 'write' || !/^\/events\/.*\/(replica\.json|preserved\/)/.test(path)) return undefined
+    refused++
+    return new StorageFullError('ENOSPC')
+  })
+  await a.administration.createContext({ context: 'default' }).catch(() => {})
+  await until('the label is refused', () => refused > 0)
+  await a.administration.deleteContext('default', KEEP).catch(() => {})
+  await a.eventStore.checkpointer.run()
+  nodes.crash('a')
+  disk.fs.injectFault(undefined)
+  a = await nodes.start('a', disk)
+  await a.administration.createContext({ context: 'default' })
+  await until('the events are back', () => lastToken(a) === 1)
 })
 
 t.test('a SECONDARY brings back the only copy of old events, also after interruptions', async t => {

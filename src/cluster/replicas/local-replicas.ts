@@ -349,9 +349,10 @@ export class LocalReplicas {
     const sources = this.#sources()
     const record = { ...sources.metadata.findById(id)!, cluster: sources.metadata.cluster }
     const member = desiredMember(record, sources)!
-    if (!(await returning.isReady(record, member))) return 'wait'
     const membership = firstMembership(record, member)
-    await eventStore.createContext({ ...record, ...(membership && { membership }) })
+    const definition = { ...record, ...(membership && { membership }) }
+    if (!(await returning.isReady(definition, member))) return 'wait'
+    await eventStore.createContext(definition)
     this.#opened(id)
     returning.created(record, member)
     created(record, member)

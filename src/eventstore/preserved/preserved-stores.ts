@@ -9,7 +9,7 @@ import type { ContextDefinition, EventStorePorts } from '../event-store-options.
 import { SegmentManifest } from '../integrity/segment-manifest.js'
 import { PARTS } from '../parts/all-parts.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
-import { removeLabel } from '../removal/replica-label.js'
+import { removeLabel, writeLabel } from '../removal/replica-label.js'
 import { firstKeySpace } from '../state/keys.js'
 import { PreservedFolder, type PreservedManifest } from './preserved-folder.js'
 import { ReturnedSegments } from './returned-segments.js'
@@ -130,8 +130,10 @@ export class PreservedStores {
     return undefined
   }
 
+  /** The label comes before any state: once a deleted context has left the metadata, only the label leads from its state to its files. */
   async #moveTo(definition: ContextDefinition, directory: string): Promise<ReplicaDirectory> {
     const { fs, directories } = this.options
+    const { cluster, contextId, name, membership } = definition
     const own = await directories.of(definition.directory)
     if (own !== directory) {
       // The tombstone of the former context must not reach these files.
@@ -140,6 +142,8 @@ export class PreservedStores {
       await fs.rename(directory, own)
       await fs.syncDirectory(dirname(own))
     }
+    const label = { contextId, name, directory: definition.directory, member: membership?.self }
+    if (cluster !== undefined) await writeLabel({ fs, directory: own }, { cluster, ...label })
     return this.#place(own)
   }
 

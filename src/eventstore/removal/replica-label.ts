@@ -5,6 +5,7 @@ import { readJsonFile, writeJsonFile } from './json-file.js'
 
 /** Name of the label in the directory of a replica. */
 export const LABEL_FILE = 'replica.json'
+const NEXT_LABEL_FILE = 'replica.json.next'
 
 /** Says whose event files a directory holds, when the state store and the cluster metadata no longer do. */
 export interface ReplicaLabel {
@@ -41,19 +42,22 @@ export async function readMovedLabel({ fs, directory }: Location): Promise<Repli
   return checksum === checksumOf(label) ? label : undefined
 }
 
-/** Writes the label durably, unless the directory has the same one. */
+/** Writes the label durably, unless the directory has the same one. An earlier label of the same context survives a failure or a crash. */
 export async function writeLabel(location: Location, label: ReplicaLabel): Promise<void> {
   const found = await readLabel(location)
   if (JSON.stringify(found) === JSON.stringify(label)) return
-  await writeJsonFile(location.fs, join(location.directory, LABEL_FILE), {
-    ...label,
-    checksum: checksumOf(label)
-  })
+  const { fs, directory } = location
+  const stored = { ...label, checksum: checksumOf(label) }
+  if (found?.contextId !== label.contextId) return writeJsonFile(fs, join(directory, LABEL_FILE), stored)
+  await writeJsonFile(fs, join(directory, NEXT_LABEL_FILE), stored)
+  await fs.rename(join(directory, NEXT_LABEL_FILE), join(directory, LABEL_FILE))
+  await fs.syncDirectory(directory)
 }
 
 /** Removes the label durably, and the directory if nothing else is in it. */
 export async function removeLabel({ fs, directory }: Location): Promise<void> {
   if (!(await fs.isDirectory(directory))) return
+  if (await fs.exists(join(directory, NEXT_LABEL_FILE))) await fs.remove(join(directory, NEXT_LABEL_FILE))
   await fs.remove(join(directory, LABEL_FILE))
   await fs.syncDirectory(directory)
   await fs.removeIfEmpty(directory)

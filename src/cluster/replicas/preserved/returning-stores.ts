@@ -1,8 +1,13 @@
 import type { Member } from '../../../consensus/index.js'
-import { type EventStore, FROM_BACKUP, type StoreEnd } from '../../../eventstore/index.js'
+import {
+  type ContextDefinition,
+  type EventStore,
+  FROM_BACKUP,
+  type StoreEnd
+} from '../../../eventstore/index.js'
 import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
 import { StorageDamagedError } from '../../../storage/index.js'
-import { asOnlyMember, firstMembership } from '../../metadata/positions.js'
+import { asOnlyMember } from '../../metadata/positions.js'
 import type { ContextRecord } from '../../metadata/records.js'
 import type { HeldStore } from '../../rpc/protocol.js'
 import { askLeader, type LeaderHistoryOptions, relationTo } from '../leader-history.js'
@@ -54,12 +59,12 @@ export class ReturningStores {
   }
 
   /** True: the context must be created now. It has no preserved store here, or that has just been put in place. */
-  async isReady(record: ContextRecord, member: Member): Promise<boolean> {
+  async isReady(record: ContextRecord & ContextDefinition, member: Member): Promise<boolean> {
     const { preserved, checkpointer } = this.options.eventStore
     const { name, group, firstStore } = record
     // The store was put in place, and opening it has failed.
     if (checkpointer.newest(group) !== undefined) return true
-    const isFounder = firstMembership(record, member)?.members.length !== 0
+    const isFounder = record.membership?.members.length !== 0
     if (isFounder && firstStore === undefined) return true
     const directory =
       (await preserved.inPlace(record)) ?? (await preserved.find(name, firstStore === FROM_BACKUP))

@@ -1,0 +1,25 @@
+import t from 'tap'
+import { readLabel, removeLabel, writeLabel } from '../../src/eventstore/removal/replica-label.js'
+import { StorageFullError } from '../../src/storage/index.js'
+import { FaultyFileSystem } from '../../src/storage/testing.js'
+
+const label = { cluster: 'one', contextId: 1, name: 'orders', directory: 'orders', member: 1 }
+
+t.test('a replica keeps its label if the next one cannot be written', async t => {
+  const fs = new FaultyFileSystem({ seed: 1 })
+  const location = { fs, directory: '/events/orders' }
+  await fs.createDirectory(location.directory)
+  await writeLabel(location, label)
+  const failToWrite = async (member: number) => {
+    fs.injectFault(operation => (operation === 'write' ? new StorageFullError('ENOSPC') : undefined))
+    await t.rejects(writeLabel(location, { ...label, member }), StorageFullError)
+    fs.injectFault(undefined)
+  }
+  await failToWrite(2)
+  t.same(await readLabel(location), label)
+  await writeLabel(location, { ...label, member: 2 })
+  t.same(await readLabel(location), { ...label, member: 2 })
+  await failToWrite(3)
+  await removeLabel(location)
+  t.notOk(await fs.exists(location.directory), 'no unfinished file is left')
+})
