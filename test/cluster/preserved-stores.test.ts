@@ -247,6 +247,22 @@ t.test('a store that cannot be preserved yet keeps its data, and is preserved la
   t.equal(snapshots.length, 1, 'so is what only the log had')
 })
 
+t.test('the state is removed only after an fsync of the manifest that an earlier attempt wrote', async t => {
+  const nodes = nodesOf(t)
+  const [a] = (await nodes.form('a')) as [MemoryNode]
+  await fill(a, 2)
+  const { fs } = a.disk
+  let syncs = 0
+  fs.injectFault((operation, path) => {
+    const isManifestSync =
+      operation === 'syncDirectory' && path.endsWith('/preserved') && fs.files.has(`${path}/manifest`)
+    return isManifestSync && ++syncs === 1 ? new Error('EIO') : undefined
+  })
+  await t.rejects(a.administration.deleteContext('default', KEEP), /EIO/)
+  await until('the state is removed', () => a.eventStore.checkpointer.newest(1) === undefined)
+  t.equal(syncs, 2)
+})
+
 t.test('a store is taken up only with its label, by which a later deletion finds it', async t => {
   const nodes = nodesOf(t)
   let [a] = (await nodes.form('a')) as [MemoryNode]

@@ -8,7 +8,6 @@ const label = { cluster: 'one', contextId: 1, name: 'orders', directory: 'orders
 t.test('a replica keeps its label if the next one cannot be written', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const location = { fs, directory: '/events/orders' }
-  await fs.createDirectory(location.directory)
   await writeLabel(location, label)
   const failToWrite = async (member: number) => {
     fs.injectFault(operation => (operation === 'write' ? new StorageFullError('ENOSPC') : undefined))

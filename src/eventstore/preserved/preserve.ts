@@ -27,7 +27,7 @@ export async function preserve(
 ): Promise<void> {
   const { fs, checkpointer, sequencer, store, log } = place
   const folder = new PreservedFolder({ fs, directory: target })
-  if (checkpointer.isBeingRemoved(group) || (await folder.isComplete())) return
+  if (checkpointer.isBeingRemoved(group) || (await folder.syncIfComplete())) return
   const newest = checkpointer.newest(group)
   const position = newest?.position ?? { index: 0, term: 0 }
   const found = sequencer.found!

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { CommittedEntry, GroupPosition } from '../../consensus/index.js'
 import { type ClosedSegment, type FileSystem, StorageDamagedError } from '../../storage/index.js'
 import type { PortableCheckpoint } from '../backup/pinned-state.js'
@@ -56,6 +56,17 @@ export class PreservedFolder {
 
   isComplete(): Promise<boolean> {
     return this.#fs.exists(join(this.path, MANIFEST))
+  }
+
+  /**
+   * Like `isComplete`, for a caller that is about to give up what the folder replaces. It fsyncs a complete folder, because the attempt
+   * that wrote or renamed it may have ended just before its own fsync.
+   */
+  async syncIfComplete(): Promise<boolean> {
+    if (!(await this.isComplete())) return false
+    await this.#fs.syncDirectory(this.path)
+    await this.#fs.syncDirectory(dirname(this.path))
+    return true
   }
 
   /** Durable when it resolves. The manifest appears last, and in one step. */

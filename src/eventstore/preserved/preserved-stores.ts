@@ -140,8 +140,9 @@ export class PreservedStores {
       await removeLabel({ fs, directory })
       await removeLabel({ fs, directory: own })
       await fs.rename(directory, own)
-      await fs.syncDirectory(dirname(own))
     }
+    // Also without a rename: an earlier attempt may have ended right after its own.
+    await fs.syncDirectory(dirname(own))
     const label = { contextId, name, directory: definition.directory, member: membership?.self }
     if (cluster !== undefined) await writeLabel({ fs, directory: own }, { cluster, ...label })
     return this.#place(own)

@@ -187,7 +187,7 @@ export class ReplicaFiles {
     const { name: context, cluster, contextId } = definition
     await this.returnUnused(definition)
     const replica = await this.locate(definition)
-    if (await new PreservedFolder(replica).isComplete()) return async () => {}
+    if (await new PreservedFolder(replica).syncIfComplete()) return async () => {}
     const stem = `${basename(replica.directory)}.member-${removal.member ?? 'unknown'}`
     const note = isCertain ? { ...removal, context, cluster, contextId } : { reason: removal.reason, context }
     const files = await quarantine.eventFiles(replica.directory)
