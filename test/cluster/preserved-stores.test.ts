@@ -341,6 +341,21 @@ t.test('a longer log on a node that was no primary any more does not begin the c
   t.same((await survey.fieldsFor('orders', false)).firstStore?.nodes, ['backup', 'primary'])
 })
 
+t.test('a DCB context that was deleted before it took up its store comes back as one', async t => {
+  const preserved = [{ name: 'seats', contextId: 2, dcb: true, primaries: ['a'] }]
+  const metadata = new ClusterMetadata({ nodes: [{ name: 'a' }], preserved })
+  const store = { contextId: 1, dcb: false, logEnd: { term: 1, index: 5 } }
+  const survey = new StoreSurvey({
+    node: 'a',
+    metadata: () => metadata,
+    connected: () => [],
+    clock: virtualTime,
+    ask: async (_, { contextId }) => (contextId === 2 ? { store } : {})
+  })
+  await t.rejects(survey.fieldsFor('seats', false), /is that of a DCB context/)
+  t.equal((await survey.fieldsFor('seats', true)).firstStore?.contextId, 1)
+})
+
 /** Node a is the only voter, so that no call meets an election. */
 async function withBackup(nodes: MemoryNodes): Promise<[MemoryNode, MemoryNode]> {
   const [a] = await nodes.form('a')

@@ -79,7 +79,7 @@ export interface ContextRecord {
 export interface PreservedContext {
   readonly name: string
   readonly contextId: number
-  /** Its stores may not say so, if their nodes have missed a conversion. */
+  /** Its stores may not say so, if their nodes have missed a conversion, or knew it only by its label. */
   readonly dcb: boolean
   /** Nodes that were its primaries. Empty: not known, because the members were changing. */
   readonly primaries: readonly string[]

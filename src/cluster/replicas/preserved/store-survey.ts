@@ -40,7 +40,8 @@ export class StoreSurvey {
       .filter(([, store]) => store && newerFirst(store, newest) === 0)
       .map(([one]) => one)
       .sort()
-    const wasDcb = newest.contextId === before?.contextId ? before.dcb : newest.dcb
+    // An older store counts as that of `before`, which was deleted before it took that store up.
+    const wasDcb = newest.dcb || (newest.contextId !== FROM_BACKUP && before?.dcb === true)
     if (wasDcb !== dcb)
       throw new ServerError(
         'AXONIQ-2311',
