@@ -43,6 +43,7 @@ export {
   type ClosedSegment,
   ClosedSegments,
   stampAt,
+  stampInHeader,
   type TransactionStamp
 } from './segments/closed-segments.js'
 export type { EventCursor } from './segments/event-cursor.js'

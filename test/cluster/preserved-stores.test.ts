@@ -47,6 +47,20 @@ t.test('a corrupt store that nobody can repair is kept, and taken up once somebo
   await until('b has the same files', () => filesOf(b) === filesOf(a))
 })
 
+t.test(
+  'a store is taken up although the leader has a corrupt event in the segment where it ends',
+  async t => {
+    const [a, b] = await withBackup(nodesOf(t))
+    await fill(a, 1)
+    await leave(a, b)
+    await fill(a, 1)
+    await checkpointed(a, 1)
+    a.disk.fs.flipBit(`/events/default/${FIRST}`, 25_000, 1)
+    await comeBack(a)
+    await until('b has a replica, without which no loss can be accepted', () => b.eventStore.has('default'))
+  }
+)
+
 for (const when of ['before', 'after'])
   t.test(`stores that are all corrupted ${when} the deletion repair each other`, async t => {
     const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', c: 'PRIMARY' })

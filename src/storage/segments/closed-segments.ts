@@ -5,6 +5,7 @@ import { StorageDamagedError } from '../log-storage.js'
 import { findLaterTransactions, type SegmentDirectory } from './later-transactions.js'
 import { type RecordVisitor, scanRecords } from './record-scan.js'
 import { LocalRecordSource } from './record-source.js'
+import { ByteWindow, walkRecords } from './record-walk.js'
 import { parseSegmentFileName, segmentFileName } from './segment.js'
 import { damaged } from './segment-damage.js'
 import { TRAILER_BYTES } from './segment-footer.js'
@@ -160,6 +161,23 @@ export async function stampAt(
     if (firstToken <= token) found = { firstToken, count, logIndex, logTerm, storedAtMs }
   })
   return found
+}
+
+/** Returns the transaction that holds the token, as its record header tells it; undefined if that is corrupt. Verifies no events. */
+export async function stampInHeader(
+  source: RecordSource,
+  { firstToken, nextToken }: { readonly firstToken: number; readonly nextToken: number },
+  token: number
+): Promise<TransactionStamp | undefined> {
+  const window = new ByteWindow((offset, length) => source.records(firstToken, offset, length))
+  const limit = { position: Number.POSITIVE_INFINITY, token: nextToken }
+  for await (const { end, header } of walkRecords(window, { position: 0, token: firstToken }, limit)) {
+    if (end.token <= token) continue
+    if (header === undefined) break
+    const { count, logIndex, logTerm, storedAtMs } = header
+    return { firstToken: header.firstToken, count, logIndex, logTerm, storedAtMs }
+  }
+  return undefined
 }
 
 async function fromFooter(file: OpenFile): Promise<ClosedSegment | undefined> {

@@ -117,6 +117,29 @@ export function mergeFrames(
   }
 }
 
+/**
+ * Replaces the corrupt frames of a record with those that have the same indexes in another version of it, from before or after a
+ * transformation. Returns undefined unless the header proves the result, so content that a transformation has erased does not come back.
+ */
+export function completeFromVersion(
+  { record, corrupt }: ReturnType<typeof mergeFrames>,
+  header: RecordHeader,
+  version: Buffer
+): Buffer | undefined {
+  const offsets = [RECORD_HEADER_BYTES]
+  for (let at = RECORD_HEADER_BYTES; offsets.length <= header.count; offsets.push(at)) {
+    if (at + FRAME_HEADER_BYTES > version.length) break
+    at += FRAME_HEADER_BYTES + readU32(version, at)
+  }
+  const completed = Buffer.from(record)
+  for (const { index, count, offset, end } of corrupt) {
+    const [from, to] = [offsets[index], offsets[index + count]]
+    if (from === undefined || to === undefined || to - from !== end - offset) return undefined
+    version.copy(completed, offset, from, to)
+  }
+  return isIntactRecord(completed, header) ? completed : undefined
+}
+
 /** The length of a corrupt frame may be wrong too. So this looks for a valid frame from which the lengths lead to the end of the record. */
 function nextIntactFrame(copies: readonly Buffer[], offset: number, framesLeft: number) {
   const { length } = copies[0]!

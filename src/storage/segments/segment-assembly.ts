@@ -11,6 +11,7 @@ import {
 } from './record-header.js'
 import {
   ByteWindow,
+  completeFromVersion,
   headerOf,
   isIntactRecord,
   mergeFrames,
@@ -110,6 +111,7 @@ export class SegmentAssembly {
   async #nextRecords(): Promise<Buffer> {
     const { nextToken: token } = this.next
     const candidates: Candidate[] = []
+    const otherVersions: Buffer[] = []
     for (const source of this.options.sources) {
       const first = await source.records(token, 0, RECORDS_BYTES_MAX)
       if (first.length === 0) continue
@@ -117,7 +119,10 @@ export class SegmentAssembly {
       const head = candidates.map(({ bytes }) => bytes).find(bytes => headerOf(bytes, token))
       const isOther =
         headerOf(bytes, token) && head?.compare(bytes, 0, RECORD_HEADER_BYTES, 0, RECORD_HEADER_BYTES)
-      if (isOther) continue
+      if (isOther) {
+        otherVersions.push(bytes)
+        continue
+      }
       // A later source may have another version of the following records, so it only stands in for the corrupt one.
       const length = this.#addIntact(bytes, candidates.length > 0 ? 1 : Number.POSITIVE_INFINITY)
       for (let at = 0; at < length; at += decodeRecordHeader(bytes, at)!.length)
@@ -125,7 +130,7 @@ export class SegmentAssembly {
       if (length > 0) return bytes.subarray(0, length)
       candidates.push({ source, bytes })
     }
-    const records = await this.#merge(candidates)
+    const records = await this.#merge(candidates, otherVersions)
     if (this.#addIntact(records, Number.POSITIVE_INFINITY) < records.length)
       throw new ForeignRecordsError('a record ends beyond the segment')
     return records
@@ -150,7 +155,7 @@ export class SegmentAssembly {
   }
 
   /** No source has the next record intact. */
-  async #merge(candidates: readonly Candidate[]): Promise<Buffer> {
+  async #merge(candidates: readonly Candidate[], otherVersions: readonly Buffer[]): Promise<Buffer> {
     const { nextToken: token, dataLength: position } = this.next
     const heads = candidates.map(({ bytes }) => bytes.subarray(0, RECORD_HEADER_BYTES))
     const head = [...heads, ...heads.flatMap(bytes => corrected(bytes, token) ?? [])].find(bytes =>
@@ -162,6 +167,10 @@ export class SegmentAssembly {
     const copies = await Promise.all(candidates.map(candidate => extended(candidate, token, header.length)))
     const { record, corrupt } = mergeFrames(copies, header)
     head.copy(record)
+    for (const version of corrupt.length > 0 ? otherVersions : []) {
+      const completed = completeFromVersion({ record, corrupt }, header, version)
+      if (completed !== undefined) return completed
+    }
     for (const { index, count, offset, end } of corrupt) {
       const lost = { firstToken: token + index, count, position: position + offset, length: end - offset }
       this.#fill(lost, header.storedAtMs).copy(record, offset)

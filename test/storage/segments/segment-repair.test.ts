@@ -155,6 +155,19 @@ t.test(
   }
 )
 
+t.test('a replica that has missed a transformation supplies the events that it left unchanged', async t => {
+  const model = modelOf(2, () => [3, 100, 100])
+  const [own, behind] = (await replicasOf(model, 300, 300)) as [Replica, Replica]
+  await transform(own, 1)
+  const before = filesOf(own)
+  // The transformation has emptied event 0, and replaced event 3 with other bytes of the same length.
+  own.disk.flipBit(fileOf(0), 48 + 8 + 108 + 50, 0)
+  await repair(own, behind)
+  t.ok(hasFiles(own, before))
+  own.disk.flipBit(fileOf(3), 48 + 8 + 1, 0)
+  await t.rejects(repair(own, behind), /no source has an intact copy of event 3/, 'old content stays erased')
+})
+
 t.test(
   'without another replica, a footer, one bit of a header and one of the table of shifts are restored',
   async t => {

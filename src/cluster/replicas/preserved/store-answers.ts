@@ -1,5 +1,5 @@
 import { type EventStore, FROM_BACKUP, type Sequencer } from '../../../eventstore/index.js'
-import { ClosedSegments, StorageDamagedError, stampAt } from '../../../storage/index.js'
+import { ClosedSegments, StorageDamagedError, stampAt, stampInHeader } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { HistoryAnswer, HistoryCall, StoreAnswer, StoreCall } from '../../rpc/protocol.js'
 
@@ -44,7 +44,13 @@ export class StoreAnswers {
       token >= active.segment
         ? new ClosedSegments(options).scan(active, visit)
         : segments.scan(segments.segmentOf(token).firstToken, visit)
-    )
+    ).catch(async (error: unknown) => {
+      // A corrupt event must not keep the member out: its repair, or the acceptance of its loss, may be waiting for that member.
+      if (!(error instanceof StorageDamagedError)) throw error
+      const found = await stampInHeader(segments.integrity.source, segments.segmentOf(token), token)
+      if (found === undefined) throw error
+      return found
+    })
     return { nextToken, stamp }
   }
 }
