@@ -1,5 +1,7 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
+import { Gate } from '../cluster/memory/gate.js'
 import { AGGREGATES, contentOf, Member, move, receive, work } from './transfer-fixture.js'
 import { disk, pair, sameContent } from './transfer-pair.js'
 
@@ -253,6 +255,34 @@ t.test('a context that is deleted, or a store that stops, ends its transfers', a
   await other.transfer.openSink()
   await other.close()
   source.release()
+  await leader.close()
+})
+
+t.test('a piece that is being written while its context is deleted leaves no file', async t => {
+  const { leader, options } = await pair()
+  await work(leader, 100)
+  const joined = await Member.open(options)
+  const source = await leader.transfer.openSource()
+  const sink = await joined.transfer.openSink()
+  const piece = await first(source.pieces(await sink.begin(source.manifest)))
+  const fs = options.fs as FaultyFileSystem
+  const open = fs.open.bind(fs)
+  const slowDisk = new Gate()
+  fs.open = (path, mode) => slowDisk.opened.then(() => open(path, mode))
+  const writing = sink.write(piece!)
+  await nextTurn()
+  fs.open = open
+  const deleting = joined.deleteContext()
+  // Enough for a deletion that does not wait for the write.
+  for (let turn = 0; turn < 100; turn++) await nextTurn()
+  slowDisk.open()
+  await Promise.all([writing, deleting])
+  t.same(
+    fs.paths.filter(path => path.endsWith('.events')),
+    []
+  )
+  source.release()
+  await joined.close()
   await leader.close()
 })
 

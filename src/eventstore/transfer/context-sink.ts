@@ -36,10 +36,42 @@ export interface ContextSinkOptions {
 export class ContextSink implements StateSink {
   #manifest: Manifest | undefined
   #state: 'open' | 'committing' | 'ended' = 'open'
+  readonly #running = new Set<Promise<unknown>>()
+  #isClosing = false
 
   constructor(private readonly options: ContextSinkOptions) {}
 
-  async begin(bytes: Buffer): Promise<Buffer> {
+  begin(bytes: Buffer): Promise<Buffer> {
+    return this.#track(this.#begin(bytes))
+  }
+
+  write(bytes: Buffer): Promise<void> {
+    return this.#track(this.#write(bytes))
+  }
+
+  commit(position: GroupPosition): Promise<void> {
+    return this.#track(this.#commit(position))
+  }
+
+  async abort(): Promise<void> {
+    if (this.#state === 'open') await this.#track(this.#end(false))
+  }
+
+  /** Like `abort`, but first waits for the calls under way: they could create files or keys after the context has been removed. */
+  async close(): Promise<void> {
+    this.#isClosing = true
+    while (this.#running.size > 0) await Promise.allSettled(this.#running)
+    await this.abort()
+  }
+
+  #track<T>(call: Promise<T>): Promise<T> {
+    const forget = () => this.#running.delete(call)
+    this.#running.add(call)
+    call.then(forget, forget)
+    return call
+  }
+
+  async #begin(bytes: Buffer): Promise<Buffer> {
     this.#assertOpen()
     const manifest = decodeManifest(bytes)
     const { contextId, staging, ownSegments, isDropped, isCorrupt, refuse } = this.options
@@ -68,7 +100,7 @@ export class ContextSink implements StateSink {
     return encodeHave({ segments, ranges })
   }
 
-  async write(bytes: Buffer): Promise<void> {
+  async #write(bytes: Buffer): Promise<void> {
     this.#assertOpen()
     assert(this.#manifest !== undefined, 'a transfer begins with its manifest')
     const piece = decodePiece(bytes)
@@ -76,7 +108,7 @@ export class ContextSink implements StateSink {
     else await this.options.staging.state.write(piece)
   }
 
-  async commit(position: GroupPosition): Promise<void> {
+  async #commit(position: GroupPosition): Promise<void> {
     this.#assertOpen()
     const { segments, state } = this.options.staging
     if (this.#manifest === undefined || !segments.complete || !state.complete)
@@ -100,10 +132,6 @@ export class ContextSink implements StateSink {
     await this.#end(true)
   }
 
-  async abort(): Promise<void> {
-    if (this.#state === 'open') await this.#end(false)
-  }
-
   async #end(installed: boolean): Promise<void> {
     this.#state = 'ended'
     await this.options.staging.segments.close()
@@ -111,7 +139,7 @@ export class ContextSink implements StateSink {
   }
 
   #assertOpen(): void {
-    if (this.#state !== 'open')
+    if (this.#state !== 'open' || this.#isClosing)
       throw new ServerError('AXONIQ-9500', 'The transfer of a state to this node has been ended')
   }
 }

@@ -163,18 +163,19 @@ export class ContextTransfer implements StateTransfer {
       install: (position, checkpoint) => this.#install(position, checkpoint),
       onEnd: installed => this.#ended(installed)
     })
+    this.#assertReady()
     this.#assertNoSink()
     this.#sink = sink
     this.#releaseOwn = this.context.state.segments.old.hold()
     return sink
   }
 
-  /** Waits for a running install. Data of an unfinished transfer is removed at the next start. */
+  /** Waits for a running install, and for a piece that is being written. Data of an unfinished transfer is removed at the next start. */
   async close(): Promise<void> {
     this.#closed = true
     this.#discardTimer?.cancel()
     await this.#installing
-    await this.#sink?.abort()
+    await this.#sink?.close()
     await this.#discarding
   }
 
