@@ -11,7 +11,7 @@ const WATCH_MS = 15_000
 /** Says where the machine still has the original content of an erased event. */
 export function findErasedContent(
   machine: Machine,
-  isErased: (event: EventRecord) => boolean
+  isErased: (event: EventRecord, place: string) => boolean
 ): string | undefined {
   const { name, disks, world } = machine
   const files = disks.volumes.flatMap(volume => [...volume.files])
@@ -20,7 +20,7 @@ export function findErasedContent(
   for (const [place, content] of places) {
     const event = secretsIn(content)
       .map(id => world.ledger.events[id])
-      .find(each => each !== undefined && isErased(each))
+      .find(each => each !== undefined && isErased(each, place))
     if (event !== undefined) return `${place} on ${name} still has the content of ${event}`
   }
   return undefined

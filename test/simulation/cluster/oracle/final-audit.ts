@@ -84,7 +84,20 @@ export class FinalAudit {
       !history.hasDetachedCopies &&
       (existing.has(history) ? transformation === 'compacted' : history.isErasureOrdered)
     for (const { name } of metadata.nodes) {
-      const found = findErasedContent(world.machine(name), isErased)
+      const machine = world.machine(name)
+      if (findErasedContent(machine, isErased) === undefined) continue
+      // A compaction does not reach former members (docs/transformations.md), and they keep an entry that they cannot compare.
+      const formerContexts = metadata.contexts
+        .filter(context => !metadata.membersOf(context).some(({ node }) => node === name))
+        .map(context => context.name)
+      const entries = (await machine.serving?.cluster.quarantine.list().catch(() => [])) ?? []
+      const kept = entries.filter(
+        ({ context, keptBecause }) =>
+          formerContexts.includes(context) && keptBecause.includes('is corrupt, so')
+      )
+      const isKept = ({ history }: EventRecord, place: string) =>
+        existing.has(history) && kept.some(({ directory }) => place.startsWith(`${directory}/`))
+      const found = findErasedContent(machine, (event, place) => isErased(event) && !isKept(event, place))
       if (found !== undefined) return ['erasure', found]
     }
     const status = statusProblem(world)
