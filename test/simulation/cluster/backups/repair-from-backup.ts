@@ -3,7 +3,7 @@ import { between, pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
 import { STEP_MS } from '../cluster-config.js'
 import { EVENTS_DIRECTORY } from '../machines/disks.js'
-import type { Machine } from '../machines/machine.js'
+import { INJECTED_ERROR, type Machine } from '../machines/machine.js'
 import type { Operator } from '../operator/operator.js'
 import { intactFrames } from '../oracle/event-parser.js'
 import type { EventRecord } from '../oracle/history.js'
@@ -68,11 +68,18 @@ export async function repairFromBackup(operator: Operator, metadata: ClusterMeta
     const { serving: server, backupVolume } = world.machine(advisedNode()!)
     const copy = `${BACKUP_LOCATION}/copies/${world.randomId()}`
     for (const [path, content] of files) backupVolume.fs.put(copy + path, content)
-    const outcome = await console.send(
-      `repair ${context.name} from a copy of ${folder} on ${source.name}`,
-      () => server!.cluster.repair.repair(context.name, copy),
-      server
-    )
+    const repair = () =>
+      console.send(
+        `repair ${context.name} from a copy of ${folder} on ${source.name}`,
+        () => server!.cluster.repair.repair(context.name, copy),
+        server
+      )
+    let outcome = await repair()
+    // Renames may still fail from before the incident. The status says so, and the operator repeats the command.
+    while (!isRepaired() && statusProblem(world)?.includes(INJECTED_ERROR) && world.clock.now < endMs) {
+      await world.sleep(1000)
+      outcome = await repair()
+    }
     demand(
       outcome === 'done' && isRepaired(),
       'restorable backup',
