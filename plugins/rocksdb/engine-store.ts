@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '../../src/kernel/index.js'
 import {
   checkKey,
@@ -6,6 +7,7 @@ import {
   type KeyValueBatch,
   type KeyValueStore,
   type KeyValueStoreInfo,
+  StorageDamagedError,
   StorageFullError,
   StoreClosedError
 } from '../../src/storage/index.js'
@@ -25,7 +27,7 @@ export interface EngineStoreOptions {
   readonly batchBytesMax?: number
   readonly iterationsMax?: number
   readonly waitingWritesMax?: number
-  /** Minimum time between two attempts to open the store again after a full disk. */
+  /** Minimum time between two attempts to open the store again. */
   readonly reopenIntervalMs?: number
   /** How long `eraseKeyTraces` holds new calls back while it waits for the open iterations to end. */
   readonly drainMs?: number
@@ -44,6 +46,7 @@ export interface EngineStoreStats {
 const ITERATIONS_MAX = 1000
 const WAITING_WRITES_MAX = 256
 const REOPEN_INTERVAL_MS = 1000
+const REOPEN_ATTEMPTS_MAX = 10
 const DRAIN_MS = 50
 const KEYS_PER_READ = 1000
 /** Free space that an engine needs to open, because it then writes its log to a table. */
@@ -74,6 +77,8 @@ export class EngineStore implements KeyValueStore {
   /** Set while the engine is drained, closed and opened again. */
   #reopening: Promise<unknown> | undefined
   #nextRecoveryMs = 0
+  /** Closing the engine would wait for these, and all other calls with it. */
+  #compactions = 0
 
   constructor(private readonly options: EngineStoreOptions) {
     this.#writes = new WriteQueue(options.waitingWritesMax ?? WAITING_WRITES_MAX)
@@ -165,7 +170,9 @@ export class EngineStore implements KeyValueStore {
 
   async compact(range: KeyRange): Promise<void> {
     const session = this.#usableNow() ?? (await this.#usableSoon())
-    if (!isEmptyRange(range)) await session.call(engine => engine.compact(range))
+    if (isEmptyRange(range)) return
+    this.#compactions++
+    await session.call(engine => engine.compact(range)).finally(() => this.#compactions--)
   }
 
   /** An engine writes a new `MANIFEST` only when it opens. */
@@ -173,13 +180,13 @@ export class EngineStore implements KeyValueStore {
     this.#assertOpen()
     if ((await this.options.freeBytes()) < REOPEN_FREE_BYTES) return false
     const session = this.#usableNow()
-    if (session === undefined || session.openBatches > 0) return false
+    if (session === undefined || session.openBatches > 0 || this.#compactions > 0) return false
     if (this.#reopening !== undefined || this.#writes.failure !== undefined) return false
     return this.#whileReopening(async () => {
-      if (!(await session.drain(this.options.drainMs ?? DRAIN_MS))) return false
+      if (!(await session.drain(this.options.drainMs ?? DRAIN_MS)) || this.#compactions > 0) return false
       this.#session = undefined
       // If the engine does not open, the store behaves as after a failed write.
-      await this.#writes.run(() => session.end(this.#closedError).then(() => this.#openSession()))
+      await this.#writes.run(() => session.end(this.#closedError).then(() => this.#openWithRetries()))
       this.stats.reopenings++
       return true
     })
@@ -197,6 +204,19 @@ export class EngineStore implements KeyValueStore {
     const { directory, iterationsMax = ITERATIONS_MAX } = this.options
     const opened = await this.options.openEngine()
     this.#session = new EngineSession({ ...opened, directory, iterationsMax })
+  }
+
+  /** The store was healthy, so a passing error, such as a lack of file descriptors, must not end it. `#recover` handles a full disk. */
+  async #openWithRetries(): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#openSession()
+      } catch (error) {
+        const isFinal = error instanceof StorageFullError || error instanceof StorageDamagedError
+        if (isFinal || attempt === REOPEN_ATTEMPTS_MAX || this.#closing !== undefined) throw error
+        await sleep(this.options.reopenIntervalMs ?? REOPEN_INTERVAL_MS)
+      }
+    }
   }
 
   async #close(): Promise<void> {

@@ -19,13 +19,14 @@ interface Task {
   readonly name: string
   /** The keys and the log of the context are deleted, so that only their remains are left. */
   isReady: boolean
+  /** Only the reopening of the engine is left, which all such tasks share. */
+  isCompacted?: boolean
 }
 
 /** The tasks that are done together. */
 interface Pass {
   readonly tasks: ReadonlyMap<number, Task>
   readonly isJournalErased: (() => Promise<boolean>) | undefined
-  isCompacted: boolean
 }
 
 const PREFIX = Buffer.of(KeyKind.erasure)
@@ -118,24 +119,28 @@ export class ResidueEraser {
   /** Goes on with the current pass, or begins one. Returns what it has to wait for. */
   async #advance(): Promise<string | undefined> {
     const { store, sequencer, checkpointer, isCopying, clock } = this.options
-    if (this.#pass === undefined) {
-      const tasks = new Map([...this.#tasks].filter(([, task]) => task.isReady))
+    const tasks = new Map([...this.#tasks].filter(([, task]) => task.isReady && !task.isCompacted))
+    if (this.#pass === undefined && tasks.size > 0) {
       this.#nextPassAtMs = clock.monotonicMs() + PAUSE_MS
-      this.#pass = { tasks, isJournalErased: await sequencer.beginErasure?.(), isCompacted: false }
+      this.#pass = { tasks, isJournalErased: await sequencer.beginErasure?.() }
     }
     const pass = this.#pass
-    await checkpointer.releaseLog()
-    if ((await pass.isJournalErased?.()) === false)
-      return 'the entries of other contexts are not yet copied out of old journal files. If this lasts, the log of the node says why'
-    if (isCopying()) return 'a backup or a state transfer is reading the state store'
-    for (const [contextId, task] of pass.isCompacted ? [] : pass.tasks)
-      if (this.#isDue(contextId, task)) await this.#compact(contextId)
-    pass.isCompacted = true
+    if (pass !== undefined) {
+      await checkpointer.releaseLog()
+      if ((await pass.isJournalErased?.()) === false)
+        return 'the entries of other contexts are not yet copied out of old journal files. If this lasts, the log of the node says why'
+      if (isCopying()) return 'a backup or a state transfer is reading the state store'
+      for (const [contextId, task] of pass.tasks) {
+        if (this.#isDue(contextId, task)) await this.#compact(contextId)
+        task.isCompacted = true
+      }
+      // The pass ends here, so that later ones need not wait for the engine: they may free the space that it needs.
+      this.#pass = undefined
+    }
     if (!this.#isStopped && (await store.eraseKeyTraces?.()) === false)
       return 'the state store is busy, or its disk is nearly full, so that its engine cannot be reopened'
-    for (const [contextId, task] of pass.tasks)
-      if (this.#isDue(contextId, task)) await this.#finish(contextId, task)
-    this.#pass = undefined
+    for (const [contextId, task] of [...this.#tasks])
+      if (task.isCompacted && this.#isDue(contextId, task)) await this.#finish(contextId, task)
     return undefined
   }
 

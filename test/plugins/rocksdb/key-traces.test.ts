@@ -1,5 +1,6 @@
 import t from 'tap'
 import { StorageFullError } from '../../../src/storage/index.js'
+import { Gate } from '../../cluster/memory/gate.js'
 import { eventually, fixture, MIB, put, ROWS } from './support/engine-store-fixture.js'
 
 async function keysOf(iteration: AsyncIterable<readonly [Buffer, Buffer]>): Promise<string[]> {
@@ -77,3 +78,32 @@ t.test(
     t.same(await keysOf(store.iterate(ROWS)), ['row-1'])
   }
 )
+
+t.test('a compaction postpones it, because all calls would have to wait for its end', async t => {
+  const { store, engines } = fixture(t, { drainMs: 600_000 })
+  await store.open()
+  const slow = new Gate()
+  engines[0]!.compact = () => slow.opened
+  const open = store.iterate(ROWS)
+  const erasing = store.eraseKeyTraces()
+  await turn()
+  const compacting = store.compact(ROWS)
+  await keysOf(open)
+  t.notOk(await erasing, 'also one that begins while the iterations drain')
+  t.notOk(await store.eraseKeyTraces())
+  await put(store, 'row-1')
+  slow.open()
+  await compacting
+  t.ok(await store.eraseKeyTraces())
+})
+
+t.test('an engine that does not open at once gets ten attempts', async t => {
+  const { store, disk } = fixture(t)
+  await store.open()
+  const error = new Error('Too many open files')
+  disk.nextOpenErrors = Array(9).fill(error)
+  t.ok(await store.eraseKeyTraces())
+  await put(store, 'row-1')
+  disk.nextOpenErrors = Array(10).fill(error)
+  await t.rejects(store.eraseKeyTraces(), error)
+})

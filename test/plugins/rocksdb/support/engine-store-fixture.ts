@@ -12,7 +12,7 @@ export interface Fixture {
   readonly store: EngineStore
   readonly memory: MemoryKeyValueStore
   readonly engines: FakeEngine[]
-  readonly disk: { freeBytes: number; openError?: Error }
+  readonly disk: { freeBytes: number; openError?: Error; nextOpenErrors?: Error[] }
 }
 
 export function fixture(t: Test, options: Partial<EngineStoreOptions> = {}): Fixture {
@@ -22,7 +22,8 @@ export function fixture(t: Test, options: Partial<EngineStoreOptions> = {}): Fix
   const store = new EngineStore({
     directory: '/data/state',
     openEngine: async () => {
-      if (disk.openError !== undefined) throw disk.openError
+      const error = disk.openError ?? disk.nextOpenErrors?.shift()
+      if (error !== undefined) throw error
       const engine = new FakeEngine(memory)
       await engine.open()
       engines.push(engine)

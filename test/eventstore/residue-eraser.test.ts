@@ -1,0 +1,49 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import t from 'tap'
+import type { Checkpointer } from '../../src/eventstore/checkpoint/checkpointer.js'
+import type { Sequencer } from '../../src/eventstore/ports.js'
+import { ResidueEraser } from '../../src/eventstore/removal/residue-eraser.js'
+import { ManualClock, silentLogger } from '../../src/kernel/index.js'
+import { MemoryKeyValueStore } from '../../src/storage/index.js'
+
+class BusyStore extends MemoryKeyValueStore {
+  isBusy = true
+
+  async eraseKeyTraces(): Promise<boolean> {
+    return !this.isBusy
+  }
+}
+
+t.test('an engine that cannot be reopened does not keep later contexts in the journal', async t => {
+  const clock = new ManualClock()
+  const store = new BusyStore()
+  await store.open()
+  const counts = { journalErasures: 0, checkpoints: 0 }
+  const beginErasure = async () => {
+    counts.journalErasures++
+    return async () => true
+  }
+  const eraser = new ResidueEraser({
+    store,
+    sequencer: { beginErasure } as Sequencer,
+    checkpointer: { releaseLog: async () => void counts.checkpoints++ } as Checkpointer,
+    isCopying: () => false,
+    clock,
+    log: silentLogger
+  })
+  const passOneMinute = async () => {
+    for (let step = 0; step < 120; step++) {
+      clock.advance(500)
+      await nextTurn()
+    }
+  }
+  for (const [contextId, name] of ['orders', 'seats'].entries()) {
+    await eraser.after(contextId + 1, name, async () => {})
+    await passOneMinute()
+  }
+  t.same(counts, { journalErasures: 2, checkpoints: 2 })
+  t.match(eraser.overdue, [{ context: 'orders', reason: /cannot be reopened/ }, { context: 'seats' }])
+  store.isBusy = false
+  await passOneMinute()
+  t.equal(eraser.pendingCount, 0)
+})
