@@ -27,7 +27,7 @@ export interface EngineStoreOptions {
   readonly batchBytesMax?: number
   readonly iterationsMax?: number
   readonly waitingWritesMax?: number
-  /** Minimum time between two attempts to open the store again. */
+  /** Minimum time between two attempts to reopen the engine. */
   readonly reopenIntervalMs?: number
   /** How long `eraseKeyTraces` holds new calls back while it waits for the open iterations to end. */
   readonly drainMs?: number
@@ -77,7 +77,7 @@ export class EngineStore implements KeyValueStore {
   /** Set while the engine is drained, closed and opened again. */
   #reopening: Promise<unknown> | undefined
   #nextRecoveryMs = 0
-  /** Closing the engine would wait for these, and all other calls with it. */
+  /** Number of running compactions. Reopening would have to wait for them, and would block all other calls meanwhile. */
   #compactions = 0
 
   constructor(private readonly options: EngineStoreOptions) {
@@ -206,7 +206,7 @@ export class EngineStore implements KeyValueStore {
     this.#session = new EngineSession({ ...opened, directory, iterationsMax })
   }
 
-  /** The store was healthy, so a passing error, such as a lack of file descriptors, must not end it. `#recover` handles a full disk. */
+  /** Retries transient errors, such as EMFILE, which would otherwise leave a healthy store closed. `#recover` handles a full disk. */
   async #openWithRetries(): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {

@@ -130,7 +130,7 @@ export class PreservedStores {
     return undefined
   }
 
-  /** The label comes before any state: once a deleted context has left the metadata, only the label leads from its state to its files. */
+  /** Moves a store into the directory of a context, and labels it before any state is written: after a deletion, only the label identifies it. */
   async #moveTo(definition: ContextDefinition, directory: string): Promise<ReplicaDirectory> {
     const { fs, directories } = this.options
     const { cluster, contextId, name, membership } = definition
@@ -141,7 +141,7 @@ export class PreservedStores {
       await removeLabel({ fs, directory: own })
       await fs.rename(directory, own)
     }
-    // Also without a rename: an earlier attempt may have ended right after its own.
+    // Unconditional, because an earlier attempt may have crashed between its rename and this fsync.
     await fs.syncDirectory(dirname(own))
     const label = { contextId, name, directory: definition.directory, member: membership?.self }
     if (cluster !== undefined) await writeLabel({ fs, directory: own }, { cluster, ...label })

@@ -134,7 +134,7 @@ export class ResidueEraser {
         if (this.#isDue(contextId, task)) await this.#compact(contextId)
         task.isCompacted = true
       }
-      // The pass ends here, so that later ones need not wait for the engine: they may free the space that it needs.
+      // End the pass before reopening the engine. Reopening needs free disk space, which a later pass may have to reclaim first.
       this.#pass = undefined
     }
     if (!this.#isStopped && (await store.eraseKeyTraces?.()) === false)

@@ -54,7 +54,7 @@ export async function purgeRange(store: KeyValueStore, gte: Buffer, lt: Buffer):
   }
 }
 
-/** Read keys with this before opening a batch for them, so that a read error leaves no batch open. */
+/** Returns the keys in a range. Call it before opening the batch that deletes them, so that a read error cannot leak the batch. */
 export async function keysIn(store: KeyValueStore, range: KeyRange): Promise<Buffer[]> {
   const keys: Buffer[] = []
   for await (const [key] of store.iterate(range)) keys.push(key)

@@ -45,7 +45,7 @@ export class StoreAnswers {
         ? new ClosedSegments(options).scan(active, visit)
         : segments.scan(segments.segmentOf(token).firstToken, visit)
     ).catch(async (error: unknown) => {
-      // A corrupt event must not keep the member out: its repair, or the acceptance of its loss, may be waiting for that member.
+      // Fall back to the record header. Failing would deadlock: the caller cannot rejoin, and a repair or --accept-loss may need the caller.
       if (!(error instanceof StorageDamagedError)) throw error
       const found = await stampInHeader(segments.integrity.source, segments.segmentOf(token), token)
       if (found === undefined) throw error

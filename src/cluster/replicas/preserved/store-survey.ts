@@ -40,7 +40,8 @@ export class StoreSurvey {
       .filter(([, store]) => store && newerFirst(store, newest) === 0)
       .map(([one]) => one)
       .sort()
-    // An older store counts as that of `before`, which was deleted before it took that store up.
+    // A manifest may wrongly say "classic", so the metadata decides too. That includes the store of an earlier context of this name,
+    // which is still the newest if its successor was deleted before it opened.
     const wasDcb = newest.dcb || (newest.contextId !== FROM_BACKUP && before?.dcb === true)
     if (wasDcb !== dcb)
       throw new ServerError(
