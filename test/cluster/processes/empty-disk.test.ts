@@ -47,7 +47,10 @@ t.test(
     const client = new EventClient(leader.grpcAddress)
     await client.append('a', 0, 3)
     client.close()
-    await until(async () => existsSync(events) && sizesIn(events).some(([, size]) => size > 0))
+    await until(
+      async () =>
+        existsSync(events) && sizesIn(events).some(([name, size]) => name.endsWith('.events') && size > 0)
+    )
     const oldId = (await member.status())!.self
     await member.kill()
     const before = sizesIn(events)

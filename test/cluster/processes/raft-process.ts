@@ -105,8 +105,9 @@ export class RaftProcess {
     this.#probe = await ProbeClient.connect(this.probePort, this.host)
   }
 
-  status(): Promise<GroupStatus | undefined> {
-    return this.probe.command<GroupStatus | undefined>('status')
+  /** The status of a group; by default, that of the context. */
+  status(group?: number): Promise<GroupStatus | undefined> {
+    return this.probe.command<GroupStatus | undefined>('status', { group })
   }
 
   signal(signal: NodeJS.Signals): void {

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { ADMIN_GROUP } from '../../../src/cluster/index.js'
 import { OWN_PROPERTIES } from '../../../src/kernel/config/properties/own.js'
 import { freePorts } from '../../support/free-ports.js'
 import { repository } from '../../support/repository.js'
@@ -128,7 +129,7 @@ export class RaftProcesses {
     }
   }
 
-  /** Waits until all three are primaries of the context and reads from them show all that is committed. */
+  /** Waits until all three are primaries of the context and of `_admin`, and reads from them show all that is committed. */
   async serving(deadlineMs = LEADER_DEADLINE_MS): Promise<void> {
     const endMs = performance.now() + deadlineMs
     for (const node of this.core) {
@@ -159,8 +160,14 @@ export class RaftProcesses {
 
 async function serves(node: RaftProcess): Promise<void> {
   await node.probe.command('lastToken')
-  const voters = (await node.status())?.membership.conf.voters.length ?? 0
-  if (voters < CORE.length) throw new Error(`${voters} of ${CORE.length} nodes are primaries`)
+  // While `_admin` has fewer voters, it does not survive the loss of a node, however many the context has.
+  for (const status of [await node.status(), await node.status(ADMIN_GROUP)]) {
+    const { voters = [], outgoing = [] } = status?.membership.conf ?? {}
+    if (voters.length < CORE.length || outgoing.length > 0)
+      throw new Error(
+        `group ${status?.group} has the voters [${voters}], and the outgoing voters [${outgoing}]`
+      )
+  }
 }
 
 async function linkAll(names: readonly string[], ports: readonly number[]): Promise<Map<string, TcpProxy>> {
