@@ -1,8 +1,9 @@
 import { token } from '../kernel/index.js'
+import { FileNotFoundError } from './log-storage.js'
 
 /** The port for all disk access. The server uses `NodeFileSystem`; tests use one that loses, tears and reorders unsynced writes. */
 export interface FileSystem {
-  /** `read`: must exist. `write`: must exist, opened for reading too. `create`: must not exist, opened for reading too. */
+  /** `read` and `write` reject with a FileNotFoundError unless the file exists. `create`: must not exist. All modes allow reading. */
   open(path: string, mode: 'read' | 'write' | 'create'): Promise<OpenFile>
   exists(path: string): Promise<boolean>
   /** False for a file, and when the path does not exist. */
@@ -46,3 +47,13 @@ export interface OpenFile {
 }
 
 export const FileSystem = token<FileSystem>('storage/FileSystem@1')
+
+/** Opens a file for reading; undefined if there is none. Unlike a call of `exists`, this is safe while the file is being created or removed. */
+export async function openIfExists(fs: FileSystem, path: string): Promise<OpenFile | undefined> {
+  try {
+    return await fs.open(path, 'read')
+  } catch (error) {
+    if (error instanceof FileNotFoundError) return undefined
+    throw error
+  }
+}

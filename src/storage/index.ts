@@ -1,6 +1,6 @@
 export { CacheBudget } from './cache-budget.js'
 export { CheckpointChain, type CheckpointChainOptions } from './checkpoint-chain.js'
-export { FileSystem, type OpenFile } from './file-system.js'
+export { FileSystem, type OpenFile, openIfExists } from './file-system.js'
 export {
   type Evidence,
   protectEventFiles,

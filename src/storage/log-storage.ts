@@ -115,6 +115,9 @@ export class StorageIoError extends Error {
   override readonly name = 'StorageIoError'
 }
 
+/** A file did not exist at the moment when it was to be opened. */
+export class FileNotFoundError extends StorageIoError {}
+
 /** More data waits than the limit allows: nothing was written, and the caller may try again. */
 export class StorageBusyError extends Error {
   override readonly name = 'StorageBusyError'

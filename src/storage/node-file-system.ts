@@ -14,7 +14,7 @@ import {
 } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { FileSystem, OpenFile } from './file-system.js'
-import { StorageFullError, StorageIoError } from './log-storage.js'
+import { FileNotFoundError, StorageFullError, StorageIoError } from './log-storage.js'
 
 const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const
 const DISK_FULL_CODES = new Set(['ENOSPC', 'EDQUOT'])
@@ -254,5 +254,6 @@ function translate(path: string, what: string, error: unknown): unknown {
   if (what !== 'sync' && isDiskFull(error)) {
     return new StorageFullError(`The disk of ${path} is full: free some space`, { cause: error })
   }
-  return new StorageIoError(`Cannot ${what} ${path}: ${message}`, { cause: error })
+  const Failure = what === 'open' && isMissing(error) ? FileNotFoundError : StorageIoError
+  return new Failure(`Cannot ${what} ${path}: ${message}`, { cause: error })
 }

@@ -36,8 +36,7 @@ t.test('an operator lists, restores and purges what an unregistered node has kep
   await nodes.kill('node-3')
   await run('node-1', 'unregister-node -n node-2')
 
-  const list = async () =>
-    JSON.parse((await nodes.run('node-2', 'quarantine', 'list', '-o', 'json')).output) as QuarantineStatus[]
+  const list = async () => JSON.parse(await run('node-2', 'quarantine list -o json')) as QuarantineStatus[]
   await until(
     'both replicas are in quarantine',
     async () => (await list()).filter(({ keptBecause }) => /too few/.test(keptBecause)).length === 2

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { type FileSystem, NodeFileSystem, StorageFullError } from '../../src/storage/index.js'
+import { FileNotFoundError } from '../../src/storage/log-storage.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { unprivileged, unprivilegedDirectory } from '../support/unprivileged.js'
 
@@ -27,8 +28,8 @@ for (const [name, make] of disks) {
     t.teardown(remove)
     await fs.createDirectory(join(root, 'a/b'))
     const path = join(root, 'a/b/file')
-    await t.rejects(fs.open(path, 'read'), { message: /file/ })
-    await t.rejects(fs.open(path, 'write'), { message: /file/ })
+    for (const mode of ['read', 'write'] as const)
+      t.type(await fs.open(path, mode).catch((error: unknown) => error), FileNotFoundError, mode)
     const file = await fs.open(path, 'create')
     await t.rejects(fs.open(path, 'create'), { message: /file/ })
 

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { type FileSystem, writeSynced } from '../../storage/index.js'
+import { type FileSystem, openIfExists, writeSynced } from '../../storage/index.js'
 
 /** Creates or replaces a small file, and makes it durable. A crash may leave it missing or torn, which `readJsonFile` treats alike. */
 export async function writeJsonFile(fs: FileSystem, path: string, value: object): Promise<void> {
@@ -9,9 +9,7 @@ export async function writeJsonFile(fs: FileSystem, path: string, value: object)
 
 /** Returns the object in a file, or undefined if the file is missing or holds no JSON object. */
 export async function readJsonFile(fs: FileSystem, path: string): Promise<object | undefined> {
-  const file = await fs.open(path, 'read').catch(async (error: unknown) => {
-    if (await fs.exists(path)) throw error
-  })
+  const file = await openIfExists(fs, path)
   if (file === undefined) return undefined
   try {
     const bytes = Buffer.alloc(await file.size())

@@ -1,7 +1,13 @@
 import assert from 'node:assert'
 import { basename, dirname, join } from 'node:path'
 import type { Clock, Logger } from '../../kernel/index.js'
-import { type Evidence, type FileSystem, parseSegmentFileName, removeSegments } from '../../storage/index.js'
+import {
+  type Evidence,
+  type FileSystem,
+  openIfExists,
+  parseSegmentFileName,
+  removeSegments
+} from '../../storage/index.js'
 import { PreservedFolder } from '../preserved/preserved-folder.js'
 import { readJsonFile, writeJsonFile } from './json-file.js'
 import { LABEL_FILE, readLabel, readMovedLabel } from './replica-label.js'
@@ -102,8 +108,8 @@ export class Quarantine {
   async bytesOf({ directory }: QuarantineEntry): Promise<number> {
     let bytes = 0
     for (const path of await this.eventFiles(directory)) {
-      const file = await this.options.fs.open(path, 'read')
-      bytes += await file.size().finally(() => file.close())
+      const file = await openIfExists(this.options.fs, path)
+      if (file !== undefined) bytes += await file.size().finally(() => file.close())
     }
     return bytes
   }

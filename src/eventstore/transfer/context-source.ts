@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { GroupPosition, StateSource } from '../../consensus/index.js'
 import type { Clock } from '../../kernel/index.js'
-import { type ReadCache, type SegmentSummary, segmentFileName } from '../../storage/index.js'
+import { openIfExists, type ReadCache, type SegmentSummary, segmentFileName } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { PinnedSegment } from '../backup/pinned-state.js'
 import { decodeHave, encodeManifest, type Manifest } from './manifest.js'
@@ -111,14 +111,9 @@ export class ContextSource implements StateSource {
   }
 
   async #open(segment: SegmentSummary) {
-    const { fs } = this.options
-    const path = this.#path(segment)
-    try {
-      return await fs.open(path, 'read')
-    } catch (error) {
-      if (await fs.exists(path)) throw error
-      throw this.#gone(segment)
-    }
+    const file = await openIfExists(this.options.fs, this.#path(segment))
+    if (file === undefined) throw this.#gone(segment)
+    return file
   }
 
   #gone(segment: SegmentSummary): ServerError {

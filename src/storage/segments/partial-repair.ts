@@ -1,8 +1,8 @@
-import type { FileSystem } from '../file-system.js'
+import { type FileSystem, openIfExists } from '../file-system.js'
 import { RECORD_HEADER_BYTES, type RecordHeader } from './record-header.js'
 import { ByteWindow, headerOf, isIntactRecord, mergeFrames, walkRecords } from './record-walk.js'
 import { extended } from './segment-assembly.js'
-import { openIfExists, readUnverified } from './segment-survey.js'
+import { readUnverified } from './segment-survey.js'
 import type { Corruption, RecordSource, SegmentSummary } from './types.js'
 
 export interface PartialRepairOptions {

@@ -1,10 +1,10 @@
 import { basename, join } from 'node:path'
-import type { FileSystem } from '../file-system.js'
+import { type FileSystem, openIfExists } from '../file-system.js'
 import { RECORD_HEADER_BYTES } from './record-header.js'
 import { ByteWindow, isIntactRecord, mergeFrames, type RecordBoundary, walkRecords } from './record-walk.js'
 import { parseSegmentFileName, type Segment } from './segment.js'
 import { decodeTrailer, TRAILER_BYTES } from './segment-footer.js'
-import { openIfExists, readUnverified } from './segment-survey.js'
+import { readUnverified } from './segment-survey.js'
 import { correctedContent, decodeShifts, ShiftTableWriter } from './shift-table.js'
 import type { RecordSource, SegmentSummary, TokenRange } from './types.js'
 

@@ -1,7 +1,7 @@
-import type { FileSystem } from '../file-system.js'
+import { type FileSystem, openIfExists } from '../file-system.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES } from './record-header.js'
 import { sameSegment } from './segment-summary.js'
-import { openIfExists, readUnverified } from './segment-survey.js'
+import { readUnverified } from './segment-survey.js'
 import type { ManifestEntry, SegmentSummary } from './types.js'
 
 /**

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Logger } from '../../kernel/index.js'
-import type { FileSystem, OpenFile } from '../file-system.js'
+import { type FileSystem, type OpenFile, openIfExists } from '../file-system.js'
 import { truncateEventFile, unlinkEventFile } from '../gate.js'
 import { StorageDamagedError } from '../log-storage.js'
 import { BlockIndex } from './block-index.js'
@@ -13,7 +13,7 @@ import { matchesManifest } from './segment-identity.js'
 import { countFollowing, isSamePart, PART_BYTES, type SegmentPart } from './segment-part.js'
 import { decodeStub, STUB_BYTES } from './segment-stub.js'
 import { summaryInTrailer } from './segment-summary.js'
-import { FOREIGN_FILE, openIfExists, readUnverified, whollyCorrupt } from './segment-survey.js'
+import { FOREIGN_FILE, readUnverified, whollyCorrupt } from './segment-survey.js'
 import type {
   ManifestEntry,
   QuarantineFile,

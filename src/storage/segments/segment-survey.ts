@@ -1,4 +1,4 @@
-import type { FileSystem, OpenFile } from '../file-system.js'
+import { type FileSystem, type OpenFile, openIfExists } from '../file-system.js'
 import { ChecksumChain } from './checksum-chain.js'
 import { RECORD_CHECKSUMS_AT } from './record-header.js'
 import { ByteWindow, isIntactRecord, mergeFrames, type ReadBytes, walkRecords } from './record-walk.js'
@@ -46,15 +46,6 @@ export function whollyCorrupt(
   reason: string
 ): Corruption {
   return { reason, identity, ranges: [[segment, nextToken]], holes: [] }
-}
-
-export async function openIfExists(fs: FileSystem, path: string): Promise<OpenFile | undefined> {
-  try {
-    return await fs.open(path, 'read')
-  } catch (error) {
-    if (await fs.exists(path)) throw error
-    return undefined
-  }
 }
 
 /** Bytes that the disk cannot read come as zeros, which match no checksum. */

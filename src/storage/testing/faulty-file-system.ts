@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
 import type { FileSystem, OpenFile } from '../file-system.js'
-import { StorageFullError } from '../log-storage.js'
+import { FileNotFoundError, StorageFullError } from '../log-storage.js'
 import { FaultyFile } from './faulty-file.js'
 import { SeededRandom } from './seeded-random.js'
 
@@ -335,7 +335,7 @@ export class FaultyFileSystem implements FileSystem {
 
   #existing(path: string): FaultyFile {
     const file = this.#files.get(path)
-    if (file === undefined) throw new Error(`Can not open ${path}: it does not exist`)
+    if (file === undefined) throw new FileNotFoundError(`Cannot open ${path}: it does not exist`)
     return file
   }
 

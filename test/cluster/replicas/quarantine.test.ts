@@ -1,5 +1,7 @@
 import t from 'tap'
-import { StorageFullError } from '../../../src/storage/index.js'
+import { Quarantine, type QuarantineOptions } from '../../../src/eventstore/removal/quarantine.js'
+import { type FileSystem, StorageFullError } from '../../../src/storage/index.js'
+import { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { event } from '../../eventstore/store-fixture.js'
 import type { MemoryDisk } from '../memory/memory-node.js'
 import { checkpointed, until, withoutJournal } from '../memory/memory-nodes.js'
@@ -176,6 +178,32 @@ t.test('no power cut during a removal loses a file', async t => {
     t.equal(eventFiles(disk).length, 3, `cut after ${operations} operations`)
     await tiered.nodes.remove()
   }
+})
+
+t.test('the quarantine can be listed while entries come and go', async t => {
+  const fs = new FaultyFileSystem({ seed: 1 })
+  const entry = '/events/_quarantine/orders.member-4'
+  const file = `${entry}/00000000000000000000.events`
+  fs.put(file, Buffer.from('events'))
+  const racing: FileSystem = {
+    ...fs.attach(),
+    open: (path, mode) => {
+      if (path === file) fs.put(file, undefined)
+      return fs.open(path, mode).finally(() => fs.put(path, Buffer.from('{}')))
+    }
+  }
+  const quarantine = new Quarantine({
+    fs: racing,
+    directory: '/events',
+    suffix: '.events'
+  } as QuarantineOptions)
+  const [listed] = await quarantine.list()
+  t.match(
+    listed,
+    { context: 'orders', isComplete: false },
+    'a note that is written right after the attempt to open it'
+  )
+  t.equal(await quarantine.bytesOf(listed!), 0, 'a file that is purged right after it was listed')
 })
 
 async function filled(
