@@ -59,7 +59,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     rule: 'detected fork',
     with: ['diskRollback'],
     isExclusive: true,
-    seed: 37
+    seed: 28
   },
   {
     name: 'no-transfer-proof',

@@ -20,7 +20,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a founder is removed before the first election, which needs its vote',
     patches: [{ file: 'src/cluster/metadata/first-quorum', find: '!hasHadLeader &&', replace: 'false &&' }],
     with: ['earlyMemberChange', 'slowDisk'],
-    seed: 1
+    seed: 4
   },
   {
     name: 'erasure-forgotten',
@@ -100,7 +100,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['tiering', 'members'],
-    seed: 7
+    seed: 16
   },
   {
     name: 'secondary-on-bare-mount',
@@ -177,7 +177,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['failingVolume'],
-    seed: 21
+    seed: 25
   },
   {
     name: 'volume-failure-is-fatal',
