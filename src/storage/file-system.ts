@@ -3,7 +3,7 @@ import { FileNotFoundError } from './log-storage.js'
 
 /** The port for all disk access. The server uses `NodeFileSystem`; tests use one that loses, tears and reorders unsynced writes. */
 export interface FileSystem {
-  /** `read` and `write` reject with a FileNotFoundError unless the file exists. `create`: must not exist. All modes allow reading. */
+  /** Opens a file. It must exist for `read` and `write`, and must not exist for `create`. All modes allow reading. */
   open(path: string, mode: 'read' | 'write' | 'create'): Promise<OpenFile>
   exists(path: string): Promise<boolean>
   /** False for a file, and when the path does not exist. */
@@ -48,12 +48,13 @@ export interface OpenFile {
 
 export const FileSystem = token<FileSystem>('storage/FileSystem@1')
 
-/** Opens a file for reading; undefined if there is none. Unlike a call of `exists`, this is safe while the file is being created or removed. */
+/** Opens a file for reading, or returns undefined if it does not exist. Avoids the race of calling `exists` and then `open`. */
 export async function openIfExists(fs: FileSystem, path: string): Promise<OpenFile | undefined> {
   try {
     return await fs.open(path, 'read')
   } catch (error) {
-    if (error instanceof FileNotFoundError) return undefined
+    // The file system of a plugin reports a missing file with an error of its own.
+    if (error instanceof FileNotFoundError || !(await fs.exists(path))) return undefined
     throw error
   }
 }

@@ -115,7 +115,7 @@ export class StorageIoError extends Error {
   override readonly name = 'StorageIoError'
 }
 
-/** A file did not exist at the moment when it was to be opened. */
+/** `open` has failed because the file does not exist (ENOENT). */
 export class FileNotFoundError extends StorageIoError {}
 
 /** More data waits than the limit allows: nothing was written, and the caller may try again. */

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { type FileSystem, NodeFileSystem, StorageFullError } from '../../src/storage/index.js'
+import { type FileSystem, NodeFileSystem, openIfExists, StorageFullError } from '../../src/storage/index.js'
 import { FileNotFoundError } from '../../src/storage/log-storage.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { unprivileged, unprivilegedDirectory } from '../support/unprivileged.js'
@@ -59,6 +59,14 @@ for (const [name, make] of disks) {
     t.ok((await fs.freeBytes(root)) > 0)
   })
 }
+
+t.test('openIfExists works with the file system of a plugin, which has its own errors', async t => {
+  const disk = new FaultyFileSystem({ seed: 1 })
+  disk.put('/present', Buffer.from('content'))
+  const fs: FileSystem = { ...disk.attach(), open: () => Promise.reject(new Error('refused')) }
+  t.equal(await openIfExists(fs, '/missing'), undefined)
+  await t.rejects(openIfExists(fs, '/present'), { message: 'refused' })
+})
 
 t.test('NodeFileSystem writes any number of buffers completely', async t => {
   const root = t.testdir()
