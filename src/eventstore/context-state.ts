@@ -9,8 +9,14 @@ import { addTransaction, type IndexedSegments } from './index/index-loading.js'
 import { openIndexed } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
 import { SegmentManifest } from './integrity/segment-manifest.js'
-import { PARTS, type PartName, type PartStates, type SavedParts, savedParts } from './parts/all-parts.js'
-import type { MemberServices, PartState } from './parts/part.js'
+import {
+  FEATURES,
+  type FeatureName,
+  type FeatureStates,
+  type SavedFeatures,
+  savedFeatures
+} from './parts/all-parts.js'
+import type { FeatureState, MemberServices } from './parts/part.js'
 import { firstTokenOf } from './parts/retention/retention-state.js'
 import { quarantineFiles } from './removal/quarantine.js'
 import { firstKeySpace } from './state/keys.js'
@@ -19,7 +25,7 @@ import { StateOverlay } from './state/state-overlay.js'
 import type { InstalledSegments } from './transfer/segment-install.js'
 
 /** What a checkpoint stores about a context, in addition to the context's keys. */
-export interface ContextCheckpoint extends SavedParts {
+export interface ContextCheckpoint extends SavedFeatures {
   readonly segments: SegmentCheckpoint
   /** The key space that holds the state; absent: the first one of the context. */
   readonly keySpace?: number
@@ -48,12 +54,12 @@ export class ContextState {
   readonly index: AggregateIndex
   readonly times: TimeIndex
   readonly overlay: StateOverlay
-  readonly parts = {} as PartStates
+  readonly parts = {} as FeatureStates
   /** The version of the rules of `apply` that is in force. */
-  rules = 1
-  readonly #opened: { readonly name: PartName; readonly state: PartState<unknown> }[] = []
-  readonly #byEntryKind: (PartState<unknown> | undefined)[] = []
-  readonly #eventObservers: PartState<unknown>[] = []
+  featureVersion = 1
+  readonly #opened: { readonly name: FeatureName; readonly state: FeatureState<unknown> }[] = []
+  readonly #byEntryKind: (FeatureState<unknown> | undefined)[] = []
+  readonly #eventObservers: FeatureState<unknown>[] = []
   readonly #flush: SegmentFlush
   #hasApplied = false
   #wasRefused = false
@@ -97,7 +103,7 @@ export class ContextState {
         // The next start, repair or transformation writes the entries.
         if (!(error instanceof StorageFullError)) throw error
       })
-      await context.#openParts(savedParts(checkpoint))
+      await context.#openFeatures(savedFeatures(checkpoint))
     } catch (error) {
       await context.close()
       throw error
@@ -206,8 +212,8 @@ export class ContextState {
     await this.#flush.close()
   }
 
-  async #openParts(saved: SavedParts): Promise<void> {
-    for (const { name, entryKinds, open } of PARTS) {
+  async #openFeatures(saved: SavedFeatures): Promise<void> {
+    for (const { name, entryKinds, open } of FEATURES) {
       const state = await open(this, saved[name])
       Object.assign(this.parts, { [name]: state })
       this.#opened.push({ name, state })

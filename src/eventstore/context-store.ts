@@ -6,7 +6,7 @@ import type { ContextState } from './context-state.js'
 import { ContextStats } from './context-stats.js'
 import type { EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
-import { PARTS, type PartCalls } from './parts/all-parts.js'
+import { FEATURES, type FeatureCalls } from './parts/all-parts.js'
 import { EventTracker, type TrackerSink } from './read/event-tracker.js'
 import { type EventReader, ReadersAhead } from './read/readers-ahead.js'
 import { awaitStreamStart } from './read/stream-start.js'
@@ -22,7 +22,7 @@ export class ContextStore {
   readonly name: string
   readonly options: ContextOptions
   readonly stats: ContextStats
-  readonly parts: PartCalls
+  readonly parts: FeatureCalls
   readonly readersAhead: ReadersAhead = new ReadersAhead(this)
   readonly #trackers = new Set<EventTracker>()
   readonly #streams = new AbortController()
@@ -38,7 +38,7 @@ export class ContextStore {
     this.name = state.options.name
     this.stats = new ContextStats(state.options.clock, state.options.metricsWindowMs)
     this.#state = new ReplaceableState(state, error => this.#readFailed(error))
-    this.parts = Object.fromEntries(PARTS.map(part => [part.name, part.serve(this)])) as PartCalls
+    this.parts = Object.fromEntries(FEATURES.map(part => [part.name, part.serve(this)])) as FeatureCalls
   }
 
   get state(): ContextState {

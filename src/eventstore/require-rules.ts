@@ -6,8 +6,12 @@ const WAIT_MS = 5000
 const LOOK_MS = 50
 
 /** Rejects with AXONIQ-2311 unless all members of the context's group know this version of the rules. `feature` begins the message. */
-export async function requireRules(store: ContextStore, version: number, feature: string): Promise<void> {
-  for (let waitedMs = 0; store.state.rules < version; waitedMs += LOOK_MS) {
+export async function requireFeatureVersion(
+  store: ContextStore,
+  version: number,
+  feature: string
+): Promise<void> {
+  for (let waitedMs = 0; store.state.featureVersion < version; waitedMs += LOOK_MS) {
     if (waitedMs >= WAIT_MS)
       throw new ServerError(
         'AXONIQ-2311',

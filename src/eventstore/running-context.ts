@@ -15,7 +15,7 @@ import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './ev
 import type { IndexMemory } from './index/index-memory.js'
 import type { Integrity } from './integrity/integrity.js'
 import { OpenFiles } from './integrity/open-files.js'
-import { PARTS, RULES_MAX } from './parts/all-parts.js'
+import { FEATURE_VERSION_MAX, FEATURES } from './parts/all-parts.js'
 import type { LeaderWork, MemberServices } from './parts/part.js'
 import { PreservedFolder } from './preserved/preserved-folder.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
@@ -54,7 +54,7 @@ const REPAIR_POLL_MS = 1000
 
 /** A running context, and the state machine of its group. It connects the state with the log, checkpoints, transfers and clients. */
 export class RunningContext implements StateMachine {
-  readonly rulesMax = RULES_MAX
+  readonly rulesMax = FEATURE_VERSION_MAX
   readonly store: ContextStore
   readonly transfer: ContextTransfer
   readonly files: OpenFiles
@@ -149,7 +149,7 @@ export class RunningContext implements StateMachine {
   }
 
   useRules(version: number): void {
-    this.state.rules = version
+    this.state.featureVersion = version
   }
 
   prepare(data: Buffer): Promise<void> | undefined {
@@ -187,7 +187,7 @@ export class RunningContext implements StateMachine {
     const replaced = this.store.beginReplacement()
     try {
       const state = await this.#exchange(old, checkpoint)
-      state.rules = old.rules
+      state.featureVersion = old.featureVersion
       this.#containedIndex = position.index
       this.#participant.replaced(state, position)
       replaced(state)
@@ -275,7 +275,7 @@ export class RunningContext implements StateMachine {
   #renewLeaderWork(): void {
     for (const work of this.#leaderWork) work.stop()
     const mayLead = this.#isLeader && this.#phase === 'running'
-    this.#leaderWork = mayLead ? PARTS.flatMap(part => part.lead?.(this.store) ?? []) : []
+    this.#leaderWork = mayLead ? FEATURES.flatMap(part => part.lead?.(this.store) ?? []) : []
   }
 
   async #decide(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {

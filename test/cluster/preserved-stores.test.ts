@@ -137,7 +137,7 @@ t.test(
     const [a, b] = await withBackup(nodesOf(t))
     const store = a.eventStore.get('default')
     await fill(a, 20)
-    await until('both know transformations', () => store.state.rules >= 3)
+    await until('both know transformations', () => store.state.featureVersion >= 3)
     await beginApplying(store, new Map([0, 19].map(token => [token, undefined])))
     await until('both have the new files', () => isFinished(store) && filesOf(b) === filesOf(a))
     await leave(a, b)

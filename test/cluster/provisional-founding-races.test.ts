@@ -17,7 +17,7 @@ function callFromOldCluster(node: MemoryNode): void {
 t.test('a node that crashes while it gives up its founding is as new', async t => {
   const nodes = nodesOf(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
-  await until('the context is idle', () => a.eventStore.get('default').state.rules >= 3)
+  await until('the context is idle', () => a.eventStore.get('default').state.featureVersion >= 3)
   await a.cluster.founding.foundProvisionally(async () => {})
   a.eventStore.quarantineContext = () => new Promise(() => {})
   callFromOldCluster(a)

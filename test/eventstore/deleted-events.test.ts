@@ -53,7 +53,7 @@ t.test('a seal ends the active segment on every replica, unless it is empty', as
     [store, follower.store].map(({ state }) => state.segments.sealed().map(({ lastToken }) => lastToken)),
     [[1, 3, 4], [4]]
   )
-  store.state.rules = 3
+  store.state.featureVersion = 3
   await t.rejects(store.parts.retention.sealSegment(), /update and start all/)
 })
 

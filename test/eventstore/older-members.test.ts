@@ -1,6 +1,6 @@
 import t from 'tap'
-import { STREAM_RULES } from '../../src/eventstore/parts/streams/stream-state.js'
-import { TRANSFORMATION_RULES } from '../../src/eventstore/parts/transformations/transformation-entries.js'
+import { STREAM_FEATURE_VERSION } from '../../src/eventstore/parts/streams/stream-state.js'
+import { TRANSFORMATION_FEATURE_VERSION } from '../../src/eventstore/parts/transformations/transformation-entries.js'
 import { streamProperties } from '../support/stream-client.js'
 import { quiet } from './streams/stream-fixture.js'
 import { GroupHistory, Member } from './transfer-fixture.js'
@@ -9,12 +9,12 @@ import { disk } from './transfer-pair.js'
 const FEATURES: { name: string; version: number; use(member: Member): Promise<unknown> }[] = [
   {
     name: 'Persistent streams',
-    version: STREAM_RULES,
+    version: STREAM_FEATURE_VERSION,
     use: ({ store }) => store.parts.streams.create('s', streamProperties())
   },
   {
     name: 'Transformations',
-    version: TRANSFORMATION_RULES,
+    version: TRANSFORMATION_FEATURE_VERSION,
     use: ({ store }) => store.parts.transformations.start('a test')
   }
 ]

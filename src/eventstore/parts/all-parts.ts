@@ -1,49 +1,49 @@
 import assert from 'node:assert'
 import { KeyKind } from '../state/keys.js'
-import { aggregatePart } from './aggregates/aggregate-part.js'
-import { dcbPart } from './dcb/dcb-part.js'
-import { keyedSnapshotPart } from './keyed-snapshots/keyed-snapshot-part.js'
-import type { Part, PartState } from './part.js'
-import { retentionPart } from './retention/retention-part.js'
-import { schedulePart } from './schedules/schedule-part.js'
-import { snapshotPart } from './snapshots/snapshot-part.js'
-import { streamPart } from './streams/stream-part.js'
-import { transformationPart } from './transformations/transformation-part.js'
+import { aggregateFeature } from './aggregates/aggregate-part.js'
+import { dcbFeature } from './dcb/dcb-part.js'
+import { keyedSnapshotFeature } from './keyed-snapshots/keyed-snapshot-part.js'
+import type { Feature, FeatureState } from './part.js'
+import { retentionFeature } from './retention/retention-part.js'
+import { scheduleFeature } from './schedules/schedule-part.js'
+import { snapshotFeature } from './snapshots/snapshot-part.js'
+import { streamFeature } from './streams/stream-part.js'
+import { transformationFeature } from './transformations/transformation-part.js'
 
 /** The features of a context, in the order in which they are opened. The names are fields of checkpoints, so they never change. */
-const PARTS_BY_NAME = {
-  aggregates: aggregatePart,
-  snapshots: snapshotPart,
-  schedules: schedulePart,
-  streams: streamPart,
-  transformations: transformationPart,
-  dcb: dcbPart,
-  retention: retentionPart,
-  keyedSnapshots: keyedSnapshotPart
+const FEATURES_BY_NAME = {
+  aggregates: aggregateFeature,
+  snapshots: snapshotFeature,
+  schedules: scheduleFeature,
+  streams: streamFeature,
+  transformations: transformationFeature,
+  dcb: dcbFeature,
+  retention: retentionFeature,
+  keyedSnapshots: keyedSnapshotFeature
 }
 
-type Parts = typeof PARTS_BY_NAME
-export type PartName = keyof Parts
-export type PartStates = { readonly [Name in PartName]: Awaited<ReturnType<Parts[Name]['open']>> }
-export type PartCalls = { readonly [Name in PartName]: ReturnType<Parts[Name]['serve']> }
-export type SavedParts = { readonly [Name in PartName]?: unknown }
+type Features = typeof FEATURES_BY_NAME
+export type FeatureName = keyof Features
+export type FeatureStates = { readonly [Name in FeatureName]: Awaited<ReturnType<Features[Name]['open']>> }
+export type FeatureCalls = { readonly [Name in FeatureName]: ReturnType<Features[Name]['serve']> }
+export type SavedFeatures = { readonly [Name in FeatureName]?: unknown }
 
-interface NamedPart extends Part<PartState<unknown>, unknown, unknown> {
-  readonly name: PartName
+interface NamedFeature extends Feature<FeatureState<unknown>, unknown, unknown> {
+  readonly name: FeatureName
 }
 
-export const PARTS: readonly NamedPart[] = Object.entries(PARTS_BY_NAME).map(([name, part]) => ({
+export const FEATURES: readonly NamedFeature[] = Object.entries(FEATURES_BY_NAME).map(([name, part]) => ({
   ...part,
-  name: name as PartName
+  name: name as FeatureName
 }))
 
 /** The newest version of the rules of `apply` that this build knows. */
-export const RULES_MAX = Math.max(...PARTS.map(part => part.rulesMax ?? 1))
+export const FEATURE_VERSION_MAX = Math.max(...FEATURES.map(part => part.featureVersion ?? 1))
 
-const KEY_KINDS = [KeyKind, ...PARTS.map(part => part.keyKinds ?? {})].flatMap(kinds =>
+const KEY_KINDS = [KeyKind, ...FEATURES.map(part => part.keyKinds ?? {})].flatMap(kinds =>
   Object.values<number>(kinds)
 )
-const ENTRY_KINDS = PARTS.flatMap(part => Object.values(part.entryKinds))
+const ENTRY_KINDS = FEATURES.flatMap(part => Object.values(part.entryKinds))
 assert(new Set(KEY_KINDS).size === KEY_KINDS.length, 'two parts use the same kind of key')
 assert(new Set(ENTRY_KINDS).size === ENTRY_KINDS.length, 'two parts use the same kind of entry')
 
@@ -61,6 +61,6 @@ export const CONTEXT_KEY_KINDS: readonly number[] = KEY_KINDS.filter(
 ).sort((a, b) => a - b)
 
 /** The values of all parts in a checkpoint or a manifest, without its other fields. */
-export function savedParts(from: SavedParts | undefined): SavedParts {
-  return Object.fromEntries(PARTS.map(({ name, initial }) => [name, from?.[name] ?? initial]))
+export function savedFeatures(from: SavedFeatures | undefined): SavedFeatures {
+  return Object.fromEntries(FEATURES.map(({ name, initial }) => [name, from?.[name] ?? initial]))
 }

@@ -13,13 +13,13 @@ import type { SegmentPlace } from '../transfer/segment-install.js'
  * One feature of the event store. Every context has every part (`all-parts.ts`). `Saved` is a small JSON value that checkpoints and
  * transfers carry under the name of the part.
  */
-export interface Part<State extends PartState<Saved>, Calls, Saved = undefined> {
+export interface Feature<State extends FeatureState<Saved>, Calls, Saved = undefined> {
   /** First bytes of its log entries. No other part may use them. */
   readonly entryKinds: Readonly<Record<string, number>>
   /** First bytes of its keys in `ContextState.overlay`. Checkpoints store these keys, transfers send them, and a removal deletes them. */
   readonly keyKinds?: Readonly<Record<string, number>>
   /** The newest version of the rules of `apply` that its entries need; absent: 1. */
-  readonly rulesMax?: number
+  readonly featureVersion?: number
   /** Stands in for the saved value in a new context, and in a checkpoint from before the part existed. */
   readonly initial?: Saved
   /** Opens its state at a checkpoint: at the start, and after a transfer. The events and the parts before it in the list are open. */
@@ -29,13 +29,13 @@ export interface Part<State extends PartState<Saved>, Calls, Saved = undefined> 
   /** Begins the work that only the leader does. After a transfer it is stopped and begun again. */
   lead?(store: ContextStore): LeaderWork
   /** For a part whose entries store events and change something else too. Undefined when it has nothing to recover. */
-  recover?(lost: LostEntries, saved: Saved): Promise<PartRecovery<Saved> | undefined>
+  recover?(lost: LostEntries, saved: Saved): Promise<FeatureRecovery<Saved> | undefined>
   /** Deletes its own files in the directory of a context that is removed. */
   removeFiles?(place: SegmentPlace): Promise<void>
 }
 
 /** The replicated state of a part. It gets only entries of its own kinds. */
-export interface PartState<Saved = undefined> {
+export interface FeatureState<Saved = undefined> {
   /** Loads what `apply` will read; undefined when all of it is in memory. */
   prepare(header: EntryHeader, data: Buffer): Promise<void> | undefined
   /** Depends only on applied state and the entry. Returns the answer for the proposer, also a refusal: a throw stops the group. */
@@ -69,7 +69,7 @@ export interface LeaderWork {
 /** What is left when the log has lost entries whose events are still in the event files (docs/recovery.md). */
 export interface LostEntries {
   readonly keySpace: number
-  /** The keys at the checkpoint. Changes are stored only after `PartRecovery.finish`. */
+  /** The keys at the checkpoint. Changes are stored only after `FeatureRecovery.finish`. */
   readonly overlay: StateOverlay
   /** The entries after the checkpoint that the log still has. */
   readonly remaining: () => AsyncIterable<CommittedEntry>
@@ -77,7 +77,7 @@ export interface LostEntries {
   readonly newestAtMs: number
 }
 
-export interface PartRecovery<Saved> {
+export interface FeatureRecovery<Saved> {
   /** Gets the lost transactions in order. Returns the entry that stored one, if it was an entry of this part. */
   claim(record: TransactionRecord): { readonly kind: number; readonly body: Buffer } | undefined
   /** Called when the claimed entries will not be applied again: makes their other changes, and returns the value to save. */

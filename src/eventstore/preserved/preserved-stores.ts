@@ -7,7 +7,7 @@ import type { ContextDirectories } from '../context-directories.js'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../entry.js'
 import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
-import { PARTS } from '../parts/all-parts.js'
+import { FEATURES } from '../parts/all-parts.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import { removeLabel, writeLabel } from '../removal/replica-label.js'
 import { firstKeySpace } from '../state/keys.js'
@@ -95,7 +95,7 @@ export class PreservedStores {
   /** Leaves the files of a store that fits to the first transfer of a context. The context must be created next. */
   async offer(directory: string, definition: ContextDefinition): Promise<void> {
     const place = await this.#moveTo(definition, directory)
-    for (const part of PARTS) await part.removeFiles?.(place)
+    for (const part of FEATURES) await part.removeFiles?.(place)
     await new ReturnedSegments(place).begin()
   }
 

@@ -1,19 +1,19 @@
 import type { KeyValueBatch, TransactionRecord } from '../../storage/index.js'
-import { PARTS, type PartName, type SavedParts, savedParts } from '../parts/all-parts.js'
-import type { LostEntries, PartRecovery } from '../parts/part.js'
+import { FEATURES, type FeatureName, type SavedFeatures, savedFeatures } from '../parts/all-parts.js'
+import type { FeatureRecovery, LostEntries } from '../parts/part.js'
 
 /** Asks all parts which of the transactions that the log has lost were stored by entries of theirs. */
-export class RecoveringParts {
-  readonly #recoveries = new Map<PartName, PartRecovery<unknown>>()
+export class RecoveringFeatures {
+  readonly #recoveries = new Map<FeatureName, FeatureRecovery<unknown>>()
 
   private constructor(
     private readonly lost: LostEntries,
-    private readonly saved: SavedParts
+    private readonly saved: SavedFeatures
   ) {}
 
-  static async begin(lost: LostEntries, checkpoint: SavedParts | undefined): Promise<RecoveringParts> {
-    const parts = new RecoveringParts(lost, savedParts(checkpoint))
-    for (const { name, recover } of PARTS) {
+  static async begin(lost: LostEntries, checkpoint: SavedFeatures | undefined): Promise<RecoveringFeatures> {
+    const parts = new RecoveringFeatures(lost, savedFeatures(checkpoint))
+    for (const { name, recover } of FEATURES) {
       const recovery = await recover?.(lost, parts.saved[name])
       if (recovery !== undefined) parts.#recoveries.set(name, recovery)
     }
@@ -25,7 +25,7 @@ export class RecoveringParts {
     return this.#recoveries.size > 0
   }
 
-  claim(record: TransactionRecord): ReturnType<PartRecovery<unknown>['claim']> {
+  claim(record: TransactionRecord): ReturnType<FeatureRecovery<unknown>['claim']> {
     for (const recovery of this.#recoveries.values()) {
       const entry = recovery.claim(record)
       if (entry !== undefined) return entry
@@ -34,7 +34,7 @@ export class RecoveringParts {
   }
 
   /** The values and changes of keys for a checkpoint that contains the claimed entries. */
-  async finish(): Promise<{ saved: SavedParts; changes: Iterable<(batch: KeyValueBatch) => void> }> {
+  async finish(): Promise<{ saved: SavedFeatures; changes: Iterable<(batch: KeyValueBatch) => void> }> {
     const saved = { ...this.saved }
     for (const [name, recovery] of this.#recoveries) saved[name] = await recovery.finish()
     this.lost.overlay.freeze()

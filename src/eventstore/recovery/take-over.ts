@@ -24,7 +24,7 @@ import { firstKeySpace } from '../state/keys.js'
 import { StateOverlay } from '../state/state-overlay.js'
 import type { SegmentPlace } from '../transfer/segment-install.js'
 import { LaterRecords } from './later-records.js'
-import { RecoveringParts } from './recovering-parts.js'
+import { RecoveringFeatures } from './recovering-parts.js'
 import { forgetPartsFrom } from './stored-indexes.js'
 
 export interface TakeOverOptions {
@@ -239,10 +239,13 @@ class TakeOver {
     return { position, payload }
   }
 
-  #recoverParts(newestAtMs: number): Promise<RecoveringParts> {
+  #recoverParts(newestAtMs: number): Promise<RecoveringFeatures> {
     const overlay = new StateOverlay(this.options.store)
     const remaining = () => this.found.entries(this.#group, this.#position.index + 1, this.#lastIndex)
-    return RecoveringParts.begin({ keySpace: this.#keySpace, overlay, remaining, newestAtMs }, this.#payload)
+    return RecoveringFeatures.begin(
+      { keySpace: this.#keySpace, overlay, remaining, newestAtMs },
+      this.#payload
+    )
   }
 
   /** Syncs files that were written, but possibly not synced. */

@@ -12,7 +12,7 @@ import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
 import type { ContextCheckpoint } from '../context-state.js'
 import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
-import { PARTS } from '../parts/all-parts.js'
+import { FEATURES } from '../parts/all-parts.js'
 import { firstTokenOf } from '../parts/retention/retention-state.js'
 import { preserve } from '../preserved/preserve.js'
 import { PreservedFolder } from '../preserved/preserved-folder.js'
@@ -230,7 +230,7 @@ export class ReplicaFiles {
   /** Removes indexes and unfinished files. */
   async #removeDerived(replica: ReplicaDirectory): Promise<void> {
     await removeIncoming(replica)
-    for (const part of PARTS) await part.removeFiles?.(replica)
+    for (const part of FEATURES) await part.removeFiles?.(replica)
     if (await replica.fs.isDirectory(replica.directory))
       for (const name of TEMPORARY_FILES) await replica.fs.remove(join(replica.directory, name))
   }

@@ -4,7 +4,7 @@ import { type KeyValueStore, type SegmentSummary, sameSegment } from '../../stor
 import { ServerError } from '../../wire/index.js'
 import type { ContextCheckpoint } from '../context-state.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
-import { savedParts } from '../parts/all-parts.js'
+import { savedFeatures } from '../parts/all-parts.js'
 import { decodeManifest, encodeHave, type Manifest } from './manifest.js'
 import { decodePiece } from './pieces.js'
 import type { SegmentStaging } from './segment-staging.js'
@@ -121,7 +121,7 @@ export class ContextSink implements StateSink {
       await SegmentManifest.create(this.options.store, state.keySpace, this.#manifest.segments.slice(0, -1))
       await this.options.install(position, {
         segments: { segment, length, nextToken, recordsCrc },
-        ...savedParts(this.#manifest),
+        ...savedFeatures(this.#manifest),
         keySpace: state.keySpace,
         installed: await segments.seal()
       })

@@ -6,7 +6,7 @@ import { ServerError } from '../../wire/index.js'
 import type { PinnedContext } from '../backup/pinned-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextCheckpoint, ContextState } from '../context-state.js'
-import { savedParts } from '../parts/all-parts.js'
+import { savedFeatures } from '../parts/all-parts.js'
 import { firstTokenOf } from '../parts/retention/retention-state.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { firstKeySpace, otherKeySpace } from '../state/keys.js'
@@ -207,7 +207,7 @@ export class ContextTransfer implements StateTransfer {
         contextId,
         segments: segments.map(({ summary }) => summary),
         dropped: segments.filter(({ fetch }) => fetch !== undefined).map(({ summary }) => summary.segment),
-        ...savedParts(checkpoint)
+        ...savedFeatures(checkpoint)
       },
       walk,
       slots: state.options.cache.slots,

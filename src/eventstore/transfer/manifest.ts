@@ -1,9 +1,9 @@
 import type { SegmentSummary } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { SavedParts } from '../parts/all-parts.js'
+import type { SavedFeatures } from '../parts/all-parts.js'
 
 /** Describes the checkpoint of a context, without its keys. */
-export interface Manifest extends SavedParts {
+export interface Manifest extends SavedFeatures {
   readonly format: number
   readonly contextId: number
   /** Full segments in order, then the active one. */

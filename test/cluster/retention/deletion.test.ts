@@ -41,18 +41,18 @@ t.test('nothing is deleted before all members know how, and a backup keeps its f
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const { eventStore } = tiered.nodes.node('a')
   const store = tiered.store('a')
-  const { rules } = store.state
+  const { featureVersion: rules } = store.state
   await tiered.fill(35)
   await t.rejects(tiered.admin.updateContext(CONTEXT, { ...DELETING, [RETENTION_TIME]: '6M' }), /such as 30d/)
   await tiered.ageFullSegments()
-  store.state.rules = 3
+  store.state.featureVersion = 3
   await tiered.admin.updateContext(CONTEXT, DELETING)
   await tiered.untilProblem('a', /suspended.*earlier release.*Upgrade and start all/)
   tiered.nodes.clocks.pass(HOUR_MS)
   await tiered.untilRounds(2)
   t.same([store.firstToken(), store.state.segments.activeSegment], [0, 30])
   const pinned = await eventStore.checkpointer.between(() => eventStore.pin([store.options]))
-  store.state.rules = rules
+  store.state.featureVersion = rules
   await until('the events are deleted', () => eventStore.durableRange(tiered.group).firstToken === 30)
   t.equal(tiered.files('a'), 'EEEE')
   await pinned.close()

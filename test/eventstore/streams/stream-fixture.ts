@@ -3,7 +3,7 @@ import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { OpenStreamCall } from '../../../plugins/eventstore/streams/open-stream-call.js'
 import type { ContextStore, StreamOptions } from '../../../src/eventstore/index.js'
 import { DEFAULT_STREAM_OPTIONS } from '../../../src/eventstore/parts/streams/stream-options.js'
-import { STREAM_RULES } from '../../../src/eventstore/parts/streams/stream-state.js'
+import { STREAM_FEATURE_VERSION } from '../../../src/eventstore/parts/streams/stream-state.js'
 import type { InitializationProperties } from '../../../src/wire/generated/persistent-streams.js'
 import { Caller } from '../../peers/caller.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
@@ -37,7 +37,7 @@ export class StreamFixture {
       tailBytesMax: 1 << 22
     }
     const fixture = new StreamFixture(await Member.open(disk(new GroupHistory(), { event })))
-    fixture.member.machine.useRules!(STREAM_RULES)
+    fixture.member.machine.useRules!(STREAM_FEATURE_VERSION)
     await fixture.streams.create('s', streamProperties(properties))
     return fixture
   }

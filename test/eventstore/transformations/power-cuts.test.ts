@@ -87,7 +87,7 @@ t.test(
 function agreeOnRules({ store, clock }: StoreFixture): Promise<void> {
   return soon(() => {
     clock.advance(100)
-    return store.state.rules >= 3
+    return store.state.featureVersion >= 3
   })
 }
 

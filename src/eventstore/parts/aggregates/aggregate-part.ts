@@ -1,10 +1,10 @@
-import type { Part } from '../part.js'
+import type { Feature } from '../part.js'
 import { AggregateCalls } from './aggregate-calls.js'
 import { AggregateState, classicEndAt } from './aggregate-state.js'
 import { AggregateEntry } from './append-entry.js'
 
 /** Events that are appended and read by aggregate and sequence number. A checkpoint saves where the classic events end. */
-export const aggregatePart: Part<AggregateState, AggregateCalls, number | undefined> = {
+export const aggregateFeature: Feature<AggregateState, AggregateCalls, number | undefined> = {
   entryKinds: AggregateEntry,
   open: (context, classicEnd) => new AggregateState(context, classicEnd),
   serve: store => new AggregateCalls(store),

@@ -4,7 +4,7 @@ import type { ServerError } from '../../../wire/index.js'
 import { areClassic, scanFrames, type TransactionScan } from '../../append/transaction-scan.js'
 import type { AppendResult, ContextState, Transaction } from '../../context-state.js'
 import type { EntryHeader } from '../../entry.js'
-import type { PartState } from '../part.js'
+import type { FeatureState } from '../part.js'
 import { appendedCount, appendedFrames } from './append-entry.js'
 import { checkSequences } from './sequence-rule.js'
 
@@ -12,7 +12,7 @@ import { checkSequences } from './sequence-rule.js'
 export const CONVERTED = 'converted'
 
 /** Stores a classic transaction when its events directly follow the stored events of their aggregates. */
-export class AggregateState implements PartState<number | undefined> {
+export class AggregateState implements FeatureState<number | undefined> {
   readonly #scans = new WeakMap<Buffer, TransactionScan>()
 
   constructor(

@@ -1,4 +1,4 @@
-import type { Part } from '../part.js'
+import type { Feature } from '../part.js'
 import { ConditionalAppends } from './conditional-appends.js'
 import { DcbEntry } from './dcb-entries.js'
 import { DcbReads } from './dcb-reads.js'
@@ -19,7 +19,7 @@ export interface DcbCalls {
  * Events with tags, and appends on a condition (dynamic consistency boundary). It needs no version of the rules of its own: `_admin` creates
  * a DCB context only when all nodes know this part.
  */
-export const dcbPart: Part<DcbState, DcbCalls, SavedTagChanges | undefined> = {
+export const dcbFeature: Feature<DcbState, DcbCalls, SavedTagChanges | undefined> = {
   entryKinds: DcbEntry,
   keyKinds: TagKey,
   async open(context, saved) {

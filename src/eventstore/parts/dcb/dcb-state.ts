@@ -4,7 +4,7 @@ import type { EventSegments, RecordLocation, TransactionRecord } from '../../../
 import { scanFrames } from '../../append/transaction-scan.js'
 import type { AppendResult, ContextCheckpoint, ContextState } from '../../context-state.js'
 import type { EntryHeader } from '../../entry.js'
-import type { PartState } from '../part.js'
+import type { FeatureState } from '../part.js'
 import { type Criteria, matches, readSelection, type Selection } from './criteria.js'
 import { type Checked, DcbEntry, decodeAppendIf, decodeTagChange, eventsOfAppendIf } from './dcb-entries.js'
 import { decodeEventTags, type EventTags } from './event-tags.js'
@@ -22,7 +22,7 @@ export interface Conflict {
 }
 
 /** Decides conditional appends, and changes tags. The verdict depends on events and tags alone, never on the state of the index. */
-export class DcbState implements PartState<SavedTagChanges | undefined>, Searched {
+export class DcbState implements FeatureState<SavedTagChanges | undefined>, Searched {
   readonly segments: EventSegments
   readonly indexes: IndexVersions
   readonly changes: TagChanges

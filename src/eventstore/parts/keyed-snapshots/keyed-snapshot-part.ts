@@ -1,10 +1,10 @@
-import type { Part } from '../part.js'
+import type { Feature } from '../part.js'
 import { KeyedSnapshotCalls } from './keyed-snapshot-calls.js'
 import { KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
 import { KeyedSnapshotKey, KeyedSnapshotState } from './keyed-snapshot-state.js'
 
 /** The snapshots of a DCB context. Clients choose their keys and sequences; neither is compared with the events. */
-export const keyedSnapshotPart: Part<KeyedSnapshotState, KeyedSnapshotCalls> = {
+export const keyedSnapshotFeature: Feature<KeyedSnapshotState, KeyedSnapshotCalls> = {
   entryKinds: KeyedSnapshotEntry,
   keyKinds: KeyedSnapshotKey,
   open: context => new KeyedSnapshotState(context.overlay, context.keySpace),

@@ -3,7 +3,7 @@ import type { CommittedEntry } from '../../../consensus/index.js'
 import type { EntryHeader } from '../../entry.js'
 import { contextBucket } from '../../state/keys.js'
 import type { StateOverlay } from '../../state/state-overlay.js'
-import type { PartState } from '../part.js'
+import type { FeatureState } from '../part.js'
 import {
   decodeSequence,
   decodeSnapshotEntry,
@@ -36,7 +36,7 @@ const DELETIONS_MAX = 1000
 const NOTHING = Buffer.alloc(0)
 
 /** Snapshots by key. Clients nearly always prune, which overwrites one value: no range is read, and no deleted keys pile up. */
-export class KeyedSnapshotState implements PartState {
+export class KeyedSnapshotState implements FeatureState {
   /** `lowest` has the lowest older sequences, if the next entry deletes: one more than it may delete. */
   #prepared: { readonly newest: Newest | undefined; readonly lowest: readonly bigint[] } | undefined
 

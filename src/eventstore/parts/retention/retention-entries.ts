@@ -1,7 +1,7 @@
 import type { Tombstone } from './tombstones.js'
 
 /** From this feature version on, every member knows the entries from `seal` on. */
-export const DELETION_RULES = 4
+export const DELETION_FEATURE_VERSION = 4
 
 export const RetentionEntry = {
   /** Body: `u64 token`. Primaries may offload the segments before it. */

@@ -2,10 +2,10 @@ import type { ContextStore } from '../../context-store.js'
 import { encodeEntry } from '../../entry.js'
 import { encodeOrdered } from '../../state/keys.js'
 import { Pace } from '../dcb/pace.js'
-import type { Part } from '../part.js'
+import type { Feature } from '../part.js'
 import { prepareDeletion } from './prepare-deletion.js'
 import {
-  DELETION_RULES,
+  DELETION_FEATURE_VERSION,
   type Deletion,
   encodeDeletion,
   encodeTimeMark,
@@ -15,7 +15,7 @@ import {
 import { RetentionKey, RetentionState, type SavedRetention } from './retention-state.js'
 
 /** From this feature version on, every member can open a store with stubs, or without its first files. */
-const RETENTION_RULES = 3
+const RETENTION_FEATURE_VERSION = 3
 
 /**
  * The steps of retention that go through the log. `src/cluster/tiering` decides when to take them. Each rejects while a member runs a
@@ -26,12 +26,12 @@ export class RetentionCalls {
 
   /** True when all members know every step. */
   get isSupported(): boolean {
-    return this.store.state.rules >= DELETION_RULES
+    return this.store.state.featureVersion >= DELETION_FEATURE_VERSION
   }
 
   /** Allows primaries to drop the segments before this token that the secondaries have. */
   async expireBefore(token: number): Promise<void> {
-    await this.#propose(RetentionEntry.expireBefore, encodeOrdered(token), RETENTION_RULES)
+    await this.#propose(RetentionEntry.expireBefore, encodeOrdered(token), RETENTION_FEATURE_VERSION)
   }
 
   /** Seals the active segment on every replica, unless it is empty. Resolves with a token at which a segment begins on all of them. */
@@ -67,9 +67,9 @@ export class RetentionCalls {
     await this.#propose(RetentionEntry.ignoreDeleted, Buffer.of(Number(ignores)))
   }
 
-  async #propose(kind: number, body: Buffer, rules = DELETION_RULES): Promise<unknown> {
+  async #propose(kind: number, body: Buffer, rules = DELETION_FEATURE_VERSION): Promise<unknown> {
     const { state, options } = this.store
-    if (state.rules < rules)
+    if (state.featureVersion < rules)
       throw new Error(
         'Old events are kept, because not all members have confirmed that their version has retention: update and start all of them'
       )
@@ -78,10 +78,10 @@ export class RetentionCalls {
   }
 }
 
-export const retentionPart: Part<RetentionState, RetentionCalls, SavedRetention | undefined> = {
+export const retentionFeature: Feature<RetentionState, RetentionCalls, SavedRetention | undefined> = {
   entryKinds: RetentionEntry,
   keyKinds: RetentionKey,
-  rulesMax: DELETION_RULES,
+  featureVersion: DELETION_FEATURE_VERSION,
   open: (context, saved) => new RetentionState(context, saved),
   serve: store => new RetentionCalls(store)
 }

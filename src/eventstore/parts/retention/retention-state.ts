@@ -2,8 +2,8 @@ import type { CommittedEntry } from '../../../consensus/index.js'
 import type { ContextState } from '../../context-state.js'
 import { type EntryHeader, entryBody } from '../../entry.js'
 import { contextBucket, decodeOrdered, encodeOrdered } from '../../state/keys.js'
-import type { SavedParts } from '../all-parts.js'
-import type { MemberServices, PartState } from '../part.js'
+import type { SavedFeatures } from '../all-parts.js'
+import type { FeatureState, MemberServices } from '../part.js'
 import {
   type Deletion,
   decodeDeletion,
@@ -42,7 +42,7 @@ const UNUSED: SavedRetention = { expiredBefore: 0, deletedBefore: 0 }
 const OVERLAY_BYTES_MAX = 16 * 1024 * 1024
 
 /** The first token of a checkpoint or a manifest. */
-export function firstTokenOf(saved: SavedParts | undefined): number {
+export function firstTokenOf(saved: SavedFeatures | undefined): number {
   return ((saved?.retention as SavedRetention | undefined) ?? UNUSED).deletedBefore
 }
 
@@ -52,7 +52,7 @@ export function deletedWithoutTrace(token: number): SavedRetention {
 }
 
 /** How old events are, and which are deleted. A deletion takes effect at its entry, and `apply` reads no event for it. */
-export class RetentionState implements PartState<SavedRetention | undefined> {
+export class RetentionState implements FeatureState<SavedRetention | undefined> {
   readonly tombstones: Tombstones
   /** Forgotten whenever an entry is applied. */
   #oldestMark: Promise<TimeMark | undefined> | undefined

@@ -1,4 +1,4 @@
-import type { Part } from '../part.js'
+import type { Feature } from '../part.js'
 import { ScheduleCalls } from './schedule-calls.js'
 import { ScheduleEntry } from './schedule-entries.js'
 import { recoverSchedules } from './schedule-recovery.js'
@@ -7,7 +7,7 @@ import { ScheduleKey } from './schedule-store.js'
 import { Scheduler } from './scheduler.js'
 
 /** Events that are published at a later time. A checkpoint saves how many are waiting. */
-export const schedulePart: Part<ScheduleState, ScheduleCalls, number> = {
+export const scheduleFeature: Feature<ScheduleState, ScheduleCalls, number> = {
   entryKinds: ScheduleEntry,
   keyKinds: ScheduleKey,
   initial: 0,

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { iterateEvents } from '../../../storage/index.js'
 import { publishedAt, withoutMark } from '../../append/stored-event.js'
 import { decodeEntryHeader, entryBody } from '../../entry.js'
-import type { LostEntries, PartRecovery } from '../part.js'
+import type { FeatureRecovery, LostEntries } from '../part.js'
 import { decodeScheduleBody, decodeTokenBody, encodeTokenBody, ScheduleEntry } from './schedule-entries.js'
 import { ScheduleStore } from './schedule-store.js'
 
@@ -13,7 +13,7 @@ import { ScheduleStore } from './schedule-store.js'
 export async function recoverSchedules(
   lost: LostEntries,
   count: number
-): Promise<PartRecovery<number> | undefined> {
+): Promise<FeatureRecovery<number> | undefined> {
   const schedules = new ScheduleStore({ keySpace: lost.keySpace, state: lost.overlay }, count)
   for await (const { data } of lost.remaining()) await replay(schedules, data)
   if (schedules.count === 0) return undefined

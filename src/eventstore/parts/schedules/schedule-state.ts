@@ -5,12 +5,12 @@ import { isClassic, publishedAt, scanStored, storePositioned } from '../../appen
 import { scanFrames } from '../../append/transaction-scan.js'
 import type { ContextState } from '../../context-state.js'
 import { type EntryHeader, entryBody } from '../../entry.js'
-import type { PartState } from '../part.js'
+import type { FeatureState } from '../part.js'
 import { decodeScheduleBody, decodeTokenBody, ScheduleEntry } from './schedule-entries.js'
 import { ScheduleStore } from './schedule-store.js'
 
 /** Applies the entries that schedule, cancel and publish events. */
-export class ScheduleState implements PartState<number> {
+export class ScheduleState implements FeatureState<number> {
   readonly stored: ScheduleStore
   /** Called when an event was scheduled, no matter which node received the request. */
   onScheduled: ((dueMs: number) => void) | undefined

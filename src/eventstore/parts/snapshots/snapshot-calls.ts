@@ -18,7 +18,7 @@ export class SnapshotCalls {
     throwIfRefused(checkAggregate(head.aggregateIdentifier, head.sequenceNumber))
     const { isDcb, options } = store
     if (isDcb && options.checkSnapshotSequence) await this.#checkPosition(head)
-    const isChecked = !isDcb && (options.checkSnapshotSequence || store.state.rules < CHECK_IN_ENTRY)
+    const isChecked = !isDcb && (options.checkSnapshotSequence || store.state.featureVersion < CHECK_IN_ENTRY)
     const kind = isChecked ? SnapshotEntry.checked : SnapshotEntry.unchecked
     throwIfRefused(await store.propose(encodeEntry(store.header(kind), event)))
   }

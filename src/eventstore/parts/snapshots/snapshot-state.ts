@@ -4,7 +4,7 @@ import { type EventHead, ServerError, scanEvent } from '../../../wire/index.js'
 import type { ContextState } from '../../context-state.js'
 import { type EntryHeader, entryBody } from '../../entry.js'
 import { KNOWN_AGGREGATES_MAX } from '../../index/indexed-segments.js'
-import type { PartState } from '../part.js'
+import type { FeatureState } from '../part.js'
 import { SnapshotStore } from './snapshot-store.js'
 
 /** The body of both kinds is the snapshot, an encoded Event. */
@@ -22,7 +22,7 @@ export const SnapshotEntry = {
 export const CHECK_IN_ENTRY = 2
 
 /** Applies the entries that store snapshots. */
-export class SnapshotState implements PartState<number> {
+export class SnapshotState implements FeatureState<number> {
   readonly stored: SnapshotStore
 
   constructor(
@@ -59,7 +59,7 @@ export class SnapshotState implements PartState<number> {
   }
 
   #check({ aggregateIdentifier, sequenceNumber }: EventHead): ServerError | undefined {
-    const { rules, options, index } = this.context
+    const { featureVersion: rules, options, index } = this.context
     if (rules < CHECK_IN_ENTRY && !options.checkSnapshotSequence) return undefined
     const highest = index.highestSequence(aggregateIdentifier)
     assert(highest !== undefined, 'prepared before apply')

@@ -5,13 +5,13 @@ import type {
 import { ServerError } from '../../../wire/index.js'
 import type { ContextStore } from '../../context-store.js'
 import { encodeEntry } from '../../entry.js'
-import { requireRules } from '../../require-rules.js'
+import { requireFeatureVersion } from '../../require-rules.js'
 import { Deliveries } from './delivery/deliveries.js'
 import { EventHashes } from './event-hashes.js'
 import { invalidRequest } from './stream-errors.js'
 import { DEFAULT_STREAM_OPTIONS, type StreamOptions } from './stream-options.js'
 import type { StreamDefinition } from './stream-record.js'
-import { STREAM_RULES, type StreamChange, StreamEntry } from './stream-state.js'
+import { STREAM_FEATURE_VERSION, type StreamChange, StreamEntry } from './stream-state.js'
 import { type StreamStatus, streamStatuses } from './stream-status.js'
 
 /** The Java connector sends this initial position for "only events from now on". */
@@ -32,7 +32,7 @@ export class StreamCalls {
   /** Resolves when this node knows all streams. Rejects while a member runs a version without them. */
   async ready(): Promise<void> {
     await this.store.caughtUp()
-    await requireRules(this.store, STREAM_RULES, 'Persistent streams')
+    await requireFeatureVersion(this.store, STREAM_FEATURE_VERSION, 'Persistent streams')
   }
 
   /** False: the stream exists, and stays as it is. */

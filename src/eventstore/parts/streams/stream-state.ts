@@ -3,7 +3,7 @@ import { ServerError } from '../../../wire/index.js'
 import type { ContextState } from '../../context-state.js'
 import { type EntryHeader, entryBody } from '../../entry.js'
 import { contextBucket } from '../../state/keys.js'
-import type { PartState } from '../part.js'
+import type { FeatureState } from '../part.js'
 import { unknownStream } from './stream-errors.js'
 import {
   type Progress,
@@ -20,7 +20,7 @@ export const StreamEntry = { change: 40 } as const
 /** The suffix is the id of a stream, and the value JSON. Positions change all the time, so they lie apart from the rest of the record. */
 export const StreamKey = { record: 0x74, positions: 0x75 } as const
 
-export const STREAM_RULES = 3
+export const STREAM_FEATURE_VERSION = 3
 
 export type StreamChange = { readonly id: string } & (
   | {
@@ -38,7 +38,7 @@ export type StreamChange = { readonly id: string } & (
 )
 
 /** The persistent streams of a context, all in memory. A checkpoint saves the newest generation; undefined before the first stream. */
-export class StreamState implements PartState<number | undefined> {
+export class StreamState implements FeatureState<number | undefined> {
   readonly records = new Map<string, StreamRecord>()
   /** Called within `apply`, when a stream was deleted or has a new generation. */
   onChanged: ((id: string) => void) | undefined

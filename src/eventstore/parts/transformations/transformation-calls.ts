@@ -1,12 +1,12 @@
 import { GivingWay } from '../../append/giving-way.js'
 import type { ContextState } from '../../context-state.js'
 import type { ContextStore } from '../../context-store.js'
-import { requireRules } from '../../require-rules.js'
+import { requireFeatureVersion } from '../../require-rules.js'
 import { throwIfRefused } from '../../storage-error.js'
 import { type CheckedChange, changeOf } from './event-change.js'
 import { checkSpaceToApply } from './space.js'
 import { joinExtents, NO_EXTENT, refusal, refuseUnexpected, type Transformation } from './transformation.js'
-import { proposeStep, TRANSFORMATION_RULES } from './transformation-entries.js'
+import { proposeStep, TRANSFORMATION_FEATURE_VERSION } from './transformation-entries.js'
 import type { TransformationState } from './transformation-state.js'
 
 /** event.proto, `TransformRequest` */
@@ -104,7 +104,7 @@ export class TransformationCalls {
 
   async #awaitReadiness(): Promise<void> {
     const { store } = this
-    await requireRules(store, TRANSFORMATION_RULES, 'Transformations')
+    await requireFeatureVersion(store, TRANSFORMATION_FEATURE_VERSION, 'Transformations')
     for (let waitedMs = 0; this.#state.isCompacting; waitedMs += LOOK_AGAIN_MS) {
       if (waitedMs >= COMPACTION_WAIT_MS)
         throw refusal(

@@ -5,7 +5,7 @@ import { throwIfRefused } from '../../storage-error.js'
 import type { Expectation, Extent } from './transformation.js'
 
 /** The version of the rules of `apply` that has transformations. */
-export const TRANSFORMATION_RULES = 3
+export const TRANSFORMATION_FEATURE_VERSION = 3
 
 /** body: `u32 length`, a `Step` as JSON, then the frames of its events */
 export const TransformationEntry = { step: 50 } as const

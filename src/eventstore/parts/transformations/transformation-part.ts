@@ -1,19 +1,19 @@
-import type { Part } from '../part.js'
+import type { Feature } from '../part.js'
 import { removeNewFile } from './rewriting.js'
 import { TransformationCalls } from './transformation-calls.js'
-import { TRANSFORMATION_RULES, TransformationEntry } from './transformation-entries.js'
+import { TRANSFORMATION_FEATURE_VERSION, TransformationEntry } from './transformation-entries.js'
 import { type SavedTransformations, TransformationState } from './transformation-state.js'
 import { TransformationKey } from './transformation-store.js'
 
 /** Replaces and blanks stored events. */
-export const transformationPart: Part<
+export const transformationFeature: Feature<
   TransformationState,
   TransformationCalls,
   SavedTransformations | undefined
 > = {
   entryKinds: TransformationEntry,
   keyKinds: TransformationKey,
-  rulesMax: TRANSFORMATION_RULES,
+  featureVersion: TRANSFORMATION_FEATURE_VERSION,
   async open(context, saved) {
     const state = new TransformationState(context, saved)
     if (saved !== undefined) await removeNewFile(context.options)

@@ -2,7 +2,7 @@ import type { CommittedEntry } from '../../../consensus/index.js'
 import type { ServerError } from '../../../wire/index.js'
 import type { ContextState } from '../../context-state.js'
 import type { EntryHeader } from '../../entry.js'
-import type { MemberServices, PartState } from '../part.js'
+import type { FeatureState, MemberServices } from '../part.js'
 import { Backlog } from './backlog.js'
 import {
   type Extent,
@@ -31,7 +31,7 @@ export interface SavedTransformations {
 const UNUSED: SavedTransformations = { version: 0, extent: NO_EXTENT, compactions: 0 }
 
 /** The replicated state of transformations. It decides what the events are; `TransformationWork` makes the files follow. */
-export class TransformationState implements PartState<SavedTransformations | undefined> {
+export class TransformationState implements FeatureState<SavedTransformations | undefined> {
   readonly stored: TransformationStore
   readonly backlog: Backlog
   /** The last compaction that this member has finished. */
