@@ -1,5 +1,5 @@
 import t from 'tap'
-import { GivingWay } from '../../src/eventstore/append/giving-way.js'
+import { GivingWay } from '../../src/eventstore/core/append/giving-way.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 t.test('long work pauses only while events are appended, and never for long', async t => {

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { AggregateIndex } from '../../src/eventstore/index/aggregate-index.js'
-import { IndexMemory } from '../../src/eventstore/index/index-memory.js'
+import { AggregateIndex } from '../../src/eventstore/core/index/aggregate-index.js'
+import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
 import {
   decodeMarker,
   decodeRun,
@@ -9,9 +9,14 @@ import {
   encodeRun,
   NO_TIMESTAMP,
   SegmentIndex
-} from '../../src/eventstore/index/segment-index.js'
-import { TimeIndex } from '../../src/eventstore/index/time-index.js'
-import { aggregateBucket, contextBucket, encodeOrdered, KeyKind } from '../../src/eventstore/state/keys.js'
+} from '../../src/eventstore/core/index/segment-index.js'
+import { TimeIndex } from '../../src/eventstore/core/index/time-index.js'
+import {
+  aggregateBucket,
+  contextBucket,
+  encodeOrdered,
+  KeyKind
+} from '../../src/eventstore/core/state/keys.js'
 import { silentLogger } from '../../src/kernel/index.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { LabelQueue } from '../../src/eventstore/removal/label-queue.js'
+import { LabelQueue } from '../../src/eventstore/core/removal/label-queue.js'
 
 t.test('tasks run one at a time, except for that of a replica that is being closed', async t => {
   const queue = new LabelQueue()

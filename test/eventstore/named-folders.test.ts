@@ -1,5 +1,5 @@
 import t from 'tap'
-import { NamedFolders } from '../../src/eventstore/integrity/named-folders.js'
+import { NamedFolders } from '../../src/eventstore/core/integrity/named-folders.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 
 t.test('a context has eight folders at most, and a repair makes room for more', async t => {

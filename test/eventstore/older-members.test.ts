@@ -1,6 +1,6 @@
 import t from 'tap'
-import { STREAM_FEATURE_VERSION } from '../../src/eventstore/parts/streams/stream-state.js'
-import { TRANSFORMATION_FEATURE_VERSION } from '../../src/eventstore/parts/transformations/transformation-entries.js'
+import { STREAM_FEATURE_VERSION } from '../../src/eventstore/features/streams/stream-state.js'
+import { TRANSFORMATION_FEATURE_VERSION } from '../../src/eventstore/features/transformations/transformation-entries.js'
 import { streamProperties } from '../support/stream-client.js'
 import { quiet } from './streams/stream-fixture.js'
 import { GroupHistory, Member } from './transfer-fixture.js'

@@ -1,11 +1,11 @@
 import t from 'tap'
-import { scanFrames } from '../../src/eventstore/append/transaction-scan.js'
+import { scanFrames } from '../../src/eventstore/core/append/transaction-scan.js'
 import {
   type LostIdentity,
   placeholderFrames,
   placeholdersIn
-} from '../../src/eventstore/integrity/placeholders.js'
-import { changeOf } from '../../src/eventstore/parts/transformations/event-change.js'
+} from '../../src/eventstore/core/integrity/placeholders.js'
+import { changeOf } from '../../src/eventstore/features/transformations/event-change.js'
 import { encodeEventFrames, iterateEvents } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
 import { Event } from '../../src/wire/generated/event.js'

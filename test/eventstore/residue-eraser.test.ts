@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
-import type { Checkpointer } from '../../src/eventstore/checkpoint/checkpointer.js'
-import type { Sequencer } from '../../src/eventstore/ports.js'
-import { ResidueEraser } from '../../src/eventstore/removal/residue-eraser.js'
+import type { Checkpointer } from '../../src/eventstore/core/checkpoint/checkpointer.js'
+import type { Sequencer } from '../../src/eventstore/core/ports.js'
+import { ResidueEraser } from '../../src/eventstore/core/removal/residue-eraser.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 

@@ -1,7 +1,7 @@
 import t from 'tap'
-import type { TransactionScan } from '../../src/eventstore/append/transaction-scan.js'
-import type { AggregateIndex } from '../../src/eventstore/index/aggregate-index.js'
-import { SequenceCheck } from '../../src/eventstore/parts/aggregates/sequence-check.js'
+import type { TransactionScan } from '../../src/eventstore/core/append/transaction-scan.js'
+import type { AggregateIndex } from '../../src/eventstore/core/index/aggregate-index.js'
+import { SequenceCheck } from '../../src/eventstore/features/aggregates/sequence-check.js'
 
 t.test('a node that is behind applies all committed entries before it refuses a sequence number', async t => {
   const highest = new Map([['order', 7]])

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { StateOverlay } from '../../src/eventstore/state/state-overlay.js'
+import { StateOverlay } from '../../src/eventstore/core/state/state-overlay.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 
 const bucket = Buffer.from('bucket')

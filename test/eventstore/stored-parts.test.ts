@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { KeyKind } from '../../src/eventstore/state/keys.js'
+import { KeyKind } from '../../src/eventstore/core/state/keys.js'
 import { decodePart, encodePart, MemoryKeyValueStore } from '../../src/storage/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { event, StoreFixture } from './store-fixture.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Quarantine, type QuarantineOptions } from '../../../src/eventstore/removal/quarantine.js'
+import { Quarantine, type QuarantineOptions } from '../../../src/eventstore/core/removal/quarantine.js'
 import { type FileSystem, StorageFullError } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { event } from '../../eventstore/store-fixture.js'

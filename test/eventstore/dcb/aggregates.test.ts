@@ -1,6 +1,9 @@
 import t from 'tap'
+import {
+  AggregateEntry,
+  encodeAppendEntry
+} from '../../../src/eventstore/features/aggregates/append-entry.js'
 import { asClassicEvent, asDcbEvent, type ContextStore } from '../../../src/eventstore/index.js'
-import { AggregateEntry, encodeAppendEntry } from '../../../src/eventstore/parts/aggregates/append-entry.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { Event as DcbEvent, Tag, TaggedEvent } from '../../../src/wire/generated/dcb.js'
 import { Event } from '../../../src/wire/generated/event.js'

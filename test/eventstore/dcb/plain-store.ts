@@ -1,10 +1,10 @@
-import { decodeEntryHeader } from '../../../src/eventstore/entry.js'
+import { decodeEntryHeader } from '../../../src/eventstore/core/entry.js'
 import {
   DcbEntry,
   decodeAppendIf,
   decodeTagChange,
   eventsOfAppendIf
-} from '../../../src/eventstore/parts/dcb/dcb-entries.js'
+} from '../../../src/eventstore/features/dcb/dcb-entries.js'
 import { iterateEvents } from '../../../src/storage/index.js'
 import { AddTagsRequest, ConsistencyCondition, TaggedEvent } from '../../../src/wire/generated/dcb.js'
 import { decodeMessage } from '../../../src/wire/index.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { IndexMemory } from '../../../src/eventstore/index/index-memory.js'
-import { StoredIndex } from '../../../src/eventstore/index/stored-index.js'
+import { IndexMemory } from '../../../src/eventstore/core/index/index-memory.js'
+import { StoredIndex } from '../../../src/eventstore/core/index/stored-index.js'
 import { type KeyRange, MemoryKeyValueStore } from '../../../src/storage/index.js'
 import { tagsRequest } from '../../support/dcb-messages.js'
 import { GroupHistory, Member } from '../transfer-fixture.js'

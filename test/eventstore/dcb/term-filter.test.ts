@@ -1,5 +1,5 @@
 import t from 'tap'
-import { TermFilter } from '../../../src/eventstore/parts/dcb/index/term-filter.js'
+import { TermFilter } from '../../../src/eventstore/features/dcb/index/term-filter.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 
 const SEED = 7

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { asClassicEvent } from '../../../src/eventstore/append/event-views.js'
-import { eventAt } from '../../../src/eventstore/parts/dcb/match-reader.js'
+import { asClassicEvent } from '../../../src/eventstore/core/append/event-views.js'
+import { eventAt } from '../../../src/eventstore/features/dcb/match-reader.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { tagsRequest } from '../../support/dcb-messages.js'
 import { append, dcbDisk, settled, source } from '../dcb/dcb-fixture.js'

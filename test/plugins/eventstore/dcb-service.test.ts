@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { schedulerService } from '../../../plugins/eventstore/scheduler-service.js'
-import { LongChecks } from '../../../src/eventstore/parts/dcb/long-checks.js'
+import { LongChecks } from '../../../src/eventstore/features/dcb/long-checks.js'
 import { ManualClock, silentLogger, systemClock } from '../../../src/kernel/index.js'
 import {
   AddSnapshotRequest,

@@ -1,11 +1,11 @@
 import type { StateMachine } from '../../../src/consensus/index.js'
-import { decodeEntryHeader } from '../../../src/eventstore/entry.js'
+import { decodeEntryHeader } from '../../../src/eventstore/core/entry.js'
 import {
   type Checked,
   DcbEntry,
   decodeAppendIf,
   encodeAppendIf
-} from '../../../src/eventstore/parts/dcb/dcb-entries.js'
+} from '../../../src/eventstore/features/dcb/dcb-entries.js'
 
 export const skippingFirstEvent = trusting(checked => ({ ...checked, head: checked.head + 1 }))
 export const forgettingTagChanges = trusting(checked => ({ ...checked, tagChanges: 2 ** 40 }))

@@ -1,4 +1,4 @@
-import { isTagged } from '../../../src/eventstore/append/stored-event.js'
+import { isTagged } from '../../../src/eventstore/core/append/stored-event.js'
 import { Event, type Event as EventMessage } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { idOf } from '../../eventstore/dcb/dcb-fixture.js'

@@ -1,6 +1,6 @@
 import type { CommittedEntry, StateMachine, StateTransfer } from '../../../src/consensus/ports.js'
-import { appendedFrames } from '../../../src/eventstore/parts/aggregates/append-entry.js'
-import { eventsOfAppendIf } from '../../../src/eventstore/parts/dcb/dcb-entries.js'
+import { appendedFrames } from '../../../src/eventstore/features/aggregates/append-entry.js'
+import { eventsOfAppendIf } from '../../../src/eventstore/features/dcb/dcb-entries.js'
 import { iterateEvents } from '../../../src/storage/index.js'
 import type { SimulatedGroup } from './simulated-group.js'
 import { NEWEST_VERSION, type SimulatedProcess } from './simulated-process.js'

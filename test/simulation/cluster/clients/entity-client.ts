@@ -1,4 +1,4 @@
-import { isConflict } from '../../../../src/eventstore/parts/dcb/conflicts.js'
+import { isConflict } from '../../../../src/eventstore/features/dcb/conflicts.js'
 import type { SeededRandom } from '../../../../src/storage/testing.js'
 import { ServerError } from '../../../../src/wire/index.js'
 import { sourceRequest } from '../../../support/dcb-messages.js'

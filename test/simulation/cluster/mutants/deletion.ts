@@ -16,7 +16,9 @@ export const DELETION_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'dcb-reads-deleted',
     description: 'a DCB read that reaches deleted events answers with the remaining ones',
-    patches: [{ file: 'src/eventstore/parts/dcb/dcb-reads', find: "deleted === 'fail'", replace: 'false' }],
+    patches: [
+      { file: 'src/eventstore/features/dcb/dcb-reads', find: "deleted === 'fail'", replace: 'false' }
+    ],
     rule: 'complete answers',
     with: ['deletion', 'earlyDeletion', 'readDeleted'],
     isExclusive: true,

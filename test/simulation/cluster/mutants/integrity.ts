@@ -6,7 +6,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     name: 'no-scrub',
     description: 'no scrub runs in the background',
     patches: [
-      { file: 'src/eventstore/integrity/scrubber', find: 'this.#rest(FIRST_PASS_AFTER_MS)', replace: '' }
+      { file: 'src/eventstore/core/integrity/scrubber', find: 'this.#rest(FIRST_PASS_AFTER_MS)', replace: '' }
     ],
     rule: 'truthful status',
     with: ['bitFlips'],
@@ -17,7 +17,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     description: 'a repair does not ask the other members',
     patches: [
       {
-        file: 'src/eventstore/integrity/integrity',
+        file: 'src/eventstore/core/integrity/integrity',
         find: ', ...spare, ...peers.records]',
         replace: ']'
       }
@@ -70,7 +70,11 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
         find: 'forkGuard.contradictsState(position)',
         replace: 'false'
       },
-      { file: 'src/eventstore/transfer/continuation', find: 'if (last === undefined)', replace: 'if (true)' }
+      {
+        file: 'src/eventstore/core/transfer/continuation',
+        find: 'if (last === undefined)',
+        replace: 'if (true)'
+      }
     ],
     with: ['diskRollback'],
     seed: 18

@@ -25,7 +25,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'erasure-forgotten',
     description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
-    patches: [{ file: 'src/eventstore/parts/all-parts', find: 'KeyKind.erasure,', replace: '' }],
+    patches: [{ file: 'src/eventstore/assemble', find: 'KeyKind.erasure,', replace: '' }],
     with: ['contexts', 'powerLoss', 'schedules'],
     seed: 1
   },
@@ -34,7 +34,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a deleted context is not erased from the journal and the state store',
     patches: [
       {
-        file: 'src/eventstore/removal/residue-eraser',
+        file: 'src/eventstore/core/removal/residue-eraser',
         find: 'task.isReady = true',
         replace: 'this.#tasks.clear()'
       }
@@ -94,7 +94,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       { file: 'src/cluster/components', find: 'retention.guard.needed(context, actual)', replace: '[]' },
       {
-        file: 'src/eventstore/removal/spare-segments',
+        file: 'src/eventstore/core/removal/spare-segments',
         find: 'await this.directoriesOf(context)',
         replace: '[]'
       }
@@ -128,7 +128,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'offloaded events are not read from preserved stores or from quarantine',
     patches: [
       {
-        file: 'src/eventstore/removal/spare-segments',
+        file: 'src/eventstore/core/removal/spare-segments',
         find: 'await this.directoriesOf(context)',
         replace: '[]'
       }
@@ -162,7 +162,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'unsynced-segments',
     description: 'a checkpoint does not sync the event files before it releases the journal',
-    patches: [{ file: 'src/eventstore/checkpoint/checkpointer', find: 'await cut.sync()', replace: '' }],
+    patches: [{ file: 'src/eventstore/core/checkpoint/checkpointer', find: 'await cut.sync()', replace: '' }],
     with: [],
     seed: 1
   },
@@ -184,7 +184,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'an I/O error in the directory of one context ends the process at the next checkpoint',
     patches: [
       {
-        file: 'src/eventstore/checkpoint/checkpointer',
+        file: 'src/eventstore/core/checkpoint/checkpointer',
         find: '!(error instanceof StorageIoError)',
         replace: 'true'
       }
@@ -197,7 +197,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a compaction leaves the old content of transformed events in the journal',
     patches: [
       {
-        file: 'src/eventstore/parts/transformations/erasure',
+        file: 'src/eventstore/features/transformations/erasure',
         find: 'await options.sequencer.beginErasure?.(options.group)',
         replace: 'undefined'
       }

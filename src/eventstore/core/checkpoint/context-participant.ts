@@ -1,0 +1,85 @@
+import type { GroupPosition } from '../../../consensus/index.js'
+import { encodePart, type SegmentPart } from '../../../storage/index.js'
+import type { ContextState } from '../context-state.js'
+import { indexChanges } from '../index/index-changes.js'
+import type { Sequencer } from '../ports.js'
+import { contextBucket, encodeOrdered, KeyKind } from '../state/keys.js'
+import type { CheckpointCut, CheckpointParticipant } from './checkpointer.js'
+
+/** What a context gives to a checkpoint: changed keys, indexes of complete segment parts, and the length of the active segment. */
+export class ContextParticipant implements CheckpointParticipant {
+  #lastIndex: number
+  #held = false
+
+  constructor(
+    readonly group: number,
+    private state: ContextState,
+    private readonly sequencer: Sequencer,
+    restored: GroupPosition | undefined
+  ) {
+    this.#lastIndex = restored?.index ?? 0
+  }
+
+  /** Takes part in no checkpoint until `replaced` or `release`, because the whole state is about to be replaced. */
+  hold(): void {
+    this.#held = true
+  }
+
+  release(): void {
+    this.#held = false
+  }
+
+  replaced(state: ContextState, position: GroupPosition): void {
+    this.state = state
+    this.#lastIndex = position.index
+    this.#held = false
+  }
+
+  cut(): CheckpointCut | undefined {
+    const position = this.sequencer.applied(this.group)
+    const pending = [...this.state.index.pending]
+    // After a replacement, the sequencer may still report the position of the old state.
+    if (this.#held || position.index < this.#lastIndex) return undefined
+    if (position.index === this.#lastIndex && pending.length === 0) return undefined
+    // After a crash, a checkpoint without any log would look like a lost journal.
+    if (this.#lastIndex === 0 && this.sequencer.isUnwritten?.(this.group)) return undefined
+    const { state } = this
+    const { keySpace, segments, overlay, index, times } = state
+    // Only parts of the active segment are stored: a full segment has this data in its footer.
+    const parts = new Map(segments.activeParts().map(part => [part.firstToken, part]))
+    const payload = state.save()
+    const manifest = state.manifest.cut(segments, payload.segments.segment)
+    overlay.freeze()
+    return {
+      position,
+      payload,
+      sync: async () => {
+        await segments.sync(payload.segments)
+        await manifest?.prepare()
+      },
+      *changes() {
+        yield* overlay.frozenChanges()
+        if (manifest !== undefined) yield manifest.write
+        for (const complete of pending) {
+          yield* indexChanges(keySpace, complete)
+          const known = parts.get(complete.part)
+          if (known !== undefined) yield batch => batch.put(partKey(keySpace, known), encodePart(known))
+        }
+      },
+      done: () => {
+        this.#lastIndex = position.index
+        overlay.forgetFrozen()
+        manifest?.done()
+        for (const { part, timestampMaxMs, timePoints } of pending) {
+          times.addStored({ part, timestampMaxMs, timePoints })
+        }
+        index.written(pending.length)
+        state.checkpointed(payload)
+      }
+    }
+  }
+}
+
+function partKey(keySpace: number, { firstToken }: SegmentPart): Buffer {
+  return Buffer.concat([contextBucket(KeyKind.segmentPart, keySpace), encodeOrdered(firstToken)])
+}

@@ -1,0 +1,499 @@
+import assert from 'node:assert'
+import type { OpenedGroup } from '../../consensus/index.js'
+import { token } from '../../kernel/index.js'
+import {
+  CheckpointChain,
+  type DroppedRead,
+  probeWrites,
+  protectEventFiles,
+  ReadCache,
+  StorageDamagedError,
+  StorageFullError,
+  StorageIoError,
+  UnreadableSegmentError
+} from '../../storage/index.js'
+import { ServerError } from '../../wire/index.js'
+import { firstTokenOf } from '../features/retention/retention-state.js'
+import { PinnedState } from './backup/pinned-state.js'
+import { Checkpointer, type GroupCheckpoint } from './checkpoint/checkpointer.js'
+import { ContextDirectories } from './context-directories.js'
+import type { ContextCheckpoint } from './context-state.js'
+import type { ContextStore } from './context-store.js'
+import { DiskGuard } from './disk-guard.js'
+import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
+import { IndexMemory } from './index/index-memory.js'
+import { Integrity } from './integrity/integrity.js'
+import { preserve } from './preserved/preserve.js'
+import { PreservedStores } from './preserved/preserved-stores.js'
+import { ReturnedSegments } from './preserved/returned-segments.js'
+import { pairWithLog } from './recovery/log-pairing.js'
+import { mayBeUnmounted, requireNoEvents } from './recovery/missing-directory.js'
+import { replayOnly } from './recovery/replay-only.js'
+import { claimUnknownDirectory } from './recovery/unknown-directory.js'
+import { Quarantine, quarantineFiles } from './removal/quarantine.js'
+import { type QuarantinedRemoval, ReplicaFiles } from './removal/replica-files.js'
+import { readLabel } from './removal/replica-label.js'
+import { ResidueEraser } from './removal/residue-eraser.js'
+import { SpareSegments } from './removal/spare-segments.js'
+import { RunningContext } from './running-context.js'
+import { KeySpacePurger } from './state/key-space-purger.js'
+import { firstKeySpace, KeyKind } from './state/keys.js'
+import { hasKeys } from './state/purge.js'
+import { UnavailableContexts } from './unavailable-contexts.js'
+
+/** All contexts together cache as many of their newest events as so many contexts may. */
+const FULL_TAILS_MAX = 16
+
+/** All contexts of this node that store events. */
+export class EventStore {
+  readonly checkpointer: Checkpointer
+  readonly cache: ReadCache
+  readonly indexMemory: IndexMemory
+  /** Reads dropped segments from other nodes. The cluster sets it before it opens a context. */
+  readDropped: ((context: ContextDefinition, read: DroppedRead) => Promise<void>) | undefined
+  readonly preserved: PreservedStores
+  readonly integrity: Integrity
+  readonly quarantine: Quarantine
+  readonly spare: SpareSegments
+  /** The files of replicas that do not run. */
+  readonly files: ReplicaFiles
+  readonly erasure: ResidueEraser
+  readonly unavailable: UnavailableContexts
+  /** While this is set, all contexts refuse writes with it as the reason. */
+  writesSuspended: string | undefined
+  private readonly ports: EventStorePorts
+  readonly #open = new Map<string, RunningContext>()
+  readonly #pinned = new Set<PinnedState>()
+  readonly #guard: DiskGuard
+  readonly #directories: ContextDirectories
+  readonly #purger: KeySpacePurger
+
+  constructor(
+    private readonly options: EventStoreOptions,
+    unprotected: EventStorePorts
+  ) {
+    const ports = { ...unprotected, fs: protectEventFiles(unprotected.fs, options.suffix) }
+    this.ports = ports
+    this.unavailable = new UnavailableContexts(ports.log)
+    this.#purger = new KeySpacePurger(ports.store)
+    this.cache = new ReadCache({
+      bytesMax: options.readCacheBytesMax,
+      tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax
+    })
+    this.indexMemory = new IndexMemory(options.index, ports.clock)
+    this.checkpointer = new Checkpointer({
+      ...ports,
+      chain: new CheckpointChain(Buffer.from([KeyKind.checkpoint])),
+      intervalMs: options.checkpointIntervalMs,
+      replayBytesMax: options.replayBytesMax
+    })
+    this.#guard = new DiskGuard({
+      ...ports,
+      directories: [options.directory, ...Object.values(options.otherDirectories)],
+      freeBytesMin: options.freeBytesMin
+    })
+    this.#directories = new ContextDirectories({
+      ...options,
+      fs: ports.fs,
+      usedPaths: options.usedPaths ?? []
+    })
+    this.preserved = new PreservedStores({
+      ...ports,
+      directories: this.#directories,
+      checkpointer: this.checkpointer,
+      suffix: options.suffix
+    })
+    const { checkpointer, preserved } = this
+    this.quarantine = new Quarantine({ ...ports, directory: options.directory, suffix: options.suffix })
+    const places = {
+      ...ports,
+      suffix: options.suffix,
+      directories: this.#directories,
+      quarantine: this.quarantine
+    }
+    this.spare = new SpareSegments({
+      ...places,
+      inUse: context => this.#open.get(context)?.state.options.directory
+    })
+    this.files = new ReplicaFiles({ ...places, checkpointer, preserved })
+    this.integrity = new Integrity({
+      ...options,
+      ports,
+      checkpointer,
+      open: () => this.#serving.map(({ files }) => files),
+      spare: this.spare
+    })
+    this.erasure = new ResidueEraser({ ...ports, checkpointer, isCopying: () => this.#isCopying })
+  }
+
+  /** Opens the state of the last checkpoint. Returns the checkpoint of each group. */
+  async open(): Promise<ReadonlyMap<number, GroupCheckpoint>> {
+    await this.ports.fs.createDirectory(this.options.directory)
+    await this.ports.store.open()
+    const restored = new Map(await this.checkpointer.restore())
+    await this.erasure.open()
+    await this.#guard.start()
+    return restored
+  }
+
+  /** Opens the log, and checks that it belongs to the state. */
+  async openLog(): Promise<readonly OpenedGroup[]> {
+    const { sequencer, store, log } = this.ports
+    const { otherDirectories } = this.options
+    const opened = await sequencer.open(this.checkpointer.positions())
+    const { found } = sequencer
+    if (found !== undefined) await pairWithLog({ store, found, otherDirectories, log })
+    return opened
+  }
+
+  /**
+   * Opens a context and applies its log entries. A damaged context refuses all calls with the reason, and the others work normally. After
+   * an I/O error, it is served again only when its events since the last checkpoint have been rewritten from the log, and fsynced.
+   */
+  async openContext(definition: ContextDefinition, damage?: string): Promise<void> {
+    assert(
+      !this.checkpointer.isBeingRemoved(definition.group),
+      'an interrupted removal is finished, not undone'
+    )
+    assert(!this.#open.has(definition.name), 'an earlier context of the same name is closed first')
+    if (damage !== undefined) return this.unavailable.markDamaged(definition, damage)
+    try {
+      const { fs, sequencer } = this.ports
+      const storage = { fs, sequencer, checkpointer: this.checkpointer, directories: this.#directories }
+      await claimUnknownDirectory(definition, {
+        ...storage,
+        takeOverUnknown: this.options.takeOverUnknown ?? false
+      })
+      const isNew = !this.#hasState(definition.group)
+      if (isNew) await this.files.labelIfEmpty(definition)
+      const context = await this.#openContext(definition)
+      // An I/O error shows in `failure`, and a full disk is no reason to stay closed.
+      if (this.hasFailed(definition)) await context.state.syncEvents().catch(() => {})
+      this.#open.set(definition.name, context)
+      if (context.state.segments.failure) return this.#fail(definition, context.state.segments.failure)
+      this.unavailable.clear(definition)
+      this.integrity.scrubber.opened(context.store)
+      if (context.files.corrupt.length > 0) this.integrity.changed()
+      const label = () => this.files.label(definition, context.state.options.directory)
+      if (isNew || definition.resumeAt !== undefined) await label()
+      else this.files.labelQueue.add(definition.group, label)
+    } catch (error) {
+      await this.#notOpened(definition, error)
+    }
+  }
+
+  /** True from an I/O error in the directory of a context until it has been closed, and opened successfully. */
+  hasFailed(context: Pick<ContextDefinition, 'name' | 'group'>): boolean {
+    return this.unavailable.is('failed', context)
+  }
+
+  /** Opens a context of which this node has no state. A member that joins gets its events from the leader, and quarantines any it finds. */
+  async createContext(definition: ContextDefinition): Promise<void> {
+    const replica = await this.files.locate(definition)
+    await new ReturnedSegments(replica).setAside()
+    if (definition.membership?.members.length === 0)
+      await quarantineFiles(replica, 'unclaimed', await this.quarantine.eventFiles(replica.directory))
+    await this.openContext(definition)
+  }
+
+  /** Makes an open context a DCB context. Its index of tags is built in the background. Repeating it changes nothing. */
+  async convertContext(definition: ContextDefinition): Promise<void> {
+    const store = this.#running(definition)?.store
+    if (store === undefined) return
+    if (!store.options.dcb)
+      this.ports.log.info(
+        { context: store.name, events: store.lastToken() + 1 },
+        'the context becomes a DCB context as soon as its events are indexed by tag'
+      )
+    store.options.dcb = true
+    await store.read(state => state.parts.dcb.indexes.open())
+  }
+
+  /**
+   * Carries out an operator's order to delete a context: destroys its files, its log and its keys, and then erases
+   * their remains in the background. Event files stay if it is not certain that they are the context's, and a preserved store always does.
+   * Like the other removals, this can be repeated after a failure or a crash.
+   */
+  async eraseContext(definition: ContextDefinition): Promise<void> {
+    const isCertain = await this.#ownsFiles(definition)
+    await this.#remove(definition, () => this.files.erase(definition, isCertain))
+  }
+
+  /** Removes a context, and leaves all its data in its directory, as a preserved store. */
+  async preserveContext(definition: ContextDefinition): Promise<void> {
+    await this.#halt(definition)
+    await this.files.requireMounted(definition)
+    if (this.hasFailed(definition)) await this.#writeOutLog(definition, 0)
+    const { checkpointer, ports } = this
+    await preserve(definition, { ...ports, ...(await this.files.locate(definition)), checkpointer })
+    await this.#remove(definition, () => this.files.keepPreserved(definition))
+  }
+
+  /** Removes a context, and moves its data to quarantine. */
+  async quarantineContext(definition: ContextDefinition, removal: QuarantinedRemoval): Promise<void> {
+    const isCertain = await this.#ownsFiles(definition)
+    await this.#halt(definition)
+    if (removal.reason === 'superseded') await this.files.requireMounted(definition)
+    await this.#writeOutLog(definition).catch((error: unknown) => {
+      // Unless the replica is superseded, its group has every committed entry.
+      if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error
+    })
+    await this.#remove(definition, await this.files.prepareQuarantine(definition, { ...removal, isCertain }))
+  }
+
+  /** Deletes the log and the keys of a context that is not open, and whose directory is not known. */
+  async discardState(contextId: number): Promise<void> {
+    await this.erasure.after(contextId, `with id ${contextId}`, () =>
+      this.#removeState({ contextId, group: contextId }, async () => {})
+    )
+  }
+
+  /** Returns a log index up to which nothing was stored in a context, as of a fresh checkpoint; undefined if something was. */
+  async unusedUpTo(definition: ContextDefinition): Promise<number | undefined> {
+    const { group, contextId } = definition
+    await this.checkpointer.reach(group, this.ports.sequencer.applied(group).index)
+    return this.checkpointer.between(async () => {
+      const isUsed =
+        this.durableRange(group).nextToken > 0 || (await hasKeys(this.ports.store, firstKeySpace(contextId)))
+      return isUsed ? undefined : this.checkpointer.newest(group)?.position.index
+    })
+  }
+
+  /** Closes a context and keeps its data, so that it can be opened again. `stopGroup` must end the applying of entries. */
+  async closeContext(definition: ContextDefinition, stopGroup: () => Promise<void>): Promise<void> {
+    await this.files.labelQueue.finish(definition.group)
+    await this.integrity.release(definition.group)
+    const open = this.#running(definition)
+    open?.stop()
+    await open?.transfer.close()
+    await this.checkpointer.freeze(definition.group)
+    await stopGroup()
+    if (open !== undefined) this.#open.delete(definition.name)
+    await open?.close()
+  }
+
+  /**
+   * Keeps the newest checkpoint of these contexts readable. Must run between two checkpoints. A context that is closed, corrupt or not
+   * ready here is left out, and reported to `onSkipped`.
+   */
+  pin(
+    definitions: readonly ContextDefinition[],
+    onSkipped?: (definition: ContextDefinition, reason: string) => void
+  ): PinnedState {
+    const contexts = definitions.flatMap(definition => {
+      try {
+        const open = this.hasFailed(definition) ? undefined : this.#running(definition)
+        if (open !== undefined) return open.transfer.pin()
+        const reason = this.unavailable.errorOf(definition.name)?.message
+        onSkipped?.(definition, reason ?? 'The replica is not open')
+      } catch (error) {
+        if (!(error instanceof ServerError)) throw error
+        onSkipped?.(definition, error.message)
+      }
+      return []
+    })
+    const pinned: PinnedState = new PinnedState(this.ports.store, contexts, () => this.#pinned.delete(pinned))
+    this.#pinned.add(pinned)
+    return pinned
+  }
+
+  /** The tokens of a group's newest checkpoint. The segments before `fullBefore` are full and synced. */
+  durableRange(group: number): { firstToken: number; fullBefore: number; nextToken: number } {
+    const checkpoint = this.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
+    const { segment = 0, nextToken = 0 } = checkpoint?.segments ?? {}
+    return { firstToken: firstTokenOf(checkpoint), fullBefore: segment, nextToken }
+  }
+
+  /** The store of a context, if it works on this node. */
+  find(context: Pick<ContextDefinition, 'name' | 'group'>): ContextStore | undefined {
+    return this.hasFailed(context) ? undefined : this.#running(context)?.store
+  }
+
+  has(name: string): boolean {
+    return this.#open.has(name) || this.unavailable.errorOf(name) !== undefined
+  }
+
+  /** Returns the store of a context, or throws the error that its clients get. */
+  get(name: string): ContextStore {
+    const open = this.#open.get(name)
+    if (open !== undefined && !this.hasFailed(open.store.options)) return open.store
+    const error = this.unavailable.errorOf(name)
+    throw error ?? new ServerError('AXONIQ-6000', `Context ${name} has no event store on this node`)
+  }
+
+  /** A token that the context has certainly reached: the next one of this node's copy, or 0 without a copy. */
+  knownHead(name: string): number {
+    return this.#open.get(name)?.state.segments.nextToken ?? 0
+  }
+
+  /** Open contexts by name. */
+  stores(): ContextStore[] {
+    return this.#serving.map(open => open.store).sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  /** Contexts that refuse to work because their data is damaged, and why. */
+  get refused(): ReadonlyMap<string, string> {
+    return this.unavailable.list('damaged')
+  }
+
+  /** Tells whether a context is closed because its directory is missing or empty, as it is while its volume is not mounted. */
+  async lacksDirectory(definition: ContextDefinition): Promise<boolean> {
+    return this.unavailable.is('damaged', definition) && this.files.isMissing(definition)
+  }
+
+  get writesRefused(): string | undefined {
+    return this.#guard.refusal
+  }
+
+  /** Ends all streams, so that clients connect to other nodes. Appends are accepted until another node leads. */
+  endStreams(): void {
+    for (const { store } of this.#open.values()) store.endStreams()
+  }
+
+  /** Finishes running operations, writes a last checkpoint, and closes all stores. */
+  async close(): Promise<void> {
+    this.#guard.stop()
+    await this.files.labelQueue.stop()
+    await this.erasure.stop()
+    await this.integrity.stop()
+    for (const context of this.#open.values()) context.stop()
+    for (const { transfer } of this.#open.values()) await transfer.close()
+    await this.checkpointer.stop()
+    await this.checkpointer.run()
+    await this.ports.sequencer.close()
+    for (const context of this.#open.values()) await context.close()
+    await this.#purger.idle()
+    await this.ports.store.close()
+  }
+
+  get #serving(): RunningContext[] {
+    return [...this.#open.values()].filter(({ store }) => !this.hasFailed(store.options))
+  }
+
+  get #isCopying(): boolean {
+    return this.#pinned.size > 0 || [...this.#open.values()].some(({ transfer }) => transfer.isRunning)
+  }
+
+  /** Cuts the files back to the checkpoint, which also drops what a failed fsync has left, and applies the log. Not if they are damaged. */
+  async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
+    const { group } = definition
+    const { found } = this.ports.sequencer
+    if (
+      found === undefined ||
+      this.unavailable.is('damaged', definition) ||
+      this.checkpointer.isBeingRemoved(group)
+    )
+      return
+    if (found.lastIndex(group) <= (this.checkpointer.newest(group)?.position.index ?? 0)) return
+    try {
+      const open = await this.#openContext(definition, { ...this.ports, sequencer: replayOnly(found, upTo) })
+      await open.state.syncEvents().finally(() => open.close())
+    } catch (error) {
+      if (!(error instanceof StorageDamagedError)) throw error
+    }
+  }
+
+  async #openContext(definition: ContextDefinition, ports = this.ports): Promise<RunningContext> {
+    const options = {
+      definition,
+      ...(await this.#directories.inspect(definition.directory)),
+      store: this.options,
+      ports,
+      cache: this.cache,
+      indexMemory: this.indexMemory,
+      checkpointer: this.checkpointer,
+      readDropped: this.readDropped?.bind(undefined, definition),
+      integrity: this.integrity,
+      isCopying: () => this.#isCopying,
+      refuseWrites: () => this.#guard.refusal ?? this.writesSuspended,
+      purge: (keySpace: number) => this.#purger.purge(keySpace),
+      onStorageFailure: (error: unknown) => this.#fail(definition, error)
+    }
+    if (options.isEmpty)
+      requireNoEvents(definition.name, options.directory, this.durableRange(definition.group))
+    if (options.isEmpty && this.hasFailed(definition) && this.#hasState(definition.group))
+      throw new StorageDamagedError(mayBeUnmounted(options.directory))
+    if (this.hasFailed(definition)) await probeWrites(ports.fs, options.directory)
+    if (options.hasOtherFiles) await this.preserved.restoreLog(options.directory, definition)
+    return RunningContext.open(options, this.checkpointer.newest(definition.group))
+  }
+
+  /** Compares the group too: when an old context is removed, a newer one may already have its name. */
+  #running({ name, group }: Pick<ContextDefinition, 'name' | 'group'>): RunningContext | undefined {
+    const open = this.#open.get(name)
+    return open?.group === group ? open : undefined
+  }
+
+  /** Whether the event files in the directory of a context are certainly its own: it is running on them, or their label says so. */
+  async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
+    if (this.#running(definition) !== undefined) return true
+    const { group, contextId, cluster } = definition
+    const label = await readLabel(await this.files.locate(definition))
+    const isLabelled = label?.contextId === contextId && label.cluster === cluster
+    return isLabelled && (this.#hasState(group) || !this.unavailable.is('damaged', definition))
+  }
+
+  #hasState(group: number): boolean {
+    return (
+      this.checkpointer.newest(group) !== undefined || (this.ports.sequencer.found?.lastIndex(group) ?? 1) > 0
+    )
+  }
+
+  /** Stops a context for good. A checkpoint comes first, so that the log holds on to no journal file if the removal fails. */
+  async #halt(definition: ContextDefinition): Promise<void> {
+    const { group } = definition
+    const { sequencer } = this.ports
+    const open = this.#running(definition)
+    open?.store.closeStreams()
+    if (open !== undefined) await this.checkpointer.reach(group, sequencer.applied(group).index)
+    await this.closeContext(definition, async () => sequencer.halt?.(group))
+    const newest = this.checkpointer.newest(group)
+    if (open !== undefined && newest !== undefined) sequencer.checkpointed(group, newest.position)
+  }
+
+  async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
+    // Also if the context lives on: it may be deleted at a time when this node is in no cluster, and then no order reaches the remains.
+    await this.erasure.after(definition.contextId, definition.name, async () => {
+      this.#running(definition)?.store.closeStreams()
+      await this.closeContext(definition, async () => this.ports.sequencer.halt?.(definition.group))
+      await this.files.returnUnused(definition)
+      await this.#removeState(definition, disposeOfFiles)
+    })
+    this.unavailable.clear(definition)
+  }
+
+  async #removeState(
+    { group, contextId }: Pick<ContextDefinition, 'group' | 'contextId'>,
+    disposeOfFiles: () => Promise<void>
+  ): Promise<void> {
+    const { sequencer } = this.ports
+    // Without this mark, a start after a crash would find a state whose log is lost.
+    if (this.#hasState(group)) await this.checkpointer.beginRemoval(group)
+    sequencer.remove(group)
+    await disposeOfFiles()
+    await this.#purger.purgeContext(contextId)
+    this.checkpointer.remove(group)
+  }
+
+  /** Ends the calls of a context at once. The cluster then closes it, and tries to reopen it. */
+  #fail(definition: ContextDefinition, error: unknown): void {
+    this.unavailable.markFailed(definition, error)
+    this.#running(definition)?.fail(this.unavailable.errorOf(definition.name)!.message)
+  }
+
+  /** A context that has failed stays so, unless a repair takes over: its files may only be missing while the volume is remounted. */
+  async #notOpened(definition: ContextDefinition, error: unknown): Promise<void> {
+    let isRepairable = false
+    if (error instanceof UnreadableSegmentError) {
+      const files = { place: await this.files.locate(definition), expected: error.expected }
+      const reopen = () => this.openContext(definition)
+      isRepairable = await this.integrity.keepClosed(definition, { ...files, reopen })
+    }
+    const hasFailed = error instanceof StorageIoError || (this.hasFailed(definition) && !isRepairable)
+    if (hasFailed) this.#fail(definition, error)
+    if (hasFailed || !(error instanceof StorageDamagedError)) throw error
+    this.unavailable.markDamaged(definition, error.message)
+  }
+}
+
+export const EventStoreToken = token<EventStore>('eventstore/EventStore@1')

@@ -1,0 +1,49 @@
+import type { KeyValueBatch, KeyValueStore } from '../../../storage/index.js'
+import { aggregateBucket, contextBucket, encodeOrdered, KeyKind } from '../state/keys.js'
+import { encodeMarker, encodeRun, type SegmentIndex } from './segment-index.js'
+
+type Change = (batch: KeyValueBatch) => void
+
+/** All changes that store the index of a complete part. The marker comes last: without it the index counts as missing. */
+export function* indexChanges(keySpace: number, complete: SegmentIndex): Iterable<Change> {
+  yield* runChanges(keySpace, complete)
+  yield markerChange(keySpace, complete)
+}
+
+/**
+ * Writes the indexes of all parts of a full segment that a checkpoint contains. The markers are written last, so that a start after a crash
+ * in the middle builds these indexes again.
+ */
+export async function writeIndexes(
+  store: KeyValueStore,
+  keySpace: number,
+  parts: readonly SegmentIndex[]
+): Promise<void> {
+  for (const part of parts) {
+    // One batch per part, because engines limit the size of a batch.
+    const batch = store.batch()
+    for (const change of runChanges(keySpace, part)) change(batch)
+    await batch.write({ sync: false })
+  }
+  const markers = store.batch()
+  for (const part of parts) markerChange(keySpace, part)(markers)
+  await markers.write({ sync: true })
+}
+
+function* runChanges(keySpace: number, complete: SegmentIndex): Iterable<Change> {
+  const part = encodeOrdered(complete.part)
+  const highest = contextBucket(KeyKind.highestSequence, keySpace)
+  for (const [aggregateId, run] of complete.runs()) {
+    yield batch => {
+      const bucket = aggregateBucket(KeyKind.aggregateRun, keySpace, aggregateId)
+      batch.put(Buffer.concat([bucket, part]), encodeRun(run))
+      const last = run.firstSequence + run.positions.length - 1
+      batch.put(Buffer.concat([highest, Buffer.from(aggregateId, 'utf8')]), encodeOrdered(last))
+    }
+  }
+}
+
+function markerChange(keySpace: number, complete: SegmentIndex): Change {
+  const key = Buffer.concat([contextBucket(KeyKind.partMarker, keySpace), encodeOrdered(complete.part)])
+  return batch => batch.put(key, encodeMarker(complete))
+}

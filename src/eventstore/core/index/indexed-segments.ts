@@ -1,0 +1,102 @@
+import {
+  EventSegments,
+  type EventSegmentsOptions,
+  type KeyValueStore,
+  PART_BYTES,
+  type SegmentCheckpoint,
+  type SegmentPart,
+  StorageDamagedError
+} from '../../../storage/index.js'
+import { scanFrames } from '../append/transaction-scan.js'
+import { AggregateIndex } from './aggregate-index.js'
+import {
+  addTransaction,
+  type IndexedSegments,
+  readMarkers,
+  readParts,
+  rebuildMissing
+} from './index-loading.js'
+import type { IndexMemory } from './index-memory.js'
+import { NO_TIMESTAMP, type PartMarker, SegmentIndex } from './segment-index.js'
+import { TimeIndex } from './time-index.js'
+
+export const KNOWN_AGGREGATES_MAX = 100_000
+
+interface Options extends EventSegmentsOptions {
+  readonly name: string
+  readonly store: KeyValueStore
+  readonly indexMemory: IndexMemory
+}
+
+interface Stored {
+  readonly keySpace: number
+  readonly markers: readonly PartMarker[]
+  readonly parts: readonly SegmentPart[]
+}
+
+/**
+ * Opens a context's events. Stored data about the active segment saves reading its whole file. When it does not match the file, the whole
+ * file is read.
+ */
+export async function openIndexed(
+  options: Options,
+  checkpoint: SegmentCheckpoint | undefined,
+  keySpace: number
+): Promise<IndexedSegments> {
+  const { store, log, name } = options
+  const { segment, length } = checkpoint ?? { segment: 0, length: 0 }
+  const isIndexed = segment > 0 || length > (options.partBytes ?? PART_BYTES)
+  const markers = isIndexed ? await readMarkers(store, keySpace) : []
+  const parts = isIndexed ? await readParts(store, keySpace, segment) : []
+  try {
+    return await open(options, checkpoint, { keySpace, markers, parts })
+  } catch (error) {
+    if (!(error instanceof StorageDamagedError) || parts.length === 0) throw error
+    log.warn(
+      { context: name, error },
+      'the newest event segment does not match the stored data about it: it is read from its beginning'
+    )
+    return open(options, checkpoint, { keySpace, markers, parts: [] })
+  }
+}
+
+async function open(
+  options: Options,
+  checkpoint: SegmentCheckpoint | undefined,
+  stored: Stored
+): Promise<IndexedSegments> {
+  const { keySpace, parts } = stored
+  const segment = checkpoint?.segment ?? 0
+  const part = parts.at(-1)?.nextToken ?? segment
+  const markers = stored.markers.filter(marker => marker.part < part)
+  const times = new TimeIndex(markers)
+  const index = new AggregateIndex(
+    { keySpace, ...options, knownMax: KNOWN_AGGREGATES_MAX },
+    new SegmentIndex(part, times.timestampMaxMs ?? NO_TIMESTAMP, segment),
+    markers.length > 0
+  )
+  const segments = await EventSegments.open({ parts, ...options }, checkpoint, (record, at) =>
+    addTransaction(index, scanFrames(record.events, record.count), at)
+  )
+  await refuseWithoutBeginning(segments, markers, options.deletedBefore)
+  const indexed = { segments, index, times }
+  await rebuildMissing(indexed, options.store, keySpace).catch(async (error: unknown) => {
+    await segments.close()
+    throw error
+  })
+  return indexed
+}
+
+/** Finds missing files at the beginning. They leave no gap between files, but the index markers prove that they existed. */
+async function refuseWithoutBeginning(
+  segments: EventSegments,
+  [first]: readonly PartMarker[],
+  deletedBefore = 0
+): Promise<void> {
+  const { firstToken } = segments
+  if (first === undefined || Math.max(first.part, deletedBefore) >= firstToken) return
+  await segments.close()
+  throw new StorageDamagedError(
+    `Event segments are missing: the files begin with event ${firstToken}, and event ${Math.max(first.part, deletedBefore)} was stored. Stop this node and restore the files below axoniq.axonserver.event.storage from a backup, or from another node of this context`
+  )
+}

@@ -1,0 +1,81 @@
+import type { KeyValueStore } from '../../../storage/index.js'
+import {
+  aggregateBucket,
+  contextBucket,
+  decodeOrdered,
+  encodeOrdered,
+  KeyKind,
+  prefixEnd
+} from '../state/keys.js'
+import type { IndexMemory } from './index-memory.js'
+import type { FoundRuns } from './run-cache.js'
+import { type AggregateRun, decodeRun } from './segment-index.js'
+
+export interface StoredIndexOptions {
+  readonly keySpace: number
+  readonly store: KeyValueStore
+  readonly indexMemory: IndexMemory
+}
+
+/** Reads the indexes that checkpoints have written to the key-value store (`index-changes.ts`), and caches the runs that it finds. */
+export class StoredIndex {
+  readonly #keyPrefix: string
+
+  constructor(private readonly options: StoredIndexOptions) {
+    this.#keyPrefix = options.indexMemory.cache.newKeyPrefix()
+  }
+
+  /** −1 for each aggregate that the store does not have. */
+  async highestSequences(aggregateIds: readonly string[]): Promise<number[]> {
+    const bucket = contextBucket(KeyKind.highestSequence, this.options.keySpace)
+    const keys = aggregateIds.map(id => Buffer.concat([bucket, Buffer.from(id, 'utf8')]))
+    const values = await this.options.store.getMany(keys)
+    return values.map(value => (value === undefined ? -1 : decodeOrdered(value)))
+  }
+
+  /**
+   * The runs in the parts before `beforePart`, in order: all with a sequence number of at least `from`, and possibly earlier ones. The
+   * store must have all of these parts. A cached answer for another `beforePart` is not used, so nothing needs to be invalidated.
+   */
+  async runs(aggregateId: string, from: number, beforePart: number): Promise<readonly AggregateRun[]> {
+    const { cache, stats, searchSlots } = this.options.indexMemory
+    const key = this.#keyPrefix + aggregateId
+    const cached = cache.get(key)
+    if (cached?.beforePart === beforePart && cached.from <= from) {
+      stats.cacheHits++
+      return cached.runs
+    }
+    stats.cacheMisses++
+    const found = await searchSlots.run(() => this.#readRuns(aggregateId, from, beforePart))
+    cache.set(key, found)
+    return found.runs
+  }
+
+  /** The ids of all aggregates. No iterator of the store stays open between two slices. */
+  async *aggregateIds(idsPerSlice: number): AsyncGenerator<string[]> {
+    const bucket = contextBucket(KeyKind.highestSequence, this.options.keySpace)
+    const lt = prefixEnd(bucket)
+    for (let gte = bucket; ; ) {
+      const keys: Buffer[] = []
+      for await (const [key] of this.options.store.iterate({ gte, lt, limit: idsPerSlice })) keys.push(key)
+      if (keys.length === 0) return
+      gte = Buffer.concat([keys.at(-1)!, Buffer.of(0)])
+      yield keys.map(key => key.toString('utf8', bucket.length))
+    }
+  }
+
+  async #readRuns(aggregateId: string, from: number, beforePart: number): Promise<FoundRuns> {
+    const gte = aggregateBucket(KeyKind.aggregateRun, this.options.keySpace, aggregateId)
+    const lt = Buffer.concat([gte, encodeOrdered(beforePart)])
+    // Engines iterate faster forwards, but a read that follows a snapshot needs only the last runs.
+    const reverse = from > 0
+    const runs: AggregateRun[] = []
+    for await (const [key, value] of this.options.store.iterate({ gte, lt, reverse })) {
+      const run = decodeRun(decodeOrdered(key, gte.length), value)
+      runs.push(run)
+      if (reverse && run.firstSequence <= from) break
+    }
+    // The copy has no spare capacity, which would count in the cache.
+    return { beforePart, from, runs: reverse ? runs.toReversed() : runs.slice() }
+  }
+}

@@ -1,0 +1,166 @@
+import { join } from 'node:path'
+import {
+  type Corruption,
+  type CorruptSegment,
+  LocalRecordSource,
+  type RecordSource,
+  rebuildSegment,
+  repairClosedFile,
+  repairRecords,
+  type SegmentSummary,
+  StorageDamagedError,
+  segmentFileName,
+  surveySegment,
+  type TokenRange
+} from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import { removeTables } from '../../features/dcb/index/table-files.js'
+import { firstTokenOf } from '../../features/retention/retention-state.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import type { ContextCheckpoint } from '../context-state.js'
+import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
+import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
+import { firstKeySpace } from '../state/keys.js'
+import { planPlaceholders } from './lost-events.js'
+import type { GiveUpOptions, RepairSources, ReplicaFiles } from './replica-files.js'
+
+export interface ClosedFilesOptions extends ReplicaDirectory, Pick<EventStorePorts, 'store' | 'log'> {
+  readonly definition: ContextDefinition
+  readonly checkpointer: Checkpointer
+  /** The segment that a start has to read: the active one, or a sealed one whose index is missing. */
+  readonly expected: SegmentSummary
+  /** Opens the replica again. */
+  readonly reopen: () => Promise<void>
+}
+
+/**
+ * The event files of a replica that could not be opened, because a segment that a start has to read is corrupt. They serve as a source all
+ * the same, so that replicas which are all corrupt in different events repair each other without a leader.
+ */
+export class ClosedFiles implements ReplicaFiles {
+  readonly isClosed = true
+  readonly definition: ContextDefinition
+  readonly source: RecordSource
+  #isReleased = false
+  #work: Promise<unknown> = Promise.resolve()
+
+  private constructor(
+    private readonly options: ClosedFilesOptions,
+    private corruption: Corruption
+  ) {
+    const { fs, directory, suffix } = options
+    this.definition = options.definition
+    this.source = LocalRecordSource.inDirectory(
+      fs,
+      directory,
+      [suffix],
+      name => corruption.identity !== 'foreign' || name !== segmentFileName(options.expected.segment, suffix)
+    )
+  }
+
+  /** Undefined when the file is intact, so that a repair would not help. */
+  static async survey(options: ClosedFilesOptions): Promise<ClosedFiles | undefined> {
+    const corruption = await surveySegment(options.fs, pathOf(options), options.expected)
+    return corruption && new ClosedFiles(options, corruption)
+  }
+
+  get corrupt(): CorruptSegment[] {
+    const { reason, ranges } = this.corruption
+    return [{ segment: this.options.expected.segment, path: pathOf(this.options), reason, ranges }]
+  }
+
+  get firstToken(): number {
+    const { checkpointer, definition } = this.options
+    return firstTokenOf(checkpointer.newest(definition.group)?.payload as ContextCheckpoint | undefined)
+  }
+
+  expected(): SegmentSummary {
+    return this.options.expected
+  }
+
+  repair(_segment: number, { records }: RepairSources): Promise<void> {
+    return this.#restore(async path => {
+      try {
+        await rebuildSegment(this.options.fs, this.#rebuilding(path, records))
+      } catch (error) {
+        if (error instanceof StorageDamagedError) await this.#repairRecords(records)
+        throw error
+      }
+    })
+  }
+
+  giveUp(_segment: number, { sources, scope, stubs = [] }: GiveUpOptions): Promise<TokenRange[]> {
+    const { definition, checkpointer, expected, fs } = this.options
+    const { position, payload } = checkpointer.newest(definition.group)!
+    const checkpoint = payload as ContextCheckpoint
+    if (checkpoint.segments.segment !== expected.segment)
+      throw new ServerError(
+        'AXONIQ-9000',
+        `Event segment ${expected.segment} of ${definition.name} has lost its index too: repair it from a backup`
+      )
+    return this.#restore(async path => {
+      const rebuilding = { ...this.#rebuilding(path, sources), deletedBefore: this.firstToken, stubs }
+      const { keySpace = firstKeySpace(definition.contextId) } = checkpoint
+      const { lost, fill } = await planPlaceholders(
+        { ...this.options, ...definition, keySpace, scope },
+        rebuilding
+      )
+      const { recordsCrc, dataLength: length } = await rebuildSegment(fs, { ...rebuilding, fill })
+      await removeTables(this.options)
+      // After a crash before the file is patched, it is still corrupt, and the same command gives the same result.
+      const segments = { ...checkpoint.segments, length, recordsCrc }
+      await checkpointer.put(definition.group, { position, payload: { ...checkpoint, segments } }, [])
+      return lost
+    })
+  }
+
+  /** Ends a running repair. Afterwards the files are not touched, and the replica is not opened. */
+  async release(): Promise<void> {
+    this.#isReleased = true
+    await this.#work
+  }
+
+  async #repairRecords(sources: readonly RecordSource[]): Promise<void> {
+    const { fs, expected } = this.options
+    const path = pathOf(this.options)
+    let isChanged = false
+    const change = (write: () => Promise<void>) => {
+      this.#throwIfReleased()
+      isChanged = true
+      return write()
+    }
+    await repairRecords(fs, { path, expected, corruption: this.corruption, sources, change })
+    // If nothing is left, the next attempt opens the replica.
+    if (isChanged) this.corruption = (await surveySegment(fs, path, expected)) ?? this.corruption
+  }
+
+  #restore<T>(rebuild: (path: string) => Promise<T>): Promise<T> {
+    const { fs, expected, reopen } = this.options
+    const restore = async () => {
+      this.#throwIfReleased()
+      const result = await repairClosedFile(
+        { fs, quarantineFile: path => quarantineFiles(this.options, 'unclaimed', [path]) },
+        { path: pathOf(this.options), expected },
+        rebuild
+      )
+      if (!this.#isReleased) await reopen()
+      return result
+    }
+    const restoring = restore()
+    this.#work = restoring.catch(() => {})
+    return restoring
+  }
+
+  #rebuilding(path: string, records: readonly RecordSource[]) {
+    const { expected: wanted } = this.options
+    return { wanted, path, sources: [this.source, ...records], check: () => this.#throwIfReleased() }
+  }
+
+  #throwIfReleased(): void {
+    if (this.#isReleased) throw new Error(`Context ${this.definition.name} is being closed`)
+  }
+}
+
+function pathOf({ directory, suffix, expected }: ClosedFilesOptions): string {
+  return join(directory, segmentFileName(expected.segment, suffix))
+}

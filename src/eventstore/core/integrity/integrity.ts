@@ -1,0 +1,361 @@
+import { defaultNumber, reasonOf } from '../../../kernel/index.js'
+import {
+  type CorruptSegment,
+  ForeignRecordsError,
+  LocalRecordSource,
+  type RecordSource,
+  type Repairs,
+  type SegmentSummary,
+  type TokenRange
+} from '../../../storage/index.js'
+import { BACKUP_SUFFIX, parseEventFileName } from '../backup/event-file-names.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import type { ContextDefinition, EventStoreOptions, EventStorePorts } from '../event-store-options.js'
+import type { ReplicaDirectory } from '../removal/quarantine.js'
+import type { SpareSegments } from '../removal/spare-segments.js'
+import { ClosedFiles, type ClosedFilesOptions } from './closed-files.js'
+import { type NamedFolder, NamedFolders, type Supply } from './named-folders.js'
+import type { OpenFiles } from './open-files.js'
+import { adoptLoss } from './outdated-stubs.js'
+import { Repairer } from './repairer.js'
+import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-files.js'
+import { Scrubber } from './scrubber.js'
+import { formatRanges, joinRanges, subtractRanges } from './token-ranges.js'
+import { acceptLossIn, requireSupplies, restoreRemaining, suppliedBy } from './unproven-repair.js'
+
+type ContextName = Pick<ContextDefinition, 'name' | 'group'>
+
+export interface IntegrityOptions extends Pick<EventStoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
+  readonly ports: EventStorePorts
+  readonly checkpointer: Checkpointer
+  readonly spare: Pick<SpareSegments, 'sources'>
+  /** The files of the running replicas. */
+  readonly open: () => OpenFiles[]
+}
+
+/** A replica of this node that has corrupt files. */
+export interface CorruptReplica extends ContextName {
+  readonly isClosed: boolean
+  readonly segments: readonly (CorruptSegment & {
+    /** Why the last attempt to repair the file has failed. */
+    readonly problem: string | undefined
+    readonly supply: Supply | undefined
+  })[]
+}
+
+/** Finds and repairs corruption in the replicas of one node (ADR 28). */
+export class Integrity {
+  readonly scrubber: Scrubber
+  readonly repairer: Repairer
+  /** `checks`: files that `check` has read, outside a scrub. */
+  readonly stats = { checks: 0 }
+  /** The other members of a context, as sources for one attempt. The cluster sets it. */
+  peers: (context: ContextName) => RepairSources = () => NO_SOURCES
+  /** Called when `corrupt` may have changed. */
+  onChange: () => void = () => {}
+  readonly #folders: NamedFolders
+  /** By group. */
+  readonly #closed = new Map<number, ClosedFiles>()
+  /** The running checks of stubs, by group and segment. */
+  readonly #stubChecks = new Map<string, Promise<void>>()
+
+  constructor(private readonly options: IntegrityOptions) {
+    const { ports, scrub, repairWaitMs = defaultNumber('myelin.event.secondary-timeout') } = options
+    this.scrubber = new Scrubber({
+      ...ports,
+      intervalMs: scrub?.intervalMs ?? defaultNumber('myelin.scrub.interval'),
+      bytesPerSecondMax: scrub?.bytesPerSecondMax ?? defaultNumber('myelin.scrub.rate-max'),
+      stores: () => options.open().map(({ store }) => store)
+    })
+    this.#folders = new NamedFolders(ports.store)
+    this.repairer = new Repairer({
+      ...ports,
+      corruptReplicas: () => this.#corruptReplicas(),
+      sourcesOf: ({ definition }) => this.sourcesOf(definition),
+      waitMs: repairWaitMs,
+      onRepaired: (replica, segment) => this.#forgetFoldersOf(replica, segment),
+      onAttempt: () => this.#announce()
+    })
+  }
+
+  /** Call this when the replicas are open. */
+  async start(): Promise<void> {
+    await this.#folders.load()
+    this.onChange()
+    await this.scrubber.start()
+  }
+
+  get corrupt(): CorruptReplica[] {
+    return this.#corruptReplicas().map(replica => ({
+      name: replica.definition.name,
+      group: replica.definition.group,
+      isClosed: replica.isClosed,
+      segments: replica.corrupt.map(one => ({
+        ...one,
+        problem: this.repairer.problemOf(replica, one.segment),
+        supply: this.#folders.supplyOf(replica.definition.contextId, one.ranges)
+      }))
+    }))
+  }
+
+  /** The records of this node's replica, also if corruption keeps it closed. */
+  sourceOf(context: ContextName): RecordSource | undefined {
+    return this.#find(context)?.source
+  }
+
+  /** Everything that a repair of the context can use now, beginning with the event files in these directories. */
+  async sourcesOf(context: ContextName, directories: readonly string[] = []): Promise<RepairSources> {
+    const spare = await this.options.spare.sources(context.name).catch((error: unknown) => {
+      this.options.ports.log.warn(
+        { context: context.name, error },
+        'a repair cannot look for spare event files'
+      )
+      return []
+    })
+    return this.#withPeers(context, directories, spare)
+  }
+
+  async hasEventFiles(directories: readonly string[]): Promise<boolean> {
+    const { ports, suffix } = this.options
+    const names = (await Promise.all(directories.map(directory => ports.fs.list(directory)))).flat()
+    return names.some(name => parseEventFileName(name, suffix) !== undefined)
+  }
+
+  /** For the segments of a running replica. */
+  repairsOf(replica: OpenFiles): Repairs {
+    return {
+      changed: () => this.changed(),
+      wait: (segment, closing) => this.repairer.wait(replica, segment, closing)
+    }
+  }
+
+  /** Takes care of a replica that could not be opened, and opens it when its file is repaired. False: the file is intact. */
+  async keepClosed(
+    definition: ContextDefinition,
+    options: Pick<ClosedFilesOptions, 'expected' | 'reopen'> & { readonly place: ReplicaDirectory }
+  ): Promise<boolean> {
+    const { group } = definition
+    const { ports, checkpointer } = this.options
+    const reopen = async () => {
+      await options.reopen()
+      // The next corrupt file may have taken its place.
+      if (this.#closed.get(group) === closed) this.#closed.delete(group)
+    }
+    const closed: ClosedFiles | undefined = await ClosedFiles.survey({
+      ...ports,
+      ...options.place,
+      definition,
+      checkpointer,
+      expected: options.expected,
+      reopen
+    })
+    if (closed !== undefined) this.#closed.set(group, closed)
+    this.changed()
+    return closed !== undefined
+  }
+
+  /** Call this before a replica is closed or removed. Resolves when no repair will open it any more. */
+  async release(group: number): Promise<void> {
+    for (let closed = this.#closed.get(group); closed !== undefined; closed = this.#closed.get(group)) {
+      await closed.release()
+      if (this.#closed.get(group) === closed) this.#closed.delete(group)
+      this.changed()
+    }
+  }
+
+  /** Call this when a replica has found corruption, or was opened with it. */
+  changed(): void {
+    this.repairer.refresh()
+    this.#announce()
+  }
+
+  /** Reads the files of a running replica that hold these tokens, and records what is corrupt. Stubs go through `checkStub` too. */
+  async check(context: ContextName, ranges: readonly TokenRange[]): Promise<void> {
+    const segments = this.#stateOf(context)?.segments
+    for (const { segment, nextToken } of segments?.summaries() ?? []) {
+      if (!ranges.some(([from, to]) => from < nextToken && segment < to)) continue
+      this.stats.checks++
+      await segments!.integrity.check(segment)
+      if (segments!.old.isDropped(segment)) await this.checkStub(context, segment)
+    }
+  }
+
+  /** The segments with any of these tokens that this node has offloaded. */
+  stubsOf(context: ContextName, [from, to]: TokenRange): SegmentSummary[] {
+    const stubs = this.#stateOf(context)?.segments.old.dropped ?? []
+    return stubs.filter(({ segment, nextToken }) => from < nextToken && segment < to)
+  }
+
+  /** Updates a stub if the members that have its file have given up events in it. Never rejects. */
+  checkStub(context: ContextName, segment: number): Promise<void> {
+    const { log } = this.options.ports
+    const state = this.#stateOf(context)
+    if (state === undefined) return Promise.resolve()
+    const fields = { context: context.name, segment }
+    const key = `${context.group}/${segment}`
+    const checking =
+      this.#stubChecks.get(key) ??
+      adoptLoss(state, segment, this.peers(context))
+        .then(isAdopted => {
+          if (isAdopted)
+            log.warn(
+              fields,
+              'other members have given up offloaded events: this node reads their placeholders now'
+            )
+        })
+        .catch((error: unknown) =>
+          log.warn(
+            { ...fields, reason: reasonOf(error) },
+            'a stub could not be compared with the files of other members; the next read tries again'
+          )
+        )
+        .finally(() => this.#stubChecks.delete(key))
+    this.#stubChecks.set(key, checking)
+    return checking
+  }
+
+  /** Tries at once to repair the corrupt files of a context, also from this folder and those named before. Returns the repaired tokens. */
+  repairNow(context: ContextName, folder?: NamedFolder): Promise<TokenRange[]> {
+    const corruptTokens = () => this.#find(context)?.corrupt.flatMap(({ ranges }) => ranges) ?? []
+    return this.repairer.inTurn(async () => {
+      const replica = this.#find(context)
+      if (replica === undefined) return []
+      const before = corruptTokens()
+      const directories = await this.#directoriesOf(replica, folder)
+      for (const { segment } of replica.corrupt) {
+        const error = await this.repairer.attempt(
+          replica,
+          segment,
+          await this.sourcesOf(context, directories)
+        )
+        if (error !== undefined) await this.#remember(folder, { replica, segment, error })
+      }
+      return joinRanges(subtractRanges(before, corruptTokens()))
+    })
+  }
+
+  /** What the folders that operators have named on this node had of the events that are still corrupt. */
+  async supplyOf(context: ContextName): Promise<Supply | undefined> {
+    await this.#folders.load()
+    const replica = this.#find(context)
+    const corrupt = replica?.corrupt.flatMap(({ ranges }) => ranges) ?? []
+    return replica && this.#folders.supplyOf(replica.definition.contextId, corrupt)
+  }
+
+  /** From now on, accepting a loss neither uses nor misses the folders that were named so far. */
+  forgetFolders(contextId: number): Promise<void> {
+    return this.repairer.inTurn(() => this.#folders.forget(contextId))
+  }
+
+  /**
+   * Puts placeholders in the place of the events that are intact neither here, nor on another member, nor in this folder or one named
+   * before, and returns their tokens. Refuses while a member cannot be asked, because it may have them. Also refuses to give up an event
+   * that such a folder, on any member, has had.
+   */
+  acceptLoss(context: ContextName, folder?: NamedFolder): Promise<TokenRange[]> {
+    return this.repairer.inTurn(async () => {
+      const lost: TokenRange[] = []
+      const replica = this.#find(context)
+      if (replica === undefined) return lost
+      const directories = await this.#directoriesOf(replica, folder)
+      try {
+        await requireSupplies(replica, this.#withPeers(context, directories))
+        for (const { segment } of replica.corrupt) {
+          lost.push(...(await acceptLossIn(replica, segment, this.#withPeers(context, directories))))
+          await this.#forgetFoldersOf(replica, segment)
+        }
+      } catch (error) {
+        if (!(error instanceof ForeignRecordsError))
+          for (const { segment } of replica.corrupt) await this.#remember(folder, { replica, segment, error })
+        throw error
+      }
+      if (lost.length > 0)
+        this.options.ports.log.warn(
+          { context: context.name, tokens: formatRanges(lost) },
+          'an operator has accepted the loss of events: placeholders are in their place'
+        )
+      return joinRanges(lost)
+    })
+  }
+
+  /** Replaces the stub of a partly deleted segment by a file, which other members may not have any more. */
+  restoreStub(context: ContextName, segment: number): Promise<void> {
+    return this.repairer.inTurn(async () => {
+      const replica = this.#find(context)
+      if (replica !== undefined) await restoreRemaining(replica, segment, this.#withPeers(context, []))
+    })
+  }
+
+  /** Ends scrubbing and repairing. Resolves when closed replicas stay closed. */
+  async stop(): Promise<void> {
+    this.repairer.stop()
+    await this.scrubber.stop()
+    for (const group of [...this.#closed.keys()]) await this.release(group)
+  }
+
+  #withPeers(
+    context: ContextName,
+    directories: readonly string[],
+    spare: readonly RecordSource[] = []
+  ): RepairSources {
+    const peers = this.peers(context)
+    return { ...peers, records: [...this.#named(directories), ...spare, ...peers.records] }
+  }
+
+  #named(directories: readonly string[]): RecordSource[] {
+    const { ports, suffix } = this.options
+    return directories.map(directory =>
+      Object.assign(LocalRecordSource.inDirectory(ports.fs, directory, [suffix, BACKUP_SUFFIX]), {
+        origin: 'named' as const
+      })
+    )
+  }
+
+  async #directoriesOf({ definition }: ReplicaFiles, folder: NamedFolder | undefined): Promise<string[]> {
+    await this.#folders.load()
+    const folders = [folder, ...this.#folders.of(definition.contextId)]
+    return [...new Set(folders.flatMap(one => one?.directories ?? []))]
+  }
+
+  /** After a failure with this folder. If it has all the events, and they were not the right ones, it is of another history. */
+  async #remember(
+    folder: NamedFolder | undefined,
+    { replica, segment, error }: { replica: ReplicaFiles; segment: number; error: unknown }
+  ): Promise<void> {
+    if (folder === undefined) return
+    const supplied = await suppliedBy(this.#named(folder.directories), replica, segment)
+    const { ranges = [] } = replica.corrupt.find(one => one.segment === segment) ?? {}
+    if (error instanceof ForeignRecordsError && subtractRanges(ranges, supplied).length === 0) return
+    await this.#folders.add(replica.definition.contextId, folder, supplied)
+  }
+
+  /** If this fails, the folders count again when the same events become corrupt once more. */
+  async #forgetFoldersOf(replica: ReplicaFiles, segment: number): Promise<void> {
+    const { nextToken = segment } = replica.expected(segment) ?? {}
+    await this.#folders
+      .forget(replica.definition.contextId, [segment, nextToken])
+      .catch((error: unknown) => this.options.ports.log.debug({ error }, 'a named folder was not forgotten'))
+  }
+
+  #stateOf({ group }: ContextName) {
+    return this.options.open().find(({ definition }) => definition.group === group)?.store.state
+  }
+
+  #corruptReplicas(): ReplicaFiles[] {
+    return [...this.#closed.values(), ...this.options.open().filter(({ corrupt }) => corrupt.length > 0)]
+  }
+
+  #find({ name, group }: ContextName): ReplicaFiles | undefined {
+    const isIt = ({ definition }: ReplicaFiles) => definition.group === group && definition.name === name
+    return [...this.#closed.values(), ...this.options.open()].find(isIt)
+  }
+
+  #announce(): void {
+    this.scrubber.remember(
+      this.#corruptReplicas().flatMap(({ definition, corrupt }) =>
+        corrupt.map(({ segment }) => [definition.contextId, segment] as const)
+      )
+    )
+    this.onChange()
+  }
+}

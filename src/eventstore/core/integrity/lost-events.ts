@@ -1,0 +1,168 @@
+import {
+  type FileSystem,
+  type KeyValueStore,
+  type LostFrames,
+  RECORD_HEADER_BYTES,
+  type RebuildOptions,
+  rebuildSegment,
+  type SegmentSummary,
+  StorageDamagedError,
+  scanFile,
+  type TokenRange
+} from '../../../storage/index.js'
+import { scanFrames } from '../append/transaction-scan.js'
+import { decodeRun } from '../index/segment-index.js'
+import { BUCKET_BYTES, contextBucket, decodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
+import { type LostIdentity, placeholderFrames } from './placeholders.js'
+import type { LossScope } from './replica-files.js'
+import { subtractRanges } from './token-ranges.js'
+
+export interface LossOptions {
+  readonly fs: FileSystem
+  readonly store: KeyValueStore
+  readonly keySpace: number
+  readonly dcb?: boolean | undefined
+  readonly scope: LossScope
+}
+
+/** Room for a placeholder, apart from its aggregate id. */
+const LAST_BYTES = 128
+
+interface Loss {
+  readonly frames: LostFrames
+  readonly identities: LostIdentity[]
+}
+
+/** An event that its aggregate lacks. It was between these two positions of the file. */
+interface Gap extends LostIdentity {
+  readonly after: number
+  readonly before: number
+}
+
+/**
+ * Finds the events of a segment that no source has, and the aggregates that they belonged to, so that sequence numbers keep no gap. Returns
+ * their tokens, without the deleted ones, and the `fill` for the rebuild. It assembles the segment once on trial, and reads the whole aggregate index of the context.
+ */
+export async function planPlaceholders(
+  options: LossOptions,
+  rebuilding: RebuildOptions
+): Promise<{ readonly lost: TokenRange[]; readonly fill: (lost: LostFrames) => Buffer }> {
+  const isDcb = options.dcb === true
+  const { deletedBefore = 0 } = rebuilding
+  const byToken = new Map<number, Loss>()
+  const trial = await rebuildSegment(options.fs, {
+    ...rebuilding,
+    fill: frames => {
+      if (options.scope === 'deleted' && frames.firstToken + frames.count > deletedBefore)
+        throw new StorageDamagedError(
+          `no source has an intact copy of event ${Math.max(frames.firstToken, deletedBefore)}`
+        )
+      byToken.set(frames.firstToken, { frames, identities: [] })
+      return placeholderFrames(frames, [], isDcb)
+    }
+  })
+  const losses = [...byToken.values()]
+  const lost = subtractRanges(
+    losses.map(({ frames }) => [frames.firstToken, frames.firstToken + frames.count]),
+    [[0, deletedBefore]]
+  )
+  const highest = await identifyByIndex(options, trial, losses)
+  identifyByGaps(await findGaps(options.fs, rebuilding.path, trial, highest), losses)
+  return {
+    lost,
+    fill: frames => {
+      const { identities = [] } = byToken.get(frames.firstToken) ?? {}
+      const last = identities.at(-1)
+      // The index has the positions from before any transformation, which may have made the segment shorter.
+      const end =
+        isAll(frames, trial) && trial.version
+          ? (last?.position ?? 0) + LAST_BYTES + Buffer.byteLength(last?.aggregateId ?? '')
+          : 0
+      return placeholderFrames(
+        { ...frames, length: Math.max(frames.length, end - frames.position) },
+        identities,
+        isDcb
+      )
+    }
+  }
+}
+
+function isAll({ count }: LostFrames, { segment, nextToken }: SegmentSummary): boolean {
+  return count === nextToken - segment
+}
+
+/** Returns a function that gives the highest sequence number of an aggregate in the stored index; −1 when it has none. */
+async function identifyByIndex({ store, keySpace }: LossOptions, summary: SegmentSummary, losses: Loss[]) {
+  const gte = contextBucket(KeyKind.aggregateRun, keySpace)
+  for await (const [key, value] of store.iterate({ gte, lt: prefixEnd(gte) })) {
+    const part = decodeOrdered(key, key.length - 8)
+    if (part < summary.segment || part >= summary.nextToken) continue
+    const aggregateId = key.toString('utf8', BUCKET_BYTES + 2, key.length - 8)
+    const { firstSequence, positions } = decodeRun(part, value)
+    for (const [i, original] of positions.entries()) {
+      const position = losses[0]?.frames.currentPositionOf(original) ?? original
+      losses
+        .find(
+          ({ frames }) =>
+            frames.position <= position &&
+            (position < frames.position + frames.length || isAll(frames, summary))
+        )
+        ?.identities.push({ aggregateId, sequenceNumber: firstSequence + i, position })
+    }
+  }
+  for (const { identities } of losses) identities.sort((a, b) => a.position! - b.position!)
+  const bucket = contextBucket(KeyKind.highestSequence, keySpace)
+  return async (aggregateId: string) => {
+    const value = await store.get(Buffer.concat([bucket, Buffer.from(aggregateId, 'utf8')]))
+    return value === undefined ? -1 : decodeOrdered(value)
+  }
+}
+
+/** The newest events are in no stored index. There, a jump in the sequence numbers of an aggregate shows what it has lost. */
+async function findGaps(
+  fs: FileSystem,
+  path: string,
+  summary: SegmentSummary,
+  highestIndexed: (aggregateId: string) => Promise<number>
+): Promise<Gap[]> {
+  if (summary.fileLength > summary.dataLength) return []
+  const jumps: { aggregateId: string; from: number; to: number; after: number; before: number }[] = []
+  const last = new Map<string, { readonly sequenceNumber: number; readonly position: number }>()
+  const file = await fs.open(path, 'read')
+  await scanFile(file, summary, (record, at) => {
+    const { aggregateIds, sequenceNumbers, frameOffsets } = scanFrames(record.events, record.count)
+    for (const [i, aggregateId] of aggregateIds.entries()) {
+      if (aggregateId === undefined) continue
+      const { sequenceNumber: from, position: after } = last.get(aggregateId) ?? {
+        sequenceNumber: -1,
+        position: 0
+      }
+      const now = {
+        sequenceNumber: sequenceNumbers[i]!,
+        position: at + RECORD_HEADER_BYTES + frameOffsets[i]!
+      }
+      if (now.sequenceNumber > from + 1)
+        jumps.push({ aggregateId, from, to: now.sequenceNumber, after, before: now.position })
+      last.set(aggregateId, now)
+    }
+  }).finally(() => file.close())
+  const gaps: Gap[] = []
+  for (const { from, to, ...place } of jumps) {
+    const first = Math.max(from, await highestIndexed(place.aggregateId)) + 1
+    for (let sequenceNumber = first; sequenceNumber < to; sequenceNumber++)
+      gaps.push({ ...place, sequenceNumber })
+  }
+  return gaps
+}
+
+/** Where several aggregates could claim a lost event, the one whose next event comes first gets it. */
+function identifyByGaps(gaps: readonly Gap[], losses: readonly Loss[]): void {
+  for (const { aggregateId, sequenceNumber, after, before } of gaps.toSorted((a, b) => a.before - b.before)) {
+    losses
+      .find(
+        ({ frames, identities }) =>
+          identities.length < frames.count && after < frames.position && frames.position < before
+      )
+      ?.identities.push({ aggregateId, sequenceNumber })
+  }
+}

@@ -1,0 +1,105 @@
+import { join } from 'node:path'
+import { REPAIR_FILE, type SegmentSummary, type TokenRange, verifySegment } from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import { firstTokenOf } from '../../features/retention/retention-state.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import type { ContextCheckpoint } from '../context-state.js'
+import type { ContextStore } from '../context-store.js'
+import type { ContextDefinition } from '../event-store-options.js'
+import { planPlaceholders } from './lost-events.js'
+import { placeholdersIn } from './placeholders.js'
+import type { GiveUpOptions, RepairSources, ReplicaFiles } from './replica-files.js'
+
+/** The event files of a running replica. */
+export class OpenFiles implements ReplicaFiles {
+  readonly isClosed = false
+
+  constructor(
+    readonly definition: ContextDefinition,
+    readonly store: ContextStore,
+    private readonly checkpointer: Checkpointer
+  ) {}
+
+  get corrupt() {
+    return this.store.state.segments.integrity.corrupt
+  }
+
+  get source() {
+    return this.store.state.segments.integrity.source
+  }
+
+  get firstToken(): number {
+    return this.store.state.segments.firstToken
+  }
+
+  expected(segment: number): SegmentSummary | undefined {
+    return this.store.state.segments.summaries().find(summary => summary.segment === segment)
+  }
+
+  async repair(segment: number, { records, summaries }: RepairSources): Promise<void> {
+    const { segments, manifest } = this.store.state
+    await this.#requireSpace(segment)
+    await segments.integrity.repair(segment, records, () => summaries(segment))
+    await manifest.update(segments)
+  }
+
+  async giveUp(
+    segment: number,
+    { sources: others, scope, stubs = [] }: GiveUpOptions
+  ): Promise<TokenRange[]> {
+    const { segments, manifest, options, parts, keySpace } = this.store.state
+    if (scope === 'deleted') await this.#requireSpace(segment)
+    const deletedBefore = await this.#makeSealed(segment)
+    const wanted = this.expected(segment)
+    if (wanted === undefined)
+      throw new ServerError(
+        'AXONIQ-9000',
+        `Nothing says what event segment ${segment} of ${options.name} should hold, because its footer was already corrupt when this release first saw it: repair it from a backup`
+      )
+    const path = join(options.directory, REPAIR_FILE)
+    const sources = [...segments.integrity.ownSources(segment), ...others]
+    const rebuilding = { wanted, path, sources, deletedBefore, stubs }
+    try {
+      const { lost, fill } = await planPlaceholders({ ...options, keySpace, scope }, rebuilding)
+      const { summary, replace } = await segments.versions.rebuild({ ...rebuilding, fill })
+      // Also placeholders that another member has made. Those of deleted events are no reason to index the whole context again.
+      let hasLostTags = false
+      await verifySegment(options.fs, path, summary, record => {
+        hasLostTags ||= placeholdersIn(record).some(token => token >= deletedBefore)
+      })
+      if (hasLostTags) await parts.dcb.indexes.discardFrom(segment)
+      await segments.old.withoutChanges(() => manifest.exchange(segments, summary, replace))
+      return lost
+    } finally {
+      await options.fs.remove(path)
+    }
+  }
+
+  async #requireSpace(segment: number): Promise<void> {
+    const { segments, options } = this.store.state
+    const { fs, directory, freeBytesMin } = options
+    const { fileLength } = segments.segmentOf(segment)
+    if ((await fs.freeBytes(directory)) - fileLength < freeBytesMin)
+      throw new Error(`the repair needs ${fileLength} bytes on the disk of ${directory}: free some space`)
+  }
+
+  /**
+   * The checksum of the active segment is part of every checkpoint, so only a sealed one can get other content. Returns the token before
+   * which events stay deleted after a crash.
+   */
+  async #makeSealed(segment: number): Promise<number> {
+    const { state } = this.store
+    const { group } = this.definition
+    if (state.segments.activeSegment === segment) state.sealSegment()
+    const { firstToken } = state.segments
+    // A checkpoint that is already running may have begun before the seal, so it may take two.
+    for (let runs = 0; ; runs++) {
+      const newest = this.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
+      if ((newest?.segments.segment ?? 0) > segment && firstTokenOf(newest) >= firstToken)
+        return firstTokenOf(newest)
+      if (runs === 2)
+        throw new ServerError('AXONIQ-9100', 'No checkpoint can be written: free some space, and try again')
+      await this.checkpointer.run()
+    }
+  }
+}

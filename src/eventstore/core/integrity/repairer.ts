@@ -1,0 +1,187 @@
+import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
+import { StorageDamagedError } from '../../../storage/index.js'
+import type { RepairSources, ReplicaFiles } from './replica-files.js'
+import { formatRanges } from './token-ranges.js'
+import { repairSegment } from './unproven-repair.js'
+
+export interface RepairerOptions {
+  readonly clock: Clock
+  readonly log: Logger
+  /** The replicas that have corrupt files now. */
+  readonly corruptReplicas: () => readonly ReplicaFiles[]
+  readonly sourcesOf: (replica: ReplicaFiles) => Promise<RepairSources>
+  /** How long a read waits for a repair. */
+  readonly waitMs: number
+  /** Must not reject. */
+  readonly onRepaired: (replica: ReplicaFiles, segment: number) => Promise<void>
+  /** A repair has succeeded or failed. */
+  readonly onAttempt: () => void
+}
+
+/** The repair of one segment. */
+interface Task {
+  readonly replica: ReplicaFiles
+  readonly segment: number
+  /** Monotonic. */
+  dueMs: number
+  /** Since the last reason to hope for a better result. */
+  failures: number
+  /** Why the last attempt has failed. */
+  problem?: string
+  /** Every member has answered in the last attempt, and none had the events, so waiting for the next one is useless. */
+  isHopeless: boolean
+  readonly waiters: Set<(isRepaired: boolean) => void>
+}
+
+const RETRY_MS_MIN = 250
+/** An attempt may write most of a segment before it fails. */
+const RETRY_MS_MAX = 10 * 60_000
+
+/** Repairs the corrupt segments of all replicas of a node, one at a time, and tries again with exponential backoff. */
+export class Repairer {
+  readonly stats = { found: 0, repaired: 0, failedAttempts: 0, waitingReads: 0 }
+  #tasks: Task[] = []
+  #timer: Timer | undefined
+  /** Attempts and operators' commands run one after the other. */
+  #turn: Promise<unknown> = Promise.resolve()
+  #isWorking = false
+  #isStopped = false
+
+  constructor(private readonly options: RepairerOptions) {}
+
+  /** Why the last attempt to repair a segment has failed; undefined when there was none. */
+  problemOf(replica: ReplicaFiles, segment: number): string | undefined {
+    return this.#find(replica, segment)?.problem
+  }
+
+  /** Call this when the corrupt segments have changed. */
+  refresh(): void {
+    const before = this.#tasks
+    this.#tasks = (this.#isStopped ? [] : this.options.corruptReplicas()).flatMap(replica =>
+      replica.corrupt.map(({ segment, path, reason, ranges }) => {
+        const known = this.#find(replica, segment)
+        if (known !== undefined) return known
+        this.stats.found++
+        this.options.log.error(
+          { context: replica.definition.name, file: path, reason, tokens: formatRanges(ranges) },
+          'an event segment is damaged: the node repairs it from other replicas'
+        )
+        return { replica, segment, dueMs: 0, failures: 0, isHopeless: false, waiters: new Set() }
+      })
+    )
+    const remaining = new Set(this.#tasks)
+    for (const task of before) if (!remaining.has(task)) release(task, !this.#isStopped)
+    this.#schedule()
+  }
+
+  /** There may be a new source, so all repairs are due again. */
+  retryNow(): void {
+    for (const task of this.#tasks) Object.assign(task, { dueMs: 0, failures: 0, isHopeless: false })
+    this.#schedule()
+  }
+
+  /** Resolves with true once the segment is not corrupt any more, and with false when that is not to be expected soon. */
+  async wait(replica: ReplicaFiles, segment: number, closing: AbortSignal): Promise<boolean> {
+    this.refresh()
+    const task = this.#find(replica, segment)
+    if (task === undefined || task.isHopeless || closing.aborted) return false
+    this.stats.waitingReads++
+    return new Promise(resolve => {
+      const end = (isRepaired: boolean) => {
+        this.stats.waitingReads--
+        task.waiters.delete(end)
+        timer.cancel()
+        closing.removeEventListener('abort', giveUp)
+        resolve(isRepaired)
+      }
+      const giveUp = () => end(false)
+      const timer = this.options.clock.after(this.options.waitMs, giveUp)
+      closing.addEventListener('abort', giveUp)
+      task.waiters.add(end)
+    })
+  }
+
+  /** Runs the work while no attempt does. */
+  inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#turn.then(work).finally(() => {
+      this.refresh()
+      this.options.onAttempt()
+    })
+    this.#turn = result.catch(() => {})
+    return result
+  }
+
+  /** One attempt. Resolves with its error, if it fails. Must run `inTurn`. */
+  async attempt(replica: ReplicaFiles, segment: number, sources: RepairSources): Promise<unknown> {
+    const { log, clock } = this.options
+    const fields = { context: replica.definition.name, segment }
+    const task = this.#find(replica, segment)
+    if (task === undefined) return undefined
+    let failure: unknown
+    // Set before the attempt, so that a `retryNow` during it is not lost.
+    const delayMs = Math.min(RETRY_MS_MIN * 2 ** task.failures++, RETRY_MS_MAX)
+    task.dueMs = Number.POSITIVE_INFINITY
+    try {
+      await repairSegment(replica, segment, sources)
+      this.stats.repaired++
+      log.info(fields, 'an event segment is repaired')
+      await this.options.onRepaired(replica, segment)
+    } catch (error) {
+      failure = error
+      this.stats.failedAttempts++
+      const problem = [reasonOf(error), ...sources.unavailable()].join('; ')
+      if (problem !== task.problem && !this.#isStopped)
+        log.warn(
+          { ...fields, reason: problem },
+          'an event segment cannot be repaired yet; the node tries again'
+        )
+      const ranges = replica.corrupt.find(one => one.segment === segment)?.ranges ?? []
+      if (
+        problem !== task.problem &&
+        error instanceof StorageDamagedError &&
+        sources.unavailable().length === 0
+      )
+        await sources.check(ranges)
+      task.problem = problem
+      task.isHopeless =
+        error instanceof StorageDamagedError && task.dueMs > 0 && sources.unavailable().length === 0
+      if (task.isHopeless) release(task, false)
+    }
+    if (task.dueMs > 0) task.dueMs = clock.monotonicMs() + delayMs
+    return failure
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.refresh()
+  }
+
+  #find(replica: ReplicaFiles, segment: number): Task | undefined {
+    return this.#tasks.find(task => task.replica === replica && task.segment === segment)
+  }
+
+  #schedule(): void {
+    const { clock } = this.options
+    this.#timer?.cancel()
+    if (this.#isWorking || this.#tasks.length === 0) return
+    const dueMs = this.#tasks.reduce((earliest, task) => Math.min(earliest, task.dueMs), Infinity)
+    const delayMs = dueMs - clock.monotonicMs()
+    if (delayMs <= 0) void this.#work()
+    else if (delayMs < Infinity) this.#timer = clock.after(delayMs, () => void this.#work())
+  }
+
+  async #work(): Promise<void> {
+    const { clock, sourcesOf } = this.options
+    const due = this.#tasks.filter(({ dueMs }) => dueMs <= clock.monotonicMs())
+    const task = due.find(({ waiters, replica }) => waiters.size > 0 || replica.isClosed) ?? due[0]
+    this.#isWorking = true
+    if (task !== undefined)
+      await this.inTurn(async () => this.attempt(task.replica, task.segment, await sourcesOf(task.replica)))
+    this.#isWorking = false
+    this.#schedule()
+  }
+}
+
+function release({ waiters }: Task, isRepaired: boolean): void {
+  for (const end of [...waiters]) end(isRepaired)
+}

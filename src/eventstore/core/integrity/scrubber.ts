@@ -1,0 +1,295 @@
+import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
+import { type KeyRange, type KeyValueStore, StorageFullError } from '../../../storage/index.js'
+import type { ContextStore } from '../context-store.js'
+import { KeyKind } from '../state/keys.js'
+import { ScrubThrottle } from './scrub-throttle.js'
+
+export interface ScrubOptions {
+  /** myelin.scrub.interval: the time that a background pass aims to take. */
+  readonly intervalMs: number
+  /** myelin.scrub.rate-max; also the rate of a pass that an operator has asked for. */
+  readonly bytesPerSecondMax: number
+}
+
+export interface ScrubberOptions extends ScrubOptions {
+  readonly store: KeyValueStore
+  readonly clock: Clock
+  readonly log: Logger
+  readonly stores: () => readonly ContextStore[]
+}
+
+export interface ScrubProgress {
+  /** `requested`: an operator has asked for the running pass. */
+  readonly state: 'idle' | 'background' | 'requested'
+  /** Of event files, in the running pass or the last one. */
+  readonly bytesDone: number
+  readonly bytesTotal: number
+  /** When the last pass over all contexts ended, in milliseconds since the epoch. */
+  readonly completedAtMs?: number | undefined
+  /** The running pass has taken more than twice the interval. */
+  readonly isOverdue: boolean
+  /** What a pass could not read for other reasons than corrupt events. It stays until a whole pass has succeeded. */
+  readonly problem?: string | undefined
+}
+
+/** What survives a restart. */
+interface Saved {
+  /** The running pass has verified everything before this context and token. */
+  cursor: readonly [contextId: number, token: number]
+  /** Time that the node has spent in this pass. It does not depend on the wall clock. */
+  runMs: number
+  completedAtMs?: number
+  /** Segments that were corrupt. They are verified whenever their replica is opened, so that they do not count as intact for a whole pass. */
+  suspects: readonly (readonly [contextId: number, segment: number])[]
+}
+
+interface Pass {
+  readonly isRequested: boolean
+  /** Undefined: all contexts, and the state store. */
+  readonly context: string | undefined
+  readonly throttle: ScrubThrottle
+  readonly bytesTotal: number
+  bytesDone: number
+  problem?: string
+}
+
+const KEY = Buffer.of(KeyKind.scrub)
+const BYTES_PER_SECOND_MIN = 1024 * 1024
+/** A start has better uses for the disk. */
+const FIRST_PASS_AFTER_MS = 5000
+const BETWEEN_PASSES_MS = 60_000
+const SAVE_EVERY_MS = 10_000
+/** Opening a file counts as reading this much, so that many small contexts are throttled too. */
+const FILE_COST_BYTES = 32 * 1024
+const KEYS_PER_READ = 128
+const STATE_BYTES_PER_READ = 64 * 1024
+/** Iterating over a key takes about as long as verifying this much of an event file. */
+const KEY_COST_BYTES = 512
+const SUSPECTS_MAX = 1000
+
+/** Reads and verifies all data of a node, over and over: event files, tag tables and the state store. */
+export class Scrubber {
+  readonly stats = { bytes: 0, passes: 0 }
+  #saved: Saved = { cursor: [0, 0], runMs: 0, suspects: [] }
+  #savedAtMs = 0
+  #saving: Promise<void> = Promise.resolve()
+  #pass: Pass | undefined
+  #last: Pass | undefined
+  #problem: string | undefined
+  #running: Promise<void> = Promise.resolve()
+  #checking: Promise<void> = Promise.resolve()
+  /** The running replicas whose suspects have been verified, so that they know their corrupt segments themselves. */
+  readonly #checked = new WeakSet<ContextStore>()
+  #timer: Timer | undefined
+  #phase: 'new' | 'started' | 'stopped' = 'new'
+
+  constructor(private readonly options: ScrubberOptions) {}
+
+  get progress(): ScrubProgress {
+    const pass = this.#pass
+    const { bytesDone = 0, bytesTotal = 0 } = pass ?? this.#last ?? {}
+    return {
+      state: pass === undefined ? 'idle' : pass.isRequested ? 'requested' : 'background',
+      bytesDone: Math.min(bytesDone, bytesTotal),
+      bytesTotal,
+      completedAtMs: this.#saved.completedAtMs,
+      isOverdue: this.#saved.runMs > 2 * this.options.intervalMs,
+      problem: this.#problem
+    }
+  }
+
+  /** Call this when the replicas are open. Resumes the pass that the last process was in. */
+  async start(): Promise<void> {
+    if (this.#phase !== 'new') return
+    const stored = await this.options.store.get(KEY)
+    if (stored !== undefined) this.#saved = JSON.parse(stored.toString('utf8')) as Saved
+    if (this.#phase !== 'new') return
+    this.#phase = 'started'
+    for (const store of this.options.stores()) this.opened(store)
+    this.#running = this.#checking
+    this.#rest(FIRST_PASS_AFTER_MS)
+  }
+
+  /** Begins a pass at the highest rate, in place of the running one. Resolves when it is over, or has given way to another. */
+  scrubNow(context?: string): Promise<void> {
+    const other = this.#pass?.isRequested ? this.#pass : undefined
+    return this.#begin(true, other === undefined || other.context === context ? context : undefined)
+  }
+
+  /** Call this when a replica has been opened. It does not know what was found while it last ran. */
+  opened(store: ContextStore): void {
+    if (this.#phase !== 'started') return
+    const suspects = this.#saved.suspects.filter(([contextId]) => contextId === store.options.contextId)
+    if (suspects.length === 0) this.#checked.add(store)
+    else this.#checking = this.#checking.then(() => this.#checkSuspects(store, suspects))
+  }
+
+  /** Call this when the corrupt segments have changed. Those of a replica that does not run stay suspects. */
+  remember(corrupt: Saved['suspects']): void {
+    const stores = this.options.stores().filter(store => this.#checked.has(store))
+    const checked = new Set(stores.map(({ options }) => options.contextId))
+    const all = [...corrupt, ...this.#saved.suspects.filter(([contextId]) => !checked.has(contextId))]
+    const kept = [...new Map(all.map(suspect => [suspect.join(), suspect])).values()].slice(0, SUSPECTS_MAX)
+    if (this.#phase !== 'started' || JSON.stringify(kept) === JSON.stringify(this.#saved.suspects)) return
+    this.#saved.suspects = kept
+    this.#save(true)
+  }
+
+  /** Ends the pass. Resolves when the scrubber does not use files or the state store any more. */
+  async stop(): Promise<void> {
+    this.#phase = 'stopped'
+    this.#timer?.cancel()
+    this.#pass?.throttle.cancel()
+    await this.#running
+    await this.#checking
+    await this.#saving
+  }
+
+  async #checkSuspects(store: ContextStore, suspects: Saved['suspects']): Promise<void> {
+    for (const [, segment] of suspects) {
+      if (this.#phase !== 'started' || store.streamsEnded.aborted) return
+      // The next pass meets the same failure, and reports it.
+      await store.state.segments.integrity.check(segment).catch(() => {})
+    }
+    this.#checked.add(store)
+  }
+
+  #rest(delayMs: number): void {
+    this.#timer = this.options.clock.after(delayMs, () => void this.#begin(false, undefined))
+  }
+
+  #begin(isRequested: boolean, context: string | undefined): Promise<void> {
+    const { clock, intervalMs, bytesPerSecondMax } = this.options
+    if (this.#phase === 'stopped') return this.#running
+    this.#timer?.cancel()
+    this.#pass?.throttle.cancel()
+    const stores = this.options
+      .stores()
+      .filter(({ name }) => context === undefined || name === context)
+      .sort((a, b) => a.options.contextId - b.options.contextId)
+    const bytesTotal = stores.reduce((sum, { state }) => sum + state.segments.stats.bytes, 0)
+    // Half of the interval is left for the indexes.
+    const needed = Math.max(BYTES_PER_SECOND_MIN, (2000 * bytesTotal) / intervalMs)
+    const throttle = new ScrubThrottle(
+      clock,
+      isRequested ? bytesPerSecondMax : Math.min(needed, bytesPerSecondMax)
+    )
+    const pass: Pass = { isRequested, context, throttle, bytesTotal, bytesDone: 0 }
+    this.#pass = pass
+    this.#running = this.#running.then(() => this.#run(pass, stores))
+    return this.#running
+  }
+
+  async #run(pass: Pass, stores: readonly ContextStore[]): Promise<void> {
+    const { clock, log } = this.options
+    const isWhole = pass.context === undefined
+    const from = pass.isRequested ? ([0, 0] as const) : this.#saved.cursor
+    this.#savedAtMs = clock.monotonicMs()
+    for (const store of stores) await this.#scrubReplica(pass, store, from)
+    if (isWhole) await this.#step(pass, 'the state store', () => this.#scrubStateStore(pass))
+    if (pass.throttle.isCancelled) return isWhole && this.#phase === 'stopped' ? this.#save() : undefined
+    if (isWhole) {
+      this.#saved = { ...this.#saved, cursor: [0, 0], runMs: 0, completedAtMs: clock.now() }
+      this.#problem = pass.problem
+      this.stats.passes++
+      this.#save()
+    }
+    log[pass.isRequested ? 'info' : 'debug'](
+      { context: pass.context, bytes: pass.bytesTotal },
+      'scrub finished'
+    )
+    pass.bytesDone = pass.bytesTotal
+    this.#last = pass
+    this.#pass = undefined
+    this.#rest(BETWEEN_PASSES_MS)
+  }
+
+  async #scrubReplica(pass: Pass, store: ContextStore, from: Saved['cursor']): Promise<void> {
+    const { contextId } = store.options
+    const isOpen = () => !store.streamsEnded.aborted && !pass.throttle.isCancelled
+    const what = `the files of ${store.name}`
+    for (let token = 0; isOpen() && token < store.state.segments.nextToken; ) {
+      const { state } = store
+      const { segments } = state
+      const segment = segments.segmentOf(Math.max(token, segments.firstToken))
+      const { firstToken, nextToken, fileLength, sealed } = segment
+      const bytesDone = pass.bytesDone + (segments.old.isDropped(firstToken) ? 0 : fileLength)
+      if (contextId > from[0] || (contextId === from[0] && nextToken > from[1])) {
+        const check = async () => {
+          await pass.throttle.take(FILE_COST_BYTES)
+          await segments.integrity.check(firstToken, bytes => this.#take(pass, bytes, true))
+        }
+        await this.#step(pass, what, check, () => isOpen() && store.state === state)
+        if (pass.context === undefined && !pass.throttle.isCancelled)
+          this.#saved.cursor = [contextId, nextToken]
+      }
+      pass.bytesDone = bytesDone
+      token = sealed ? nextToken : Number.POSITIVE_INFINITY
+    }
+    if (contextId < from[0] || !isOpen()) return
+    await this.#step(
+      pass,
+      what,
+      () => store.state.parts.dcb.index.verify(bytes => this.#take(pass, bytes)),
+      isOpen
+    )
+  }
+
+  /** The engine verifies what it reads. No iterator stays open during a pause, because it would keep erased values on disk. */
+  async #scrubStateStore(pass: Pass): Promise<void> {
+    for (let gte: Buffer | undefined = Buffer.of(0); gte !== undefined; ) {
+      const range: KeyRange = { gte, lt: Buffer.of(0xff), limit: KEYS_PER_READ }
+      let bytes = 0
+      gte = undefined
+      for await (const [key, value] of this.options.store.iterate(range)) {
+        bytes += key.length + value.length + KEY_COST_BYTES
+        gte = Buffer.concat([key, Buffer.of(0)])
+        if (bytes >= STATE_BYTES_PER_READ) break
+      }
+      await this.#take(pass, bytes)
+    }
+  }
+
+  /** A failure does not keep the pass from the rest. It counts only while `isRelevant`: a replica may be closed or replaced at any time. */
+  async #step(pass: Pass, what: string, step: () => Promise<void>, isRelevant = () => true): Promise<void> {
+    try {
+      if (!pass.throttle.isCancelled) await step()
+    } catch (error) {
+      // A full disk has its own finding.
+      if (pass.throttle.isCancelled || !isRelevant() || error instanceof StorageFullError) return
+      pass.problem = `${what} cannot be read: ${reasonOf(error)}`
+      if (pass.problem !== this.#problem)
+        this.options.log.error({ reason: pass.problem }, 'a scrub has failed')
+      this.#problem = pass.problem
+    }
+  }
+
+  #take(pass: Pass, bytes: number, areEvents = false): Promise<void> {
+    this.stats.bytes += bytes
+    if (areEvents) pass.bytesDone += bytes
+    if (pass.context === undefined) this.#saveIfDue()
+    return pass.throttle.take(bytes)
+  }
+
+  #saveIfDue(): void {
+    const nowMs = this.options.clock.monotonicMs()
+    if (nowMs - this.#savedAtMs < SAVE_EVERY_MS) return
+    this.#saved.runMs += nowMs - this.#savedAtMs
+    this.#savedAtMs = nowMs
+    this.#save()
+  }
+
+  /** If this fails, a start repeats some work. */
+  #save(sync = false): void {
+    const write = async () => {
+      const batch = this.options.store.batch()
+      batch.put(KEY, Buffer.from(JSON.stringify(this.#saved), 'utf8'))
+      await batch.write({ sync })
+    }
+    this.#saving = this.#saving
+      .then(write)
+      .catch((error: unknown) =>
+        this.options.log.debug({ error }, 'the progress of the scrub was not stored')
+      )
+  }
+}

@@ -1,0 +1,164 @@
+import { join } from 'node:path'
+import {
+  type EventSegments,
+  type FileSystem,
+  firstTransactionOf,
+  type KeyValueBatch,
+  type KeyValueStore,
+  type ManifestEntry,
+  type SegmentSummary,
+  sameSegment,
+  segmentFileName
+} from '../../../storage/index.js'
+import { contextBucket, encodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
+import { keysIn } from '../state/purge.js'
+
+export interface ManifestPlace {
+  readonly store: KeyValueStore
+  readonly fs: FileSystem
+  readonly directory: string
+  readonly suffix: string
+}
+
+/** By first token. No summary: the entry is deleted. */
+type Changes = ReadonlyMap<number, readonly ManifestEntry[]>
+
+/**
+ * What each sealed segment of a replica should hold. It is kept in the state store, apart from the files, so that it can tell a missing,
+ * foreign or outdated file from the right one, and prove a repair right. It describes the files of this node and is never sent to another.
+ */
+export class SegmentManifest {
+  readonly #stored = new Map<number, readonly ManifestEntry[]>()
+  /** Updates and exchanges run one after the other, so that none overwrites an entry with an older one. */
+  #turn: Promise<unknown> = Promise.resolve()
+
+  private constructor(
+    private readonly place: ManifestPlace,
+    private readonly keySpace: number,
+    /** A checkpoint contains the segments before this token. Later ones may be cut and sealed again by a start. */
+    private durableBefore: number
+  ) {}
+
+  static async read(place: ManifestPlace, keySpace: number, activeSegment: number): Promise<SegmentManifest> {
+    const manifest = new SegmentManifest(place, keySpace, activeSegment)
+    if (activeSegment === 0) return manifest
+    const gte = contextBucket(KeyKind.manifest, keySpace)
+    for await (const [, value] of place.store.iterate({ gte, lt: prefixEnd(gte) })) {
+      const summaries = JSON.parse(value.toString('utf8')) as ManifestEntry[]
+      manifest.#stored.set(summaries[0]!.segment, summaries)
+    }
+    return manifest
+  }
+
+  /** Durably writes all entries of a key space that is not in use yet. Otherwise its first start would trust whatever files it finds. */
+  static async create(
+    store: KeyValueStore,
+    keySpace: number,
+    sealed: readonly SegmentSummary[]
+  ): Promise<void> {
+    const gte = contextBucket(KeyKind.manifest, keySpace)
+    const earlier = await keysIn(store, { gte, lt: prefixEnd(gte) })
+    const batch = store.batch()
+    for (const key of earlier) batch.delete(key)
+    putEntries(batch, keySpace, new Map(sealed.map(one => [one.segment, [one]])))
+    await batch.write({ sync: true })
+  }
+
+  get entries(): ManifestEntry[] {
+    return [...this.#stored.values()].flat()
+  }
+
+  /** For a checkpoint whose active segment begins with this token: adds the segments that were sealed since the last one. `prepare` must follow the sync of their files. */
+  cut(
+    segments: EventSegments,
+    activeSegment: number
+  ): { prepare(): Promise<void>; write(batch: KeyValueBatch): void; done(): void } | undefined {
+    if (activeSegment <= this.durableBefore) return undefined
+    const sealed = segments
+      .summaries()
+      .filter(({ segment }) => segment >= this.durableBefore && segment < activeSegment)
+    const changes = new Map<number, readonly ManifestEntry[]>(this.#deletions(segments))
+    return {
+      prepare: async () => {
+        for (const summary of sealed) changes.set(summary.segment, [await this.#entryOf(summary, segments)])
+      },
+      write: batch => putEntries(batch, this.keySpace, changes),
+      done: () => {
+        this.#note(changes)
+        this.durableBefore = activeSegment
+      }
+    }
+  }
+
+  /** Records the files that were replaced, or had no entry yet. Durable when it resolves. */
+  update(segments: EventSegments): Promise<void> {
+    return this.#inTurn(() => this.#update(segments))
+  }
+
+  /** Runs `replace`, which gives a segment other content. Both files are accepted meanwhile, so that a crash leaves a valid one either way. */
+  exchange(segments: EventSegments, successor: SegmentSummary, replace: () => Promise<void>): Promise<void> {
+    return this.#inTurn(async () => {
+      const present = this.#stored.get(successor.segment)?.slice(0, 1) ?? []
+      await this.#write(new Map([[successor.segment, [...present, successor]]]))
+      await replace()
+      await this.#update(segments)
+    })
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const result = this.#turn.then(work)
+    this.#turn = result.catch(() => {})
+    return result
+  }
+
+  async #update(segments: EventSegments): Promise<void> {
+    const changes = new Map<number, readonly ManifestEntry[]>()
+    for (const summary of segments.summaries().filter(({ segment }) => segment < this.durableBefore)) {
+      const [stored, successor] = this.#stored.get(summary.segment) ?? []
+      const isSame = stored !== undefined && successor === undefined && sameSegment(stored, summary)
+      if (isSame && stored.firstTransaction !== undefined) continue
+      const entry = await this.#entryOf(summary, segments)
+      if (!isSame || entry.firstTransaction !== undefined) changes.set(summary.segment, [entry])
+    }
+    if (changes.size === 0) return
+    // After a power cut, the entry must not be newer than the file.
+    await this.place.fs.syncDirectory(this.place.directory)
+    await this.#write(changes)
+  }
+
+  async #entryOf(summary: SegmentSummary, { old, integrity }: EventSegments): Promise<ManifestEntry> {
+    const { fs, directory, suffix } = this.place
+    const { segment } = summary
+    if (old.isDropped(segment) || integrity.isCorrupt(segment)) return summary
+    // A read error must not fail a checkpoint. The scrub reports it, and the next update completes the entry.
+    const path = join(directory, segmentFileName(segment, suffix))
+    return { ...summary, firstTransaction: await firstTransactionOf(fs, path).catch(() => undefined) }
+  }
+
+  #deletions(segments: EventSegments): (readonly [number, SegmentSummary[]])[] {
+    const first = segments.sealed()[0]?.segment ?? segments.activeSegment
+    return [...this.#stored.keys()].filter(segment => segment < first).map(segment => [segment, []])
+  }
+
+  async #write(changes: Changes): Promise<void> {
+    const batch = this.place.store.batch()
+    putEntries(batch, this.keySpace, changes)
+    await batch.write({ sync: true })
+    this.#note(changes)
+  }
+
+  #note(changes: Changes): void {
+    for (const [segment, summaries] of changes) {
+      if (summaries.length === 0) this.#stored.delete(segment)
+      else this.#stored.set(segment, summaries)
+    }
+  }
+}
+
+function putEntries(batch: KeyValueBatch, keySpace: number, changes: Changes): void {
+  for (const [segment, summaries] of changes) {
+    const key = Buffer.concat([contextBucket(KeyKind.manifest, keySpace), encodeOrdered(segment)])
+    if (summaries.length === 0) batch.delete(key)
+    else batch.put(key, Buffer.from(JSON.stringify(summaries), 'utf8'))
+  }
+}

@@ -1,0 +1,196 @@
+import { createHash } from 'node:crypto'
+import { dirname, join } from 'node:path'
+import type { CommittedEntry, GroupPosition } from '../../../consensus/index.js'
+import { type ClosedSegment, type FileSystem, StorageDamagedError } from '../../../storage/index.js'
+import type { PortableCheckpoint } from '../backup/pinned-state.js'
+import { decodeOrdered, encodeOrdered } from '../state/keys.js'
+import { decodeItems, encodeItem } from '../transfer/pieces.js'
+
+/** Name of the folder in the directory of a context. */
+export const PRESERVED = 'preserved'
+/** Stands in for the id of a context that comes from a backup. */
+export const FROM_BACKUP = 0
+
+/** Describes an event store that belongs to no running context. */
+export interface PreservedManifest {
+  /** Of the context that it belonged to. */
+  readonly contextId: number
+  readonly dcb: boolean
+  readonly position: GroupPosition
+  readonly checkpoint: PortableCheckpoint
+  /** The last entry of its log, which may not have been committed. */
+  readonly logEnd: { readonly index: number; readonly term: number }
+  /** All event files, also beyond the checkpoint. */
+  readonly segments: readonly ClosedSegment[]
+}
+
+export interface PreservedContent {
+  /** The keys at the checkpoint: runs of items, encoded as in a transfer. */
+  readonly keys?: AsyncIterable<Buffer>
+  /** The log after the checkpoint. */
+  readonly entries?: AsyncIterable<CommittedEntry>
+}
+
+type FileKind = 'keys' | 'log'
+
+interface StoredManifest extends PreservedManifest {
+  readonly format: number
+  /** SHA-256 of the files `keys-0`, `keys-1`, … and `log-0`, … */
+  readonly files: Readonly<Record<FileKind, readonly string[]>>
+}
+
+const FORMAT = 1
+const MANIFEST = 'manifest'
+const FILE_BYTES = 8 * 1024 * 1024
+const HASH_CHARACTERS = 64
+
+/** What a store has outside its event files, as files beside them. Reading throws a StorageDamagedError if one was changed. */
+export class PreservedFolder {
+  readonly path: string
+  readonly #fs: FileSystem
+
+  constructor({ fs, directory }: { readonly fs: FileSystem; readonly directory: string }, name = PRESERVED) {
+    this.#fs = fs
+    this.path = join(directory, name)
+  }
+
+  isComplete(): Promise<boolean> {
+    return this.#fs.exists(join(this.path, MANIFEST))
+  }
+
+  /**
+   * Like `isComplete`, for a caller that is about to give up what the folder replaces. It fsyncs a complete folder, because the attempt
+   * that wrote or renamed it may have ended just before its own fsync.
+   */
+  async syncIfComplete(): Promise<boolean> {
+    if (!(await this.isComplete())) return false
+    await this.#fs.syncDirectory(this.path)
+    await this.#fs.syncDirectory(dirname(this.path))
+    return true
+  }
+
+  /** Durable when it resolves. The manifest appears last, and in one step. */
+  async write(manifest: PreservedManifest, { keys, entries }: PreservedContent): Promise<void> {
+    await this.remove()
+    await this.#fs.createDirectory(this.path)
+    const files = {
+      keys: await this.#writeAll('keys', keys ?? []),
+      log: await this.#writeAll('log', encodeEntries(entries))
+    }
+    await this.#writeManifest({ format: FORMAT, ...manifest, files })
+  }
+
+  /** Declares the store to be that of another context. */
+  async reassign(contextId: number): Promise<void> {
+    await this.#fs.remove(join(this.path, 'unfinished'))
+    await this.#writeManifest({ ...(await this.manifest()), contextId })
+  }
+
+  async #writeManifest(manifest: StoredManifest): Promise<void> {
+    const json = Buffer.from(`\n${JSON.stringify(manifest)}\n`)
+    await this.#writeFile('unfinished', Buffer.concat([Buffer.from(hashOf(json)), json]))
+    await this.#fs.syncDirectory(this.path)
+    await this.#fs.rename(join(this.path, 'unfinished'), join(this.path, MANIFEST))
+    await this.#fs.syncDirectory(this.path)
+  }
+
+  async manifest(): Promise<StoredManifest> {
+    const bytes = await this.#readFile(MANIFEST)
+    const json = bytes.subarray(HASH_CHARACTERS)
+    if (hashOf(json) !== bytes.toString('latin1', 0, HASH_CHARACTERS))
+      throw this.#unusable(MANIFEST, 'is damaged')
+    const manifest = JSON.parse(json.toString('utf8')) as StoredManifest
+    if (manifest.format > FORMAT) throw this.#unusable(MANIFEST, 'was written by a newer version')
+    return manifest
+  }
+
+  /** The content of each file of a kind. */
+  async *read(kind: FileKind): AsyncGenerator<Buffer> {
+    for (const [number, hash] of (await this.manifest()).files[kind].entries()) {
+      const bytes = await this.#readFile(`${kind}-${number}`)
+      if (hashOf(bytes) !== hash) throw this.#unusable(`${kind}-${number}`, 'is damaged')
+      yield bytes
+    }
+  }
+
+  async *entries(): AsyncGenerator<CommittedEntry[]> {
+    for await (const items of this.read('log'))
+      yield [...decodeItems(items)].map(([at, data]) => ({
+        index: decodeOrdered(at),
+        term: decodeOrdered(at, 8),
+        data
+      }))
+  }
+
+  async verify(): Promise<void> {
+    for (const kind of ['keys', 'log'] as const) for await (const _ of this.read(kind));
+  }
+
+  /** The manifest goes first, so that a crash leaves nothing that seems complete. */
+  async remove(): Promise<void> {
+    if (!(await this.#fs.isDirectory(this.path))) return
+    await this.#fs.remove(join(this.path, MANIFEST))
+    await this.#fs.syncDirectory(this.path)
+    for (const name of await this.#fs.list(this.path)) await this.#fs.remove(join(this.path, name))
+    // Another folder may be renamed to this name next.
+    await this.#fs.syncDirectory(this.path)
+    await this.#fs.removeIfEmpty(this.path)
+  }
+
+  async #writeAll(kind: FileKind, pieces: AsyncIterable<Buffer> | readonly Buffer[]): Promise<string[]> {
+    const hashes: string[] = []
+    for await (const bytes of joined(pieces)) {
+      await this.#writeFile(`${kind}-${hashes.length}`, bytes)
+      hashes.push(hashOf(bytes))
+    }
+    return hashes
+  }
+
+  async #writeFile(name: string, bytes: Buffer): Promise<void> {
+    const file = await this.#fs.open(join(this.path, name), 'create')
+    try {
+      await file.write([bytes], 0)
+      await file.sync()
+    } finally {
+      await file.close()
+    }
+  }
+
+  async #readFile(name: string): Promise<Buffer> {
+    if (!(await this.#fs.exists(join(this.path, name)))) throw this.#unusable(name, 'is missing')
+    const file = await this.#fs.open(join(this.path, name), 'read')
+    try {
+      const bytes = Buffer.alloc(await file.size())
+      await file.read(bytes, 0)
+      return bytes
+    } finally {
+      await file.close()
+    }
+  }
+
+  #unusable(name: string, what: string): StorageDamagedError {
+    return new StorageDamagedError(`${join(this.path, name)} ${what}`)
+  }
+}
+
+async function* encodeEntries(entries: PreservedContent['entries']): AsyncGenerator<Buffer> {
+  for await (const { index, term, data } of entries ?? [])
+    yield encodeItem(Buffer.concat([encodeOrdered(index), encodeOrdered(term)]), data)
+}
+
+async function* joined(pieces: AsyncIterable<Buffer> | readonly Buffer[]): AsyncGenerator<Buffer> {
+  const gathered: Buffer[] = []
+  let bytes = 0
+  for await (const piece of pieces) {
+    gathered.push(piece)
+    bytes += piece.length
+    if (bytes < FILE_BYTES) continue
+    yield Buffer.concat(gathered.splice(0))
+    bytes = 0
+  }
+  if (bytes > 0) yield Buffer.concat(gathered)
+}
+
+function hashOf(bytes: Buffer): string {
+  return createHash('sha256').update(bytes).digest('hex')
+}

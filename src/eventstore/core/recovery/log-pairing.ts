@@ -1,0 +1,44 @@
+import type { Logger } from '../../../kernel/index.js'
+import type { KeyValueStore } from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import type { OtherDirectories } from '../event-store-options.js'
+import type { FoundLog } from '../ports.js'
+import { KeyKind } from '../state/keys.js'
+
+const KEY = Buffer.of(KeyKind.log)
+const NUMBER_BYTES = 4
+
+export interface LogPairingOptions {
+  readonly store: KeyValueStore
+  readonly found: FoundLog
+  readonly otherDirectories: OtherDirectories
+  readonly log: Logger
+}
+
+/**
+ * The state store remembers the identity of the log that its state comes from. With another log the start is refused, because its entries
+ * do not belong to this state. A new, empty log is accepted with a warning: the old one was lost, or was not on a persistent volume.
+ */
+export async function pairWithLog(options: LogPairingOptions): Promise<void> {
+  const { store, found, otherDirectories, log } = options
+  const { identity } = found
+  const known = (await store.get(KEY))?.readUInt32BE(0)
+  if (identity === 0 || identity === known) return
+  const { state = 'axoniq.axonserver.controldb-path', journal = 'myelin.journal.directory' } =
+    otherDirectories
+  if (known !== undefined && !found.isNew)
+    throw new ServerError(
+      'AXONIQ-9000',
+      `The journal in ${journal} does not belong to the state store in ${state}: one of the two comes from another node or another time. Nothing was changed. Find out which of the two is wrong, and restore it from a backup. Or move ${journal} away: then this node continues with its state and the events in its files, but without changes that were only in its own journal`
+    )
+  if (known !== undefined)
+    log.warn(
+      { journal, state },
+      'the journal is gone, and a new one was begun. After a crash, the last confirmed changes are only in the journal: keep its directory on a persistent volume (myelin.journal.directory)'
+    )
+  const number = Buffer.allocUnsafe(NUMBER_BYTES)
+  number.writeUInt32BE(identity, 0)
+  const batch = store.batch()
+  batch.put(KEY, number)
+  await batch.write({ sync: true })
+}

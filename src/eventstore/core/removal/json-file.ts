@@ -1,0 +1,25 @@
+import { dirname } from 'node:path'
+import { type FileSystem, openIfExists, writeSynced } from '../../../storage/index.js'
+
+/** Creates or replaces a small file, and makes it durable. A crash may leave it missing or torn, which `readJsonFile` treats alike. */
+export async function writeJsonFile(fs: FileSystem, path: string, value: object): Promise<void> {
+  await writeSynced(fs, path, [Buffer.from(`${JSON.stringify(value)}\n`)])
+  await fs.syncDirectory(dirname(path))
+}
+
+/** Returns the object in a file, or undefined if the file is missing or holds no JSON object. */
+export async function readJsonFile(fs: FileSystem, path: string): Promise<object | undefined> {
+  const file = await openIfExists(fs, path)
+  if (file === undefined) return undefined
+  try {
+    const bytes = Buffer.alloc(await file.size())
+    await file.read(bytes, 0)
+    const value: unknown = JSON.parse(bytes.toString('utf8'))
+    return typeof value === 'object' && value !== null ? value : undefined
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined
+    throw error
+  } finally {
+    await file.close()
+  }
+}

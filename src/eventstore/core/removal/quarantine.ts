@@ -1,0 +1,263 @@
+import assert from 'node:assert'
+import { basename, dirname, join } from 'node:path'
+import type { Clock, Logger } from '../../../kernel/index.js'
+import {
+  type Evidence,
+  type FileSystem,
+  openIfExists,
+  parseSegmentFileName,
+  removeSegments
+} from '../../../storage/index.js'
+import { PreservedFolder } from '../preserved/preserved-folder.js'
+import { readJsonFile, writeJsonFile } from './json-file.js'
+import { LABEL_FILE, readLabel, readMovedLabel } from './replica-label.js'
+
+/** Below the event storage. The name of a context begins with a letter, so none can have this directory. */
+export const QUARANTINE_DIRECTORY = '_quarantine'
+
+const NOTE = 'note.json'
+/** The name of the note until all files of the entry have arrived. */
+const UNFINISHED_NOTE = 'note.unfinished.json'
+/** Begins the name of an entry that lies beside the quarantine directory, because the disk was full. Its id ends with the reason. */
+const BESIDE = `${QUARANTINE_DIRECTORY}.`
+/** What release 0.3.0 and earlier called a directory that they had set aside. */
+const SET_ASIDE = /^(?:context\.)*([^.]+).*\.superseded-\d+$/
+
+export type QuarantineReason =
+  /** The group has removed this member. */
+  | 'removed'
+  /** The node was removed from its cluster. */
+  | 'unregistered'
+  /** Another replica has continued the context alone, so these files may hold events that the context lacks. */
+  | 'superseded'
+  /** A state transfer has replaced the files without bringing all of their events. */
+  | 'replaced'
+  /** The files were found without the state that belongs to them. */
+  | 'unclaimed'
+
+/** Why files are in quarantine, and whose they were. */
+export interface QuarantineNote {
+  readonly reason: QuarantineReason
+  readonly context: string
+  /** Absent, like `contextId` and `member`, if it is not certain which context the files belonged to. */
+  readonly cluster?: string | undefined
+  readonly contextId?: number | undefined
+  readonly member?: number | undefined
+  /** Internal addresses of the other nodes, for a node that no longer has the metadata of that cluster. */
+  readonly peers?: readonly { readonly host: string; readonly port: number }[] | undefined
+}
+
+export interface QuarantineEntry extends QuarantineNote {
+  /** Name of its directory. */
+  readonly id: string
+  readonly directory: string
+  /** When the files were moved, in milliseconds since the epoch; 0 if that is not known. */
+  readonly atMs: number
+  /** False while files are still being moved in, and if the note is lost. */
+  readonly isComplete: boolean
+}
+
+export interface QuarantineOptions {
+  readonly fs: FileSystem
+  /** The event storage. */
+  readonly directory: string
+  readonly suffix: string
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+/**
+ * Event files that no replica uses, and for whose destruction there is no evidence yet (ADR 25). Each entry is a directory with a note.
+ * Files get there by renaming, which takes no space. All state is on disk.
+ */
+export class Quarantine {
+  readonly #root: string
+
+  constructor(private readonly options: QuarantineOptions) {
+    this.#root = join(options.directory, QUARANTINE_DIRECTORY)
+  }
+
+  /** Lists the entries. */
+  async list(): Promise<QuarantineEntry[]> {
+    const entries: QuarantineEntry[] = []
+    for (const id of await this.options.fs.list(this.#root))
+      if (await this.options.fs.isDirectory(join(this.#root, id))) entries.push(await this.#read(id))
+    for (const name of await this.options.fs.list(this.options.directory))
+      if (name.startsWith(BESIDE)) entries.push(await this.#readBeside(name))
+    return entries
+  }
+
+  /** Lists the entries that hold, or may hold, events of this context. */
+  async entriesOf(context: {
+    readonly name: string
+    readonly contextId: number
+  }): Promise<QuarantineEntry[]> {
+    return (await this.list()).filter(
+      entry => entry.context === context.name && (entry.contextId ?? context.contextId) === context.contextId
+    )
+  }
+
+  /** Returns the paths of the event files in a directory, in token order. */
+  async eventFiles(directory: string): Promise<string[]> {
+    const { fs, suffix } = this.options
+    const names = (await fs.list(directory)).filter(name => parseSegmentFileName(name, suffix) !== undefined)
+    return names.map(name => join(directory, name))
+  }
+
+  /** Returns the size of an entry's event files. */
+  async bytesOf({ directory }: QuarantineEntry): Promise<number> {
+    let bytes = 0
+    for (const path of await this.eventFiles(directory)) {
+      const file = await openIfExists(this.options.fs, path)
+      if (file !== undefined) bytes += await file.size().finally(() => file.close())
+    }
+    return bytes
+  }
+
+  /**
+   * Returns the directory of an unfinished entry that can take these files: the one that an interrupted attempt has begun, or a new one. Its
+   * id begins with `stem`.
+   */
+  async begin(stem: string, note: QuarantineNote, files: readonly string[]): Promise<string> {
+    const { fs, clock } = this.options
+    for (let attempt = 1; ; attempt++) {
+      const directory = join(this.#root, attempt === 1 ? stem : `${stem}.${attempt}`)
+      const names = new Set(await fs.list(directory))
+      if (names.size > 0 && !names.has(UNFINISHED_NOTE)) continue
+      if (files.some(file => names.has(basename(file)))) continue
+      const path = join(directory, UNFINISHED_NOTE)
+      const begun = (await readJsonFile(fs, path)) as QuarantineNote | undefined
+      if (begun !== undefined && begun.cluster !== note.cluster) continue
+      if (begun === undefined) {
+        await fs.createDirectory(directory)
+        await writeJsonFile(fs, path, { ...note, atMs: clock.now() }).catch(async (error: unknown) => {
+          await this.removeNote(directory)
+          throw error
+        })
+      }
+      return directory
+    }
+  }
+
+  /** Moves event files of one directory into an entry. Durable when it resolves, and can be repeated after a crash. */
+  async admit(stem: string, note: QuarantineNote, files: readonly string[]): Promise<void> {
+    const { fs, log } = this.options
+    if (files.length === 0 && !(await this.#isBegun(stem))) return
+    const directory = await this.begin(stem, note, files)
+    for (const file of files) await fs.rename(file, join(directory, basename(file)))
+    await fs.syncDirectory(directory)
+    if (files.length > 0) await fs.syncDirectory(dirname(files[0]!))
+    await fs.rename(join(directory, UNFINISHED_NOTE), join(directory, NOTE))
+    await fs.syncDirectory(directory)
+    const { context, reason } = note
+    log[reason === 'superseded' ? 'warn' : 'info'](
+      { context, reason, directory },
+      'event files were moved to quarantine: see "myelin quarantine list"'
+    )
+  }
+
+  /**
+   * Makes the labelled directory of a replica an entry by renaming it, which works on a disk without room for a note. Returns false, and
+   * changes nothing, if the directory holds other files too.
+   */
+  async admitDirectory(directory: string, id: string): Promise<boolean> {
+    const { fs, log } = this.options
+    const target = join(this.options.directory, BESIDE + id)
+    const isPlain = (await fs.list(directory)).length === (await this.eventFiles(directory)).length + 1
+    if (!isPlain || (await fs.exists(target))) return false
+    await fs.rename(directory, target)
+    await fs.syncDirectory(this.options.directory)
+    log.info({ directory: target }, 'event files were moved to quarantine: see "myelin quarantine list"')
+    return true
+  }
+
+  /** Turns the directories that earlier releases have set aside into entries. */
+  async adoptSetAside(): Promise<void> {
+    const { fs, directory } = this.options
+    for (const name of await fs.list(directory)) {
+      const context = SET_ASIDE.exec(name)?.[1]
+      if (context === undefined) continue
+      await this.admit(name, { reason: 'superseded', context }, await this.eventFiles(join(directory, name)))
+      await fs.removeIfEmpty(join(directory, name))
+    }
+  }
+
+  /** Destroys an entry. The note goes last, so that an interrupted purge can be repeated on the same evidence. */
+  async purge({ directory }: QuarantineEntry, evidence: Evidence): Promise<void> {
+    const { fs, suffix } = this.options
+    assert(
+      dirname(directory) === this.#root || basename(directory).startsWith(BESIDE),
+      'only quarantine entries are purged'
+    )
+    await new PreservedFolder({ fs, directory }).remove()
+    await removeSegments({ fs, directory, suffix }, evidence)
+    await this.removeNote(directory)
+    await fs.syncDirectory(dirname(directory))
+  }
+
+  /** Removes the note from the directory of an entry, wherever that is now, and the directory if nothing else is in it. */
+  async removeNote(directory: string): Promise<void> {
+    const { fs } = this.options
+    for (const name of [NOTE, UNFINISHED_NOTE, LABEL_FILE]) await fs.remove(join(directory, name))
+    await fs.removeIfEmpty(directory)
+  }
+
+  async #isBegun(stem: string): Promise<boolean> {
+    const { fs } = this.options
+    for (const id of await fs.list(this.#root))
+      if (`${id}.`.startsWith(`${stem}.`) && (await fs.exists(join(this.#root, id, UNFINISHED_NOTE))))
+        return true
+    return false
+  }
+
+  async #readBeside(name: string): Promise<QuarantineEntry> {
+    const directory = join(this.options.directory, name)
+    const id = name.slice(BESIDE.length)
+    const {
+      cluster,
+      contextId,
+      member,
+      name: context = id.split('.')[0]!
+    } = (await readMovedLabel({ ...this.options, directory })) ?? {}
+    const reason = id.split('.').at(-1) as QuarantineReason
+    return { reason, context, cluster, contextId, member, id, directory, atMs: 0, isComplete: true }
+  }
+
+  async #read(id: string): Promise<QuarantineEntry> {
+    const { fs } = this.options
+    const directory = join(this.#root, id)
+    const finished = await readJsonFile(fs, join(directory, NOTE))
+    const note = finished ?? (await readJsonFile(fs, join(directory, UNFINISHED_NOTE)))
+    const unknown = { reason: 'unclaimed', context: id.split('.')[0]!, atMs: 0 } as const
+    return { ...unknown, ...note, id, directory, isComplete: finished !== undefined }
+  }
+}
+
+/** The directory of a replica, with all that it takes to quarantine its files. */
+export type ReplicaDirectory = QuarantineOptions
+
+/** The quarantine of the event storage that holds this replica. */
+export function quarantineBeside(replica: ReplicaDirectory): Quarantine {
+  return new Quarantine({ ...replica, directory: dirname(replica.directory) })
+}
+
+/** Moves files of a replica's directory to quarantine, as those of the context that its label names. */
+export async function quarantineFiles(
+  replica: ReplicaDirectory,
+  reason: QuarantineReason,
+  files: readonly string[]
+): Promise<void> {
+  if (files.length === 0) return
+  const stem = basename(replica.directory)
+  const {
+    cluster,
+    contextId,
+    member,
+    name = stem.replace(/^context\./, '').split('.')[0]!
+  } = (await readLabel(replica)) ?? {}
+  await quarantineBeside(replica).admit(
+    `${stem}.${reason}`,
+    { reason, context: name, cluster, contextId, member },
+    files
+  )
+}

@@ -1,0 +1,126 @@
+import { basename, dirname } from 'node:path'
+import {
+  ClosedSegments,
+  type FileSystem,
+  findLaterTransactions,
+  intactEventsOf,
+  isStubFile,
+  LocalRecordSource,
+  parseSegmentFileName,
+  StorageDamagedError,
+  type TransactionStamp
+} from '../../../storage/index.js'
+import { areClassic } from '../append/transaction-scan.js'
+import { placeholdersIn } from '../integrity/placeholders.js'
+import { joinRanges } from '../integrity/token-ranges.js'
+import { FROM_BACKUP, PreservedFolder } from '../preserved/preserved-folder.js'
+import type { Quarantine, QuarantineEntry } from './quarantine.js'
+
+/** The tokens from `from` up to, but not including, `to`. */
+export interface TokenRange {
+  readonly from: number
+  readonly to: number
+}
+
+export interface QuarantinedEvents {
+  /** One range for each file with events, in token order. Where files are missing in between, a range includes their tokens. */
+  readonly ranges: readonly TokenRange[]
+  /** The transaction with which the last range ends. */
+  readonly last: TransactionStamp | undefined
+  /** Set if the newest file is corrupt, so that it is not known where its events end. */
+  readonly corruptFile?: string
+}
+
+interface Storage {
+  readonly fs: FileSystem
+  readonly suffix: string
+  readonly quarantine: Quarantine
+}
+
+const START = { segment: 0, length: 0, nextToken: 0 }
+
+/** Finds out which events an entry holds. Reads its newest file with events whole, and only the last bytes of the others. */
+export async function findQuarantinedEvents(
+  { directory }: QuarantineEntry,
+  { fs, suffix, quarantine }: Storage
+): Promise<QuarantinedEvents> {
+  const ranges: TokenRange[] = []
+  let last: TransactionStamp | undefined
+  let to = 0
+  for (const path of (await quarantine.eventFiles(directory)).reverse()) {
+    const from = parseSegmentFileName(basename(path), suffix)!
+    const isStub = await isStubFile(fs, path)
+    if (!isStub && last === undefined) {
+      const start = { segment: from, length: 0, nextToken: from }
+      const found = await findLaterTransactions(
+        { fs, directory, suffix },
+        start,
+        ({ events: _, ...stamp }) => {
+          last = stamp
+        }
+      )
+      if (found?.gap !== undefined) return { ranges: [], last: undefined, corruptFile: path }
+      to = found?.end.nextToken ?? from
+    }
+    if (!isStub && to > from) ranges.unshift({ from, to })
+    to = from
+  }
+  return { ranges, last }
+}
+
+/** The tokens in one of the ranges of an entry for which it has placeholders. Reads the whole file. */
+export async function findPlaceholders(
+  { directory }: QuarantineEntry,
+  { from, to }: TokenRange,
+  { fs, suffix }: Storage
+) {
+  const tokens: number[][] = []
+  for await (const run of intactEventsOf(LocalRecordSource.inDirectory(fs, directory, [suffix]), [from, to]))
+    tokens.push(placeholdersIn(run))
+  return joinRanges(tokens.flat().map(token => [token, token + 1]))
+}
+
+/**
+ * Verifies an entry and moves it to `target`, as a preserved store with which a new context can begin. Throws a StorageDamagedError, and
+ * leaves the entry in quarantine, if a file is corrupt or missing.
+ */
+export async function restoreQuarantined(
+  entry: QuarantineEntry,
+  target: string,
+  storage: Storage
+): Promise<{ readonly dcb: boolean; readonly nextToken: number; readonly hasState: boolean }> {
+  const { fs, suffix, quarantine } = storage
+  const place = { fs, directory: entry.directory, suffix }
+  const folder = new PreservedFolder(place)
+  if (!(await folder.isComplete())) await describeBareFiles(entry, storage)
+  const { segments, checkpoint, dcb, logEnd } = await folder.manifest()
+  await folder.verify()
+  await new ClosedSegments(place).verify(segments, checkpoint.segments)
+  await folder.reassign(FROM_BACKUP)
+  await fs.removeIfEmpty(target)
+  await fs.rename(entry.directory, target)
+  await fs.syncDirectory(dirname(target))
+  await fs.syncDirectory(dirname(entry.directory))
+  await quarantine.removeNote(target)
+  return { dcb, nextToken: segments.at(-1)!.nextToken, hasState: logEnd.index > 0 }
+}
+
+/** Gives event files without a state an empty checkpoint. Opening the store then takes all events over from the files. */
+async function describeBareFiles(entry: QuarantineEntry, storage: Storage): Promise<void> {
+  const place = { ...storage, directory: entry.directory }
+  let dcb = false
+  const found = await findLaterTransactions(place, START, ({ events }) => {
+    dcb ||= !areClassic(events)
+  })
+  const { ranges } = await findQuarantinedEvents(entry, storage)
+  if (found === undefined || found.gap !== undefined || found.end.nextToken !== ranges.at(-1)?.to)
+    throw new StorageDamagedError(
+      `${entry.directory} has no intact event with token ${found?.end.nextToken ?? 0}, and a context cannot begin with a gap`
+    )
+  const position = { index: 0, term: 0 }
+  const segments = await new ClosedSegments(place).describe(START)
+  await new PreservedFolder(place).write(
+    { contextId: FROM_BACKUP, dcb, position, checkpoint: { segments: START }, logEnd: position, segments },
+    {}
+  )
+}

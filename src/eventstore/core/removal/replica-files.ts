@@ -1,0 +1,237 @@
+import { basename, join } from 'node:path'
+import { reasonOf } from '../../../kernel/index.js'
+import {
+  findLaterTransactions,
+  removeSegments,
+  StorageDamagedError,
+  StorageFullError,
+  TEMPORARY_FILES,
+  type TransactionStamp
+} from '../../../storage/index.js'
+import { FEATURES } from '../../assemble.js'
+import { firstTokenOf } from '../../features/retention/retention-state.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import type { ContextDirectories } from '../context-directories.js'
+import type { ContextCheckpoint } from '../context-state.js'
+import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
+import { preserve } from '../preserved/preserve.js'
+import { PreservedFolder } from '../preserved/preserved-folder.js'
+import type { PreservedStores } from '../preserved/preserved-stores.js'
+import { ReturnedSegments } from '../preserved/returned-segments.js'
+import { mayBeUnmounted } from '../recovery/missing-directory.js'
+import { removeIncoming } from '../transfer/segment-install.js'
+import { LabelQueue } from './label-queue.js'
+import type { Quarantine, QuarantineEntry, QuarantineNote, ReplicaDirectory } from './quarantine.js'
+import {
+  findPlaceholders,
+  findQuarantinedEvents,
+  type QuarantinedEvents,
+  restoreQuarantined,
+  type TokenRange
+} from './quarantined-events.js'
+import { LABEL_FILE, readLabel, removeLabel, writeLabel } from './replica-label.js'
+import { RESTORED } from './spare-segments.js'
+
+export type QuarantinedRemoval = Pick<QuarantineNote, 'reason' | 'member' | 'peers'>
+
+export interface ReplicaFilesOptions extends EventStorePorts {
+  readonly suffix: string
+  readonly directories: ContextDirectories
+  readonly checkpointer: Checkpointer
+  readonly preserved: PreservedStores
+  readonly quarantine: Quarantine
+}
+
+/** Labels and inspects the directories of replicas, and disposes of their files when a replica is removed. Every step can be repeated after a crash. */
+export class ReplicaFiles {
+  readonly labelQueue = new LabelQueue()
+
+  constructor(private readonly options: ReplicaFilesOptions) {}
+
+  async locate({ directory }: ContextDefinition): Promise<ReplicaDirectory> {
+    return { ...this.options, directory: await this.options.directories.of(directory) }
+  }
+
+  /** See `ContextDirectories.labels`. */
+  labels(...args: Parameters<ContextDirectories['labels']>): ReturnType<ContextDirectories['labels']> {
+    return this.options.directories.labels(...args)
+  }
+
+  /** Tells whether the directory of a replica is missing or empty, as it is while its volume is not mounted. */
+  async isMissing({ directory }: ContextDefinition): Promise<boolean> {
+    return (await this.options.directories.inspect(directory)).isEmpty
+  }
+
+  /** Rejects if the checkpoint of a replica has events, and its directory may be a bare mount point. */
+  async requireMounted(definition: ContextDefinition): Promise<void> {
+    const { checkpointer, directories } = this.options
+    const checkpoint = checkpointer.newest(definition.group)?.payload as
+      | Partial<ContextCheckpoint>
+      | undefined
+    if ((checkpoint?.segments?.nextToken ?? 0) <= firstTokenOf(checkpoint)) return
+    const { directory, isEmpty } = await directories.inspect(definition.directory)
+    if (isEmpty) throw new Error(mayBeUnmounted(directory))
+  }
+
+  /** Returns the newest transaction that the files of a closed replica hold beyond its checkpoint; undefined if they hold none. */
+  async newestAfterCheckpoint(definition: ContextDefinition): Promise<TransactionStamp | undefined> {
+    const checkpoint = this.options.checkpointer.newest(definition.group)?.payload as
+      | ContextCheckpoint
+      | undefined
+    let newest: TransactionStamp | undefined
+    await findLaterTransactions(
+      await this.locate(definition),
+      checkpoint?.segments,
+      ({ events: _, ...stamp }) => {
+        newest = stamp
+      }
+    )
+    return newest
+  }
+
+  /** Finds out which events a quarantine entry holds. */
+  quarantinedEvents(entry: QuarantineEntry): Promise<QuarantinedEvents> {
+    return findQuarantinedEvents(entry, this.options)
+  }
+
+  /** See `findPlaceholders`. */
+  quarantinedPlaceholders(entry: QuarantineEntry, range: TokenRange): ReturnType<typeof findPlaceholders> {
+    return findPlaceholders(entry, range, this.options)
+  }
+
+  /** Makes a quarantine entry the store with which the next context of this name begins. See `restoreQuarantined`. */
+  restoreQuarantined(entry: QuarantineEntry, name: string): ReturnType<typeof restoreQuarantined> {
+    return restoreQuarantined(entry, this.options.directories.restored(name), this.options)
+  }
+
+  /**
+   * Creates and labels the directory of a new replica, unless it has files that may be another context's. Rejects if that fails: once a
+   * deleted context has left the metadata, only the label leads from its state to its directory.
+   */
+  async labelIfEmpty({ cluster, contextId, name, directory, membership }: ContextDefinition): Promise<void> {
+    const { fs, directories } = this.options
+    if (cluster === undefined) return
+    const { directory: path } = await directories.inspect(directory)
+    if ((await fs.list(path)).some(file => file !== LABEL_FILE)) return
+    await fs.createDirectory(path)
+    await writeLabel(
+      { fs, directory: path },
+      { cluster, contextId, name, directory, member: membership?.self }
+    )
+  }
+
+  /** Labels the directory of a context that has just been opened. A failure does not close it: the next start tries again. */
+  async label(
+    { cluster, contextId, name, directory, group }: ContextDefinition,
+    path: string
+  ): Promise<void> {
+    const { fs, sequencer, log } = this.options
+    if (cluster === undefined) return
+    const member = sequencer.applied(group).membership?.self
+    await writeLabel({ fs, directory: path }, { cluster, contextId, name, directory, member }).catch(
+      (error: unknown) =>
+        log.warn({ context: name, reason: reasonOf(error) }, 'the label of a replica could not be written')
+    )
+  }
+
+  /** A member that is removed before it has received anything gets its preserved store back. Must run while it still has its state. */
+  async returnUnused(definition: ContextDefinition): Promise<void> {
+    if (this.options.checkpointer.isBeingRemoved(definition.group)) return
+    await this.options.preserved.undoOffer((await this.locate(definition)).directory, definition)
+  }
+
+  /** `isCertain`: the event files in the directory are those of this context. */
+  async erase(definition: ContextDefinition, isCertain: boolean): Promise<void> {
+    const { directories, quarantine, log } = this.options
+    const replica = await this.locate(definition)
+    const { directory } = replica
+    // Nothing will finish these entries now, and the keeper of the quarantine purges only finished ones.
+    for (const entry of await quarantine.entriesOf(definition))
+      if (!entry.isComplete && entry.contextId !== undefined && entry.cluster === definition.cluster)
+        await quarantine.purge(entry, { kind: 'ordered' })
+    if (await new PreservedFolder(replica).isComplete()) return
+    if (isCertain) {
+      await new ReturnedSegments(replica).erase()
+      await removeSegments({ ...replica, directory: join(directory, RESTORED) }, { kind: 'ordered' })
+      await removeSegments(replica, { kind: 'ordered' })
+      await this.#clear(replica)
+      return
+    }
+    // Otherwise the next start might take the label for a reason to erase them.
+    if ((await readLabel(replica))?.cluster === definition.cluster) await removeLabel(replica)
+    if (await directories.holdsEvents(directory))
+      log.warn(
+        { context: definition.name, directory },
+        'the context is removed, but the event files in its directory stay, because it is not certain that they belong to it: they may be the last copy of other events, so find that out before you delete them by hand'
+      )
+  }
+
+  /** A replica without a single log entry leaves no preserved store, and so nothing that is worth a directory. */
+  async keepPreserved(definition: ContextDefinition): Promise<void> {
+    const replica = await this.locate(definition)
+    const isUsed =
+      (await new PreservedFolder(replica).isComplete()) ||
+      (await this.options.directories.holdsEvents(replica.directory))
+    if (!isUsed) await this.#clear(replica)
+  }
+
+  /**
+   * Writes the state of a stopped replica into a new quarantine entry, so that it can be restored with its snapshots, schedules and tags.
+   * Returns the function that moves the event files there, which must run once the removal is marked.
+   */
+  async prepareQuarantine(
+    definition: ContextDefinition,
+    { isCertain, ...removal }: QuarantinedRemoval & { readonly isCertain: boolean }
+  ): Promise<() => Promise<void>> {
+    const { quarantine, log } = this.options
+    const { name: context, cluster, contextId } = definition
+    await this.returnUnused(definition)
+    const replica = await this.locate(definition)
+    if (await new PreservedFolder(replica).syncIfComplete()) return async () => {}
+    const stem = `${basename(replica.directory)}.member-${removal.member ?? 'unknown'}`
+    const note = isCertain ? { ...removal, context, cluster, contextId } : { reason: removal.reason, context }
+    const files = await quarantine.eventFiles(replica.directory)
+    // Without events, only a superseded replica can have something that the others lack, such as a scheduled event.
+    const isWorthState = isCertain && (files.length > 0 || removal.reason === 'superseded')
+    if (isWorthState && !this.options.checkpointer.isBeingRemoved(definition.group)) {
+      let target: string | undefined
+      try {
+        target = await quarantine.begin(stem, note, files)
+        await preserve(definition, { ...this.options, ...replica }, target)
+      } catch (error) {
+        // The group has this state too, and the removal of a member is how operators free a disk, or replace a corrupt replica.
+        if (!(error instanceof StorageFullError || error instanceof StorageDamagedError)) throw error
+        if (target !== undefined) await new PreservedFolder({ ...replica, directory: target }).remove()
+        log.warn(
+          { context, reason: error.message },
+          'only the event files of a replica go to quarantine, without its state'
+        )
+      }
+    }
+    return async () => {
+      await new ReturnedSegments(replica).release()
+      await this.#removeDerived(replica)
+      await quarantine
+        .admit(stem, note, await quarantine.eventFiles(replica.directory))
+        .catch(async (error: unknown) => {
+          if (!(error instanceof StorageFullError) || !isCertain) throw error
+          if (!(await quarantine.admitDirectory(replica.directory, `${stem}.${removal.reason}`))) throw error
+        })
+      await removeLabel(replica)
+    }
+  }
+
+  /** The label goes last, and then the directory if no one else has put files there. */
+  async #clear(replica: ReplicaDirectory): Promise<void> {
+    await this.#removeDerived(replica)
+    await removeLabel(replica)
+  }
+
+  /** Removes indexes and unfinished files. */
+  async #removeDerived(replica: ReplicaDirectory): Promise<void> {
+    await removeIncoming(replica)
+    for (const part of FEATURES) await part.removeFiles?.(replica)
+    if (await replica.fs.isDirectory(replica.directory))
+      for (const name of TEMPORARY_FILES) await replica.fs.remove(join(replica.directory, name))
+  }
+}

@@ -1,0 +1,328 @@
+import type { CommittedEntry, GroupPosition, StateMachine } from '../../consensus/index.js'
+import {
+  type ReadCache,
+  type ReadDropped,
+  StorageDamagedError,
+  StorageFullError,
+  StorageIoError,
+  UnreadableSegmentError
+} from '../../storage/index.js'
+import { FEATURE_VERSION_MAX, FEATURES } from '../assemble.js'
+import type { Checkpointer, GroupCheckpoint } from './checkpoint/checkpointer.js'
+import { ContextParticipant } from './checkpoint/context-participant.js'
+import { type ContextCheckpoint, ContextState } from './context-state.js'
+import { ContextStore } from './context-store.js'
+import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
+import type { LeaderWork, MemberServices } from './feature.js'
+import type { IndexMemory } from './index/index-memory.js'
+import type { Integrity } from './integrity/integrity.js'
+import { OpenFiles } from './integrity/open-files.js'
+import { PreservedFolder } from './preserved/preserved-folder.js'
+import { ReturnedSegments } from './preserved/returned-segments.js'
+import { TailNotifier } from './read/tail-notifier.js'
+import { takeOverEvents } from './recovery/take-over.js'
+import { otherKeySpace } from './state/keys.js'
+import { ContextTransfer } from './transfer/context-transfer.js'
+import { finishInstall, removeIncoming } from './transfer/segment-install.js'
+
+export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'> {
+  readonly integrity: Integrity
+  readonly definition: ContextDefinition
+  /** Directory of its event files. */
+  readonly directory: string
+  /** The directory holds more than segments. */
+  readonly hasOtherFiles: boolean
+  readonly store: EventStoreOptions
+  readonly ports: EventStorePorts
+  readonly cache: ReadCache
+  readonly indexMemory: IndexMemory
+  readonly checkpointer: Checkpointer
+  readonly readDropped: ReadDropped | undefined
+  /** The reason why writes to all contexts are refused now; undefined when they are accepted. */
+  readonly refuseWrites: () => string | undefined
+  /**
+   * Called after an I/O error in its directory, also while it opens or closes, and when a received state is corrupt: the context must be
+   * closed, and may be reopened.
+   */
+  readonly onStorageFailure: (error: unknown) => void
+  /** Removes the keys of a former state. Contexts do this together, so that a start opens few iterators. */
+  readonly purge: (keySpace: number) => Promise<void>
+}
+
+const START: GroupPosition = { index: 0, term: 0 }
+const REPAIR_POLL_MS = 1000
+
+/** A running context, and the state machine of its group. It connects the state with the log, checkpoints, transfers and clients. */
+export class RunningContext implements StateMachine {
+  readonly rulesMax = FEATURE_VERSION_MAX
+  readonly store: ContextStore
+  readonly transfer: ContextTransfer
+  readonly files: OpenFiles
+  readonly #participant: ContextParticipant
+  #phase: 'opening' | 'running' | 'stopped' = 'opening'
+  #isLeader = false
+  /** The next entry needs an event that is corrupt, and was not repaired in time. */
+  #awaitsRepair = false
+  #leaderWork: readonly LeaderWork[] = []
+  /** Last log index that a state received from a peer already contains. */
+  #containedIndex = 0
+  #purging: Promise<void> = Promise.resolve()
+
+  private constructor(
+    private readonly options: RunningContextOptions,
+    state: ContextState,
+    restored: GroupPosition | undefined
+  ) {
+    const { definition, ports, store, checkpointer } = options
+    this.transfer = new ContextTransfer(this, { checkpointer, purge: options.purge, ...ports, ...store })
+    this.#participant = new ContextParticipant(definition.group, state, ports.sequencer, restored)
+    this.store = new ContextStore(state, () => this.#writeRefusal)
+    this.files = new OpenFiles(definition, this.store, checkpointer)
+  }
+
+  /** Opens the state of the last checkpoint and applies the log entries after it. */
+  static async open(
+    options: RunningContextOptions,
+    restored: GroupCheckpoint | undefined
+  ): Promise<RunningContext> {
+    const { definition, directory, hasOtherFiles, store, ports, cache, checkpointer } = options
+    const place = { ...ports, directory, suffix: store.suffix }
+    const received = restored?.payload as ContextCheckpoint | undefined
+    if (received?.installed !== undefined) await finishInstall(place, received)
+    else if (hasOtherFiles) await removeIncoming(place)
+    const { otherDirectories, takeOverUnknown = false } = store
+    const resumed = definition.resumeAt && { position: definition.resumeAt, payload: received }
+    const checkpoint =
+      resumed ??
+      (await takeOverEvents(
+        { definition, ...ports, place, checkpointer, otherDirectories, takeOverUnknown },
+        restored
+      ))
+    const payload = checkpoint?.payload as ContextCheckpoint | undefined
+    const state = await ContextState.open(
+      {
+        cache,
+        ...store,
+        ...ports,
+        ...definition,
+        directory,
+        indexMemory: options.indexMemory,
+        readDropped: options.readDropped,
+        onStorageFailure: options.onStorageFailure,
+        tail: new TailNotifier(ports.clock)
+      },
+      payload
+    )
+    const context = new RunningContext(options, state, checkpoint?.position)
+    try {
+      if (resumed !== undefined) await checkpointer.put(definition.group, resumed, [])
+      if (hasOtherFiles) await new PreservedFolder(place).remove()
+      if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(place).release()
+      context.#purge(otherKeySpace(state.keySpace))
+      const position = checkpoint?.position ?? (await beginAsMember(options, state))
+      await ports.sequencer.start(definition.group, context, position)
+    } catch (error) {
+      await context.close()
+      const { cause } = error as Error
+      if (!(cause instanceof UnreadableSegmentError)) throw error
+      ports.sequencer.halt?.(definition.group)
+      throw cause
+    }
+    checkpointer.add(context.#participant)
+    context.transfer.begin()
+    context.#phase = 'running'
+    context.#beginWork()
+    return context
+  }
+
+  get group(): number {
+    return this.options.definition.group
+  }
+
+  get state(): ContextState {
+    return this.store.state
+  }
+
+  /** Makes a leader hand over, which one that cannot apply its log must do too. */
+  get isShortOfSpace(): boolean {
+    return this.#writeRefusal !== undefined || this.#awaitsRepair
+  }
+
+  useRules(version: number): void {
+    this.state.featureVersion = version
+  }
+
+  prepare(data: Buffer): Promise<void> | undefined {
+    return this.state.prepare(data)?.catch((error: unknown) => this.#recoverFromFailedPrepare(data, error))
+  }
+
+  apply(entry: CommittedEntry): unknown {
+    return entry.index <= this.#containedIndex ? undefined : this.state.apply(entry)
+  }
+
+  stateDigest(): number {
+    return this.state.stateDigest()
+  }
+
+  endRound(): Promise<void> | undefined {
+    return this.state.endRound()
+  }
+
+  leads(isLeader: boolean): void {
+    this.#isLeader = isLeader
+    this.#renewLeaderWork()
+  }
+
+  purged(): Promise<void> {
+    return this.#purging
+  }
+
+  /**
+   * Replaces the state with one received from a peer. One synced batch switches: before it the old state is valid, after it the new one,
+   * also after a restart. Client calls wait meanwhile, and streams continue at their token.
+   */
+  async install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
+    await this.#decide(position, checkpoint)
+    const old = this.state
+    const replaced = this.store.beginReplacement()
+    try {
+      const state = await this.#exchange(old, checkpoint)
+      state.featureVersion = old.featureVersion
+      this.#containedIndex = position.index
+      this.#participant.replaced(state, position)
+      replaced(state)
+    } catch (error) {
+      this.#participant.hold()
+      replaced(old)
+      // Reopening finishes the install once there is space, and has corrupt files repaired.
+      if ([StorageDamagedError, StorageIoError, StorageFullError].some(kind => error instanceof kind))
+        this.options.onStorageFailure(error)
+      else this.options.ports.onFatal(error)
+      throw error
+    }
+    this.#beginWork()
+    this.options.integrity.changed()
+    this.#purge(old.keySpace)
+  }
+
+  /** Ends event streams and the work that parts do on the leader. */
+  stop(): void {
+    this.store.endStreams()
+    this.#phase = 'stopped'
+    this.#renewLeaderWork()
+  }
+
+  /** Like `stop`, and refuses running and later calls with this reason. */
+  fail(reason: string): void {
+    this.store.closeStreams(reason)
+    this.stop()
+  }
+
+  async close(): Promise<void> {
+    this.store.closeStreams()
+    this.stop()
+    await this.transfer.close()
+    await this.state.close()
+    await this.#purging
+  }
+
+  get #writeRefusal(): string | undefined {
+    const { refuseWrites, store } = this.options
+    return (
+      refuseWrites() ??
+      (this.state.isBehind ? `The disk of ${store.directory} is full: free some space` : undefined)
+    )
+  }
+
+  /**
+   * A client's read may fail. The log cannot, because a failure would stop the group on this node until its restart. So it waits for the
+   * repair of a corrupt event, and has the replica reopened after an I/O error.
+   */
+  async #recoverFromFailedPrepare(data: Buffer, error: unknown): Promise<void> {
+    const isRunning = () => this.#phase === 'running'
+    if (error instanceof StorageIoError && isRunning()) this.options.onStorageFailure(error)
+    if (!(error instanceof StorageDamagedError) || !isRunning() || this.files.corrupt.length === 0)
+      throw error
+    const { clock, log } = this.options.ports
+    log.warn(
+      { context: this.store.name, error },
+      'the replica applies no log entries until a corrupt event is repaired'
+    )
+    const describeCorruption = () => JSON.stringify(this.files.corrupt)
+    const before = describeCorruption()
+    this.#awaitsRepair = true
+    while (isRunning() && describeCorruption() === before)
+      await new Promise<void>(resolve => clock.after(REPAIR_POLL_MS, resolve))
+    this.#awaitsRepair = false
+    if (!isRunning()) throw error
+    await this.prepare(data)
+  }
+
+  #beginWork(): void {
+    const { checkpointer, isCopying, integrity, definition } = this.options
+    const repairSources = () => integrity.sourcesOf(definition)
+    this.state.segments.integrity.repairs = integrity.repairsOf(this.files)
+    this.state.beginWork({
+      store: this.store,
+      transfer: this.transfer,
+      checkpointer,
+      isCopying,
+      repairSources
+    })
+    this.#renewLeaderWork()
+  }
+
+  #renewLeaderWork(): void {
+    for (const work of this.#leaderWork) work.stop()
+    const mayLead = this.#isLeader && this.#phase === 'running'
+    this.#leaderWork = mayLead ? FEATURES.flatMap(part => part.lead?.(this.store) ?? []) : []
+  }
+
+  async #decide(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
+    const { segments } = this.state
+    this.#participant.hold()
+    try {
+      // The new state keeps full segments of this node, which may not be synced yet.
+      await this.state.syncEvents()
+      await this.options.checkpointer.replace(this.group, { position, payload: checkpoint })
+    } catch (error) {
+      this.#participant.release()
+      if (!(error instanceof StorageFullError) && error !== segments.failure)
+        this.options.ports.onFatal(error)
+      throw error
+    }
+  }
+
+  async #exchange(old: ContextState, checkpoint: ContextCheckpoint): Promise<ContextState> {
+    await old.close()
+    await finishInstall(old.options, checkpoint)
+    await new ReturnedSegments(old.options).release()
+    return ContextState.open(old.options, checkpoint)
+  }
+
+  #purge(keySpace: number): void {
+    this.#purging = this.options
+      .purge(keySpace)
+      .catch((error: unknown) =>
+        this.options.ports.log.warn(
+          { context: this.store.name, error },
+          'the keys of a former state could not be removed; the next start removes them'
+        )
+      )
+  }
+}
+
+/**
+ * Stores the membership before this node takes part in the group. A log that is empty, or ends before this member was added, does not
+ * contain it. After a crash the node would then believe that it founded the group, lead it, and give its empty state to all others.
+ */
+async function beginAsMember(
+  { definition, checkpointer }: RunningContextOptions,
+  state: ContextState
+): Promise<GroupPosition> {
+  const { group, membership } = definition
+  if (membership === undefined) return START
+  const position = { ...START, membership }
+  await checkpointer.put(group, { position, payload: state.save() }, [])
+  return position
+}

@@ -1,0 +1,173 @@
+import { crc32 } from 'node:zlib'
+import { type KeyValueBatch, type KeyValueStore, ReadSlots } from '../../../storage/index.js'
+import { BUCKET_BYTES, prefixEnd } from './keys.js'
+
+/** A deletion is kept as null until the checkpoint has written it. */
+type Bucket = Map<string, Buffer | null>
+
+interface Layer {
+  readonly buckets: Map<string, Bucket>
+  bytes: number
+}
+
+export interface StateRange {
+  /** Suffixes, `gte` inclusive, `lt` exclusive; absent means open. */
+  readonly gte?: Buffer
+  readonly lt?: Buffer
+  readonly reverse?: boolean
+  readonly limit?: number
+}
+
+export interface StateItem {
+  readonly suffix: Buffer
+  readonly value: Buffer
+}
+
+const ENTRY_OVERHEAD_BYTES = 120
+/** A store refuses iterations beyond its limit, and a refusal in `prepare` stops a group. So all contexts of a store share these. */
+const RANGES_AT_ONCE_MAX = 128
+const rangeSlots = new WeakMap<KeyValueStore, ReadSlots>()
+
+/**
+ * Keeps the changes since the last checkpoint in memory, in layers over the key-value store. Reads see both, the newest value first. A
+ * checkpoint freezes the top layer, writes it to the store, and drops it from memory. So the store always holds exactly the state of a
+ * checkpoint.
+ */
+export class StateOverlay {
+  /**
+   * Checksum of the keys that were put or deleted since it was last set to 0, without their key space, which differs between replicas.
+   * Values are left out: some contain error messages or JSON, whose bytes may differ between releases.
+   */
+  changesDigest = 0
+  #layers: Layer[] = [newLayer()]
+  readonly #slots: ReadSlots
+
+  constructor(private readonly store: KeyValueStore) {
+    this.#slots = rangeSlots.get(store) ?? new ReadSlots(RANGES_AT_ONCE_MAX)
+    rangeSlots.set(store, this.#slots)
+  }
+
+  /** Bytes in memory that a checkpoint would write. */
+  get bytes(): number {
+    return this.#layers.reduce((sum, layer) => sum + layer.bytes, 0)
+  }
+
+  get isDirty(): boolean {
+    return this.#layers.some(layer => layer.buckets.size > 0)
+  }
+
+  put(bucket: Buffer, suffix: Buffer, value: Buffer): void {
+    this.#set(bucket, suffix, value)
+  }
+
+  delete(bucket: Buffer, suffix: Buffer): void {
+    this.#set(bucket, suffix, null)
+  }
+
+  /** The value in memory; null when it is deleted, undefined when only the store can tell. */
+  peek(bucket: Buffer, suffix: Buffer): Buffer | null | undefined {
+    const bucketKey = bucket.toString('latin1')
+    const suffixKey = suffix.toString('latin1')
+    for (let i = this.#layers.length - 1; i >= 0; i--) {
+      const value = this.#layers[i]!.buckets.get(bucketKey)?.get(suffixKey)
+      if (value !== undefined) return value
+    }
+    return undefined
+  }
+
+  async get(bucket: Buffer, suffix: Buffer): Promise<Buffer | undefined> {
+    const known = this.peek(bucket, suffix)
+    if (known !== undefined) return known ?? undefined
+    return this.store.get(Buffer.concat([bucket, suffix]))
+  }
+
+  /** Items of one bucket in order of their suffixes. Waits while many other ranges are being read. */
+  range(bucket: Buffer, range: StateRange): Promise<StateItem[]> {
+    return this.#slots.run(() => this.#readRange(bucket, range))
+  }
+
+  /** Memory is read before the store, so that no item is missed when a checkpoint moves it. */
+  async #readRange(bucket: Buffer, range: StateRange): Promise<StateItem[]> {
+    const inMemory = this.#memoryItems(bucket, range)
+    const limit = range.limit ?? Number.POSITIVE_INFINITY
+    const found = new Map<string, Buffer>()
+    let stored = 0
+    const gte = range.gte === undefined ? bucket : Buffer.concat([bucket, range.gte])
+    const lt = range.lt === undefined ? prefixEnd(bucket) : Buffer.concat([bucket, range.lt])
+    for await (const [key, value] of this.store.iterate({ gte, lt, reverse: range.reverse ?? false })) {
+      const suffix = key.subarray(bucket.length).toString('latin1')
+      if (inMemory.has(suffix)) continue
+      found.set(suffix, value)
+      if (++stored >= limit) break
+    }
+    for (const [suffix, value] of inMemory) if (value !== null) found.set(suffix, value)
+    const suffixes = [...found.keys()].sort(byLatin1)
+    if (range.reverse === true) suffixes.reverse()
+    return suffixes.slice(0, Math.min(limit, suffixes.length)).map(suffix => ({
+      suffix: Buffer.from(suffix, 'latin1'),
+      value: found.get(suffix)!
+    }))
+  }
+
+  /** Closes the current layer; what changes from now on belongs to the next checkpoint. */
+  freeze(): void {
+    if (this.#layers.at(-1)!.buckets.size > 0) this.#layers.push(newLayer())
+  }
+
+  /** Adds every frozen layer to the batch, oldest first. */
+  *frozenChanges(): Iterable<(batch: KeyValueBatch) => void> {
+    for (const layer of this.#layers.slice(0, -1)) {
+      for (const [bucket, items] of layer.buckets) {
+        for (const [suffix, value] of items) {
+          yield batch => {
+            const key = Buffer.from(bucket + suffix, 'latin1')
+            if (value === null) batch.delete(key)
+            else batch.put(key, value)
+          }
+        }
+      }
+    }
+  }
+
+  /** Called when the batch is durable: the store now has the content of the frozen layers. */
+  forgetFrozen(): void {
+    this.#layers = this.#layers.slice(-1)
+  }
+
+  #set(bucket: Buffer, suffix: Buffer, value: Buffer | null): void {
+    const layer = this.#layers.at(-1)!
+    const bucketKey = bucket.toString('latin1')
+    let items = layer.buckets.get(bucketKey)
+    if (items === undefined) {
+      items = new Map()
+      layer.buckets.set(bucketKey, items)
+    }
+    const suffixKey = suffix.toString('latin1')
+    items.set(suffixKey, value)
+    const change = `${value === null ? '-' : '+'}${bucketKey[0]}${bucketKey.slice(BUCKET_BYTES)}${suffixKey}`
+    this.changesDigest = (this.changesDigest + crc32(change)) | 0
+    layer.bytes += bucket.length + suffix.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES
+  }
+
+  #memoryItems(bucket: Buffer, range: StateRange): Bucket {
+    const bucketKey = bucket.toString('latin1')
+    const gte = range.gte?.toString('latin1')
+    const lt = range.lt?.toString('latin1')
+    const items: Bucket = new Map()
+    for (const layer of this.#layers) {
+      for (const [suffix, value] of layer.buckets.get(bucketKey) ?? []) {
+        if ((gte === undefined || suffix >= gte) && (lt === undefined || suffix < lt))
+          items.set(suffix, value)
+      }
+    }
+    return items
+  }
+}
+
+function newLayer(): Layer {
+  return { buckets: new Map(), bytes: 0 }
+}
+
+function byLatin1(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0
+}

@@ -1,0 +1,173 @@
+import assert from 'node:assert'
+import type { GroupPosition, StateSink } from '../../../consensus/index.js'
+import { type KeyValueStore, type SegmentSummary, sameSegment } from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import { savedFeatures } from '../../assemble.js'
+import type { ContextCheckpoint } from '../context-state.js'
+import { SegmentManifest } from '../integrity/segment-manifest.js'
+import { decodeManifest, encodeHave, type Manifest } from './manifest.js'
+import { decodePiece } from './pieces.js'
+import type { SegmentStaging } from './segment-staging.js'
+import type { StateStaging } from './state-staging.js'
+
+/** The received part of a state, in places that nothing reads yet. After an interrupted transfer it stays for the next attempt. */
+export interface Staging {
+  readonly segments: SegmentStaging
+  readonly state: StateStaging
+}
+
+export interface ContextSinkOptions {
+  readonly contextId: number
+  readonly staging: Staging
+  readonly store: KeyValueStore
+  /** Segments of this node, after all their data was written to the files. */
+  readonly ownSegments: () => Promise<readonly SegmentSummary[]>
+  readonly isDropped: (segment: number) => boolean
+  readonly isCorrupt: (segment: number) => boolean
+  /** The reason why the disk cannot take so many bytes; undefined when it can. */
+  readonly refuse: (bytes: number) => Promise<string | undefined>
+  /** Throws unless the received segments continue the events of this node. Nothing is applied meanwhile. */
+  readonly requireContinuation: (received: readonly SegmentSummary[]) => Promise<void>
+  readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
+  readonly onEnd: (installed: boolean) => Promise<void>
+}
+
+/** Receives the state of a context from a peer. */
+export class ContextSink implements StateSink {
+  #manifest: Manifest | undefined
+  #state: 'open' | 'committing' | 'ended' = 'open'
+  readonly #running = new Set<Promise<unknown>>()
+  #isClosing = false
+
+  constructor(private readonly options: ContextSinkOptions) {}
+
+  begin(bytes: Buffer): Promise<Buffer> {
+    return this.#track(this.#begin(bytes))
+  }
+
+  write(bytes: Buffer): Promise<void> {
+    return this.#track(this.#write(bytes))
+  }
+
+  commit(position: GroupPosition): Promise<void> {
+    return this.#track(this.#commit(position))
+  }
+
+  async abort(): Promise<void> {
+    if (this.#state === 'open') await this.#track(this.#end(false))
+  }
+
+  /** Like `abort`, but first waits for the calls under way: they could create files or keys after the context has been removed. */
+  async close(): Promise<void> {
+    this.#isClosing = true
+    while (this.#running.size > 0) await Promise.allSettled(this.#running)
+    await this.abort()
+  }
+
+  #track<T>(call: Promise<T>): Promise<T> {
+    const forget = () => this.#running.delete(call)
+    this.#running.add(call)
+    call.then(forget, forget)
+    return call
+  }
+
+  async #begin(bytes: Buffer): Promise<Buffer> {
+    this.#assertOpen()
+    const manifest = decodeManifest(bytes)
+    const { contextId, staging, ownSegments, isDropped, isCorrupt, refuse } = this.options
+    if (manifest.contextId !== contextId) {
+      const what = `A peer offers the state of context ${manifest.contextId} where ${contextId} is expected`
+      throw new ServerError('AXONIQ-2200', what)
+    }
+    const all = await ownSegments()
+    const own = all.filter(
+      mine =>
+        !isCorrupt(mine.segment) &&
+        (!isDropped(mine.segment) || manifest.segments.some(wanted => sameSegment(mine, wanted)))
+    )
+    const stubs = stubsOf(manifest, all, isDropped)
+    const missing = manifest.segments.reduce(
+      (sum, { segment, fileLength }) => (stubs.has(segment) ? sum : sum + fileLength),
+      0
+    )
+    const known = own.reduce((sum, { dataLength }) => sum + dataLength, 0)
+    const refusal = await refuse(Math.max(0, missing - known))
+    if (refusal !== undefined) throw new ServerError('AXONIQ-9100', refusal)
+    const segments = await staging.segments.begin(manifest.segments, own, stubs)
+    const ranges = await staging.state.begin()
+    this.#assertOpen()
+    this.#manifest = manifest
+    return encodeHave({ segments, ranges })
+  }
+
+  async #write(bytes: Buffer): Promise<void> {
+    this.#assertOpen()
+    assert(this.#manifest !== undefined, 'a transfer begins with its manifest')
+    const piece = decodePiece(bytes)
+    if (piece.kind === 'segment') await this.options.staging.segments.write(piece)
+    else await this.options.staging.state.write(piece)
+  }
+
+  async #commit(position: GroupPosition): Promise<void> {
+    this.#assertOpen()
+    const { segments, state } = this.options.staging
+    if (this.#manifest === undefined || !segments.complete || !state.complete)
+      throw new ServerError('AXONIQ-2200', 'The state from a peer is incomplete')
+    this.#state = 'committing'
+    const active = this.#manifest.segments.at(-1)!
+    const { segment, dataLength: length, nextToken, recordsCrc } = active
+    try {
+      await this.options.requireContinuation(this.#manifest.segments)
+      await SegmentManifest.create(this.options.store, state.keySpace, this.#manifest.segments.slice(0, -1))
+      await this.options.install(position, {
+        segments: { segment, length, nextToken, recordsCrc },
+        ...savedFeatures(this.#manifest),
+        keySpace: state.keySpace,
+        installed: await segments.seal()
+      })
+    } catch (error) {
+      this.#state = 'open'
+      throw error
+    }
+    await this.#end(true)
+  }
+
+  async #end(installed: boolean): Promise<void> {
+    this.#state = 'ended'
+    await this.options.staging.segments.close()
+    await this.options.onEnd(installed)
+  }
+
+  #assertOpen(): void {
+    if (this.#state !== 'open' || this.#isClosing)
+      throw new ServerError('AXONIQ-9500', 'The transfer of a state to this node has been ended')
+  }
+}
+
+/**
+ * First tokens of the segments that this node takes as stubs; a member that has to keep them fetches them later. A full file of this node
+ * never gives way to a stub, even if it differs or is damaged, because it may be the last copy. The same holds for a segment of the peer
+ * that ends within this node's active one. The boundaries of the two nodes may differ.
+ */
+function stubsOf(
+  manifest: Manifest,
+  own: readonly SegmentSummary[],
+  isDropped: (segment: number) => boolean
+): Set<number> {
+  const { segment: active = 0, nextToken: end = 0 } = own.at(-1) ?? {}
+  const ownStubs = new Map(own.filter(({ segment }) => isDropped(segment)).map(stub => [stub.segment, stub]))
+  const full = own.slice(0, -1).filter(({ segment }) => !isDropped(segment))
+  const theirs = new Set(manifest.dropped)
+  const replacesNoEvents = (wanted: SegmentSummary) => {
+    const stub = ownStubs.get(wanted.segment)
+    // An equal stub stays as it is: this node may be fetching its segment right now.
+    if (stub !== undefined && sameSegment(stub, wanted)) return false
+    if (wanted.nextToken > active && wanted.nextToken <= end) return false
+    return !full.some(({ segment, nextToken }) => segment < wanted.nextToken && nextToken > wanted.segment)
+  }
+  return new Set(
+    manifest.segments
+      .filter(wanted => theirs.has(wanted.segment) && replacesNoEvents(wanted))
+      .map(({ segment }) => segment)
+  )
+}

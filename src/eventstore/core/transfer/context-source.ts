@@ -1,0 +1,134 @@
+import { join } from 'node:path'
+import type { GroupPosition, StateSource } from '../../../consensus/index.js'
+import type { Clock } from '../../../kernel/index.js'
+import { openIfExists, type ReadCache, type SegmentSummary, segmentFileName } from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import type { PinnedSegment } from '../backup/pinned-state.js'
+import { decodeHave, encodeManifest, type Manifest } from './manifest.js'
+import { encodePiece } from './pieces.js'
+import type { SegmentPlace } from './segment-install.js'
+import type { StateWalk } from './state-walk.js'
+
+export interface ContextSourceOptions extends SegmentPlace {
+  readonly position: GroupPosition
+  readonly manifest: Manifest
+  /** In the order of the manifest. */
+  readonly pinned: readonly PinnedSegment[]
+  /** Reads the keys of the state at that position. */
+  readonly walk: StateWalk
+  readonly slots: ReadCache['slots']
+  readonly clock: Clock
+  readonly onRelease: () => void
+}
+
+const CHUNK_BYTES = 512 * 1024
+/** Well below the time after which a receiver gives a silent sender up. */
+const VERIFY_MS_MAX = 5000
+
+/**
+ * The state of a context at its newest checkpoint, to be sent to a peer. Appends and later checkpoints do not change it: files only grow
+ * after the bytes that the manifest names, and the iterators show the keys as they were.
+ */
+export class ContextSource implements StateSource {
+  readonly position: GroupPosition
+  readonly manifest: Buffer
+  #released = false
+
+  constructor(private readonly options: ContextSourceOptions) {
+    this.position = options.position
+    this.manifest = encodeManifest(options.manifest)
+  }
+
+  async *pieces(have: Buffer): AsyncGenerator<Buffer> {
+    const { segments } = this.options.manifest
+    const answer = decodeHave(have)
+    if (answer.segments.length !== segments.length)
+      throw new ServerError(
+        'AXONIQ-2200',
+        `A peer answered for ${answer.segments.length} event segments, but the offered state has ${segments.length}`
+      )
+    for (const [place, segment] of segments.entries())
+      yield* this.#chunks(place, segment, answer.segments[place]!)
+    this.#assertPinned()
+    for await (const piece of this.options.walk.pieces(answer.ranges)) {
+      this.#assertPinned()
+      yield encodePiece(piece)
+    }
+  }
+
+  release(): void {
+    if (this.#released) return
+    this.#released = true
+    // Closing fails only when the iterators or the store are closed already; then there is nothing to release.
+    this.options.walk.close().catch(() => {})
+    this.options.onRelease()
+  }
+
+  async *#chunks(place: number, segment: SegmentSummary, from: number): AsyncGenerator<Buffer> {
+    if (from >= segment.fileLength) return
+    const { fetch } = this.options.pinned[place]!
+    if (fetch !== undefined) return yield* this.#relay(place, from, fetch(from))
+    await this.#awaitIntact(this.options.pinned[place]!)
+    const file = await this.#open(segment)
+    try {
+      for (let offset = from; offset < segment.fileLength; ) {
+        this.#assertPinned()
+        const bytes = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, segment.fileLength - offset))
+        const count = await this.options.slots.run(() => file.read(bytes, offset))
+        if (count < bytes.length) throw this.#gone(segment)
+        yield encodePiece({ kind: 'segment', place, offset, bytes })
+        offset += count
+      }
+    } finally {
+      await file.close()
+    }
+  }
+
+  /** The receiver verifies each file too. So a slow check need not be awaited: if it finds corruption, the next attempt knows. */
+  async #awaitIntact({ verify, isIntact, path }: PinnedSegment): Promise<void> {
+    await new Promise<void>(resolve => {
+      const timer = this.options.clock.after(VERIFY_MS_MAX, resolve)
+      const end = () => {
+        timer.cancel()
+        resolve()
+      }
+      verify().then(end, end)
+    })
+    if (isIntact()) return
+    throw new ServerError(
+      'AXONIQ-9000',
+      `Event segment ${path} is damaged, and is not sent to a peer until it is repaired: see "myelin status"`
+    )
+  }
+
+  async *#relay(place: number, from: number, pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    let offset = from
+    for await (const bytes of pieces) {
+      this.#assertPinned()
+      yield encodePiece({ kind: 'segment', place, offset, bytes })
+      offset += bytes.length
+    }
+  }
+
+  async #open(segment: SegmentSummary) {
+    const file = await openIfExists(this.options.fs, this.#path(segment))
+    if (file === undefined) throw this.#gone(segment)
+    return file
+  }
+
+  #gone(segment: SegmentSummary): ServerError {
+    return new ServerError(
+      'AXONIQ-9000',
+      `Event segment ${this.#path(segment)} was deleted while it was being sent to a peer: the transfer begins again with the segments that are left`
+    )
+  }
+
+  #path({ segment }: SegmentSummary): string {
+    return join(this.options.directory, segmentFileName(segment, this.options.suffix))
+  }
+
+  #assertPinned(): void {
+    if (this.#released)
+      throw new ServerError('AXONIQ-9500', `The state in ${this.options.directory} is no longer being sent`)
+  }
+}

@@ -1,0 +1,312 @@
+import { join } from 'node:path'
+import type { GroupPosition, StateSink, StateSource, StateTransfer } from '../../../consensus/index.js'
+import type { Clock, Logger, Timer } from '../../../kernel/index.js'
+import { type KeyValueStore, type SegmentSummary, segmentFileName } from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import { savedFeatures } from '../../assemble.js'
+import { firstTokenOf } from '../../features/retention/retention-state.js'
+import type { PinnedContext } from '../backup/pinned-state.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import type { ContextCheckpoint, ContextState } from '../context-state.js'
+import { ReturnedSegments } from '../preserved/returned-segments.js'
+import { firstKeySpace, otherKeySpace } from '../state/keys.js'
+import { ContextSink, type Staging } from './context-sink.js'
+import { ContextSource } from './context-source.js'
+import { requireContinuation } from './continuation.js'
+import { decodeManifest, MANIFEST_FORMAT, PLAIN_FORMAT } from './manifest.js'
+import { incomingName, nextIncoming, removeIncoming } from './segment-install.js'
+import { SegmentStaging } from './segment-staging.js'
+import { StateStaging } from './state-staging.js'
+import { StateWalk } from './state-walk.js'
+
+/** The running context whose state is sent or replaced. */
+export interface TransferableContext {
+  readonly group: number
+  readonly state: ContextState
+  /** Resolves when the keys of an earlier state are removed. */
+  purged(): Promise<void>
+  /** Replaces the state of this node with the received one, completely or not at all. */
+  install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void>
+}
+
+export interface ContextTransferOptions {
+  readonly store: KeyValueStore
+  readonly checkpointer: Checkpointer
+  /** Removes all keys of a key space. */
+  readonly purge: (keySpace: number) => Promise<void>
+  readonly clock: Clock
+  readonly log: Logger
+  /** A transfer is refused at its beginning if it would leave less free space than this on the disk. */
+  readonly freeBytesMin: number
+}
+
+export interface ContextTransferStats {
+  openSources: number
+  installs: number
+  aborts: number
+}
+
+const SOURCES_MAX = 4
+/** A context with at most so many bytes of events has a small state. */
+const SMALL_BYTES_MAX = 4 * 1024 * 1024
+/** How long the data of an interrupted transfer is kept for the next attempt. */
+const STAGING_KEPT_MS = 10 * 60_000
+
+/** Sends the state of a context to peers, and receives it from a peer. */
+export class ContextTransfer implements StateTransfer {
+  readonly stats: ContextTransferStats = { openSources: 0, installs: 0, aborts: 0 }
+  #staging: Staging | undefined
+  #sink: ContextSink | undefined
+  /** Retention must not drop the files that a received state was compared with. */
+  #releaseOwn = () => {}
+  #discarding: Promise<void> = Promise.resolve()
+  #discardTimer: Timer | undefined
+  #installing: Promise<unknown> = Promise.resolve()
+  #isInstalling = false
+  #isReady = false
+  #closed = false
+
+  constructor(
+    private readonly context: TransferableContext,
+    private readonly options: ContextTransferOptions
+  ) {}
+
+  /** Allows transfers. Called once the context takes part in checkpoints, which transfers need. */
+  begin(): void {
+    this.#isReady = true
+  }
+
+  get isRunning(): boolean {
+    return this.stats.openSources > 0 || this.#sink !== undefined
+  }
+
+  /** Removes what earlier transfers have left: the data of an interrupted one, and the keys of a replaced state. */
+  async discardReceived(): Promise<void> {
+    this.#discardTimer?.cancel()
+    const discarding = this.#discarding.then(() => this.#discard())
+    this.#discarding = discarding.catch(() => {})
+    await discarding
+    await this.context.purged()
+  }
+
+  async openSource(atLeast = 1): Promise<StateSource> {
+    const { checkpointer } = this.options
+    this.#assertReady()
+    if (this.stats.openSources >= SOURCES_MAX)
+      throw new ServerError(
+        'AXONIQ-1900',
+        `The state of ${this.#name} is already being sent to ${SOURCES_MAX} peers: try again later`
+      )
+    this.stats.openSources++
+    try {
+      await checkpointer.reach(this.context.group, atLeast)
+      return await checkpointer.between(() => this.#source(this.pin(atLeast)))
+    } catch (error) {
+      this.stats.openSources--
+      throw error
+    }
+  }
+
+  /** Describes the newest checkpoint, which must contain the log index `atLeast`. Must run between two checkpoints. */
+  pin(atLeast = 1): PinnedContext {
+    this.#assertReady()
+    const { state, group } = this.context
+    const newest = this.options.checkpointer.newest(group)
+    if (newest === undefined || newest.position.index < Math.max(atLeast, 1))
+      throw new ServerError(
+        'AXONIQ-7000',
+        `${this.#name} has no checkpoint yet that contains log index ${atLeast}`
+      )
+    const { contextId, directory, suffix } = state.options
+    const {
+      keySpace = firstKeySpace(contextId),
+      installed: _,
+      ...checkpoint
+    } = newest.payload as ContextCheckpoint
+    const { old, integrity } = state.segments
+    const segments = this.#segmentsAt(checkpoint.segments, firstTokenOf(checkpoint)).map(summary => ({
+      path: join(directory, segmentFileName(summary.segment, suffix)),
+      summary,
+      isIntact: () => !integrity.isCorrupt(summary.segment),
+      verify: async () => {
+        await integrity.check(summary.segment)
+        if (!integrity.isCorrupt(summary.segment)) return 'intact' as const
+        return (await integrity.awaitRepair(summary.segment)) ? ('repaired' as const) : ('corrupt' as const)
+      },
+      ...(old.isDropped(summary.segment) && { fetch: (from: number) => old.pieces(summary, from) })
+    }))
+    return { group, position: newest.position, checkpoint, keySpace, segments, hold: () => old.hold() }
+  }
+
+  isSmall(manifest?: Buffer): boolean {
+    const segments =
+      manifest === undefined ? this.context.state.segments.summaries() : decodeManifest(manifest).segments
+    return segments.reduce((sum, { fileLength }) => sum + fileLength, 0) <= SMALL_BYTES_MAX
+  }
+
+  async openSink(): Promise<StateSink> {
+    this.#assertReady()
+    this.#assertNoSink()
+    const returned = await new ReturnedSegments(this.context.state.options).find()
+    const staging = await this.#openStaging(returned?.directory)
+    const sink = new ContextSink({
+      contextId: this.context.state.options.contextId,
+      staging,
+      store: this.context.state.options.store,
+      ownSegments: async () => returned?.segments ?? this.#ownSegments(),
+      isDropped: segment =>
+        returned?.dropped.has(segment) ?? this.context.state.segments.old.isDropped(segment),
+      isCorrupt: segment =>
+        returned === undefined && this.context.state.segments.integrity.isCorrupt(segment),
+      refuse: bytes => this.#refuse(bytes),
+      requireContinuation: received => this.#requireContinuation(received, staging),
+      install: (position, checkpoint) => this.#install(position, checkpoint),
+      onEnd: installed => this.#ended(installed)
+    })
+    this.#assertReady()
+    this.#assertNoSink()
+    this.#sink = sink
+    this.#releaseOwn = this.context.state.segments.old.hold()
+    return sink
+  }
+
+  /** Waits for a running install, and for a piece that is being written. Data of an unfinished transfer is removed at the next start. */
+  async close(): Promise<void> {
+    this.#closed = true
+    this.#discardTimer?.cancel()
+    await this.#installing
+    await this.#sink?.close()
+    await this.#discarding
+  }
+
+  get #name(): string {
+    return `context ${this.context.state.options.name}`
+  }
+
+  #assertReady(): void {
+    if (this.#isReady && !this.#closed && !this.#isInstalling) return
+    throw new ServerError('AXONIQ-1900', `${this.#name} is being opened, closed or replaced: try again`)
+  }
+
+  #assertNoSink(): void {
+    if (this.#sink !== undefined)
+      throw new ServerError('AXONIQ-1900', `${this.#name} already receives the state of a peer`)
+  }
+
+  #source({ position, checkpoint, keySpace, segments, hold }: PinnedContext): StateSource {
+    const { state } = this.context
+    const { contextId } = state.options
+    const walk = new StateWalk(this.options.store, keySpace)
+    const release = hold()
+    return new ContextSource({
+      ...state.options,
+      pinned: segments,
+      position,
+      manifest: {
+        format: checkpoint.retention === undefined ? PLAIN_FORMAT : MANIFEST_FORMAT,
+        contextId,
+        segments: segments.map(({ summary }) => summary),
+        dropped: segments.filter(({ fetch }) => fetch !== undefined).map(({ summary }) => summary.segment),
+        ...savedFeatures(checkpoint)
+      },
+      walk,
+      slots: state.options.cache.slots,
+      onRelease: () => {
+        release()
+        this.stats.openSources--
+      }
+    })
+  }
+
+  #segmentsAt(at: ContextCheckpoint['segments'], firstToken: number): SegmentSummary[] {
+    const { segments } = this.context.state
+    const full = segments
+      .summaries()
+      .filter(({ segment, nextToken }) => segment < at.segment && nextToken > firstToken)
+    const isWhole = full.every(({ nextToken }, i) => nextToken === (full[i + 1]?.segment ?? at.segment))
+    const begins = full[0]?.segment ?? at.segment
+    if (!isWhole || begins > firstToken || at.recordsCrc === undefined)
+      throw new ServerError(
+        'AXONIQ-9000',
+        `An event segment of ${this.#name} is damaged: this node cannot send its state to a peer, or back it up`
+      )
+    const { segment, length, nextToken, recordsCrc } = at
+    return [...full, { segment, nextToken, dataLength: length, fileLength: length, recordsCrc }]
+  }
+
+  async #ownSegments(): Promise<readonly SegmentSummary[]> {
+    const { segments } = this.context.state
+    const own = segments.summaries()
+    await segments.flush()
+    return own
+  }
+
+  async #requireContinuation(received: readonly SegmentSummary[], staging: Staging): Promise<void> {
+    const { options, segments } = this.context.state
+    const isDropped = (segment: number) => segments.old.isDropped(segment)
+    const own = { place: options, segments: await this.#ownSegments(), isDropped }
+    await requireContinuation(own, received, staging.segments)
+  }
+
+  async #openStaging(ownDirectory: string | undefined): Promise<Staging> {
+    this.#discardTimer?.cancel()
+    await this.context.purged()
+    await this.#discarding
+    if (this.#staging !== undefined) return this.#staging
+    const { state, group } = this.context
+    const newest = this.options.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
+    const incoming = incomingName(nextIncoming(newest?.installed))
+    this.#staging = {
+      segments: new SegmentStaging({ ...state.options, incoming, ownDirectory }),
+      state: new StateStaging(this.options.store, otherKeySpace(state.keySpace), this.options.purge)
+    }
+    return this.#staging
+  }
+
+  async #refuse(bytes: number): Promise<string | undefined> {
+    const { fs, directory } = this.context.state.options
+    const free = await fs.freeBytes(join(directory, '..'))
+    if (free - bytes >= this.options.freeBytesMin) return undefined
+    return `The state from a peer needs ${bytes} more bytes, but the disk of ${directory} has ${free} bytes free, and ${this.options.freeBytesMin} must stay free (myelin.storage.free-bytes-min): free some space`
+  }
+
+  async #install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
+    if (this.#closed) throw new ServerError('AXONIQ-9500', `${this.#name} is being closed`)
+    this.#isInstalling = true
+    const installing = this.context.install(position, checkpoint)
+    this.#installing = installing.catch(() => {})
+    try {
+      await installing
+    } finally {
+      this.#isInstalling = false
+    }
+  }
+
+  async #ended(installed: boolean): Promise<void> {
+    this.#sink = undefined
+    this.#releaseOwn()
+    if (installed) {
+      this.stats.installs++
+      this.#staging = undefined
+      return
+    }
+    this.stats.aborts++
+    if (!this.#closed)
+      this.#discardTimer = this.options.clock.after(STAGING_KEPT_MS, () => {
+        this.#discarding = this.#discard().catch(error =>
+          this.options.log.warn(
+            { context: this.#name, error },
+            'the data of an interrupted transfer could not be removed; the next start removes it'
+          )
+        )
+      })
+  }
+
+  async #discard(): Promise<void> {
+    const staging = this.#staging
+    if (staging === undefined || this.#sink !== undefined) return
+    this.#staging = undefined
+    await removeIncoming(this.context.state.options)
+    await this.options.purge(staging.state.keySpace)
+  }
+}

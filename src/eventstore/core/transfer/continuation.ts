@@ -1,0 +1,52 @@
+import { isDeepStrictEqual } from 'node:util'
+import {
+  ClosedSegments,
+  ForkedStateError,
+  type SegmentSummary,
+  StorageDamagedError,
+  stampAt,
+  type TransactionStamp
+} from '../../../storage/index.js'
+import type { SegmentPlace } from './segment-install.js'
+import type { SegmentStaging } from './segment-staging.js'
+
+export interface OwnEvents {
+  readonly place: SegmentPlace
+  /** Completely written to their files. */
+  readonly segments: readonly SegmentSummary[]
+  readonly isDropped: (segment: number) => boolean
+}
+
+/**
+ * Throws a `ForkedStateError` unless the received segments contain this replica's last transaction, with the same tokens, log index, term
+ * and time. These fields do not depend on segment sizes or transformations. Normally nothing is read, because the received segment was
+ * built on this replica's own bytes.
+ *
+ * Passes if there is nothing to compare: retention has removed the transaction on either side, or this replica's file is corrupt.
+ */
+export async function requireContinuation(
+  own: OwnEvents,
+  received: readonly SegmentSummary[],
+  staging: Pick<SegmentStaging, 'continues' | 'stampAt'>
+): Promise<void> {
+  const last = own.segments.findLast(({ dataLength }) => dataLength > 0)
+  if (last === undefined) return
+  const token = last.nextToken - 1
+  const { nextToken } = received.at(-1)!
+  if (token >= nextToken)
+    throw new ForkedStateError(`This node has ${token + 1} events, and the leader's state only ${nextToken}`)
+  if (own.isDropped(last.segment) || staging.continues(last)) return
+  const theirs = await staging.stampAt(token)
+  const mine = theirs && (await lastStampOf(own.place, last))
+  if (mine !== undefined && !isDeepStrictEqual(mine, theirs))
+    throw new ForkedStateError(`The leader's state has another event with token ${token} than this node`)
+}
+
+async function lastStampOf(place: SegmentPlace, last: SegmentSummary): Promise<TransactionStamp | undefined> {
+  try {
+    return await stampAt(last.nextToken - 1, visit => new ClosedSegments(place).scan(last, visit))
+  } catch (error) {
+    if (error instanceof StorageDamagedError) return undefined
+    throw error
+  }
+}

@@ -1,0 +1,114 @@
+import { crc32 } from 'node:zlib'
+import type { GroupPosition, StateSink, StateSource, StateTransfer } from '../../../consensus/index.js'
+import { ServerError } from '../../../wire/index.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
+
+export interface PayloadTransferOptions {
+  readonly group: number
+  readonly checkpointer: Checkpointer
+  /** The reason why no state can be received now; undefined when it can. */
+  readonly refuse: () => string | undefined
+  /** Called when the payload is durable. Must replace the state in memory synchronously. */
+  readonly installed: (payload: unknown, position: GroupPosition) => void
+}
+
+interface PayloadManifest {
+  readonly bytes: number
+  readonly checksum: number
+}
+
+const PIECE_BYTES = 512 * 1024
+const PAYLOAD_BYTES_MAX = 64 * 1024 * 1024
+const NOTHING = Buffer.alloc(0)
+
+/** For a state machine whose whole state is the payload of its checkpoint. This is small, so that each attempt sends all of it. */
+export class PayloadTransfer implements StateTransfer {
+  /** A payload says nothing about the entries that led to it. */
+  readonly recentDigestsMax = 256
+  #isTaking = false
+
+  constructor(private readonly options: PayloadTransferOptions) {}
+
+  isSmall(): boolean {
+    return true
+  }
+
+  async openSource(atLeast = 1): Promise<StateSource> {
+    const { checkpointer, group } = this.options
+    await checkpointer.reach(group, atLeast)
+    const newest = checkpointer.newest(group)
+    if (newest === undefined || newest.position.index < Math.max(atLeast, 1))
+      throw new ServerError(
+        'AXONIQ-7000',
+        `group ${group} has no checkpoint yet that contains log index ${atLeast}`
+      )
+    const bytes = Buffer.from(JSON.stringify(newest.payload), 'utf8')
+    const manifest: PayloadManifest = { bytes: bytes.length, checksum: crc32(bytes) }
+    return {
+      position: newest.position,
+      manifest: Buffer.from(JSON.stringify(manifest), 'utf8'),
+      async *pieces() {
+        for (let at = 0; at < bytes.length; at += PIECE_BYTES) yield bytes.subarray(at, at + PIECE_BYTES)
+      },
+      release: () => {}
+    }
+  }
+
+  async openSink(): Promise<StateSink> {
+    const refusal = this.#isTaking ? 'it already receives one' : this.options.refuse()
+    if (refusal !== undefined)
+      throw new ServerError('AXONIQ-1900', `group ${this.options.group} cannot receive a state: ${refusal}`)
+    this.#isTaking = true
+    return new PayloadSink(this.options, () => {
+      this.#isTaking = false
+    })
+  }
+}
+
+class PayloadSink implements StateSink {
+  #manifest: PayloadManifest | undefined
+  #parts: Buffer[] = []
+  #bytes = 0
+
+  constructor(
+    private readonly options: PayloadTransferOptions,
+    private readonly onEnd: () => void
+  ) {}
+
+  async begin(bytes: Buffer): Promise<Buffer> {
+    this.#manifest = JSON.parse(bytes.toString('utf8')) as PayloadManifest
+    this.#parts = []
+    this.#bytes = 0
+    if (this.#manifest.bytes > PAYLOAD_BYTES_MAX)
+      throw new ServerError(
+        'AXONIQ-2200',
+        `A peer offers a state of ${this.#manifest.bytes} bytes, but at most ${PAYLOAD_BYTES_MAX} are accepted`
+      )
+    return NOTHING
+  }
+
+  async write(piece: Buffer): Promise<void> {
+    this.#bytes += piece.length
+    if (this.#bytes > (this.#manifest?.bytes ?? 0)) throw notWhole()
+    this.#parts.push(Buffer.from(piece))
+  }
+
+  async commit(position: GroupPosition): Promise<void> {
+    const bytes = Buffer.concat(this.#parts)
+    if (bytes.length !== this.#manifest?.bytes || crc32(bytes) !== this.#manifest.checksum) throw notWhole()
+    const payload: unknown = JSON.parse(bytes.toString('utf8'))
+    const { checkpointer, group } = this.options
+    await checkpointer.replace(group, { position, payload })
+    this.options.installed(payload, position)
+    this.onEnd()
+  }
+
+  async abort(): Promise<void> {
+    this.#parts = []
+    this.onEnd()
+  }
+}
+
+function notWhole(): ServerError {
+  return new ServerError('AXONIQ-2200', 'The state from a peer is incomplete or damaged')
+}

@@ -1,0 +1,111 @@
+import { join } from 'node:path'
+import {
+  type FileSystem,
+  isStubFile,
+  parseSegmentFileName,
+  removeSegments,
+  replaceEventFile,
+  type SegmentCheckpoint,
+  STAGING_DIRECTORY,
+  segmentFileName,
+  unlinkEventFile
+} from '../../../storage/index.js'
+import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
+
+export interface SegmentPlace {
+  readonly fs: FileSystem
+  /** Directory of the context. */
+  readonly directory: string
+  readonly suffix: string
+}
+
+/**
+ * Stored in a checkpoint whose state came from a peer. The files were received in a separate directory, and some may still have to be moved
+ * to the directory of the context.
+ */
+export interface InstalledSegments {
+  /** Name below the directory of the context. */
+  readonly directory: string
+  /** First tokens of all segments of the state. */
+  readonly segments: readonly number[]
+  /** Those of them that are taken from the folder `RETURNED`. */
+  readonly returned?: readonly number[]
+}
+
+/** The folder with the files that a member has brought back from a preserved store. */
+export const RETURNED = 'returned'
+
+const INCOMING = 'incoming-'
+
+export function incomingName(number: number): string {
+  return INCOMING + number
+}
+
+/** The number for the next incoming directory. It differs from the one that the checkpoint names. */
+export function nextIncoming(installed: InstalledSegments | undefined): number {
+  return installed === undefined ? 1 : Number(installed.directory.slice(INCOMING.length)) + 1
+}
+
+/**
+ * Moves the files of an installed state to the directory of the context, and removes event files that are not part of this state. A file
+ * goes to quarantine if the state has only stubs for some of its events. The state is already valid, because the checkpoint is stored. So
+ * this can run again after a crash, and has no effect once it is finished.
+ */
+export async function finishInstall(
+  place: ReplicaDirectory,
+  { installed, segments }: { readonly installed?: InstalledSegments; readonly segments: SegmentCheckpoint }
+): Promise<void> {
+  if (installed === undefined) return
+  const { fs, directory, suffix } = place
+  const pathOf = (segment: number, folder = '') => join(directory, folder, segmentFileName(segment, suffix))
+  const tokensIn = async (folder: string) =>
+    (await fs.list(join(directory, folder))).flatMap(name => parseSegmentFileName(name, suffix) ?? [])
+  const arriving = new Map<number, string>()
+  for (const segment of await tokensIn(installed.directory))
+    arriving.set(segment, pathOf(segment, installed.directory))
+  for (const segment of installed.returned === undefined ? [] : await tokensIn(RETURNED))
+    if (installed.returned!.includes(segment)) arriving.set(segment, pathOf(segment, RETURNED))
+
+  const own = await tokensIn('')
+  const kept = new Set(installed.segments.filter(segment => !arriving.has(segment)))
+  // Earlier segments are left to retention. Later ones were begun after the install, and the log may have lost their events.
+  const isOutgoing = (segment: number) =>
+    arriving.has(segment) ||
+    (!kept.has(segment) && segment >= installed.segments[0]! && segment < segments.nextToken)
+  const hasStubBetween = async (from: number, to: number) => {
+    for (const [i, segment] of installed.segments.slice(0, -1).entries()) {
+      const overlaps = segment < to && installed.segments[i + 1]! > from
+      if (overlaps && (await holdsNoEvents(fs, arriving.get(segment) ?? pathOf(segment)))) return true
+    }
+    return false
+  }
+  const irreplaceable: string[] = []
+  for (const [i, segment] of own.entries()) {
+    if (!isOutgoing(segment) || (await isStubFile(fs, pathOf(segment)))) continue
+    if (await hasStubBetween(segment, own[i + 1] ?? segments.nextToken)) irreplaceable.push(pathOf(segment))
+  }
+  await quarantineFiles(place, 'replaced', irreplaceable)
+
+  for (const segment of own.filter(segment => isOutgoing(segment) && !arriving.has(segment)))
+    await unlinkEventFile(fs, pathOf(segment), { kind: 'successor' })
+  for (const [segment, from] of arriving)
+    await replaceEventFile(fs, { from, path: pathOf(segment) }, { kind: 'successor' })
+  await fs.syncDirectory(directory)
+  await removeIncoming(place)
+}
+
+async function holdsNoEvents(fs: FileSystem, path: string): Promise<boolean> {
+  return !(await fs.exists(path)) || isStubFile(fs, path)
+}
+
+/** Removes the incoming directories of finished and interrupted transfers. */
+export async function removeIncoming({ fs, directory, suffix }: SegmentPlace): Promise<void> {
+  for (const name of await fs.list(directory)) {
+    if (isIncoming(name))
+      await removeSegments({ fs, directory: join(directory, name), suffix }, { kind: 'staging' })
+  }
+}
+
+export function isIncoming(name: string): boolean {
+  return STAGING_DIRECTORY.test(name)
+}

@@ -1,0 +1,275 @@
+import assert from 'node:assert'
+import { join } from 'node:path'
+import type { Logger } from '../../../kernel/index.js'
+import {
+  ClosedSegments,
+  type OpenFile,
+  type SegmentSummary,
+  StorageDamagedError,
+  sameSegment,
+  segmentFileName,
+  stampAt,
+  type TransactionStamp,
+  truncateEventFile,
+  unlinkEventFile,
+  verifySegment,
+  writeStub
+} from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import type { SegmentPiece } from './pieces.js'
+import type { InstalledSegments, SegmentPlace } from './segment-install.js'
+
+export interface SegmentStagingOptions extends SegmentPlace {
+  /** Name of a directory below the context's. Events are never read from there. */
+  readonly incoming: string
+  /** Where this node's own files are, if not in the directory of the context. */
+  readonly ownDirectory?: string | undefined
+  readonly log: Logger
+  readonly onStorageFailure: (error: unknown) => void
+}
+
+/** A file in the incoming directory. */
+interface Staged {
+  length: number
+  /** Set once the whole file was read and matches this summary. */
+  verified: SegmentSummary | undefined
+  /** Bytes that were copied from this node's own file, and not sent by the peer. */
+  copied: number
+}
+
+const COPY_BYTES = 1024 * 1024
+
+/** The segments of a state that is being received. Full segments that this node already has stay in their place. */
+export class SegmentStaging {
+  readonly #staged = new Map<number, Staged>()
+  /** Segments of this node whose content differs from the peer's. They are not copied again. */
+  readonly #distrusted = new Set<number>()
+  #wanted: readonly SegmentSummary[] = []
+  /** Places in the manifest whose segments this node already has, full and equal. */
+  #own = new Set<number>()
+  /** First tokens of the stubs in the incoming directory. */
+  readonly #stubs: number[] = []
+  #open: { readonly segment: number; readonly file: OpenFile } | undefined
+
+  constructor(private readonly options: SegmentStagingOptions) {}
+
+  /** Returns how many bytes of each wanted segment are already here. `own` are this node's segments, completely written to their files. */
+  async begin(
+    wanted: readonly SegmentSummary[],
+    own: readonly SegmentSummary[],
+    stubs: ReadonlySet<number>
+  ): Promise<number[]> {
+    await this.options.fs.createDirectory(this.#directory)
+    await this.#removeUnwanted(wanted)
+    for (const segment of this.#stubs.splice(0)) await this.#remove(segment)
+    this.#wanted = wanted
+    this.#own = new Set()
+    const have: number[] = []
+    for (const [place, segment] of wanted.entries()) {
+      const mine = own.find(each => each.segment === segment.segment)
+      const bytes = await this.#prepare(place, segment, mine)
+      const isStub = bytes < segment.fileLength && stubs.has(segment.segment)
+      if (isStub) await this.#stub(place, segment)
+      have.push(isStub ? segment.fileLength : bytes)
+    }
+    return have
+  }
+
+  async write({ place, offset, bytes }: SegmentPiece): Promise<void> {
+    const segment = this.#wanted[place]
+    assert(segment !== undefined && !this.#own.has(place), 'a piece belongs to a segment that is missing')
+    const staged = this.#stagedOf(segment.segment)
+    const known = staged.length - offset
+    if (known < 0 || offset + bytes.length > segment.fileLength)
+      throw new ServerError(
+        'AXONIQ-2200',
+        `A piece of event segment ${segment.segment} does not follow on the one before`
+      )
+    if (known >= bytes.length) return
+    const file = await this.#fileOf(segment.segment)
+    await file.write([bytes.subarray(known)], staged.length)
+    staged.length = offset + bytes.length
+    if (staged.length === segment.fileLength) await this.#finish(segment, staged)
+  }
+
+  get complete(): boolean {
+    return this.#wanted.every((segment, place) => this.#isHere(segment, place))
+  }
+
+  /** True if the complete state is known to have all bytes of this segment of the node, because it was built on them. */
+  continues(mine: SegmentSummary): boolean {
+    if (this.#wanted.some(wanted => sameSegment(wanted, mine))) return true
+    const staged = this.#staged.get(mine.segment)
+    return staged !== undefined && staged.copied >= mine.dataLength
+  }
+
+  /** The transaction of the complete state that holds the token. Undefined: its segment was not received, or only as a stub. */
+  async stampAt(token: number): Promise<TransactionStamp | undefined> {
+    const wanted = this.#wanted.findLast(({ segment }) => segment <= token)
+    if (wanted === undefined || !this.#staged.has(wanted.segment)) return undefined
+    const files = new ClosedSegments({ ...this.options, directory: this.#directory })
+    return stampAt(token, visit => files.scan(wanted, visit))
+  }
+
+  /** Makes the names of the received files durable. After this, they only have to be moved to the directory of the context. */
+  async seal(): Promise<InstalledSegments> {
+    await this.close()
+    await this.options.fs.syncDirectory(this.#directory)
+    await this.options.fs.syncDirectory(this.options.directory)
+    const { incoming, ownDirectory } = this.options
+    const segments = this.#wanted.map(({ segment }) => segment)
+    const returned = ownDirectory && {
+      returned: segments.filter((segment, place) => this.#own.has(place) && !this.#stubs.includes(segment))
+    }
+    return { directory: incoming, segments, ...returned }
+  }
+
+  async close(): Promise<void> {
+    const open = this.#open
+    this.#open = undefined
+    await open?.file.close()
+  }
+
+  get #directory(): string {
+    return join(this.options.directory, this.options.incoming)
+  }
+
+  async #stub(place: number, wanted: SegmentSummary): Promise<void> {
+    await this.#remove(wanted.segment)
+    this.#stubs.push(wanted.segment)
+    await writeStub(this.options.fs, this.#path(wanted.segment), wanted)
+    this.#own.add(place)
+  }
+
+  async #prepare(place: number, wanted: SegmentSummary, mine: SegmentSummary | undefined): Promise<number> {
+    const isMineWhole = mine !== undefined && mine.fileLength > mine.dataLength
+    if (isMineWhole && sameSegment(mine, wanted) && !this.#staged.has(wanted.segment)) {
+      this.#own.add(place)
+      return wanted.fileLength
+    }
+    if (!this.#staged.has(wanted.segment) && mine !== undefined && !this.#distrusted.has(wanted.segment))
+      await this.#copyOwn(wanted, mine)
+    const staged = this.#staged.get(wanted.segment)
+    if (staged === undefined) return 0
+    if (staged.verified !== undefined && sameSegment(staged.verified, wanted)) return wanted.fileLength
+    await this.#cutTo(wanted, staged)
+    if (staged.length === wanted.fileLength) await this.#finish(wanted, staged).catch(unlessDamaged)
+    return this.#staged.get(wanted.segment)?.length ?? 0
+  }
+
+  /**
+   * Copies the beginning of this node's own segment, because it normally has the same records as the peer's. If it has not, the check of
+   * the whole file finds this.
+   */
+  async #copyOwn(wanted: SegmentSummary, mine: SegmentSummary): Promise<void> {
+    const length = Math.min(mine.dataLength, wanted.dataLength)
+    if (length === 0 || mine.version !== wanted.version) return
+    const source = await this.options.fs.open(this.#ownPath(wanted.segment), 'read')
+    try {
+      const file = await this.#fileOf(wanted.segment)
+      const staged = this.#stagedOf(wanted.segment)
+      while (staged.length < length) {
+        const bytes = Buffer.allocUnsafe(Math.min(COPY_BYTES, length - staged.length))
+        const count = await source.read(bytes, staged.length)
+        if (count === 0) break
+        await file.write([bytes.subarray(0, count)], staged.length)
+        staged.length += count
+        staged.copied = staged.length
+      }
+    } finally {
+      await source.close()
+    }
+  }
+
+  /**
+   * Shortens a received file to the records of the wanted segment. The segment may have had another length when the file was received, but
+   * the shorter version is always the beginning of the longer one.
+   */
+  async #cutTo(wanted: SegmentSummary, staged: Staged): Promise<void> {
+    staged.verified = undefined
+    if (staged.length <= wanted.dataLength) return
+    if (staged.length <= wanted.fileLength && wanted.fileLength > wanted.dataLength) return
+    const file = await this.#fileOf(wanted.segment)
+    await truncateEventFile(file, wanted.dataLength, { kind: 'staging' })
+    staged.length = wanted.dataLength
+    staged.copied = Math.min(staged.copied, staged.length)
+  }
+
+  async #finish(segment: SegmentSummary, staged: Staged): Promise<void> {
+    await this.#sync(segment.segment)
+    try {
+      await verifySegment(this.options.fs, this.#path(segment.segment), segment)
+      staged.verified = segment
+    } catch (error) {
+      if (staged.copied > 0) this.#distrusted.add(segment.segment)
+      await this.#remove(segment.segment)
+      this.options.log.warn(
+        { segment: segment.segment, error },
+        'a received event segment is damaged; the peer must send it again'
+      )
+      throw error
+    }
+  }
+
+  /** After a failed fsync the content of the file is unknown. The context stops, and discards what was staged when it is reopened. */
+  async #sync(segment: number): Promise<void> {
+    const file = await this.#fileOf(segment)
+    try {
+      await file.sync()
+    } catch (error) {
+      this.options.onStorageFailure(error)
+      throw error
+    }
+    await this.close()
+  }
+
+  #isHere(segment: SegmentSummary, place: number): boolean {
+    if (this.#own.has(place) || segment.fileLength === 0) return true
+    const verified = this.#staged.get(segment.segment)?.verified
+    return verified !== undefined && sameSegment(verified, segment)
+  }
+
+  #stagedOf(segment: number): Staged {
+    let staged = this.#staged.get(segment)
+    if (staged === undefined) {
+      staged = { length: 0, verified: undefined, copied: 0 }
+      this.#staged.set(segment, staged)
+    }
+    return staged
+  }
+
+  async #fileOf(segment: number): Promise<OpenFile> {
+    if (this.#open?.segment === segment) return this.#open.file
+    await this.close()
+    const path = this.#path(segment)
+    const isThere = await this.options.fs.exists(path)
+    const file = await this.options.fs.open(path, isThere ? 'write' : 'create')
+    this.#open = { segment, file }
+    return file
+  }
+
+  async #removeUnwanted(wanted: readonly SegmentSummary[]): Promise<void> {
+    const versions = new Map(wanted.map(({ segment, version = 0 }) => [segment, version]))
+    for (const { segment, version = 0 } of this.#wanted)
+      if (this.#staged.has(segment) && versions.get(segment) !== version) await this.#remove(segment)
+  }
+
+  async #remove(segment: number): Promise<void> {
+    await this.close()
+    this.#staged.delete(segment)
+    await unlinkEventFile(this.options.fs, this.#path(segment), { kind: 'staging' })
+  }
+
+  #path(segment: number): string {
+    return join(this.#directory, segmentFileName(segment, this.options.suffix))
+  }
+
+  #ownPath(segment: number): string {
+    const { directory, ownDirectory = directory, suffix } = this.options
+    return join(ownDirectory, segmentFileName(segment, suffix))
+  }
+}
+
+function unlessDamaged(error: unknown): void {
+  if (!(error instanceof StorageDamagedError)) throw error
+}

@@ -1,0 +1,153 @@
+import assert from 'node:assert'
+import { createHash } from 'node:crypto'
+import type { KeyValueStore } from '../../../storage/index.js'
+import { CONTEXT_KEY_KINDS } from '../../assemble.js'
+import { BUCKET_BYTES, contextBucket, prefixEnd } from '../state/keys.js'
+import type { StateRange } from './manifest.js'
+import { encodeItem, PIECE_BYTES_MAX, type RangePiece } from './pieces.js'
+
+type Item = readonly [key: Buffer, value: Buffer]
+
+/** A range ends with the item that reaches this size. */
+const RANGE_BYTES = 512 * 1024
+/** Leaves space in a piece for the longest key. */
+const PART_BYTES = PIECE_BYTES_MAX - 256 * 1024
+/** A range that has grown beyond this size is sent without being compared. */
+const COMPARED_BYTES_MAX = 4 * RANGE_BYTES
+const NOTHING = Buffer.alloc(0)
+
+/** The key without its key space: first the kind, then the rest. Relative keys sort in the same order as the keys. */
+export function relativeKey(key: Buffer): Buffer {
+  return Buffer.concat([key.subarray(0, 1), key.subarray(BUCKET_BYTES)])
+}
+
+export function absoluteKey(relative: Buffer, keySpace: number): Buffer {
+  return Buffer.concat([contextBucket(relative.readUInt8(0), keySpace), relative.subarray(1)])
+}
+
+export function rangeDigest(items: Buffer): string {
+  return createHash('sha256').update(items).digest('base64').slice(0, 24)
+}
+
+/** Iterates once over all keys of a key space, as they were when this object was created. */
+export class StateWalk {
+  readonly #iterators: AsyncIterator<Item>[]
+  /** The first read of each iterator, until it is taken. */
+  #firsts: (Promise<IteratorResult<Item>> | undefined)[] | undefined
+  #peeked: Item | undefined
+  #current = 0
+  #reading: Promise<unknown> = Promise.resolve()
+  #closed = false
+
+  /** Creates all iterators without waiting in between, so that they show the same state. Must run between two checkpoints. */
+  constructor(store: KeyValueStore, keySpace: number) {
+    this.#iterators = CONTEXT_KEY_KINDS.map(kind => {
+      const gte = contextBucket(kind, keySpace)
+      return store.iterate({ gte, lt: prefixEnd(gte) })[Symbol.asyncIterator]()
+    })
+  }
+
+  /** Waits for a running read, because an engine can't close an iterator while it reads. */
+  async close(): Promise<void> {
+    this.#closed = true
+    await this.#reading.catch(() => {})
+    for (const iterator of this.#iterators.splice(0)) await iterator.return?.()
+  }
+
+  /**
+   * All items, in ranges. Items of a range that are the same on the receiver are not sent. No range that is sent crosses a boundary of the
+   * receiver's ranges.
+   */
+  async *pieces(have: readonly StateRange[]): AsyncGenerator<RangePiece> {
+    let at: Buffer = NOTHING
+    for (const range of have) {
+      if (at.compare(range.start) < 0) yield* this.#changedUpTo(range.start)
+      yield* this.#compared(range)
+      if (isLast(range.end)) return
+      at = range.end
+    }
+    yield* this.#changedUpTo(undefined)
+  }
+
+  async *#changedUpTo(end: Buffer | undefined): AsyncGenerator<RangePiece> {
+    for (;;) {
+      const { items, last } = await this.#take(end, RANGE_BYTES)
+      const isWhole = !(await this.#hasItem(end))
+      yield* partsOf(isWhole ? (end ?? NOTHING) : last!, items)
+      if (isWhole) return
+    }
+  }
+
+  async *#compared(range: StateRange): AsyncGenerator<RangePiece> {
+    const end = isLast(range.end) ? undefined : range.end
+    const { items, last } = await this.#take(end, COMPARED_BYTES_MAX)
+    if (await this.#hasItem(end)) {
+      yield* partsOf(last!, items)
+      yield* this.#changedUpTo(end)
+      return
+    }
+    const bytes = Buffer.concat(items)
+    if (rangeDigest(bytes) === range.digest)
+      yield { kind: 'range', end: range.end, kept: true, more: false, items: NOTHING }
+    else yield* partsOf(range.end, items)
+  }
+
+  /** Takes items up to `end`, until they have `bytesMax` bytes; at least one if there is any. */
+  async #take(
+    end: Buffer | undefined,
+    bytesMax: number
+  ): Promise<{ items: Buffer[]; last: Buffer | undefined }> {
+    const items: Buffer[] = []
+    let bytes = 0
+    let last: Buffer | undefined
+    while (bytes < bytesMax && (await this.#hasItem(end))) {
+      const [key, value] = this.#peeked!
+      this.#peeked = undefined
+      last = key
+      const item = encodeItem(key, value)
+      items.push(item)
+      bytes += item.length
+    }
+    return { items, last }
+  }
+
+  /** Most kinds have no keys, so all iterators begin at the same time. */
+  async #next(): Promise<IteratorResult<Item>> {
+    if (this.#firsts === undefined) {
+      this.#firsts = this.#iterators.map(iterator => iterator.next())
+      await Promise.allSettled(this.#firsts)
+    }
+    const first = this.#firsts[this.#current]
+    this.#firsts[this.#current] = undefined
+    return first ?? this.#iterators[this.#current]!.next()
+  }
+
+  async #hasItem(end: Buffer | undefined): Promise<boolean> {
+    while (this.#peeked === undefined && this.#current < this.#iterators.length) {
+      assert(!this.#closed, 'a walk that is closed does not go on')
+      const reading = this.#next()
+      this.#reading = reading
+      const next = await reading
+      if (next.done === true) this.#current++
+      else this.#peeked = [relativeKey(next.value[0]), next.value[1]]
+    }
+    assert(!this.#closed, 'a walk that is closed does not go on')
+    if (this.#peeked === undefined) return false
+    return end === undefined || this.#peeked[0].compare(end) <= 0
+  }
+}
+
+/** The last range has an empty `end`: it goes up to the end of the key space. */
+export function isLast(end: Buffer): boolean {
+  return end.length === 0
+}
+
+function* partsOf(end: Buffer, items: readonly Buffer[]): Iterable<RangePiece> {
+  const bytes = Buffer.concat(items)
+  let offset = 0
+  do {
+    const part = bytes.subarray(offset, offset + PART_BYTES)
+    offset += part.length
+    yield { kind: 'range', end, kept: false, more: offset < bytes.length, items: part }
+  } while (offset < bytes.length)
+}

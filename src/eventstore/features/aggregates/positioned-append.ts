@@ -1,0 +1,127 @@
+import { aggregateOf, ServerError } from '../../../wire/index.js'
+import { checkSize } from '../../core/append/append-limits.js'
+import { storePositioned } from '../../core/append/stored-event.js'
+import type { TransactionScan } from '../../core/append/transaction-scan.js'
+import type { ContextState } from '../../core/context-state.js'
+import type { ContextStore } from '../../core/context-store.js'
+import { throwIfRefused } from '../../core/storage-error.js'
+import type { Condition } from '../dcb/append-request.js'
+import { encodeAnyTag, readSelection } from '../dcb/criteria.js'
+import type { Checked } from '../dcb/dcb-entries.js'
+import type { Pace } from '../dcb/pace.js'
+import { AGGREGATE_KEY } from '../dcb/terms.js'
+import { invalidSequence } from './sequence-rule.js'
+import { distinct, TaggedAggregate } from './tagged-aggregate.js'
+
+interface Passed {
+  readonly checked: Checked
+  readonly condition: Condition | undefined
+}
+
+interface Refused {
+  readonly refusal: ServerError
+  readonly broken?: { readonly token: number; readonly marker: number }
+}
+
+/**
+ * One EventStore.AppendEvent on a DCB context. It is stored unless one of its aggregates has an event at or after the first sequence number
+ * that it names. Each aggregate is checked up to the head here. Any later event of theirs is a conflict, so one condition covers the rest.
+ */
+export class PositionedAppend {
+  /** The types that the transaction states for each aggregate. */
+  readonly #types = new Map<string, Buffer[]>()
+
+  constructor(
+    private readonly store: ContextStore,
+    private readonly transaction: { readonly events: readonly Buffer[]; readonly scan: TransactionScan },
+    private readonly pace: Pace
+  ) {
+    const { events, scan } = transaction
+    for (const id of scan.ranges.keys()) this.#types.set(id, [])
+    scan.aggregateIds.forEach((id, i) => {
+      if (id !== undefined) this.#types.get(id)!.push(aggregateOf(events[i]!)!.type)
+    })
+  }
+
+  /** Resolves with the consistency marker: the token behind the last event. A conflict fails with AXONIQ-2000. */
+  async run(): Promise<number> {
+    const { store } = this
+    const { events } = this.transaction
+    const { checked, condition } = await this.#check()
+    const bytes = events.reduce((sum, event) => sum + event.length, condition?.bytes.length ?? 0)
+    throwIfRefused(checkSize(events.length, bytes, store.limits))
+    const request = { condition, events: events.map(storePositioned) }
+    const outcome = await store.parts.dcb.appends.append(request, this.pace, checked)
+    if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
+    // The event is applied now, so the check names its aggregate.
+    await this.#check()
+    throw new ServerError(
+      'AXONIQ-2000',
+      `Invalid sequence number: event ${outcome.conflict} has joined the aggregate during the append. Load the aggregate again`
+    )
+  }
+
+  async #check(): Promise<Passed> {
+    const { store } = this
+    let outcome = await store.read(state => this.#checkAll(state))
+    if ('refusal' in outcome) {
+      // A new leader may not have applied yet what the client has read from another node.
+      await store.caughtUp()
+      outcome = await store.read(state => this.#checkAll(state))
+    }
+    if (!('refusal' in outcome)) return outcome
+    if (outcome.broken) store.parts.dcb.appends.conflicts.note(outcome.broken.token, outcome.broken.marker)
+    throw outcome.refusal
+  }
+
+  async #checkAll(state: ContextState): Promise<Passed | Refused> {
+    const checked = state.parts.dcb.now
+    const tags: { key: Buffer; value: Buffer }[] = []
+    let from = checked.head
+    for (const [aggregateId, { first }] of this.transaction.scan.ranges) {
+      const aggregate = new TaggedAggregate(state, aggregateId, this.pace)
+      const stated = first === 0 ? [] : await aggregate.statedTypes()
+      const types = distinct([...stated, ...this.#types.get(aggregateId)!])
+      const refused =
+        (await checkSequence(aggregate, types, first)) ??
+        (first > 0 && stated.length === 0 ? await checkType(aggregate, types, first) : undefined)
+      if (refused !== undefined) return refused
+      for (const key of [AGGREGATE_KEY, ...types]) tags.push({ key, value: aggregate.id })
+      from = Math.min(from, Math.max(first, aggregate.start))
+    }
+    if (tags.length === 0) return { checked, condition: undefined }
+    const bytes = encodeAnyTag(from, tags)
+    return { checked, condition: { ...readSelection(bytes), bytes } }
+  }
+}
+
+async function checkSequence(
+  aggregate: TaggedAggregate,
+  types: readonly Buffer[],
+  first: number
+): Promise<Refused | undefined> {
+  const { start, head, id } = aggregate
+  const refusal = (highest: number) =>
+    invalidSequence({ aggregateId: id.toString(), expected: highest + 1, actual: first })
+  // A number beyond the head would pass twice. But Axon Framework 5.0.0 begins with 1, also in an empty context (AxonFramework#4437).
+  if (first > Math.max(1, head)) return { refusal: refusal(await aggregate.highestSequence()) }
+  const token = await aggregate.lastToken(types, first)
+  if (token !== undefined) return { refusal: refusal(token), broken: { token, marker: first } }
+  const highest = first < start ? await aggregate.highestClassic() : -1
+  return first > highest ? undefined : { refusal: refusal(highest) }
+}
+
+/** The first append states the type. If the client has read events under other keys only, they would vanish from the aggregate with it. */
+async function checkType(
+  aggregate: TaggedAggregate,
+  types: readonly Buffer[],
+  first: number
+): Promise<Refused | undefined> {
+  const { start, head, id } = aggregate
+  if ((await aggregate.hasTagged(types, start, head)) || !(await aggregate.has(first - 1))) return undefined
+  const [key] = await aggregate.types()
+  // Retention has deleted the events that the client has read.
+  if (key === undefined) return undefined
+  const message = `The events of aggregate ${id} have the tag ${key}=${id}, but this append names the type ${types[0]}. Make the type of the aggregate and the key of the tag the same`
+  return { refusal: new ServerError('AXONIQ-2000', message) }
+}

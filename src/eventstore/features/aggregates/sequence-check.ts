@@ -1,0 +1,71 @@
+import type { TransactionScan } from '../../core/append/transaction-scan.js'
+import type { AggregateIndex } from '../../core/index/aggregate-index.js'
+import { type Reservation, SequenceReservations } from './sequence-reservations.js'
+import { invalidSequence } from './sequence-rule.js'
+
+export type Reserved = readonly (readonly [aggregateId: string, reservation: Reservation])[]
+
+export interface SequenceCheckPorts {
+  readonly index: () => AggregateIndex
+  /** Resolves when this node has applied everything that was committed before the call; undefined when it is never behind. */
+  readonly caughtUp: () => Promise<void> | undefined
+}
+
+/**
+ * Checks sequence numbers before a transaction is proposed, so that most conflicts are refused before anything is written. The check in
+ * `apply` is the decisive one.
+ */
+export class SequenceCheck {
+  readonly #reservations = new SequenceReservations()
+
+  constructor(private readonly ports: SequenceCheckPorts) {}
+
+  /** Throws when the sequence numbers are not the next ones of their aggregates. */
+  reserve(scan: TransactionScan): Reserved | Promise<Reserved> {
+    const isKnown = !this.#isCold(scan)
+    if (isKnown && this.#conflict(scan) === undefined) return this.#reserveAll(scan)
+    return this.#reserveLater(scan)
+  }
+
+  release(reserved: Reserved, failed: boolean): void {
+    for (const [id, reservation] of reserved) this.#reservations.release(id, reservation, failed)
+  }
+
+  async #reserveLater(scan: TransactionScan): Promise<Reserved> {
+    await this.#load(scan)
+    if (this.#conflict(scan) !== undefined) {
+      // A new leader, or a follower, may not have applied yet what another node has already confirmed to the client.
+      await this.ports.caughtUp()
+      await this.#load(scan)
+    }
+    const conflict = this.#conflict(scan)
+    if (conflict !== undefined) throw conflict
+    return this.#reserveAll(scan)
+  }
+
+  #load(scan: TransactionScan): Promise<void> | undefined {
+    return this.#isCold(scan) ? this.ports.index().load([...scan.ranges.keys()]) : undefined
+  }
+
+  #isCold(scan: TransactionScan): boolean {
+    for (const id of scan.ranges.keys()) if (this.#highest(id) === undefined) return true
+    return false
+  }
+
+  #conflict(scan: TransactionScan): Error | undefined {
+    for (const [aggregateId, { first }] of scan.ranges) {
+      const highest = this.#highest(aggregateId)
+      if (highest !== undefined && first !== highest + 1)
+        return invalidSequence({ aggregateId, expected: highest + 1, actual: first })
+    }
+    return undefined
+  }
+
+  #highest(aggregateId: string): number | undefined {
+    return this.#reservations.highest(aggregateId) ?? this.ports.index().highestSequence(aggregateId)
+  }
+
+  #reserveAll(scan: TransactionScan): Reserved {
+    return [...scan.ranges].map(([id, { last }]) => [id, this.#reservations.reserve(id, last)] as const)
+  }
+}

@@ -1,0 +1,157 @@
+import { ServerError } from '../../../wire/index.js'
+import { requireDcb } from '../../core/context-kind.js'
+import type { AppendResult } from '../../core/context-state.js'
+import type { ContextStore } from '../../core/context-store.js'
+import { AppendRequest, type Condition } from './append-request.js'
+import { Conflicts } from './conflicts.js'
+import { matchesTerms } from './criteria.js'
+import { type Checked, DcbEntry, encodeAppendIf } from './dcb-entries.js'
+import type { Conflict, DcbState } from './dcb-state.js'
+import { findTransaction, identifierOf } from './find-transaction.js'
+import { LongChecks } from './long-checks.js'
+import { type Caller, Pace, type SearchTurns } from './pace.js'
+import { termsOf } from './terms.js'
+
+/** A long check looks again at what happened meanwhile, until at most this many events and tag changes are left for `apply`. */
+const LEFT_TO_APPLY_MAX = 256
+const CHECK_ROUNDS_MAX = 8
+
+/**
+ * DcbEventStore.Append, in two steps, so that a long check never holds up the log. The leader checks the condition up to its head, beside
+ * the log. The entry says how far that was, and `apply` checks only what has happened since.
+ */
+export class ConditionalAppends {
+  readonly conflicts: Conflicts
+  readonly longChecks: LongChecks
+  /** Appends that came again, because their first answer was lost. */
+  repeats = 0
+
+  constructor(
+    private readonly store: ContextStore,
+    private readonly turns: SearchTurns
+  ) {
+    this.conflicts = new Conflicts(store.options)
+    this.longChecks = new LongChecks(store.options)
+  }
+
+  /** An empty transaction, to which the caller adds the messages of the client. */
+  begin(accept?: (stored: Buffer) => Buffer): AppendRequest {
+    requireDcb(this.store)
+    return new AppendRequest(this.store.limits, this.store.options.tags, accept)
+  }
+
+  /** Stores all events or none. When it resolves, they are durable and visible. `isConflict` recognises a failed condition. */
+  async commit(request: AppendRequest, caller: Caller): Promise<AppendResult> {
+    if (request.events.length === 0)
+      return { firstToken: (await this.store.currentLastToken()) + 1, count: 0 }
+    const outcome = await (request.repeatedFrom === undefined
+      ? this.append(request, this.#pace(caller))
+      : this.#repeat(request, caller))
+    if ('conflict' in outcome) throw this.conflicts.refuse(outcome.conflict, request.condition!.from)
+    return outcome
+  }
+
+  /** Stores events in their stored form, unless the condition is broken. With `since`, the caller has checked it so far. */
+  async append(
+    request: Pick<AppendRequest, 'condition' | 'events'>,
+    pace: Pace,
+    since?: Checked
+  ): Promise<AppendResult | Conflict> {
+    for (let round = 1; ; round++) {
+      const outcome = await this.#checkAndPropose(request, pace, since)
+      if (!('isUnchecked' in outcome) || round === CHECK_ROUNDS_MAX) return outcome
+    }
+  }
+
+  async #checkAndPropose(
+    { condition, events }: Pick<AppendRequest, 'condition' | 'events'>,
+    pace: Pace,
+    since?: Checked
+  ): Promise<AppendResult | Conflict> {
+    const { now } = this.#state
+    const isMet =
+      condition === undefined ||
+      this.#state.isSurelyMet(condition, since ?? { head: 0, tagChanges: now.tagChanges })
+    const checked = isMet
+      ? now
+      : await this.longChecks.watch(condition, () => this.#check(condition, pace, since))
+    if ('conflict' in checked) return checked
+    const entry = encodeAppendIf(
+      this.store.header(DcbEntry.appendIf),
+      { checked, condition: condition?.bytes },
+      events
+    )
+    const { proposed } = this.#state
+    if (condition !== undefined) proposed.set(entry, condition)
+    try {
+      return (await this.store.propose(entry)) as AppendResult | Conflict
+    } finally {
+      proposed.delete(entry)
+    }
+  }
+
+  #pace(caller: Caller): Pace {
+    return new Pace(caller, this.store.options.clock, this.turns)
+  }
+
+  get #state(): DcbState {
+    return this.store.state.parts.dcb
+  }
+
+  async #check(condition: Condition, pace: Pace, since?: Checked): Promise<Checked | Conflict> {
+    const { tagChanges } = this.#state.now
+    const outcome = await this.#search(condition, pace, since)
+    if (!('conflict' in outcome)) return outcome
+    // Another leader may have confirmed the removal of a tag that this node has not applied yet.
+    await this.store.caughtUp()
+    return this.#state.now.tagChanges === tagChanges ? outcome : this.#search(condition, pace, since)
+  }
+
+  #search(condition: Condition, pace: Pace, since?: Checked): Promise<Checked | Conflict> {
+    return this.store.read(async ({ parts: { dcb, retention } }) => {
+      let checked = since ?? { head: 0, tagChanges: dcb.now.tagChanges }
+      for (let round = 1; ; round++) {
+        const { now } = dcb
+        // The tombstones come second, so that they cover the events that were deleted during the search.
+        const conflict =
+          (await dcb.findConflict(condition, checked, pace)) ??
+          (await retention.tombstones.lastMatch(
+            condition.criteria,
+            Math.max(condition.from, checked.head),
+            pace
+          ))
+        if (conflict !== undefined) return { conflict }
+        checked = now
+        const left = dcb.now.head - now.head + dcb.now.tagChanges - now.tagChanges
+        if (left <= LEFT_TO_APPLY_MAX || round === CHECK_ROUNDS_MAX) return checked
+      }
+    })
+  }
+
+  /**
+   * The first attempt may be stored, lost, or still on its way. If it is stored, the client gets its answer. Otherwise the append is tried
+   * again only if its events break its own condition: then at most one of the attempts is stored.
+   */
+  async #repeat(request: AppendRequest, caller: Caller): Promise<AppendResult | Conflict> {
+    const { condition, events, repeatedFrom = 0 } = request
+    this.repeats++
+    // Without identifiers, another client's events could be taken for these.
+    if (condition === undefined || events.every(event => identifierOf(event) === '')) throw cannotRepeat()
+    const head = (await this.store.currentLastToken()) + 1
+    if (condition.from > head) throw cannotRepeat()
+    const find = (from: number) =>
+      this.store.read(state => findTransaction(state.parts.dcb, events, { from, pace: this.#pace(caller) }))
+    const stored = await find(Math.max(condition.from, repeatedFrom))
+    if (stored !== undefined) return stored
+    if (!events.some(event => matchesTerms(condition.criteria, termsOf(event)))) throw cannotRepeat()
+    // With a marker beyond the head of that time, the first attempt was stored below the marker, where the condition does not see it.
+    const below = repeatedFrom < condition.from ? await find(repeatedFrom) : undefined
+    if (below !== undefined && below.firstToken < condition.from) throw cannotRepeat()
+    const outcome = await this.append(request, this.#pace(caller))
+    return 'conflict' in outcome ? ((await find(head)) ?? outcome) : outcome
+  }
+}
+
+function cannotRepeat(): ServerError {
+  return new ServerError('AXONIQ-0001', 'The append is not repeated, because it could be stored twice')
+}

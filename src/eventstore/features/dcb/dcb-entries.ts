@@ -1,0 +1,96 @@
+import { encodeEventFrames } from '../../../storage/index.js'
+import {
+  ENTRY_HEADER_BYTES,
+  type EntryHeader,
+  encodeEntry,
+  entryBody,
+  writeEntryHeader
+} from '../../core/entry.js'
+
+export const DcbEntry = { appendIf: 7, addTags: 8, removeTags: 9 } as const
+
+/** A moment in the history of a context. It means the same on every member, because it counts only applied entries. */
+export interface Checked {
+  /** No event below this token broke the condition. */
+  readonly head: number
+  /** Number of tag changes that were applied before the check began. */
+  readonly tagChanges: number
+}
+
+export interface AppendIf {
+  readonly checked: Checked
+  /** An encoded `ConsistencyCondition`; undefined: none. */
+  readonly condition: Buffer | undefined
+}
+
+/** Offsets in an entry `appendIf`: `u32 count, u48 head, u48 tagChanges, i32 length` (−1: none), the condition, the event frames. */
+const COUNT_AT = ENTRY_HEADER_BYTES
+const HEAD_AT = COUNT_AT + 4
+const CHANGES_AT = HEAD_AT + 6
+const LENGTH_AT = CHANGES_AT + 6
+const CONDITION_AT = LENGTH_AT + 4
+
+export function encodeAppendIf(
+  header: EntryHeader,
+  { checked, condition }: AppendIf,
+  events: readonly Buffer[]
+): Buffer {
+  const entry = encodeEventFrames(events, CONDITION_AT + (condition?.length ?? 0))
+  writeEntryHeader(header, entry)
+  entry.writeUInt32BE(events.length, COUNT_AT)
+  entry.writeUIntBE(checked.head, HEAD_AT, 6)
+  entry.writeUIntBE(checked.tagChanges, CHANGES_AT, 6)
+  entry.writeInt32BE(condition?.length ?? -1, LENGTH_AT)
+  condition?.copy(entry, CONDITION_AT)
+  return entry
+}
+
+export function decodeAppendIf(entry: Buffer): AppendIf {
+  const length = entry.readInt32BE(LENGTH_AT)
+  return {
+    checked: { head: entry.readUIntBE(HEAD_AT, 6), tagChanges: entry.readUIntBE(CHANGES_AT, 6) },
+    condition: length < 0 ? undefined : entry.subarray(CONDITION_AT, CONDITION_AT + length)
+  }
+}
+
+export function eventsOfAppendIf(entry: Buffer): { count: number; frames: Buffer } {
+  const conditionBytes = Math.max(0, entry.readInt32BE(LENGTH_AT))
+  const frames = entry.subarray(CONDITION_AT + conditionBytes)
+  // The newest frames stay in memory. A view would keep a large condition there too, and no limit would count it.
+  return {
+    count: entry.readUInt32BE(COUNT_AT),
+    frames: conditionBytes > frames.length ? Buffer.from(frames) : frames
+  }
+}
+
+export interface TagChange {
+  readonly token: number
+  /** The limit of the proposer, so that members with other settings decide the same. */
+  readonly tagsMax: number
+  /** Name and tags with which the event was stored (`event-tags.ts`), so that `apply` reads no old event file. */
+  readonly original: Buffer
+  /** The `AddTagsRequest` or `RemoveTagsRequest`. */
+  readonly request: Buffer
+}
+
+const CHANGE_HEAD_BYTES = 14
+
+/** Body of `addTags` and `removeTags`: `u48 token, u32 tagsMax, u32 length`, the original, the request. */
+export function encodeTagChange(header: EntryHeader, change: TagChange): Buffer {
+  const head = Buffer.allocUnsafe(CHANGE_HEAD_BYTES)
+  head.writeUIntBE(change.token, 0, 6)
+  head.writeUInt32BE(change.tagsMax, 6)
+  head.writeUInt32BE(change.original.length, 10)
+  return encodeEntry(header, head, change.original, change.request)
+}
+
+export function decodeTagChange(entry: Buffer): TagChange {
+  const body = entryBody(entry)
+  const requestAt = CHANGE_HEAD_BYTES + body.readUInt32BE(10)
+  return {
+    token: body.readUIntBE(0, 6),
+    tagsMax: body.readUInt32BE(6),
+    original: body.subarray(CHANGE_HEAD_BYTES, requestAt),
+    request: body.subarray(requestAt)
+  }
+}

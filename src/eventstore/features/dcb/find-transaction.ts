@@ -1,0 +1,56 @@
+import type { EventSegments } from '../../../storage/index.js'
+import { FieldReader } from '../../../wire/index.js'
+import { isTagged, scanStored, withoutTags } from '../../core/append/stored-event.js'
+import type { AppendResult } from '../../core/context-state.js'
+import { BYTES_PER_READ } from './match-reader.js'
+import type { Pace } from './pace.js'
+import { type Searched, TagSearch } from './tag-search.js'
+import { termsOf } from './terms.js'
+
+/** dcb.proto: protobuf tag of `Event.identifier`. */
+const IDENTIFIER = 10
+
+export function identifierOf(stored: Buffer): string {
+  const reader = new FieldReader(withoutTags(stored))
+  return reader.find(IDENTIFIER) ? reader.string() : ''
+}
+
+/** Where these events are stored one after another, at or after `from`; undefined when they are not. */
+export async function findTransaction(
+  { segments, index }: Searched,
+  events: readonly Buffer[],
+  { from, pace }: { readonly from: number; readonly pace: Pace }
+): Promise<AppendResult | undefined> {
+  const first = events[0]!
+  const terms = termsOf(first)
+  const search = new TagSearch(
+    { segments, index },
+    [{ names: terms.slice(0, 1), tags: terms.slice(1) }],
+    pace
+  )
+  for await (const found of search.events(from, segments.nextToken - events.length + 1)) {
+    for (const { token, event } of found) {
+      if (isSame(event, first) && (await areAt(segments, token, events)))
+        return { firstToken: token, count: events.length }
+    }
+  }
+  return undefined
+}
+
+async function areAt(segments: EventSegments, token: number, events: readonly Buffer[]): Promise<boolean> {
+  const cursor = segments.cursor(token)
+  for (let compared = 0; compared < events.length; ) {
+    const run = await cursor.next(events.length - compared, BYTES_PER_READ)
+    for (const event of run.events) if (!isSame(event, events[compared++]!)) return false
+  }
+  return true
+}
+
+/** Does not compare all bytes, because an interceptor may have changed the two attempts differently. */
+function isSame(a: Buffer, b: Buffer): boolean {
+  return (
+    isTagged(a) &&
+    identifierOf(a) === identifierOf(b) &&
+    scanStored(a).timestampMs === scanStored(b).timestampMs
+  )
+}

@@ -1,0 +1,110 @@
+import { reasonOf } from '../../../../kernel/index.js'
+import type { ContextState } from '../../../core/context-state.js'
+import { BackgroundTask } from './background-task.js'
+import { removeTables, tableVersions } from './table-files.js'
+import { TagIndex } from './tag-index.js'
+
+/**
+ * A transformation keeps the tags of events, but may change their names. So each applied one needs a new index. The old index answers by
+ * tags until the new one has caught up, and searches check the names themselves meanwhile.
+ */
+export class IndexVersions {
+  /** The index that searches use. */
+  current: TagIndex
+  /** The index that is being built. */
+  next: TagIndex | undefined
+  #opening: Promise<void> | undefined
+  #renewal: BackgroundTask | undefined
+
+  constructor(private readonly context: ContextState) {
+    this.current = this.#create(this.#wanted)
+  }
+
+  /** Begins to index. A context may do so at any time, and more than once; until then the index is empty and costs nothing. */
+  open(): Promise<void> {
+    this.#opening ??= this.#open().catch((error: unknown) => {
+      this.#opening = undefined
+      throw error
+    })
+    return this.#opening
+  }
+
+  /** Called when a transformation is applied. */
+  renew(): void {
+    if (this.current.version < this.#wanted)
+      this.current.oldNamesBefore = this.context.parts.transformations.saved.extent.to
+    this.#renewal?.wake()
+  }
+
+  forgetDeleted(): void {
+    this.current.forgetDeleted()
+    this.next?.forgetDeleted()
+    this.#renewal?.wake()
+  }
+
+  /** For events that get other content without a transformation. */
+  async discardFrom(token: number): Promise<void> {
+    await this.current.discardFrom(token)
+    await this.next?.discardFrom(token)
+  }
+
+  async close(): Promise<void> {
+    await this.#opening?.catch(() => {})
+    await this.#renewal?.stop()
+    await this.next?.close()
+    await this.current.close()
+  }
+
+  get #wanted(): number {
+    return this.context.parts.transformations.saved.version
+  }
+
+  #create(version: number): TagIndex {
+    const onCaughtUp = () => this.#renewal?.wake()
+    return new TagIndex(this.context.options, this.context.segments, { version, onCaughtUp })
+  }
+
+  async #open(): Promise<void> {
+    const { options } = this.context
+    const oldest = Math.min(this.#wanted, ...(await tableVersions(options)))
+    await removeTables(options, [oldest, this.#wanted])
+    this.current = this.#create(oldest)
+    this.renew()
+    await this.current.open()
+    this.#renewal = new BackgroundTask(
+      options.clock,
+      () => this.#nextStep(),
+      error =>
+        options.log.warn(
+          { context: options.name, reason: reasonOf(error) },
+          'the index of tags cannot be renewed after a transformation, so searches by name stay slow; the node tries again'
+        )
+    )
+    this.#renewal.wake()
+  }
+
+  #nextStep(): Promise<void> | undefined {
+    if (this.current.version === this.#wanted) return undefined
+    if (this.next?.version !== this.#wanted) return this.#beginNext()
+    return this.next.stats.unindexedEvents === 0 ? this.#switchTo(this.next) : undefined
+  }
+
+  async #beginNext(): Promise<void> {
+    const overtaken = this.next
+    this.next = undefined
+    await overtaken?.close()
+    const next = this.#create(this.#wanted)
+    await removeTables(this.context.options, [this.current.version, next.version])
+    await next.open()
+    this.next = next
+    next.forgetDeleted()
+  }
+
+  async #switchTo(next: TagIndex): Promise<void> {
+    const old = this.current
+    this.current = next
+    this.next = undefined
+    await old.close()
+    await removeTables(this.context.options, [next.version])
+  }
+}

@@ -1,0 +1,174 @@
+import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
+import { reasonOf } from '../../../../kernel/index.js'
+import { type EventSegments, StorageDamagedError } from '../../../../storage/index.js'
+import type { ContextOptions } from '../../../core/event-store-options.js'
+import type { SegmentPlace } from '../../../core/transfer/segment-install.js'
+import { eventAt } from '../match-reader.js'
+import type { Pace } from '../pace.js'
+import { TableWriter } from './table-writer.js'
+import { type TableRange, TagTable, UnusableTableError } from './tag-table.js'
+
+/** Part of every checksum, so that tables of another format are built again. */
+const FORMAT = 2
+/** Each version of the index has its own folder. */
+const FOLDER_NAME = /^tags(?:-([1-9]\d*))?$/
+/** First token, next token, level, number of blocks, checksum of the last event. */
+const TABLE_NAME = /^(\d+)-(\d+)-(\d+)-(\d+)-(\d+)\.tags$/
+const UNFINISHED = '.unfinished'
+
+interface TableName extends TableRange {
+  readonly name: string
+  readonly blocks: number
+  readonly lastCrc: number
+}
+
+/** The tables of a context on disk. They depend on its event files alone, so any of them may be deleted while the node is stopped. */
+export class TableFiles {
+  readonly #directory: string
+
+  constructor(
+    private readonly options: ContextOptions,
+    private readonly segments: EventSegments,
+    version: number
+  ) {
+    this.#directory = folderOf(options.directory, version)
+  }
+
+  /** Opens the largest tables that follow each other from the first event on and match the event files. Deletes all others. */
+  async openAll(): Promise<TagTable[]> {
+    const { fs } = this.options
+    const names = (await fs.list(this.#directory)).filter(isTableFile)
+    const found = names
+      .flatMap(parseName)
+      .sort((a, b) => a.firstToken - b.firstToken || b.nextToken - a.nextToken)
+    const tables: TagTable[] = []
+    for (const candidate of found) {
+      const expected = tables.at(-1)?.nextToken ?? this.segments.firstToken
+      if (candidate.firstToken !== expected || candidate.nextToken > this.segments.nextToken) continue
+      const table = await this.#openIfUsable(candidate)
+      if (table !== undefined) tables.push(table)
+    }
+    for (const path of names.map(name => join(this.#directory, name))) {
+      if (!tables.some(table => table.path === path)) await fs.remove(path)
+    }
+    return tables
+  }
+
+  /** Writes a table under another name, and renames it when it is synced. */
+  async write(
+    range: TableRange,
+    pace: Pace,
+    fill: (writer: TableWriter) => Promise<void>
+  ): Promise<TagTable> {
+    const { fs } = this.options
+    const stem = `${range.firstToken}-${range.nextToken}-${range.level}`
+    const unfinished = join(this.#directory, stem + UNFINISHED)
+    const lastCrc = await this.#lastCrc(range)
+    const seed = this.#seed(range, lastCrc)
+    await fs.createDirectory(this.#directory)
+    try {
+      const file = await fs.open(unfinished, 'create')
+      const writer = new TableWriter(file, seed, pace)
+      const blocks = await fill(writer)
+        .then(() => writer.finish())
+        .finally(() => file.close())
+      const name = `${stem}-${blocks}-${lastCrc}.tags`
+      await fs.rename(unfinished, join(this.#directory, name))
+      await fs.syncDirectory(this.#directory)
+      return await this.#open({ ...range, name, blocks, lastCrc }, seed, true)
+    } catch (error) {
+      await fs.remove(unfinished)
+      throw error
+    }
+  }
+
+  async remove(tables: readonly TagTable[]): Promise<void> {
+    await Promise.all(tables.map(table => table.close()))
+    for (const { path } of tables) await this.options.fs.remove(path)
+  }
+
+  async #openIfUsable(table: TableName): Promise<TagTable | undefined> {
+    try {
+      const { segments } = this
+      // A start must not wait for another node.
+      const isDropped = segments.old.isDropped(segments.segmentOf(table.nextToken - 1).firstToken)
+      // A corrupt event says nothing about the table, and could not be indexed again.
+      const lastCrc = isDropped
+        ? table.lastCrc
+        : await this.#lastCrc(table).catch((error: unknown) => {
+            if (error instanceof StorageDamagedError) return table.lastCrc
+            throw error
+          })
+      return await this.#open(table, this.#seed(table, lastCrc), false)
+    } catch (error) {
+      if (!(error instanceof UnusableTableError)) throw error
+      this.options.log.warn(
+        { context: this.options.name, reason: reasonOf(error) },
+        'a table of tags does not match the event files: it is built again from them'
+      )
+      return undefined
+    }
+  }
+
+  async #open(table: TableName, seed: number, isFresh: boolean): Promise<TagTable> {
+    const { fs, cache } = this.options
+    const file = await fs.open(join(this.#directory, table.name), 'read')
+    try {
+      return await TagTable.open({ ...table, file, seed, cache, isFresh })
+    } catch (error) {
+      await file.close()
+      throw error
+    }
+  }
+
+  /**
+   * Ties a table to its event files by their first tokens and its last event. Files from a peer with another segment size have the same
+   * events at other positions, and files from a backup may have other events.
+   */
+  #seed({ firstToken, nextToken }: TableRange, lastCrc: number): number {
+    const facts = [FORMAT, firstToken, nextToken, lastCrc]
+    for (let token = Math.max(firstToken, this.segments.firstToken); token < nextToken; ) {
+      const segment = this.segments.segmentOf(token)
+      facts.push(segment.firstToken)
+      token = segment.nextToken
+    }
+    return crc32(facts.join())
+  }
+
+  async #lastCrc({ nextToken }: TableRange): Promise<number> {
+    return crc32(await eventAt(this.segments, nextToken - 1))
+  }
+}
+
+/** The versions of the index that have a folder. */
+export async function tableVersions({ fs, directory }: SegmentPlace): Promise<number[]> {
+  const found = (await fs.list(directory)).map(name => FOLDER_NAME.exec(name))
+  return found.filter(match => match !== null).map(match => Number(match[1] ?? 0))
+}
+
+/** Deletes the tables of a context, except those of the `kept` versions. */
+export async function removeTables(place: SegmentPlace, kept: readonly number[] = []): Promise<void> {
+  const { fs, directory } = place
+  for (const version of await tableVersions(place)) {
+    const folder = folderOf(directory, version)
+    if (kept.includes(version) || !(await fs.isDirectory(folder))) continue
+    for (const name of (await fs.list(folder)).filter(isTableFile)) await fs.remove(join(folder, name))
+    await fs.syncDirectory(folder)
+    await fs.removeIfEmpty(folder)
+  }
+}
+
+function folderOf(directory: string, version: number): string {
+  return join(directory, version === 0 ? 'tags' : `tags-${version}`)
+}
+
+function isTableFile(name: string): boolean {
+  return TABLE_NAME.test(name) || name.endsWith(UNFINISHED)
+}
+
+function parseName(name: string): TableName[] {
+  const [firstToken = 0, nextToken = 0, level = 0, blocks = 0, lastCrc = 0] =
+    TABLE_NAME.exec(name)?.slice(1).map(Number) ?? []
+  return nextToken > firstToken ? [{ name, firstToken, nextToken, level, blocks, lastCrc }] : []
+}

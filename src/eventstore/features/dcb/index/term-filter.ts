@@ -1,0 +1,66 @@
+import { crc32 } from 'node:zlib'
+import type { OpenFile } from '../../../../storage/index.js'
+import { hasAllBits, hashesOf, setBits } from '../../../core/index/bloom-filter.js'
+import type { Term } from '../terms.js'
+
+const BYTES_PER_TERM = 2
+/** The filter of an open table stays in memory. A table with more terms than this has none. */
+const BYTES_MAX = 1024 * 1024
+/** In the file it follows the last block: `u32 checksum, u32 length`, then the bits. */
+const HEADER_BYTES = 8
+const LENGTH_AT = 4
+
+/** A Bloom filter of the terms of one table. Most tables have no event of a given entity, and a search skips them without a read. */
+export class TermFilter {
+  #terms = 0
+  #lastTerm: Term | undefined
+
+  /** Without bits it answers "maybe" for every term. */
+  private constructor(private bits: Buffer) {}
+
+  static forTerms(termsMax: number): TermFilter {
+    return new TermFilter(Buffer.alloc(Math.min(termsMax * BYTES_PER_TERM, BYTES_MAX)))
+  }
+
+  /** Throws when the bytes are damaged. */
+  static async read(file: OpenFile, position: number, seed: number): Promise<TermFilter> {
+    const header = Buffer.alloc(HEADER_BYTES)
+    await file.read(header, position)
+    const length = header.readUInt32BE(LENGTH_AT)
+    const bits = Buffer.alloc(Math.min(length, BYTES_MAX))
+    if (length > 0) await file.read(bits, position + HEADER_BYTES)
+    const filter = new TermFilter(bits)
+    if (!header.equals(filter.encode(seed)[0]!)) throw new Error('its filter does not match its checksum')
+    return filter
+  }
+
+  get bytes(): number {
+    return this.bits.length
+  }
+
+  /** The number of terms that it was made for. */
+  get termsMax(): number {
+    return this.bits.length / BYTES_PER_TERM
+  }
+
+  /** Equal terms must follow each other. */
+  add(term: Term): void {
+    if (term === this.#lastTerm || this.bits.length === 0) return
+    this.#lastTerm = term
+    // With fewer than eight bits for a term, it would say "maybe" too often to be worth its memory.
+    if (++this.#terms > this.bits.length) this.bits = Buffer.alloc(0)
+    else setBits(this.bits, hashesOf(term))
+  }
+
+  mayHave(term: Term): boolean {
+    return this.bits.length === 0 || hasAllBits(this.bits, hashesOf(term))
+  }
+
+  encode(seed: number): Buffer[] {
+    const header = Buffer.alloc(HEADER_BYTES)
+    if (this.bits.length === 0) return [header]
+    header.writeUInt32BE(crc32(this.bits, seed))
+    header.writeUInt32BE(this.bits.length, LENGTH_AT)
+    return [header, this.bits]
+  }
+}

@@ -1,0 +1,60 @@
+import { checkMessage, DCB_SNAPSHOT, FieldReader } from '../../../wire/index.js'
+import { checkSize } from '../../core/append/append-limits.js'
+import { requireDcb } from '../../core/context-kind.js'
+import type { ContextStore } from '../../core/context-store.js'
+import { encodeEntry } from '../../core/entry.js'
+import { throwIfRefused } from '../../core/storage-error.js'
+import { encodeSequence, idOf, KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
+import type { KeyedSnapshot } from './keyed-snapshot-state.js'
+
+const SNAPSHOTS_PER_READ = 16
+/** After a larger snapshot, the next one is read alone. */
+const SMALL_SNAPSHOT_BYTES = 32 * 1024
+
+/** The operations of the service DcbSnapshotStore. */
+export class KeyedSnapshotCalls {
+  constructor(private readonly store: ContextStore) {}
+
+  /** Add: replaces a snapshot with the same key and sequence. With `prune`, those with a lower sequence are deleted. */
+  async add(key: Buffer, { sequence, snapshot }: KeyedSnapshot, prune: boolean): Promise<void> {
+    checkMessage(new FieldReader(snapshot), DCB_SNAPSHOT)
+    throwIfRefused(checkSize(1, snapshot.length, this.store.limits))
+    const kind = prune ? KeyedSnapshotEntry.addAndPrune : KeyedSnapshotEntry.add
+    const isDone = await this.#propose(kind, idOf(key), encodeSequence(sequence), snapshot)
+    if (!isDone) await this.delete(key, sequence)
+  }
+
+  /** Delete: all snapshots below `to`. Many are deleted by several entries, the lowest first, so that appends go on in between. */
+  async delete(key: Buffer, to: bigint): Promise<void> {
+    let isDone = false
+    while (!isDone) isDone = await this.#propose(KeyedSnapshotEntry.delete, idOf(key), encodeSequence(to))
+  }
+
+  /** GetLast: the snapshot with the highest sequence. */
+  async last(key: Buffer): Promise<KeyedSnapshot | undefined> {
+    requireDcb(this.store)
+    await this.store.caughtUp()
+    return this.store.read(state => state.parts.keyedSnapshots.newest(idOf(key)))
+  }
+
+  /** List: `from` ≤ sequence < `to`, descending, in pieces. */
+  async *list(key: Buffer, from: bigint, to: bigint): AsyncGenerator<KeyedSnapshot[]> {
+    const newest = await this.last(key)
+    if (newest === undefined) return
+    if (from <= newest.sequence && newest.sequence < to) yield [newest]
+    let limit = 1
+    for (let below = newest.sequence < to ? newest.sequence : to; from < below; ) {
+      const range = { from, to: below, limit }
+      const older = await this.store.read(state => state.parts.keyedSnapshots.older(idOf(key), range))
+      if (older.length > 0) yield older
+      if (older.length < limit) return
+      limit = older.every(({ snapshot }) => snapshot.length <= SMALL_SNAPSHOT_BYTES) ? SNAPSHOTS_PER_READ : 1
+      below = older.at(-1)!.sequence
+    }
+  }
+
+  async #propose(kind: number, ...body: Buffer[]): Promise<boolean> {
+    requireDcb(this.store)
+    return (await this.store.propose(encodeEntry(this.store.header(kind), ...body))) !== false
+  }
+}

@@ -1,0 +1,53 @@
+import assert from 'node:assert'
+import { isTagged } from '../../core/append/stored-event.js'
+import type { ContextState } from '../../core/context-state.js'
+import { BYTES_PER_READ, EVENTS_PER_READ } from '../dcb/match-reader.js'
+import { Cost, type Pace } from '../dcb/pace.js'
+import { type Term, termsOf } from '../dcb/terms.js'
+import type { Deletion } from './retention-entries.js'
+import { type Tombstone, tombstoneOf } from './tombstones.js'
+
+/** One log entry ends with the event that reaches one of these limits. A tombstone has about 25 bytes, and at most 422. */
+const TOMBSTONES_MAX = 2048
+const EVENT_BYTES_MAX = 16 * 1024 * 1024
+
+/**
+ * The next step in deleting the events before a token: reads the first remaining events, and derives their tombstones. Classic contexts
+ * get tombstones too, because they may be converted later. Rejects if an event cannot be read.
+ */
+export async function prepareDeletion(state: ContextState, before: number, pace: Pace): Promise<Deletion> {
+  const { segments, parts } = state
+  const from = segments.firstToken
+  assert(before <= segments.nextToken, 'only stored events are deleted')
+  const seen = { from, tagChanges: parts.dcb.changes.count, transformations: parts.transformations.effective }
+  if (parts.retention.ignoresDeleted) return { ...seen, to: before, tombstones: [] }
+  const last = new Map<Term, readonly [token: number, typeTag: Term | undefined]>()
+  const cursor = segments.cursor(from)
+  let to = from
+  let bytes = 0
+  const hasRoom = () => to < before && last.size < TOMBSTONES_MAX && bytes < EVENT_BYTES_MAX
+  const tombstones: Tombstone[] = []
+  try {
+    while (hasRoom()) {
+      const { events } = await cursor.next(Math.min(before - to, EVENTS_PER_READ), BYTES_PER_READ)
+      for (const event of events) {
+        if (!hasRoom()) break
+        const stored = termsOf(event)
+        const [name, typeTag, aggregateTag] = stored
+        const changed = to < parts.dcb.changes.unchangedFrom ? await parts.dcb.changes.current(to) : undefined
+        for (const term of changed === undefined ? stored : [name!, ...changed.tags.keys()])
+          last.set(term, [to, term === aggregateTag && !isTagged(event) ? typeTag : undefined])
+        to++
+        bytes += event.length
+        if (pace.spend(Cost.event + stored.length * Cost.term)) await pace.pause()
+      }
+    }
+    for (const [term, found] of last) {
+      tombstones.push(tombstoneOf(term, ...found))
+      if (pace.spend(Cost.block)) await pace.pause()
+    }
+  } finally {
+    pace.release()
+  }
+  return { ...seen, to, tombstones }
+}

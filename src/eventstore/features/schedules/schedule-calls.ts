@@ -1,0 +1,75 @@
+import {
+  checkEvents,
+  checkMessage,
+  DCB_EVENT,
+  FieldReader,
+  ServerError,
+  scanEvent
+} from '../../../wire/index.js'
+import { checkAggregate, checkSize } from '../../core/append/append-limits.js'
+import { storePositioned, storeWithoutTags } from '../../core/append/stored-event.js'
+import { requireDcb } from '../../core/context-kind.js'
+import type { ContextStore } from '../../core/context-store.js'
+import { encodeEntry } from '../../core/entry.js'
+import { throwIfRefused } from '../../core/storage-error.js'
+import { encodeScheduleBody, encodeTokenBody, type ScheduleBody, ScheduleEntry } from './schedule-entries.js'
+
+/** Schedule tokens are never longer. A longer one is treated like any unknown token, which is no error. */
+const TOKEN_CHARACTERS_MAX = 255
+
+/** The operations of the services EventScheduler and DcbEventScheduler. */
+export class ScheduleCalls {
+  constructor(private readonly store: ContextStore) {}
+
+  /** EventScheduler.ScheduleEvent and RescheduleEvent; returns the token of the new entry. */
+  async schedule(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
+    const { isDomainEvent, aggregateIdentifier, sequenceNumber } = scanEvent(event)
+    checkEvents([event])
+    throwIfRefused(checkSize(1, event.length, this.store.limits))
+    if (isDomainEvent) throwIfRefused(checkAggregate(aggregateIdentifier, sequenceNumber))
+    const stored = this.store.isDcb ? storePositioned(event) : event
+    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: stored })
+  }
+
+  /** The same for DcbEventScheduler, with an `Event` of dcb.proto. It is published without tags. */
+  async scheduleTagless(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
+    requireDcb(this.store)
+    checkMessage(new FieldReader(event), DCB_EVENT)
+    throwIfRefused(checkSize(1, event.length, this.store.limits))
+    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: storeWithoutTags(event) })
+  }
+
+  /** DcbEventScheduler.RescheduleEvent without an event. Fails with AXONIQ-2610 when no event waits under the token. */
+  async move(dueMs: number, replaces: string): Promise<string> {
+    requireDcb(this.store)
+    return this.#put(ScheduleEntry.move, { replaces, dueMs, event: Buffer.alloc(0) })
+  }
+
+  /** EventScheduler.CancelScheduledEvent: an unknown token is no error. */
+  async cancel(token: string): Promise<void> {
+    await this.#propose(ScheduleEntry.cancel, encodeTokenBody(token))
+  }
+
+  /** Publishes a due event now. Resolves with the reason when it can never be published. */
+  async fire(token: string): Promise<ServerError | undefined> {
+    const result = await this.#propose(ScheduleEntry.fire, encodeTokenBody(token))
+    if (result instanceof ServerError) return result
+    this.store.stats.appends.rate.mark()
+    return undefined
+  }
+
+  async #put(kind: number, schedule: Omit<ScheduleBody, 'token'>): Promise<string> {
+    const token = this.store.options.randomId()
+    const replaces = schedule.replaces.length > TOKEN_CHARACTERS_MAX ? '' : schedule.replaces
+    if ((await this.#propose(kind, ...encodeScheduleBody({ ...schedule, token, replaces }))) !== false)
+      return token
+    throw new ServerError(
+      'AXONIQ-2610',
+      `No event waits under the token "${replaces}": it was published, cancelled or moved. Schedule it anew`
+    )
+  }
+
+  #propose(kind: number, ...body: Buffer[]): Promise<unknown> {
+    return this.store.propose(encodeEntry(this.store.header(kind), ...body))
+  }
+}

@@ -1,0 +1,81 @@
+import { createHash } from 'node:crypto'
+import { iterateEvents } from '../../../storage/index.js'
+import { publishedAt, withoutMark } from '../../core/append/stored-event.js'
+import { decodeEntryHeader, entryBody } from '../../core/entry.js'
+import type { FeatureRecovery, LostEntries } from '../../core/feature.js'
+import { decodeScheduleBody, decodeTokenBody, encodeTokenBody, ScheduleEntry } from './schedule-entries.js'
+import { ScheduleStore } from './schedule-store.js'
+
+/**
+ * The log may have lost the entry that published a scheduled event. Then the event is in the event files, and must not be published again.
+ * `count` events were waiting at the checkpoint.
+ */
+export async function recoverSchedules(
+  lost: LostEntries,
+  count: number
+): Promise<FeatureRecovery<number> | undefined> {
+  const schedules = new ScheduleStore({ keySpace: lost.keySpace, state: lost.overlay }, count)
+  for await (const { data } of lost.remaining()) await replay(schedules, data)
+  if (schedules.count === 0) return undefined
+  const waiting = await tokensByEvent(schedules, lost.newestAtMs)
+  const published: string[] = []
+  return {
+    claim(record) {
+      // A schedule publishes only one event.
+      const [event] = record.count === 1 ? iterateEvents(record.events) : []
+      const token = event === undefined ? undefined : waiting.get(withoutTime(event))?.shift()
+      if (token === undefined) return undefined
+      published.push(token)
+      return { kind: ScheduleEntry.fire, body: encodeTokenBody(token) }
+    },
+    async finish() {
+      for (const token of published) await remove(schedules, token)
+      return schedules.count
+    }
+  }
+}
+
+async function replay(schedules: ScheduleStore, data: Buffer): Promise<void> {
+  const { kind } = decodeEntryHeader(data)
+  const body = entryBody(data)
+  if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move) {
+    const schedule = decodeScheduleBody(body)
+    await schedules.prepare(schedule.replaces)
+    schedules.replace(schedule, kind === ScheduleEntry.move)
+  } else if (kind === ScheduleEntry.cancel || kind === ScheduleEntry.fire)
+    await remove(schedules, decodeTokenBody(body))
+}
+
+/**
+ * Tokens of all events that were due at `dueMs`. One event has several tokens when a client scheduled it again, because it did not receive
+ * the first answer.
+ */
+async function tokensByEvent(
+  schedules: ScheduleStore,
+  dueMs: number
+): Promise<ReadonlyMap<string, string[]>> {
+  const tokens = new Map<string, string[]>()
+  for (const { token } of await schedules.due(dueMs + 1, Number.MAX_SAFE_INTEGER)) {
+    await schedules.prepare(token)
+    const scheduled = schedules.find(token)
+    if (scheduled === undefined) continue
+    const event = withoutTime(scheduled.event)
+    const same = tokens.get(event)
+    if (same === undefined) tokens.set(event, [token])
+    else same.push(token)
+  }
+  return tokens
+}
+
+async function remove(schedules: ScheduleStore, token: string): Promise<void> {
+  if (token === '') return
+  await schedules.prepare(token)
+  schedules.remove(token)
+}
+
+/** The key ignores timestamp and mark, because a scheduled event may get them only when it is published. */
+function withoutTime(event: Buffer): string {
+  return createHash('sha256')
+    .update(withoutMark(publishedAt(event, 0)))
+    .digest('base64')
+}

@@ -1,0 +1,78 @@
+import type { CommittedEntry } from '../../../consensus/index.js'
+import { encodeEventFrames } from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import { isClassic, publishedAt, scanStored, storePositioned } from '../../core/append/stored-event.js'
+import { scanFrames } from '../../core/append/transaction-scan.js'
+import type { ContextState } from '../../core/context-state.js'
+import { type EntryHeader, entryBody } from '../../core/entry.js'
+import type { FeatureState } from '../../core/feature.js'
+import { decodeScheduleBody, decodeTokenBody, ScheduleEntry } from './schedule-entries.js'
+import { ScheduleStore } from './schedule-store.js'
+
+/** Applies the entries that schedule, cancel and publish events. */
+export class ScheduleState implements FeatureState<number> {
+  readonly stored: ScheduleStore
+  /** Called when an event was scheduled, no matter which node received the request. */
+  onScheduled: ((dueMs: number) => void) | undefined
+
+  constructor(
+    private readonly context: ContextState,
+    count: number
+  ) {
+    this.stored = new ScheduleStore({ keySpace: context.keySpace, state: context.overlay }, count)
+  }
+
+  prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
+    const body = entryBody(data)
+    if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move)
+      return this.stored.prepare(decodeScheduleBody(body).replaces)
+    if (kind === ScheduleEntry.cancel) return this.stored.prepare(decodeTokenBody(body))
+    return this.#prepareFire(decodeTokenBody(body))
+  }
+
+  apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
+    const body = entryBody(entry.data)
+    if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move) return this.#schedule(kind, body)
+    if (kind === ScheduleEntry.cancel) return this.stored.remove(decodeTokenBody(body)) !== undefined
+    return this.#fire(entry, storedAtMs, decodeTokenBody(body))
+  }
+
+  save(): number {
+    return this.stored.count
+  }
+
+  #schedule(kind: number, body: Buffer): boolean {
+    const schedule = decodeScheduleBody(body)
+    const isStored = this.stored.replace(schedule, kind === ScheduleEntry.move)
+    if (isStored) this.onScheduled?.(schedule.dueMs)
+    return isStored
+  }
+
+  async #prepareFire(token: string): Promise<void> {
+    await this.stored.prepare(token)
+    const scheduled = this.stored.find(token)
+    if (scheduled === undefined) return
+    const head = scanStored(scheduled.event)
+    if (head.isDomainEvent) await this.context.index.prepare([head.aggregateIdentifier])
+  }
+
+  /** One entry both publishes the event and removes its schedule, so that a crash cannot cause a second publication. */
+  #fire(entry: CommittedEntry, storedAtMs: number, token: string): ServerError | undefined {
+    const scheduled = this.stored.find(token)
+    if (scheduled === undefined) return undefined
+    const event = publishedAt(scheduled.event, storedAtMs)
+    const isConverted = isClassic(event) && this.context.parts.aggregates.classicEnd !== undefined
+    const frames = encodeEventFrames([isConverted ? storePositioned(event) : event])
+    const result = this.context.parts.aggregates.append(entry, {
+      storedAtMs,
+      frames,
+      scan: scanFrames(frames, 1)
+    })
+    if (result instanceof ServerError) {
+      this.stored.fail(scheduled, result.message)
+      return result
+    }
+    this.stored.remove(token)
+    return undefined
+  }
+}

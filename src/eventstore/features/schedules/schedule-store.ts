@@ -1,0 +1,136 @@
+import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
+import type { StateOverlay } from '../../core/state/state-overlay.js'
+import type { ScheduleBody } from './schedule-entries.js'
+
+export const ScheduleKey = {
+  /** suffix: schedule token; value: an event to publish */
+  schedule: 0x54,
+  /** suffix: due time and schedule token */
+  due: 0x44
+} as const
+
+export interface ScheduledEvent {
+  readonly token: string
+  readonly dueMs: number
+  readonly event: Buffer
+  /** Set when publishing failed for good: kept for the operator, never tried again. */
+  readonly failure: string
+}
+
+/** Events to publish later. `prepare` loads the data that a log entry needs, so that `apply` never waits. */
+export class ScheduleStore {
+  readonly #loaded = new Map<string, ScheduledEvent | undefined>()
+
+  constructor(
+    private readonly options: { readonly keySpace: number; readonly state: StateOverlay },
+    private waiting: number
+  ) {}
+
+  /** Number of events that wait to be published. */
+  get count(): number {
+    return this.waiting
+  }
+
+  /**
+   * Undefined when the event is in memory already. It is kept here as well, because a checkpoint may drop it from memory before `apply`.
+   */
+  prepare(token: string): Promise<void> | undefined {
+    if (token === '') return undefined
+    const value = this.options.state.peek(this.#bucket(), Buffer.from(token, 'utf8'))
+    if (value === undefined) return this.#load(token)
+    this.#keep(token, value)
+    return undefined
+  }
+
+  /** The event from memory or from `prepare`; undefined when it does not wait to be published any more. */
+  find(token: string): ScheduledEvent | undefined {
+    const value = this.options.state.peek(this.#bucket(), Buffer.from(token, 'utf8'))
+    const found =
+      value === undefined ? this.#loaded.get(token) : value === null ? undefined : decode(token, value)
+    return found?.failure === '' ? found : undefined
+  }
+
+  put(scheduled: ScheduledEvent): void {
+    this.options.state.put(this.#bucket(), Buffer.from(scheduled.token, 'utf8'), encode(scheduled))
+    if (scheduled.failure !== '') return
+    this.options.state.put(this.#dueBucket(), dueSuffix(scheduled), NOTHING)
+    this.waiting++
+  }
+
+  /** Unknown, fired and cancelled tokens are no error. */
+  remove(token: string): ScheduledEvent | undefined {
+    const scheduled = this.find(token)
+    this.#loaded.delete(token)
+    if (scheduled === undefined) return undefined
+    this.options.state.delete(this.#bucket(), Buffer.from(token, 'utf8'))
+    this.options.state.delete(this.#dueBucket(), dueSuffix(scheduled))
+    this.waiting--
+    return scheduled
+  }
+
+  /** Stores a schedule in place of the prepared one that it names, if any. False: it should keep an event that no longer waits. */
+  replace({ token, replaces, dueMs, event }: ScheduleBody, keepsEvent: boolean): boolean {
+    const replaced = replaces === '' ? undefined : this.remove(replaces)
+    const kept = keepsEvent ? replaced?.event : event
+    if (kept !== undefined) this.put({ token, dueMs, event: kept, failure: '' })
+    return kept !== undefined
+  }
+
+  fail(scheduled: ScheduledEvent, failure: string): void {
+    this.remove(scheduled.token)
+    this.put({ ...scheduled, failure })
+  }
+
+  /** Tokens due before `untilMs`, soonest first. */
+  async due(untilMs: number, limit: number): Promise<{ readonly token: string; readonly dueMs: number }[]> {
+    const items = await this.options.state.range(this.#dueBucket(), {
+      lt: encodeOrdered(Math.max(0, untilMs)),
+      limit
+    })
+    return items.map(item => ({ dueMs: decodeOrdered(item.suffix), token: item.suffix.toString('utf8', 8) }))
+  }
+
+  async #load(token: string): Promise<void> {
+    this.#keep(token, await this.options.state.get(this.#bucket(), Buffer.from(token, 'utf8')))
+  }
+
+  #keep(token: string, value: Buffer | null | undefined): void {
+    this.#loaded.clear()
+    this.#loaded.set(token, value ? decode(token, value) : undefined)
+  }
+
+  #bucket(): Buffer {
+    return contextBucket(ScheduleKey.schedule, this.options.keySpace)
+  }
+
+  #dueBucket(): Buffer {
+    return contextBucket(ScheduleKey.due, this.options.keySpace)
+  }
+}
+
+const NOTHING = Buffer.alloc(0)
+/** Limits the failure text, which may contain a long aggregate identifier. */
+const FAILURE_CHARACTERS_MAX = 1000
+
+function dueSuffix(scheduled: ScheduledEvent): Buffer {
+  return Buffer.concat([encodeOrdered(Math.max(0, scheduled.dueMs)), Buffer.from(scheduled.token, 'utf8')])
+}
+
+/** `f64 dueMs, u16 length, failure text, event`. */
+function encode(scheduled: ScheduledEvent): Buffer {
+  const failure = Buffer.from(scheduled.failure.slice(0, FAILURE_CHARACTERS_MAX), 'utf8')
+  const head = Buffer.allocUnsafe(10)
+  head.writeDoubleBE(scheduled.dueMs, 0)
+  head.writeUInt16BE(failure.length, 8)
+  return Buffer.concat([head, failure, scheduled.event])
+}
+
+function decode(token: string, value: Buffer): ScheduledEvent {
+  const end = 10 + value.readUInt16BE(8)
+  return {
+    token,
+    dueMs: value.readDoubleBE(0),
+    failure: value.toString('utf8', 10, end),
+    event: value.subarray(end)
+  }
+}

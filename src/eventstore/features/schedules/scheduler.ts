@@ -1,0 +1,91 @@
+import type { Clock, Timer } from '../../../kernel/index.js'
+import type { ContextStore } from '../../core/context-store.js'
+import type { LeaderWork } from '../../core/feature.js'
+
+/** Timers do not follow the wall clock, so events are late by up to this time when a clock that was behind is corrected. */
+const SLEEP_MS_MAX = 10_000
+const RETRY_MS_MAX = 60_000
+const RETRY_MS_MIN = 100
+const BATCH = 256
+
+/**
+ * Publishes the scheduled events of one context when they are due, on the node that leads it. It uses one timer, and reads due events from
+ * the state in batches.
+ */
+export class Scheduler implements LeaderWork {
+  readonly #clock: Clock
+  #timer: Timer | undefined
+  /** Time of the next run. */
+  #wakeMs = 0
+  #retryMs = RETRY_MS_MIN
+  #running = false
+  #stopped = false
+
+  /** The first run finds all due events in the state. */
+  constructor(private readonly store: ContextStore) {
+    this.#clock = store.options.clock
+    store.state.parts.schedules.onScheduled = dueMs => {
+      if (dueMs < this.#wakeMs) this.#wakeAt(dueMs)
+    }
+    this.#wakeAt(this.#clock.now())
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#timer?.cancel()
+  }
+
+  #wakeAt(atMs: number): void {
+    if (this.#stopped) return
+    this.#timer?.cancel()
+    this.#wakeMs = atMs
+    const delayMs = Math.max(0, Math.min(atMs - this.#clock.now(), SLEEP_MS_MAX))
+    this.#timer = this.#clock.after(delayMs, () => void this.#run())
+  }
+
+  async #run(): Promise<void> {
+    if (this.#running || this.#stopped) return
+    this.#running = true
+    this.#wakeMs = Number.POSITIVE_INFINITY
+    try {
+      this.#planNext(await this.#publishDue())
+      this.#retryMs = RETRY_MS_MIN
+    } catch (error) {
+      if (this.#stopped) return
+      this.store.options.log.warn(
+        { context: this.store.name, retryMs: this.#retryMs, error },
+        'a scheduled event could not be published yet; the node tries again'
+      )
+      this.#wakeAt(this.#clock.now() + this.#retryMs)
+      this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX)
+    } finally {
+      this.#running = false
+    }
+  }
+
+  /** Returns the due time of the first event that is not due yet. */
+  async #publishDue(): Promise<number | undefined> {
+    for (;;) {
+      const entries = await this.store.state.parts.schedules.stored.due(Number.MAX_SAFE_INTEGER, BATCH)
+      const due = entries.filter(entry => entry.dueMs <= this.#clock.now())
+      if (this.#stopped) return undefined
+      // All at once and in order, so that they share syncs. An event that is tried again after a failure is still published only once.
+      await Promise.all(due.map(({ token }) => this.#publish(token)))
+      if (due.length < entries.length || entries.length === 0) return entries[due.length]?.dueMs
+    }
+  }
+
+  async #publish(token: string): Promise<void> {
+    const failure = await this.store.parts.schedules.fire(token)
+    if (failure === undefined) return
+    this.store.options.log.error(
+      { context: this.store.name, token, reason: failure.message },
+      'a scheduled event can never be published; it is kept as failed'
+    )
+  }
+
+  #planNext(nextMs: number | undefined): void {
+    const planned = Math.min(nextMs ?? Number.POSITIVE_INFINITY, this.#wakeMs)
+    if (planned !== Number.POSITIVE_INFINITY) this.#wakeAt(planned)
+  }
+}

@@ -1,0 +1,81 @@
+import assert from 'node:assert'
+import type { CommittedEntry } from '../../../consensus/index.js'
+import { type EventHead, ServerError, scanEvent } from '../../../wire/index.js'
+import type { ContextState } from '../../core/context-state.js'
+import { type EntryHeader, entryBody } from '../../core/entry.js'
+import type { FeatureState } from '../../core/feature.js'
+import { KNOWN_AGGREGATES_MAX } from '../../core/index/indexed-segments.js'
+import { SnapshotStore } from './snapshot-store.js'
+
+/** The body of both kinds is the snapshot, an encoded Event. */
+export const SnapshotEntry = {
+  /** Refused when its sequence number is higher than that of the aggregate's last event. */
+  checked: 2,
+  /** The proposing node has checked it, in a DCB context. Or it has the check switched off, from rules version `CHECK_IN_ENTRY` on. */
+  unchecked: 6
+} as const
+
+/**
+ * From this version of the rules of `apply` on, the kind of a snapshot's entry says whether its sequence number is checked. Before, each
+ * member used its own setting.
+ */
+export const CHECK_IN_ENTRY = 2
+
+/** Applies the entries that store snapshots. */
+export class SnapshotState implements FeatureState<number> {
+  readonly stored: SnapshotStore
+
+  constructor(
+    private readonly context: ContextState,
+    count: number
+  ) {
+    const { keySpace, overlay } = context
+    const budget = context.options.indexMemory.known
+    this.stored = new SnapshotStore(
+      { keySpace, state: overlay, knownMax: KNOWN_AGGREGATES_MAX, budget },
+      count
+    )
+  }
+
+  prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
+    if (kind === SnapshotEntry.unchecked) return undefined
+    return this.context.parts.aggregates.prepareSequences([scanEvent(entryBody(data)).aggregateIdentifier])
+  }
+
+  apply({ kind }: EntryHeader, entry: CommittedEntry): ServerError | undefined {
+    const event = entryBody(entry.data)
+    const head = scanEvent(event)
+    const refusal = kind === SnapshotEntry.checked ? this.#check(head) : undefined
+    if (refusal === undefined) this.stored.put(head.aggregateIdentifier, head.sequenceNumber, event)
+    return refusal
+  }
+
+  save(): number {
+    return this.stored.count
+  }
+
+  async close(): Promise<void> {
+    this.stored.close()
+  }
+
+  #check({ aggregateIdentifier, sequenceNumber }: EventHead): ServerError | undefined {
+    const { featureVersion: rules, options, index } = this.context
+    if (rules < CHECK_IN_ENTRY && !options.checkSnapshotSequence) return undefined
+    const highest = index.highestSequence(aggregateIdentifier)
+    assert(highest !== undefined, 'prepared before apply')
+    return sequenceNumber <= highest
+      ? undefined
+      : invalidSnapshot({ aggregateIdentifier, sequenceNumber }, highest)
+  }
+}
+
+/** Tests of released clients compare this text. */
+export function invalidSnapshot(
+  { aggregateIdentifier, sequenceNumber }: Pick<EventHead, 'aggregateIdentifier' | 'sequenceNumber'>,
+  highest: number
+): ServerError {
+  return new ServerError(
+    'AXONIQ-2000',
+    `Invalid sequence number while storing snapshot. Highest aggregate ${aggregateIdentifier} sequence number: ${highest}, snapshot sequence ${sequenceNumber}.`
+  )
+}

@@ -1,0 +1,164 @@
+import type { Timer } from '../../../../kernel/index.js'
+import { StreamSignal } from '../../../../wire/generated/persistent-streams.js'
+import { encodeMessage, ServerError } from '../../../../wire/index.js'
+import type { ContextStore } from '../../../core/context-store.js'
+import { quoted } from '../stream-errors.js'
+import { type StreamRecord, withProgress } from '../stream-record.js'
+import { Consumer, type ConsumerSink } from './consumer.js'
+import { Feed } from './feed.js'
+import { Lease } from './lease.js'
+import { ProgressWriter } from './progress-writer.js'
+import { spread } from './spread.js'
+
+/** A stream that has clients, on the leader. It gives each segment to one client at a time. */
+export class Delivery {
+  readonly id: string
+  /** By segment. All belong to the same generation. */
+  readonly leases = new Map<number, Lease>()
+  readonly progress: ProgressWriter
+  readonly #consumers = new Set<Consumer>()
+  /** Who should have each segment. */
+  #owners: (Consumer | undefined)[] = []
+  #feed: Feed
+  #firstWait: Timer | undefined
+  /** Set while the node stops: called when no client has a segment any more. */
+  #onWithdrawn: (() => void) | undefined
+  #isSettling = false
+  #isEnded = false
+
+  /** No segment is opened during `waitMs`. */
+  constructor(
+    readonly store: ContextStore,
+    record: StreamRecord,
+    waitMs: number
+  ) {
+    this.id = record.id
+    this.progress = new ProgressWriter(store, this)
+    this.#feed = new Feed(store, this, record)
+    if (waitMs <= 0) return
+    this.#firstWait = store.options.clock.after(waitMs, () => {
+      this.#firstWait = undefined
+      this.settle()
+    })
+  }
+
+  get clients(): number {
+    return this.#consumers.size
+  }
+
+  add(clientId: string, sink: ConsumerSink): Consumer {
+    const { clientsMax } = this.store.parts.streams.options
+    if (this.clients >= clientsMax)
+      throw new ServerError(
+        'AXONIQ-1900',
+        `The persistent stream ${quoted(this.id)} may have at most ${clientsMax} clients. Stop one, or raise myelin.streams.clients-max`
+      )
+    const consumer = new Consumer(this, clientId, sink)
+    this.#consumers.add(consumer)
+    this.settle()
+    return consumer
+  }
+
+  remove(consumer: Consumer, how: 'finished' | 'lost'): void {
+    if (!this.#consumers.delete(consumer)) return
+    consumer.isGone = true
+    const { lostClientMs } = this.store.parts.streams.options
+    for (const lease of this.leases.values()) {
+      if (lease.consumer !== consumer) continue
+      lease.closing?.cancel()
+      if (how === 'finished') this.release(lease)
+      else lease.closing = this.store.options.clock.after(lostClientMs, () => this.release(lease))
+    }
+    this.settle()
+  }
+
+  release(lease: Lease): void {
+    lease.closing?.cancel()
+    this.leases.delete(lease.segment)
+    this.settle()
+  }
+
+  wake(): void {
+    this.#feed.wake()
+  }
+
+  progressStored(): void {
+    if (this.clients === 0) this.settle()
+  }
+
+  /** Brings the leases in line with the clients and the record, once the running code has finished its changes. */
+  settle(): void {
+    if (this.#isSettling) return
+    this.#isSettling = true
+    queueMicrotask(() => {
+      this.#isSettling = false
+      const record = this.store.state.parts.streams.records.get(this.id)
+      if (!this.#isEnded && record !== undefined) this.#assign(record)
+    })
+  }
+
+  /** Takes all segments away for good. Resolves when the clients have let go. */
+  withdraw(): Promise<void> {
+    this.settle()
+    return new Promise(resolve => {
+      this.#onWithdrawn = resolve
+    })
+  }
+
+  /** Ends all calls: with an error, after which clients come back, or with OK. */
+  end(error?: ServerError): void {
+    this.#isEnded = true
+    this.store.parts.streams.deliveries.forget(this)
+    this.#firstWait?.cancel()
+    this.#feed.stop()
+    this.progress.stop()
+    for (const lease of this.leases.values()) {
+      // Without this signal, Axon Framework would go on with the events in its buffer.
+      this.#close(lease)
+      this.release(lease)
+    }
+    for (const consumer of this.#consumers) consumer.end(error)
+    this.#onWithdrawn?.()
+  }
+
+  #assign(record: StreamRecord): void {
+    const owners = record.positions.map((_, segment) => this.#owners[segment])
+    this.#owners = spread(owners, this.#onWithdrawn === undefined ? [...this.#consumers] : [])
+    const isOutdated = this.#feed.record.generation !== record.generation
+    for (const lease of this.leases.values())
+      if (isOutdated || lease.consumer !== this.#owners[lease.segment]) this.#close(lease)
+    // A sequence key may now belong to another segment, so all old segments must be free before a new one opens.
+    if (isOutdated && this.leases.size > 0) return
+    const { unstored } = this.progress
+    if (this.#firstWait === undefined) this.#openFree(withProgress(record, unstored))
+    if (this.leases.size > 0) return
+    this.#onWithdrawn?.()
+    if (this.clients === 0 && unstored.length === 0) this.end()
+  }
+
+  #openFree(record: StreamRecord): void {
+    const { generation, positions } = record
+    if (this.#feed.record.generation !== generation) {
+      this.#feed.stop()
+      this.#feed = new Feed(this.store, this, record)
+    }
+    for (const [segment, owner] of this.#owners.entries()) {
+      if (owner === undefined || owner.isGone || this.leases.has(segment)) continue
+      this.leases.set(segment, new Lease(owner, { segment, generation, position: positions[segment]! }))
+      this.store.parts.streams.deliveries.counts.opened++
+      owner.send(encodeMessage(StreamSignal, { segment, type: { $case: 'open', value: {} } }))
+    }
+  }
+
+  #close(lease: Lease): void {
+    if (lease.closing !== undefined) return
+    const { segment, consumer } = lease
+    const { options, deliveries } = this.store.parts.streams
+    lease.closing = this.store.options.clock.after(options.closeMs, () => {
+      deliveries.counts.overdue++
+      consumer.doubt(lease)
+      this.release(lease)
+    })
+    consumer.send(encodeMessage(StreamSignal, { segment, type: { $case: 'closed', value: true } }))
+  }
+}

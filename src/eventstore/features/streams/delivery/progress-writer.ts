@@ -1,0 +1,107 @@
+import type { Timer } from '../../../../kernel/index.js'
+import type { ContextStore } from '../../../core/context-store.js'
+import type { Progress } from '../stream-record.js'
+import type { Lease } from './lease.js'
+
+export interface WrittenStream {
+  readonly id: string
+  readonly leases: ReadonlyMap<number, Lease>
+  /** Everything that was reported is stored. */
+  progressStored(): void
+}
+
+const RETRY_MS = 1000
+const SKIPPED_INTERVAL_MS = 10_000
+
+/** Stores the progress of one stream. One entry is under way at a time, and all that is reported meanwhile shares the next. */
+export class ProgressWriter {
+  /** One value for each segment of a generation, until it is stored. */
+  readonly #unstored = new Map<string, Progress>()
+  #writing: Promise<void> | undefined
+  #timer: Timer | undefined
+  #skippedTimer: Timer | undefined
+  #hasFailed = false
+  #isStopped = false
+
+  constructor(
+    private readonly store: ContextStore,
+    private readonly stream: WrittenStream
+  ) {}
+
+  get unstored(): Progress[] {
+    return [...this.#unstored.values()]
+  }
+
+  report(lease: Lease, position: number, error?: string): void {
+    const { generation, segment } = lease
+    const key = `${generation}/${segment}`
+    lease.reportedToken = Math.max(lease.reportedToken, position)
+    this.#unstored.set(key, {
+      generation,
+      segment,
+      position: lease.reportedToken,
+      error: error ?? this.#unstored.get(key)?.error
+    })
+    this.#plan()
+  }
+
+  /** No client acknowledges events that a segment has passed over. So its position follows by itself, some seconds later. */
+  watchSkipped(): void {
+    if (this.#isStopped) return
+    this.#skippedTimer ??= this.store.options.clock.after(SKIPPED_INTERVAL_MS, () => {
+      this.#skippedTimer = undefined
+      for (const lease of this.stream.leases.values())
+        if (lease.passedToken > lease.reportedToken) this.report(lease, lease.passedToken)
+    })
+  }
+
+  /** Resolves when all that was reported before is stored, or when an attempt has failed. */
+  async flush(): Promise<void> {
+    await this.#writing
+    await this.#write()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+    this.#skippedTimer?.cancel()
+  }
+
+  #plan(): void {
+    if (this.#writing !== undefined || this.#isStopped) return
+    const delayMs = this.#hasFailed ? RETRY_MS : this.store.parts.streams.options.bufferMs
+    if (delayMs === 0) void this.#write()
+    else this.#timer ??= this.store.options.clock.after(delayMs, () => void this.#write())
+  }
+
+  #write(): Promise<void> | undefined {
+    this.#timer?.cancel()
+    this.#timer = undefined
+    if (this.#unstored.size === 0 || this.#isStopped) return undefined
+    this.#writing ??= this.#propose().then(() => {
+      this.#writing = undefined
+      if (this.#unstored.size > 0) this.#plan()
+      else this.stream.progressStored()
+    })
+    return this.#writing
+  }
+
+  async #propose(): Promise<void> {
+    const { store, stream } = this
+    const written = [...this.#unstored]
+    try {
+      await store.parts.streams.propose({ kind: 'progress', id: stream.id, progress: this.unstored })
+      for (const [key, progress] of written)
+        if (this.#unstored.get(key) === progress) this.#unstored.delete(key)
+      this.#hasFailed = false
+    } catch (error) {
+      store.parts.streams.deliveries.counts.failedWrites++
+      if (!this.#hasFailed && !this.#isStopped)
+        store.options.log.warn(
+          { context: store.name, stream: stream.id, error },
+          'the progress of a persistent stream could not be stored yet; delivery goes on, and the node tries again'
+        )
+      this.#hasFailed = true
+    }
+  }
+}

@@ -1,0 +1,136 @@
+import type { CommittedEntry } from '../../../consensus/index.js'
+import { ServerError } from '../../../wire/index.js'
+import type { ContextState } from '../../core/context-state.js'
+import { type EntryHeader, entryBody } from '../../core/entry.js'
+import type { FeatureState } from '../../core/feature.js'
+import { contextBucket } from '../../core/state/keys.js'
+import { unknownStream } from './stream-errors.js'
+import {
+  type Progress,
+  reset,
+  resized,
+  type StreamDefinition,
+  type StreamRecord,
+  withProgress
+} from './stream-record.js'
+
+/** The body is a `StreamChange` as JSON. */
+export const StreamEntry = { change: 40 } as const
+
+/** The suffix is the id of a stream, and the value JSON. Positions change all the time, so they lie apart from the rest of the record. */
+export const StreamKey = { record: 0x74, positions: 0x75 } as const
+
+export const STREAM_FEATURE_VERSION = 3
+
+export type StreamChange = { readonly id: string } & (
+  | {
+      readonly kind: 'create'
+      readonly definition: StreamDefinition
+      readonly segments: number
+      readonly position: number
+      /** The limit of the proposer, so that all members decide alike. */
+      readonly streamsMax: number
+    }
+  | { readonly kind: 'update'; readonly name: string; readonly segments: number }
+  | { readonly kind: 'reset'; readonly position: number }
+  | { readonly kind: 'progress'; readonly progress: readonly Progress[] }
+  | { readonly kind: 'delete' }
+)
+
+/** The persistent streams of a context, all in memory. A checkpoint saves the newest generation; undefined before the first stream. */
+export class StreamState implements FeatureState<number | undefined> {
+  readonly records = new Map<string, StreamRecord>()
+  /** Called within `apply`, when a stream was deleted or has a new generation. */
+  onChanged: ((id: string) => void) | undefined
+
+  private constructor(
+    private readonly context: ContextState,
+    private generation: number
+  ) {}
+
+  static async open(context: ContextState, generation = 0): Promise<StreamState> {
+    const state = new StreamState(context, generation)
+    if (generation === 0) return state
+    const records = await context.overlay.range(state.#bucket('record'), {})
+    const positions = await context.overlay.range(state.#bucket('positions'), {})
+    for (const [i, { value }] of records.entries()) {
+      const record: StreamRecord = {
+        ...JSON.parse(`${value}`),
+        positions: JSON.parse(`${positions[i]!.value}`)
+      }
+      state.records.set(record.id, record)
+    }
+    return state
+  }
+
+  prepare(): undefined {}
+
+  /** False: the stream to create exists, or the one to delete or to advance does not. */
+  apply(_: EntryHeader, entry: CommittedEntry): boolean | ServerError {
+    const change: StreamChange = JSON.parse(entryBody(entry.data).toString())
+    const before = this.records.get(change.id)
+    if (change.kind === 'create') return before === undefined && this.#create(change)
+    if (before === undefined)
+      return change.kind === 'delete' || change.kind === 'progress'
+        ? false
+        : unknownStream(this.context.options.name, change.id)
+    if (change.kind === 'delete') this.#delete(change.id)
+    else this.#put(this.#changed(before, change), before)
+    if (this.records.get(change.id)?.generation !== before.generation) this.onChanged?.(change.id)
+    return true
+  }
+
+  save(): number | undefined {
+    return this.generation === 0 ? undefined : this.generation
+  }
+
+  #create({
+    id,
+    definition,
+    segments,
+    position,
+    streamsMax
+  }: Extract<StreamChange, { kind: 'create' }>): true | ServerError {
+    if (this.records.size >= streamsMax)
+      return new ServerError(
+        'AXONIQ-2311',
+        `Context ${this.context.options.name} may have at most ${streamsMax} persistent streams. Delete one, or raise myelin.streams.streams-max`
+      )
+    const positions = Array<number>(segments).fill(position)
+    this.#put({ id, definition, generation: ++this.generation, positions, earlier: [], errors: {} })
+    return true
+  }
+
+  #changed(record: StreamRecord, change: Exclude<StreamChange, { kind: 'create' | 'delete' }>): StreamRecord {
+    if (change.kind === 'progress') return withProgress(record, change.progress)
+    if (change.kind === 'reset') {
+      const lastToken = this.context.segments.nextToken - 1
+      return reset(record, { position: change.position, generation: ++this.generation, lastToken })
+    }
+    const { name, segments } = change
+    const named = name === '' ? record : { ...record, definition: { ...record.definition, name } }
+    return segments === 0 || segments === record.positions.length
+      ? named
+      : resized(named, segments, ++this.generation)
+  }
+
+  #put(record: StreamRecord, before?: StreamRecord): void {
+    const { positions, ...rest } = record
+    const write = (key: keyof typeof StreamKey, value: object) =>
+      this.context.overlay.put(this.#bucket(key), Buffer.from(record.id), Buffer.from(JSON.stringify(value)))
+    this.records.set(record.id, record)
+    write('positions', positions)
+    if (Object.entries(rest).some(([field, value]) => value !== before?.[field as keyof StreamRecord]))
+      write('record', rest)
+  }
+
+  #delete(id: string): void {
+    this.records.delete(id)
+    for (const key of ['record', 'positions'] as const)
+      this.context.overlay.delete(this.#bucket(key), Buffer.from(id))
+  }
+
+  #bucket(key: keyof typeof StreamKey): Buffer {
+    return contextBucket(StreamKey[key], this.context.keySpace)
+  }
+}

@@ -1,0 +1,40 @@
+import type { ContextStore } from '../../core/context-store.js'
+import type { StreamDefinition } from './stream-record.js'
+
+export interface SegmentStatus {
+  readonly segment: number
+  /** Stored token up to which its events are handled. */
+  readonly position: number
+  /** Events of the context that it has not passed yet, those of other segments included. */
+  readonly lag: number
+  /** Empty: no client has it. */
+  readonly clientId: string
+  readonly error: string
+}
+
+export interface StreamStatus extends StreamDefinition {
+  readonly id: string
+  readonly clients: number
+  readonly segments: readonly SegmentStatus[]
+}
+
+export function streamStatuses(store: ContextStore): StreamStatus[] {
+  const records = [...store.state.parts.streams.records.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
+  return records.map(({ id, definition, generation, positions, errors }) => {
+    const delivery = store.parts.streams.deliveries.of(id)
+    const segments = positions.map((position, segment) => {
+      const found = delivery?.leases.get(segment)
+      const lease = found?.generation === generation ? found : undefined
+      const passed = Math.max(lease?.passedToken ?? position, store.firstToken() - 1)
+      const clientId = lease === undefined || lease.consumer.isGone ? '' : lease.consumer.clientId
+      return {
+        segment,
+        position,
+        lag: Math.max(0, store.lastToken() - passed),
+        clientId,
+        error: errors[segment] ?? ''
+      }
+    })
+    return { id, ...definition, clients: delivery?.clients ?? 0, segments }
+  })
+}

@@ -1,0 +1,59 @@
+import { Event } from '../../../wire/generated/event.js'
+import { checkEvents, decodeMessage, replaceFields, scanEvent, wrapMessage } from '../../../wire/index.js'
+import { asClassicEvent } from '../../core/append/event-views.js'
+import { isPositioned, isTagged, storePositioned } from '../../core/append/stored-event.js'
+import { FOOTER_BYTES_PER_CHANGE } from './space.js'
+import { type Extent, refusal } from './transformation.js'
+import type { Change } from './transformation-store.js'
+
+/** event.proto, `Event`. The fields before the payload are identifier, aggregate, sequence number, aggregate type and timestamp. */
+const PAYLOAD_FIELD = 6
+/** Clients know a deleted event by this payload type. */
+const EMPTY_PAYLOAD = wrapMessage(PAYLOAD_FIELD, wrapMessage(1, Buffer.from('empty')))
+const NOTHING = Buffer.alloc(0)
+const FIXED_FIELDS = [
+  ['aggregateIdentifier', 'aggregate identifier'],
+  ['aggregateType', 'aggregate type'],
+  ['aggregateSequenceNumber', 'sequence number']
+] as const
+
+export interface CheckedChange extends Change {
+  readonly extent: Extent
+}
+
+/** What a stored event becomes. Without `replacement`, an `Event`, it loses payload and metadata. Throws if the change is not allowed. */
+export function changeOf(token: number, stored: Buffer, replacement: Buffer | undefined): CheckedChange {
+  if (isTagged(stored))
+    throw refusal(
+      `Event ${token} was appended with tags (DCB), and the protocol cannot transform such events: leave it out`
+    )
+  const before = asClassicEvent(stored, token)
+  if (replacement !== undefined) checkReplacement(token, before, replacement)
+  const after = replacement ?? withContent(before, EMPTY_PAYLOAD)
+  const event = isPositioned(stored) ? storePositioned(after) : after
+  const { timestampMs } = scanEvent(after)
+  const extent = {
+    from: token,
+    to: token + 1,
+    growthBytes: Math.max(0, event.length + FOOTER_BYTES_PER_CHANGE - stored.length),
+    eventBytesMax: event.length,
+    postdated: timestampMs > scanEvent(before).timestampMs ? { token, timestampMs } : undefined
+  }
+  return { token, event, extent }
+}
+
+function checkReplacement(token: number, original: Buffer, replacement: Buffer): void {
+  checkEvents([replacement])
+  const before = decodeMessage(Event, withContent(original, NOTHING))
+  const after = decodeMessage(Event, withContent(replacement, NOTHING))
+  for (const [field, name] of FIXED_FIELDS) {
+    if (before[field] === after[field]) continue
+    throw refusal(
+      `The replacement of event ${token} has the ${name} "${String(after[field]).slice(0, 200)}", but the stored event has another one. A transformation cannot change it: check the token, and copy the field from the stored event`
+    )
+  }
+}
+
+function withContent(event: Buffer, content: Buffer): Buffer {
+  return replaceFields(event, tag => tag >>> 3 >= PAYLOAD_FIELD, content)
+}

@@ -1,0 +1,153 @@
+import { join } from 'node:path'
+import { StorageDamagedError } from '../../../storage/index.js'
+import type { ContextState } from '../../core/context-state.js'
+import type { SegmentPlace } from '../../core/transfer/segment-install.js'
+import type { Unfinished } from './backlog.js'
+import { checkSpace, rewrittenBytesMax } from './space.js'
+import type { Transformation } from './transformation.js'
+import type { Workplace } from './transformation-work.js'
+
+/** In the directory of the context: the next version of a segment, while it is being written. */
+const NEW_FILE = 'rewritten.unfinished'
+
+/** Rewrites the segments that lack changes of a transformation, one at a time. The version in each file tells how far the work is. */
+export async function rewriteSegments(place: Workplace, unfinished: Unfinished): Promise<void> {
+  const { stored, context } = place.state
+  const { segments, options } = context
+  const { transformation } = unfinished
+  const { from, to } = transformation.extent
+  for (;;) {
+    place.waits.throwIfStopped()
+    const { changes } = await stored.changes(
+      transformation,
+      Math.max(unfinished.rewrittenTo, segments.firstToken),
+      to
+    )
+    if (changes[0] === undefined) break
+    const { token } = changes[0]
+    if (token < segments.firstToken) continue
+    const { firstToken: segment, nextToken, version } = segments.segmentOf(token)
+    if (version >= transformation.number) unfinished.rewrittenTo = nextToken
+    else if (segments.old.isDropped(segment)) await adoptSegment(place, transformation, segment)
+    else {
+      await rewriteSegment(place, transformation, segment).catch(async (error: unknown) => {
+        if (!(error instanceof StorageDamagedError)) throw error
+        await segments.integrity.check(segment)
+        if (!(await fetchRewritten(place, transformation, segment))) throw error
+      })
+      const percent = Math.floor((100 * (Math.min(nextToken, to) - from)) / (to - from))
+      options.log.info(
+        { context: options.name, transformation: transformation.id, segment, percent },
+        'an event segment was rewritten'
+      )
+    }
+  }
+  // An earlier run may have ended between a rename and its sync.
+  await options.fs.syncDirectory(options.directory)
+  await context.manifest.update(segments)
+  unfinished.rewrittenTo = to
+}
+
+export function removeNewFile({ fs, directory }: SegmentPlace): Promise<void> {
+  return fs.remove(join(directory, NEW_FILE))
+}
+
+async function rewriteSegment(
+  place: Workplace,
+  transformation: Transformation,
+  segment: number
+): Promise<void> {
+  const { state } = place
+  const { segments, options } = state.context
+  const wasCorrupt = segments.integrity.isCorrupt(segment)
+  await checkSpace(options, rewrittenBytesMax(segments.segmentOf(segment), transformation))
+  await withNewFile(state.context, async path => {
+    const replace = await segments.versions.rewrite(segment, {
+      version: transformation.number,
+      path,
+      replacements: replacementsOf(place, transformation)
+    })
+    await replaceWhenUnused(place, replace)
+  })
+  // The new file has the corrupt events of the old one.
+  if (wasCorrupt) await segments.integrity.check(segment)
+}
+
+/** A segment that is too corrupt to be rewritten cannot be repaired either once the other members have rewritten theirs. */
+async function fetchRewritten(
+  place: Workplace,
+  { number }: Transformation,
+  segment: number
+): Promise<boolean> {
+  const { context } = place.state
+  const { records: sources, summaries } = await place.repairSources()
+  const [wanted] = await summaries(segment, context.segments.segmentOf(segment).nextToken, number)
+  if (wanted === undefined || (wanted.version ?? 0) < number) return false
+  await withNewFile(context, async path => {
+    const { replace } = await context.segments.versions.rebuild({ wanted, sources, path })
+    await replaceWhenUnused(place, replace)
+  })
+  return true
+}
+
+/** Backups and transfers begin between two checkpoints, and need the files as they were then. */
+function replaceWhenUnused(
+  { waits, checkpointer, isCopying }: Workplace,
+  replace: () => Promise<void>
+): Promise<void> {
+  return waits.until('a backup or a transfer is copying the files of this node', () =>
+    checkpointer.between(async () => !isCopying() && replace().then(() => true))
+  )
+}
+
+/** A segment that retention has dropped here is rewritten where its file is. Gives up when retention fetches or deletes it meanwhile. */
+function adoptSegment(
+  { state, waits, repairSources }: Workplace,
+  { number }: Transformation,
+  segment: number
+): Promise<void> {
+  const { segments } = state.context
+  const { nextToken } = segments.segmentOf(segment)
+  return waits.until(`no SECONDARY has rewritten the events from token ${segment} on yet`, async () => {
+    const newer = (await (await repairSources()).summaries(segment, nextToken, number)).find(
+      copy => (copy.version ?? 0) >= number
+    )
+    if (newer === undefined) return !segments.old.isDropped(segment)
+    await withNewFile(state.context, async path => {
+      if (segments.old.isDropped(segment)) await segments.versions.adopt(newer, path)
+    })
+    return true
+  })
+}
+
+/** Retention leaves the files alone meanwhile. */
+async function withNewFile(
+  { segments, options }: ContextState,
+  work: (path: string) => Promise<void>
+): Promise<void> {
+  const release = segments.old.hold()
+  try {
+    await segments.old.idle()
+    await work(join(options.directory, NEW_FILE))
+  } finally {
+    release()
+    await removeNewFile(options)
+  }
+}
+
+/** Holds the changes of one range in memory, and at most one page beyond it. */
+function replacementsOf({ state, waits }: Workplace, transformation: Transformation) {
+  const end = transformation.extent.to
+  const events = new Map<number, Buffer>()
+  let loadedTo = 0
+  return async (from: number, to: number): Promise<ReadonlyMap<number, Buffer>> => {
+    await waits.giveWay()
+    for (const token of events.keys()) if (token < from) events.delete(token)
+    while (loadedTo < Math.min(to, end)) {
+      const { changes, next } = await state.stored.changes(transformation, Math.max(from, loadedTo), end)
+      for (const { token, event } of changes) events.set(token, event)
+      loadedTo = next
+    }
+    return events
+  }
+}

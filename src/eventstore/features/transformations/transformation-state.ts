@@ -1,0 +1,197 @@
+import type { CommittedEntry } from '../../../consensus/index.js'
+import type { ServerError } from '../../../wire/index.js'
+import type { ContextState } from '../../core/context-state.js'
+import type { EntryHeader } from '../../core/entry.js'
+import type { FeatureState, MemberServices } from '../../core/feature.js'
+import { Backlog } from './backlog.js'
+import {
+  type Extent,
+  joinExtents,
+  NO_EXTENT,
+  refuseUnexpected,
+  refuseUnlessIdle,
+  type Transformation
+} from './transformation.js'
+import { decodeStep, type Step } from './transformation-entries.js'
+import { TransformationStore } from './transformation-store.js'
+import { TransformationWork } from './transformation-work.js'
+
+export interface SavedTransformations {
+  readonly newest?: Transformation
+  /** The number of applied transformations. */
+  readonly version: number
+  /** Of all transformations that are applied or being applied. */
+  readonly extent: Extent
+  /** How often `Compact` was accepted. */
+  readonly compactions: number
+  /** The number of the newest transformation when that was last. */
+  readonly compactedThrough?: number | undefined
+}
+
+const UNUSED: SavedTransformations = { version: 0, extent: NO_EXTENT, compactions: 0 }
+
+/** The replicated state of transformations. It decides what the events are; `TransformationWork` makes the files follow. */
+export class TransformationState implements FeatureState<SavedTransformations | undefined> {
+  readonly stored: TransformationStore
+  readonly backlog: Backlog
+  /** The last compaction that this member has finished. */
+  erased = 0
+  isLeading = false
+  #services: MemberServices | undefined
+  #work: TransformationWork | undefined
+
+  constructor(
+    readonly context: ContextState,
+    public saved = UNUSED
+  ) {
+    this.stored = new TransformationStore(context)
+    this.backlog = new Backlog(this.stored)
+    context.segments.versions.correctWith(this.backlog)
+  }
+
+  /** Finds the work that is left for this member. */
+  async load(): Promise<void> {
+    const { newest, compactions } = this.saved
+    if (compactions > 0 && (await this.stored.hasErased(compactions))) this.erased = compactions
+    if (newest === undefined) return
+    const oldest = await this.stored.oldestWithChanges()
+    if (oldest === undefined && newest.state !== 'APPLYING') return
+    const unfinished = await this.list(newest.number - (oldest ?? newest.number) + 1)
+    for (const each of unfinished.toReversed()) this.backlog.update(each)
+  }
+
+  /** How many transformations readers see: those that are applied or being applied. */
+  get effective(): number {
+    const { newest, version } = this.saved
+    return newest?.state === 'APPLYING' ? newest.version : version
+  }
+
+  /** `Compact` was accepted, and old content may still be on the disks of this member. */
+  get isCompacting(): boolean {
+    return this.erased < this.saved.compactions
+  }
+
+  /** What has become of the old content of all transformations so far, on the disks of this member. */
+  get oldContent(): 'kept' | 'erasing' | 'erased' {
+    if (this.saved.compactedThrough !== this.saved.newest?.number) return 'kept'
+    return this.isCompacting ? 'erasing' : 'erased'
+  }
+
+  /** The newest transformations first. */
+  async list(limit = Number.MAX_SAFE_INTEGER): Promise<Transformation[]> {
+    const { newest } = this.saved
+    if (newest === undefined) return []
+    return limit === 1 ? [newest] : [newest, ...(await this.stored.before(newest.number, limit - 1))]
+  }
+
+  /** Why the work of this member does not advance; undefined when it does, or is done. */
+  get obstacle(): string | undefined {
+    return this.#work?.obstacle
+  }
+
+  /** Like `obstacle`, but only when it will hardly go away by itself. */
+  get stall(): string | undefined {
+    return this.#work?.stall
+  }
+
+  prepare(): undefined {}
+
+  apply({ storedAtMs }: EntryHeader, { data }: CommittedEntry): ServerError | undefined {
+    const { step, events } = decodeStep(data)
+    const { newest } = this.saved
+    if (step.kind === 'applied') {
+      if (newest?.id === step.id && newest.state === 'APPLYING') this.#finish(newest, storedAtMs)
+    } else {
+      const isNew = step.kind === 'start' || step.kind === 'compact'
+      const refused = isNew ? refuseUnlessIdle(newest) : refuseUnexpected(newest, step)
+      if (refused !== undefined) return refused
+      this.#take(step, events)
+    }
+    this.wake()
+    return undefined
+  }
+
+  save(): SavedTransformations | undefined {
+    return this.saved === UNUSED ? undefined : this.saved
+  }
+
+  beginWork(services: MemberServices): void {
+    this.#services = services
+    this.wake()
+  }
+
+  wake(): void {
+    if (this.#services === undefined || this.saved === UNUSED) return
+    this.#work ??= new TransformationWork(this, this.#services)
+    this.#work.wake()
+  }
+
+  async close(): Promise<void> {
+    await this.#work?.stop()
+  }
+
+  #take(step: Exclude<Step, { kind: 'applied' }>, events: readonly Buffer[]): void {
+    const active = this.saved.newest!
+    switch (step.kind) {
+      case 'start':
+        this.#start(step)
+        break
+      case 'change': {
+        this.stored.putChanges(active, step.tokens, events)
+        const extent = joinExtents(active.extent, step.extent)
+        this.saved = {
+          ...this.saved,
+          newest: { ...active, sequence: active.sequence + events.length, extent }
+        }
+        break
+      }
+      case 'cancel':
+        this.#enter({ ...active, state: 'CANCELLED' })
+        break
+      case 'apply':
+        if (active.extent.to > this.context.segments.activeSegment) this.context.sealSegment()
+        this.saved = { ...this.saved, extent: joinExtents(this.saved.extent, active.extent) }
+        this.#enter({ ...active, state: 'APPLYING', applyRequester: step.requester })
+        break
+      case 'compact':
+        this.saved = {
+          ...this.saved,
+          compactions: this.saved.compactions + 1,
+          compactedThrough: this.saved.newest?.number
+        }
+    }
+  }
+
+  #start({ id, description, filesVersion }: Extract<Step, { kind: 'start' }>): void {
+    const { newest, version } = this.saved
+    if (newest !== undefined) this.stored.putEnded(newest)
+    this.#enter({
+      number: Math.max(newest?.number ?? 0, filesVersion) + 1,
+      id,
+      description,
+      state: 'ACTIVE',
+      sequence: -1,
+      version: version + 1,
+      applyRequester: '',
+      appliedAtMs: -1,
+      extent: NO_EXTENT
+    })
+  }
+
+  #finish(applying: Transformation, appliedAtMs: number): void {
+    this.saved = { ...this.saved, version: applying.version }
+    this.#enter({ ...applying, state: 'APPLIED', appliedAtMs })
+    this.context.parts.dcb.indexes.renew()
+  }
+
+  #enter(newest: Transformation): void {
+    this.saved = { ...this.saved, newest }
+    this.backlog.update(newest)
+    const { log, name: context } = this.context.options
+    const { id: transformation, state, sequence, applyRequester } = newest
+    log.info(
+      { context, transformation, state, requests: sequence + 1, ...(applyRequester && { applyRequester }) },
+      'a transformation has a new state'
+    )
+  }
+}

@@ -1,0 +1,110 @@
+import type { ContextState } from '../../core/context-state.js'
+import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
+import type { Transformation } from './transformation.js'
+
+/** After the key space, one byte names a `Section`. */
+export const TransformationKey = { transformation: 0x78 } as const
+
+const Section = {
+  /** suffix: number; value: a transformation that has ended */
+  ended: 1,
+  /** suffix: number of a transformation, and token; value: the new event */
+  change: 2,
+  /** the whole key; value: names the last compaction that this member has finished */
+  erased: 3
+} as const
+
+export interface Change {
+  readonly token: number
+  /** In its stored form. */
+  readonly event: Buffer
+}
+
+/** All changes from the beginning of a range up to the token `next`. */
+export interface ChangePage {
+  readonly changes: readonly Change[]
+  readonly next: number
+}
+
+const PAGE_CHANGES_MAX = 128
+const PAGE_BYTES_MAX = 1024 * 1024
+
+/**
+ * The keys of transformations. Each member deletes changes by itself, when its files have them. So members differ in these keys, but keys
+ * and files of one member always add up to the same events, also in a transfer or a backup.
+ */
+export class TransformationStore {
+  constructor(private readonly context: ContextState) {}
+
+  putEnded(ended: Transformation): void {
+    this.context.overlay.put(
+      this.#bucket(Section.ended),
+      encodeOrdered(ended.number),
+      Buffer.from(JSON.stringify(ended))
+    )
+  }
+
+  /** The transformations with a lower number, the newest first. */
+  async before(number: number, limit: number): Promise<Transformation[]> {
+    const range = { lt: encodeOrdered(number), reverse: true, limit }
+    const items = await this.context.overlay.range(this.#bucket(Section.ended), range)
+    return items.map(({ value }) => JSON.parse(value.toString('utf8')) as Transformation)
+  }
+
+  putChanges({ number }: Transformation, tokens: readonly number[], events: readonly Buffer[]): void {
+    const bucket = this.#bucket(Section.change)
+    for (const [i, token] of tokens.entries())
+      this.context.overlay.put(bucket, changeSuffix(number, token), Buffer.from(events[i]!))
+  }
+
+  /** The first changes with `from` ≤ token < `to`. */
+  async changes({ number, extent }: Transformation, from: number, to: number): Promise<ChangePage> {
+    const limit = Math.min(PAGE_CHANGES_MAX, Math.ceil(PAGE_BYTES_MAX / extent.eventBytesMax))
+    const range = { gte: changeSuffix(number, from), lt: changeSuffix(number, to), limit }
+    const items = await this.context.overlay.range(this.#bucket(Section.change), range)
+    const changes = items.map(({ suffix, value }) => ({ token: decodeOrdered(suffix, 8), event: value }))
+    return { changes, next: changes.length < limit ? to : changes.at(-1)!.token + 1 }
+  }
+
+  /** The number of the oldest transformation of which changes are left. */
+  async oldestWithChanges(): Promise<number | undefined> {
+    const [first] = await this.context.overlay.range(this.#bucket(Section.change), { limit: 1 })
+    return first && decodeOrdered(first.suffix)
+  }
+
+  /** Deletes changes that a checkpoint has written. */
+  deleteChanges({ number }: Transformation, changes: readonly Change[]): Promise<void> {
+    const bucket = this.#bucket(Section.change)
+    const batch = this.context.options.store.batch()
+    for (const { token } of changes) batch.delete(Buffer.concat([bucket, changeSuffix(number, token)]))
+    return batch.write({ sync: false })
+  }
+
+  async hasErased(compaction: number): Promise<boolean> {
+    const mark = await this.context.options.store.get(this.#bucket(Section.erased))
+    return mark?.equals(this.#erasureMark(compaction)) === true
+  }
+
+  putErased(compaction: number): Promise<void> {
+    const batch = this.context.options.store.batch()
+    batch.put(this.#bucket(Section.erased), this.#erasureMark(compaction))
+    return batch.write({ sync: true })
+  }
+
+  /** Names the journal too: a transfer brings the mark of another member, which says nothing about this disk. */
+  #erasureMark(compaction: number): Buffer {
+    const { keySpace, options } = this.context
+    return Buffer.from([compaction, keySpace, options.sequencer.found?.identity].join())
+  }
+
+  #bucket(section: number): Buffer {
+    return Buffer.concat([
+      contextBucket(TransformationKey.transformation, this.context.keySpace),
+      Buffer.of(section)
+    ])
+  }
+}
+
+function changeSuffix(number: number, token: number): Buffer {
+  return Buffer.concat([encodeOrdered(number), encodeOrdered(token)])
+}
