@@ -1,27 +1,22 @@
-import { execFile } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import t from 'tap'
+import { simulate } from '../simulate.js'
 
 const SEEDS = process.env.CI_FULL === '1' ? 1000 : 30
 
 t.setTimeout(3_600_000)
 
-/** In a process of its own, because the hooks of the test runner make promises several times slower. */
-async function simulate(...options: string[]): Promise<string> {
-  const command = [fileURLToPath(new URL('../run.js', import.meta.url)), '--level', 'cluster', ...options]
-  const env = { ...process.env, NODE_OPTIONS: '' }
-  const run = promisify(execFile)(process.execPath, command, { env, maxBuffer: 2 ** 28 })
-  return (await run.catch(error => error)).stdout
-}
-
 t.test('clusters keep every rule during faults and changes, and converge after them', async t => {
-  t.match(await simulate('--seeds', String(SEEDS), '--quiet'), /^\d+ runs, .*; 0 failed\n$/)
+  t.match(
+    await simulate('--level', 'cluster', '--seeds', String(SEEDS), '--quiet'),
+    /^\d+ runs, .*; 0 failed\n$/
+  )
 })
 
 t.test('a seed gives the same trace twice, whatever has run before it', async t => {
   const traceOfLast = async (first: number, seeds: number) => {
     const output = await simulate(
+      '--level',
+      'cluster',
       '--seed',
       String(first),
       '--seeds',
