@@ -1,0 +1,64 @@
+name: Release
+
+on:
+  push:
+    tags: ['v*']
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    uses: ./.github/workflows/ci.yml
+
+  release:
+    needs: test
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          package-manager-cache: false
+
+      - name: Check that the tag matches the package version
+        run: |
+          version=$(node --print 'require("./package.json").version')
+          if [ "$GITHUB_REF_NAME" != "v$version" ]; then
+            echo "::error::The tag is $GITHUB_REF_NAME, but package.json has version $version"
+            exit 1
+          fi
+          echo "VERSION=$version" >> "$GITHUB_ENV"
+
+      - name: Build the package
+        run: npm pack --pack-destination deploy/docker
+
+      - name: Build the image
+        run: docker build --tag "myelin:$VERSION" deploy/docker
+
+      - name: Check that the image starts
+        run: |
+          docker run --detach --name myelin --env AXONIQ_AXONSERVER_STANDALONE=true "myelin:$VERSION"
+          if ! timeout 60 sh -c 'until docker exec myelin node /opt/myelin/health-check.mjs; do sleep 1; done'; then
+            docker logs myelin
+            exit 1
+          fi
+          docker stop myelin
+
+      - name: Create a draft release
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          mkdir artifacts
+          mv "deploy/docker/myelin-$VERSION.tgz" artifacts
+          docker save --output "artifacts/myelin-$VERSION-image.tar" "myelin:$VERSION"
+          gzip "artifacts/myelin-$VERSION-image.tar"
+          (cd artifacts && sha256sum myelin-* > SHA256SUMS)
+          awk -v version="$VERSION" '/^## / { current = ($2 == version); next } current' CHANGELOG.md > notes.md
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "Myelin $VERSION" --notes-file notes.md artifacts/*
