@@ -1,30 +1,29 @@
-import { PeerQuestions, questionMethod } from '../../src/messaging/index.js'
-import type { NodeCalls, NodeService } from '../../src/peers/index.js'
+import { defineRpc, type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../src/peers/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { type PageRequest, readPage } from './event-pages.js'
 import { type EventPosition, type FigureSources, type NodeFigures, nodeFigures } from './node-figures.js'
 import type { EventPage } from './state.js'
 
-const FIGURES = '/myelin.Dashboard/Figures'
-const EVENTS = '/myelin.Dashboard/Events'
-const FIGURES_TIMEOUT_MS = 900
-const EVENTS_TIMEOUT_MS = 10_000
+const FIGURES = defineRpc<readonly EventPosition[], NodeFigures>('/myelin.Dashboard/Figures', {
+  timeoutMs: 900
+})
+const EVENTS = defineRpc<PageRequest, EventPage>('/myelin.Dashboard/Events', { timeoutMs: 10_000 })
 
 /** Reads figures and events on the nodes that have them, and answers the same questions from other nodes. */
 export class ClusterReader implements NodeService {
   readonly methods: NodeService['methods']
-  readonly #questions: PeerQuestions
+  readonly #rpc: RpcClient
   readonly #ownFigures: ReturnType<typeof nodeFigures>
 
   constructor(
     private readonly sources: FigureSources,
     calls: NodeCalls
   ) {
-    this.#questions = new PeerQuestions(calls, sources.clock)
+    this.#rpc = new RpcClient(calls, sources.clock)
     this.#ownFigures = nodeFigures(sources)
     this.methods = [
-      questionMethod(FIGURES, this.#ownFigures),
-      questionMethod<PageRequest>(EVENTS, request => this.#ownEvents(request))
+      rpcHandler(FIGURES, positions => this.#ownFigures(positions)),
+      rpcHandler(EVENTS, request => this.#ownEvents(request))
     ]
   }
 
@@ -35,11 +34,11 @@ export class ClusterReader implements NodeService {
       .nodes()
       .filter(({ name, connected }) => connected && name !== administration.node)
       .map(({ name }) => name)
-    const [own, { answers }] = await Promise.all([
+    const [own, { responses }] = await Promise.all([
       this.#ownFigures(positions),
-      this.#questions.askAll<NodeFigures>(others, FIGURES, positions, FIGURES_TIMEOUT_MS)
+      this.#rpc.broadcast(others, FIGURES, positions)
     ])
-    return new Map([[administration.node, own], ...answers])
+    return new Map([[administration.node, own], ...responses])
   }
 
   /** Asks the leader if this node does not store the context. */
@@ -51,7 +50,7 @@ export class ClusterReader implements NodeService {
     const { leader } = found
     if (eventStore.has(context) || leader === null || leader === administration.node)
       return this.#ownEvents(request)
-    return this.#questions.ask(leader, EVENTS, request, EVENTS_TIMEOUT_MS)
+    return this.#rpc.call(leader, EVENTS, request)
   }
 
   #ownEvents(request: PageRequest): Promise<EventPage> {

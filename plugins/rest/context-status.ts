@@ -1,7 +1,7 @@
 import type { EventStore } from '../../src/eventstore/index.js'
 import type { RateMeter } from '../../src/kernel/index.js'
-import { type Messaging, questionMethod } from '../../src/messaging/index.js'
-import type { NodeService } from '../../src/peers/index.js'
+import type { Messaging } from '../../src/messaging/index.js'
+import { defineRpc, type NodeService, rpcHandler } from '../../src/peers/index.js'
 
 export interface StatusSources {
   readonly messaging: Pick<Messaging, 'commands' | 'queries' | 'activity'>
@@ -11,13 +11,13 @@ export interface StatusSources {
 type Rate = ReturnType<typeof rate>
 type NodeStatus = ReturnType<typeof nodeStatus>
 
-const PATH = '/myelin.Activity/status'
+const STATUS_RPC = defineRpc<{ context: string }, readonly NodeStatus[]>('/myelin.Activity/status')
 
 /** What each node has counted in a context. */
 export function gatherStatus(sources: StatusSources, context: string) {
   return sources.messaging.activity.gather({
-    path: PATH,
-    question: { context },
+    method: STATUS_RPC,
+    request: { context },
     own: [nodeStatus(sources, context)]
   })
 }
@@ -25,7 +25,7 @@ export function gatherStatus(sources: StatusSources, context: string) {
 /** Answers `gatherStatus` of other nodes. */
 export function statusService(sources: StatusSources): NodeService {
   return {
-    methods: [questionMethod<{ context: string }>(PATH, ({ context }) => [nodeStatus(sources, context)])]
+    methods: [rpcHandler(STATUS_RPC, ({ context }) => [nodeStatus(sources, context)])]
   }
 }
 

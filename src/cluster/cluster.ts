@@ -118,12 +118,12 @@ export class Cluster {
 
   /** Hands the leadership of a context over, wherever it is led. Resolves with the name of the new leader's node. */
   transferLeadership(record: ContextRecord, to?: string): Promise<string> {
-    const { reports, calls, router } = this.#components
+    const { reports, rpc, router } = this.#components
     return transferLeadership(record, to, {
       ...this.options,
       node: router.node,
       reports,
-      calls,
+      rpc,
       connected: () => this.connected()
     })
   }

@@ -1,3 +1,4 @@
+import { RpcClient } from '../peers/index.js'
 import type { ClusterOptions } from './cluster-options.js'
 import { failingTransformations } from './health/failing-transformations.js'
 import { ReplicationMonitor } from './health/replication-monitor.js'
@@ -31,7 +32,7 @@ import { Removals } from './replicas/removals.js'
 import { ContextRouter } from './routing/context-router.js'
 import { MetadataWriter } from './routing/metadata-writer.js'
 import { NodeReports } from './routing/node-reports.js'
-import { ClusterCalls, type FailingChange } from './rpc/protocol.js'
+import { ClusterRpc, type FailingChange } from './rpc/protocol.js'
 import { Retention } from './tiering/retention.js'
 
 /** What the components need from the node's life cycle, which `Cluster` runs. */
@@ -61,7 +62,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const { eventStore, consensus, link } = options
   const { connected, isStopped } = lifeCycle
   const node = options.describe().name
-  const calls = new ClusterCalls(options.calls, options.clock)
+  const rpc = new RpcClient(options.calls, options.clock)
   const isConnected = (other: string) => connected().includes(other)
 
   // The metadata, and how it is changed.
@@ -72,7 +73,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     deleted: contexts => local.noteDeleted(contexts)
   })
   const metadata = () => admin.metadata
-  const common = { ...options, node, admin, metadata, calls, connected }
+  const common = { ...options, node, admin, metadata, rpc, connected }
   const reports: NodeReports = new NodeReports({
     ...common,
     rulesMax: admin.featureVersionMax,
@@ -93,7 +94,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
         ...[...eventStore.refused].map(([context, reason]) => ({ context, reason, work: 'open' as const }))
       ]),
     isFull: () => eventStore.writesRefused !== undefined,
-    send: (other, report) => calls.report(other, report)
+    send: (other, report) => rpc.call(other, ClusterRpc.report, report)
   })
   const changes = new MetadataWriter({ ...common, reports })
 
@@ -111,7 +112,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const rejoiner = new Rejoiner({ ...common, leave: () => lifeCycle.leave() })
   const founding = new FoundingGuard({ ...common, discard: () => lifeCycle.leave({ asNew: true }) })
   const fence = new Fence(common)
-  const removals = new Removals(calls, consensus)
+  const removals = new Removals(rpc, consensus)
 
   // The replicas on this node.
   const leaderOf = (group: number) => reports.leaderOf(group)
@@ -147,21 +148,21 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   })
   const survey = new StoreSurvey({
     ...common,
-    ask: (other, call) => (other === node ? stores.store(call) : calls.store(other, call))
+    ask: (other, call) => (other === node ? stores.store(call) : rpc.call(other, ClusterRpc.store, call))
   })
   const attester = new Attester(common)
   const quarantine: QuarantineKeeper = new QuarantineKeeper({
     ...common,
-    attest: (other, call) => (other === node ? attester.attest(call) : calls.attest(other, call))
+    attest: (other, call) =>
+      other === node ? attester.attest(call) : rpc.call(other, ClusterRpc.attest, call)
   })
   const router = new ContextRouter({ ...common, ownName, local, reports, isConnected })
 
   // Work on the groups.
   const replication = new ReplicationMonitor({ ...common, adminCorruption: () => admin.damage })
-  const retention: Retention = new Retention({ ...common, calls: options.calls })
+  const retention: Retention = new Retention(common)
   const repair: ClusterRepair = new ClusterRepair({
     ...common,
-    calls: options.calls,
     runningOn: group => reports.foundingOf(group).running,
     findSummaries: (...range) => retention.reads.findSummaries(...range),
     changed: () => reports.notify()
@@ -207,7 +208,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   ]
   return {
     admin,
-    calls,
+    rpc,
     changes,
     fence,
     founding,

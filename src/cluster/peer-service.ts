@@ -1,30 +1,15 @@
 import type { Consensus, Membership } from '../consensus/index.js'
 import type { Clock, Logger } from '../kernel/index.js'
-import { type NodeService, RefusalLog } from '../peers/index.js'
-import { unaryMethod } from '../wire/grpc/index.js'
+import { type NodeService, RefusalLog, rpcHandler } from '../peers/index.js'
 import { Admission } from './membership/admission.js'
 import type { AdminGroup } from './metadata/admin-group.js'
-import type { MetadataChange } from './metadata/change.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import { identityOf } from './recovery/fence.js'
 import type { StoreAnswers } from './replicas/preserved/store-answers.js'
 import type { Attester } from './replicas/quarantine/attester.js'
 import type { MetadataWriter } from './routing/metadata-writer.js'
 import type { NodeReports } from './routing/node-reports.js'
-import type { ReplicaSummary } from './rpc/protocol.js'
-import {
-  type AttestCall,
-  type ClusterIdentityCall,
-  ClusterMethod,
-  type HistoryCall,
-  type JoinCall,
-  type NodeReport,
-  type RejoinCall,
-  type RemovalCall,
-  type ReportAnswer,
-  type StoreCall,
-  type TransferCall
-} from './rpc/protocol.js'
+import { ClusterRpc, type ReplicaSummary } from './rpc/protocol.js'
 
 export interface ClusterServiceOptions {
   /** Name of this node. */
@@ -43,7 +28,7 @@ export interface ClusterServiceOptions {
   readonly log: Logger
 }
 
-/** Answers the calls of `ClusterCalls`. */
+/** Implements the methods of `ClusterRpc`. */
 export function clusterService(options: ClusterServiceOptions): NodeService {
   const { admin, changes, caughtUp, reports, consensus, clock, log } = options
   const refusals = new RefusalLog(log, clock, 'a node that wants to join is refused')
@@ -60,33 +45,31 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
   }
   return {
     methods: [
-      jsonMethod(ClusterMethod.join, (call: JoinCall) => admission.admit(call)),
-      jsonMethod(ClusterMethod.rejoin, (call: RejoinCall) => admission.readmit(call)),
-      jsonMethod(ClusterMethod.change, async (change: MetadataChange) => ({
+      rpcHandler(ClusterRpc.join, call => admission.admit(call)),
+      rpcHandler(ClusterRpc.rejoin, call => admission.readmit(call)),
+      rpcHandler(ClusterRpc.change, async change => ({
         index: await changes.take(change)
       })),
-      jsonMethod(ClusterMethod.removal, async ({ group, member }: RemovalCall, node) => ({
+      rpcHandler(ClusterRpc.removal, ({ group, member }, node) => ({
         isRemoved:
           isGone(consensus.status(group)?.membership, member, node) ||
           (group === ADMIN_GROUP && admin.metadata.hasRemoved(node, member)),
         hasConfiguration: admin.metadata.nodes.length > 0
       })),
-      jsonMethod(ClusterMethod.clusterIdentity, async (call: ClusterIdentityCall) => ({
+      rpcHandler(ClusterRpc.clusterIdentity, call => ({
         ...identityOf(call, admin.metadata),
         self: self()
       })),
-      jsonMethod(ClusterMethod.attest, (call: AttestCall) => options.attester.attest(call)),
-      jsonMethod(ClusterMethod.copies, async () => options.copies()),
-      jsonMethod(ClusterMethod.transferLeadership, async ({ group, to }: TransferCall) => ({
+      rpcHandler(ClusterRpc.attest, call => options.attester.attest(call)),
+      rpcHandler(ClusterRpc.replicas, () => options.copies()),
+      rpcHandler(ClusterRpc.transferLeadership, async ({ group, to }) => ({
         leader: await consensus.transferLeadership(group, to)
       })),
-      jsonMethod(ClusterMethod.store, (call: StoreCall) => options.stores.store(call)),
-      jsonMethod(ClusterMethod.history, (call: HistoryCall) => options.stores.history(call)),
-      jsonMethod(ClusterMethod.report, async (report: NodeReport, node) => {
+      rpcHandler(ClusterRpc.store, call => options.stores.store(call)),
+      rpcHandler(ClusterRpc.history, call => options.stores.history(call)),
+      rpcHandler(ClusterRpc.report, (report, node) => {
         reports.received(node, report)
-        return (
-          admin.isOpen ? { isMember: admin.ownId !== undefined && !admin.isJournalLost } : {}
-        ) satisfies ReportAnswer
+        return admin.isOpen ? { isMember: admin.ownId !== undefined && !admin.isJournalLost } : {}
       })
     ]
   }
@@ -102,16 +85,5 @@ function isGone(membership: Membership | undefined, member: number, node: string
   return (
     !members.some(({ id }) => id === member) &&
     members.some(other => other.node === node && other.id > member)
-  )
-}
-
-function jsonMethod<T>(path: string, answer: (message: T, node: string) => Promise<unknown>) {
-  return unaryMethod(
-    path,
-    async (request, call) => {
-      const message = JSON.parse(request.toString('utf8')) as T
-      return Buffer.from(JSON.stringify(await answer(message, call.peer)), 'utf8')
-    },
-    { anyContext: true }
   )
 }

@@ -18,7 +18,6 @@ export {
 } from './messaging.js'
 export type { ClientNode, MessagingPeers } from './peers/messaging-peers.js'
 export { DEFAULT_PEER_OPTIONS, type PeerOptions } from './peers/peer-options.js'
-export { PeerQuestions, questionMethod } from './peers/peer-questions.js'
 export type { ClientSession } from './platform/client-session.js'
 
 export type { InstructionOutcome } from './platform/instructions.js'

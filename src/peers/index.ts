@@ -21,4 +21,5 @@ export {
 export { NodeService } from './node-service.js'
 export { type Greeting, type PeerInfo, PeerLink } from './peer-link.js'
 export { RefusalLog } from './refusal-log.js'
+export { defineRpc, RAW_BYTES, RpcClient, type RpcMethod, rpcHandler } from './rpc.js'
 export { ClientMethods, ServedMethods } from './served-methods.js'

@@ -2,12 +2,12 @@ import { createHash } from 'node:crypto'
 import type { Consensus } from '../../consensus/index.js'
 import type { EventStore } from '../../eventstore/index.js'
 import { type Clock, formatAddress, type Logger, reasonOf } from '../../kernel/index.js'
-import type { Greeting, PeerAddress, PeerLink } from '../../peers/index.js'
+import type { Greeting, PeerAddress, PeerLink, RpcClient } from '../../peers/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { Markers } from '../metadata/markers.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import type { ClusterCalls } from '../rpc/protocol.js'
+import { ClusterRpc } from '../rpc/protocol.js'
 
 export interface FoundingGuardOptions {
   /** Name of this node. */
@@ -16,7 +16,7 @@ export interface FoundingGuardOptions {
   readonly eventStore: EventStore
   readonly consensus: Pick<Consensus, 'status' | 'halt'>
   readonly link: Pick<PeerLink, 'onGreeting'>
-  readonly calls: Pick<ClusterCalls, 'clusterIdentity'>
+  readonly rpc: RpcClient
   readonly markers: Markers
   /** Rejects if the host name cannot be resolved. */
   readonly resolve: (host: string) => Promise<unknown>
@@ -198,13 +198,15 @@ export class FoundingGuard {
 
   /** A name that does not exist counts as absent, so that the pods of a StatefulSet can start one after the other. A failing resolver proves nothing. */
   async #ask(peer: PeerAddress): Promise<'member' | 'empty' | 'unknown'> {
-    const { resolve, calls, node } = this.options
+    const { resolve, rpc, node } = this.options
     try {
       await resolve(peer.host)
     } catch (error) {
       return (error as NodeJS.ErrnoException).code === 'ENOTFOUND' ? 'empty' : 'unknown'
     }
-    const { self } = await calls.clusterIdentity(peer, { cluster: '' }).catch(() => ({ self: undefined }))
+    const { self } = await rpc
+      .call(peer, ClusterRpc.clusterIdentity, { cluster: '' })
+      .catch(() => ({ self: undefined }))
     return self === undefined ? 'unknown' : self.cluster === null || self.node === node ? 'empty' : 'member'
   }
 }

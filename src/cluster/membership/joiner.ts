@@ -1,9 +1,9 @@
 import { type Clock, formatAddress, isSameHost, type Logger, reasonOf } from '../../kernel/index.js'
-import type { PeerAddress } from '../../peers/index.js'
+import type { PeerAddress, RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { NodeDescription } from '../metadata/records.js'
-import { CLUSTER_PROTOCOL, type ClusterCalls, type JoinAnswer } from '../rpc/protocol.js'
+import { CLUSTER_PROTOCOL, ClusterRpc, type JoinAnswer } from '../rpc/protocol.js'
 
 export interface JoinRequest {
   /** Address of a node that is in the cluster. */
@@ -16,7 +16,7 @@ export interface JoinRequest {
 
 export interface JoinerOptions {
   readonly admin: AdminGroup
-  readonly calls: ClusterCalls
+  readonly rpc: RpcClient
   readonly clock: Clock
   readonly log: Logger
   readonly describe: () => NodeDescription
@@ -52,7 +52,7 @@ export class Joiner {
   }
 
   async #ask({ first, contexts, isAutomatic }: JoinRequest): Promise<void> {
-    const { admin, calls, describe, log, admitted } = this.options
+    const { admin, rpc, describe, log, admitted } = this.options
     const node = describe()
     const address = formatAddress(first.host, first.port)
     if (isSameHost(first.host, node.internalHost) && first.port === node.internalPort)
@@ -63,8 +63,8 @@ export class Joiner {
     const { cluster, initialised } = admin.metadata
     const own = admin.membershipState?.kind === 'joining' ? admin.membershipState.cluster : cluster
     await this.#checkHost(first.host)
-    const answer = await calls
-      .join(first, {
+    const answer = await rpc
+      .call(first, ClusterRpc.join, {
         protocol: CLUSTER_PROTOCOL,
         rulesMax: admin.featureVersionMax,
         node,

@@ -1,14 +1,15 @@
 import type { Consensus, GroupPosition } from '../../consensus/index.js'
 import { type Clock, type Logger, reasonOf, type Timer } from '../../kernel/index.js'
+import type { RpcClient } from '../../peers/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { asSuccessor, isOwnMember } from '../metadata/positions.js'
 import type { NodeDescription } from '../metadata/records.js'
-import type { ClusterCalls } from '../rpc/protocol.js'
+import { ClusterRpc } from '../rpc/protocol.js'
 
 export interface RejoinerOptions {
   readonly admin: AdminGroup
-  readonly calls: ClusterCalls
+  readonly rpc: RpcClient
   readonly consensus: Pick<Consensus, 'found'>
   readonly describe: () => NodeDescription
   readonly connected: () => readonly string[]
@@ -89,9 +90,9 @@ export class Rejoiner {
   }
 
   async #ask(node: string, position: GroupPosition): Promise<void> {
-    const { admin, calls, consensus, describe, leave, log } = this.options
+    const { admin, rpc, consensus, describe, leave, log } = this.options
     const before = position.membership!.self
-    const { member } = await calls.rejoin(node, {
+    const { member } = await rpc.call(node, ClusterRpc.rejoin, {
       node: describe(),
       member: before,
       rulesMax: admin.featureVersionMax

@@ -1,12 +1,12 @@
 import type { EventStore } from '../../eventstore/index.js'
 import type { Logger } from '../../kernel/index.js'
 import { reasonOf } from '../../kernel/index.js'
-import type { Greeting, PeerLink } from '../../peers/index.js'
+import type { Greeting, PeerLink, RpcClient } from '../../peers/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import type { NodeAddress, NodeDescription, NodeRecord } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
-import type { ClusterCalls } from '../rpc/protocol.js'
+import { ClusterRpc } from '../rpc/protocol.js'
 import type { RecoveryFile } from './recovery-file.js'
 import { isSameNodeAddress } from './recovery-file.js'
 
@@ -18,7 +18,7 @@ export interface RelocationOptions {
   readonly log: Logger
   readonly admin: AdminGroup
   readonly changes: MetadataWriter
-  readonly calls: ClusterCalls
+  readonly rpc: RpcClient
   readonly connected: () => readonly string[]
   /** Called when `addressOf` has changed. */
   readonly changed: () => void
@@ -112,14 +112,16 @@ export class Relocation {
 
   /** Asks all nodes, because a leader that has only the old address cannot make itself known here. A second change has no effect. */
   async #ask(): Promise<void> {
-    const { admin, changes, calls, connected, log } = this.options
+    const { admin, changes, rpc, connected, log } = this.options
     const member = admin.ownId!
     const change = { kind: 'moveNode' as const, member, ...this.#addresses.get(member)! }
     if (this.#isAsking || admin.unsupportedFieldsIn(change).length > 0) return
     this.#isAsking = true
-    await Promise.any([changes.take(change), ...connected().map(node => calls.change(node, change))]).catch(
-      ({ errors }: AggregateError) =>
-        log.debug({ reasons: errors.map(reasonOf) }, 'the new place of this node is not recorded yet')
+    await Promise.any([
+      changes.take(change),
+      ...connected().map(node => rpc.call(node, ClusterRpc.change, change))
+    ]).catch(({ errors }: AggregateError) =>
+      log.debug({ reasons: errors.map(reasonOf) }, 'the new place of this node is not recorded yet')
     )
     this.#isAsking = false
   }

@@ -1,12 +1,13 @@
 import type { EventStore } from '../../eventstore/index.js'
 import type { Logger } from '../../kernel/index.js'
+import type { RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { Markers } from '../metadata/markers.js'
 import type { Continuation, NodeRecord } from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
-import type { ClusterCalls, ClusterIdentityAnswer, ClusterIdentityCall } from '../rpc/protocol.js'
+import { type ClusterIdentityAnswer, type ClusterIdentityCall, ClusterRpc } from '../rpc/protocol.js'
 
 export interface FenceOptions {
   readonly eventStore: EventStore
@@ -15,7 +16,7 @@ export interface FenceOptions {
   readonly end: (reason: string, error: unknown) => void
   readonly log: Logger
   readonly admin: AdminGroup
-  readonly calls: ClusterCalls
+  readonly rpc: RpcClient
   readonly connected: () => readonly string[]
 }
 
@@ -68,13 +69,13 @@ export class Fence {
   }
 
   async #ask(nodes: readonly NodeRecord[]): Promise<void> {
-    const { admin, calls, markers, log } = this.options
+    const { admin, rpc, markers, log } = this.options
     const { cluster } = admin.metadata
     if (cluster === undefined) return
     const others = nodes.filter(({ member }) => member !== admin.ownId)
     const answers = await Promise.all(
       others.map(({ internalHost: host, internalPort: port }) =>
-        calls.clusterIdentity({ host, port }, { cluster }).catch(() => undefined)
+        rpc.call({ host, port }, ClusterRpc.clusterIdentity, { cluster }).catch(() => undefined)
       )
     )
     if (admin.metadata.cluster !== cluster) return

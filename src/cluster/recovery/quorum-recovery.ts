@@ -2,6 +2,7 @@ import type { Consensus } from '../../consensus/index.js'
 import type { EventStore } from '../../eventstore/index.js'
 import type { Clock } from '../../kernel/index.js'
 import { formatList } from '../../kernel/index.js'
+import type { RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { findGroup } from '../metadata/members.js'
@@ -9,7 +10,7 @@ import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { ContextRecord, Recovery, RecoveryOrder } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import type { NodeReports } from '../routing/node-reports.js'
-import type { ClusterCalls, ReplicaSummary } from '../rpc/protocol.js'
+import { ClusterRpc, type ReplicaSummary } from '../rpc/protocol.js'
 import { type RecoveryPreview, warningsOf } from './preview.js'
 
 export interface QuorumRecoveryOptions {
@@ -21,7 +22,7 @@ export interface QuorumRecoveryOptions {
   readonly admin: AdminGroup
   readonly changes: MetadataWriter
   readonly reports: NodeReports
-  readonly calls: ClusterCalls
+  readonly rpc: RpcClient
   readonly copies: () => readonly ReplicaSummary[]
   /** Makes this node a cluster of its own. */
   readonly reopenAlone: (order: RecoveryOrder) => Promise<void>
@@ -57,7 +58,7 @@ export class QuorumRecovery {
     const {
       node,
       admin: { metadata },
-      calls
+      rpc
     } = this.options
     const { records, copies } = this.#plan(scope)
     const members = metadata.membersOf(isCluster(scope) ? metadata.admin : records[0]!)
@@ -65,7 +66,9 @@ export class QuorumRecovery {
       .map(member => member.node)
       .filter(name => name !== node)
       .sort()
-    const answers = await Promise.all(without.map(name => calls.copies(name).catch(() => undefined)))
+    const answers = await Promise.all(
+      without.map(name => rpc.call(name, ClusterRpc.replicas, {}).catch(() => undefined))
+    )
     const warnings = warningsOf({
       contexts: records.map(({ name }) => name),
       working: this.#working(records).map(({ name }) => name),

@@ -198,7 +198,7 @@ export class ClusterRepair {
     const spares = connected().flatMap(node =>
       Array.from(
         { length: SPARES_PER_NODE },
-        (_, spare) => new MemberSource(this.options, node, { ...context, spare })
+        (_, spare) => new MemberSource(this.options.rpc, node, { ...context, spare })
       )
     )
     return {
@@ -240,7 +240,7 @@ export class ClusterRepair {
     // A closed replica does not know the members in force, and one that is to leave may have the last intact copy.
     const running = metadata().nodes.length > 1 ? runningOn(context.group) : []
     const nodes = new Set([...others.map(({ node }) => node), ...running].filter(node => node !== self))
-    return [...nodes].map(node => new MemberSource(this.options, node, context))
+    return [...nodes].map(node => new MemberSource(this.options.rpc, node, context))
   }
 }
 

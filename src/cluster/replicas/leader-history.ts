@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
+import type { RpcClient } from '../../peers/index.js'
 import type { TransactionStamp } from '../../storage/index.js'
 import type { ContextRecord } from '../metadata/records.js'
-import type { ClusterCalls, HistoryAnswer } from '../rpc/protocol.js'
+import { ClusterRpc, type HistoryAnswer } from '../rpc/protocol.js'
 
 export interface LeaderHistoryOptions {
-  readonly calls: Pick<ClusterCalls, 'history'>
+  readonly rpc: RpcClient
   readonly leaderOf: (group: number) => string | undefined
 }
 
@@ -15,11 +16,11 @@ export type HistoryRelation = 'contained' | 'longer' | 'different' | 'unknown'
 export function askLeader(
   { name, group }: ContextRecord,
   token: number,
-  { calls, leaderOf }: LeaderHistoryOptions
+  { rpc, leaderOf }: LeaderHistoryOptions
 ): Promise<HistoryAnswer> {
   const leader = leaderOf(group)
   if (leader === undefined) throw new Error(`${name} has no leader`)
-  return calls.history(leader, { name, group, token })
+  return rpc.call(leader, ClusterRpc.history, { name, group, token })
 }
 
 /** Compares the transaction `last`, which holds the last local event, with the leader's answer for that token (Raft §5.3). */

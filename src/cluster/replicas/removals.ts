@@ -1,12 +1,13 @@
 import type { Consensus } from '../../consensus/index.js'
+import type { RpcClient } from '../../peers/index.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { FOUNDER } from '../metadata/records.js'
-import type { ClusterCalls } from '../rpc/protocol.js'
+import { ClusterRpc } from '../rpc/protocol.js'
 
 /** Finds out whether a group has removed a member. A member that was disconnected at the time is not told, so it has to ask. */
 export class Removals {
   constructor(
-    private readonly calls: Pick<ClusterCalls, 'removal'>,
+    private readonly rpc: RpcClient,
     private readonly consensus: Pick<Consensus, 'status'>
   ) {}
 
@@ -14,7 +15,7 @@ export class Removals {
   async has(group: number, member: number, nodes: readonly string[]): Promise<boolean> {
     if (this.consensus.status(group)?.role === 'removed') return true
     const answers = await Promise.all(
-      nodes.map(node => this.calls.removal(node, { group, member }).catch(() => undefined))
+      nodes.map(node => this.rpc.call(node, ClusterRpc.removal, { group, member }).catch(() => undefined))
     )
     // While a node of release 0.2.0 starts or joins, it wrongly tells the founder that it is removed. It never sends `hasConfiguration`.
     const isFounder = group === ADMIN_GROUP && member === FOUNDER

@@ -1,8 +1,9 @@
 import type { Consensus } from '../../consensus/index.js'
 import type { Clock } from '../../kernel/index.js'
+import type { RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ContextRecord } from '../metadata/records.js'
-import type { ClusterCalls } from '../rpc/protocol.js'
+import { ClusterRpc } from '../rpc/protocol.js'
 import type { NodeReports } from './node-reports.js'
 
 export interface LeadershipTransferOptions {
@@ -10,7 +11,7 @@ export interface LeadershipTransferOptions {
   readonly node: string
   readonly consensus: Pick<Consensus, 'transferLeadership'>
   readonly reports: NodeReports
-  readonly calls: ClusterCalls
+  readonly rpc: RpcClient
   readonly connected: () => readonly string[]
   readonly clock: Clock
   readonly waitForLeaderMs: number
@@ -27,7 +28,7 @@ export async function transferLeadership(
   to: string | undefined,
   options: LeadershipTransferOptions
 ): Promise<string> {
-  const { node, consensus, reports, calls, connected, clock, waitForLeaderMs } = options
+  const { node, consensus, reports, rpc, connected, clock, waitForLeaderMs } = options
   const untilMs = clock.monotonicMs() + waitForLeaderMs
   let hasWaited = false
   for (;;) {
@@ -37,7 +38,7 @@ export async function transferLeadership(
         throw new ServerError('AXONIQ-2100', `Context ${name} has no leader that could hand over`)
       if (leader === to) return to
       if (leader === node) return await consensus.transferLeadership(group, to)
-      return (await calls.transferLeadership(leader, { group, to })).leader
+      return (await rpc.call(leader, ClusterRpc.transferLeadership, { group, to })).leader
     } catch (error) {
       const code = error instanceof ServerError ? error.code : undefined
       const isEarly =

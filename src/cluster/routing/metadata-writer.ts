@@ -1,13 +1,13 @@
 import type { Clock } from '../../kernel/index.js'
 import { formatList } from '../../kernel/index.js'
-import { NodeCallError } from '../../peers/index.js'
+import { NodeCallError, type RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { MetadataChange } from '../metadata/change.js'
 import { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { findStrandedContext } from '../metadata/first-quorum.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
-import type { ClusterCalls } from '../rpc/protocol.js'
+import { ClusterRpc } from '../rpc/protocol.js'
 import type { NodeReports } from './node-reports.js'
 
 export interface MetadataWriterOptions {
@@ -15,7 +15,7 @@ export interface MetadataWriterOptions {
   readonly node: string
   readonly admin: AdminGroup
   readonly reports: NodeReports
-  readonly calls: ClusterCalls
+  readonly rpc: RpcClient
   readonly connected: () => readonly string[]
   readonly clock: Clock
   /** How long a change waits for a leader of `_admin`. */
@@ -47,7 +47,7 @@ export class MetadataWriter {
 
   /** Like `send`. False: the change is accepted, and not applied on this node yet. */
   async sendUntilApplied(change: MetadataChange): Promise<boolean> {
-    const { clock, waitForLeaderMs, reports, node, calls } = this.options
+    const { clock, waitForLeaderMs, reports, node, rpc } = this.options
     // The sender checks this, because a leader of an earlier version would not notice a new field.
     await this.#understoodByAll(change)
     const untilMs = clock.monotonicMs() + waitForLeaderMs
@@ -57,7 +57,8 @@ export class MetadataWriter {
       const leader = isAlone ? node : reports.leaderOf(ADMIN_GROUP)
       try {
         if (leader === node) return await this.#known(await this.take(change))
-        if (leader !== undefined) return await this.#known((await calls.change(leader, change)).index)
+        if (leader !== undefined)
+          return await this.#known((await rpc.call(leader, ClusterRpc.change, change)).index)
       } catch (error) {
         if (!(error instanceof ServerError)) throw error
         // `registerNode` can be repeated when its outcome is unknown, because a second one changes nothing.

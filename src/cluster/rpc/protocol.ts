@@ -1,24 +1,40 @@
 import type { Fork, GroupRole } from '../../consensus/index.js'
-import type { Clock } from '../../kernel/index.js'
-import { callNode, type NodeCalls, type PeerAddress, type PeerTarget } from '../../peers/index.js'
+import { defineRpc, type PeerAddress } from '../../peers/index.js'
 import type { TransactionStamp } from '../../storage/index.js'
 import type { MetadataChange } from '../metadata/change.js'
 import type { Continuation, NodeDescription } from '../metadata/records.js'
 
-/** Methods that nodes call on each other to manage the cluster. Requests and answers are JSON. */
-export const ClusterMethod = {
-  join: '/myelin.Cluster/Join',
-  rejoin: '/myelin.Cluster/Rejoin',
-  change: '/myelin.Cluster/Change',
-  removal: '/myelin.Cluster/Standing',
-  store: '/myelin.Cluster/PreservedStore',
-  history: '/myelin.Cluster/History',
-  clusterIdentity: '/myelin.Cluster/Fate',
-  attest: '/myelin.Cluster/Attest',
-  copies: '/myelin.Cluster/Copies',
-  report: '/myelin.Cluster/Report',
-  transferLeadership: '/myelin.Cluster/TransferLeadership'
-} as const
+/** For calls that may have to wait for a leader on the other node. */
+const CHANGE = { timeoutMs: 15_000 }
+
+/** The methods that nodes call on each other to manage the cluster. `peer-service.ts` implements them. */
+export const ClusterRpc = {
+  join: defineRpc<JoinCall, JoinAnswer>('/myelin.Cluster/Join', CHANGE),
+  rejoin: defineRpc<RejoinCall, RejoinAnswer>('/myelin.Cluster/Rejoin', CHANGE),
+  /** Returns the index of the change in the log of `_admin`. */
+  change: defineRpc<MetadataChange, { readonly index: number }>('/myelin.Cluster/Change', CHANGE),
+  removal: defineRpc<RemovalCall, { readonly isRemoved: boolean; readonly hasConfiguration?: boolean }>(
+    '/myelin.Cluster/Standing'
+  ),
+  store: defineRpc<StoreCall, StoreAnswer>('/myelin.Cluster/PreservedStore'),
+  /** The other node may have to scan a whole segment. */
+  history: defineRpc<HistoryCall, HistoryAnswer>('/myelin.Cluster/History', { timeoutMs: 60_000 }),
+  clusterIdentity: defineRpc<ClusterIdentityCall, ClusterIdentityAnswer>('/myelin.Cluster/Fate', {
+    inAnyCluster: true
+  }),
+  /** The timeout allows for waiting behind another caller, and for reading a 2 GiB segment from a slow disk. */
+  attest: defineRpc<AttestCall, AttestAnswer>('/myelin.Cluster/Attest', {
+    timeoutMs: 10 * 60_000,
+    inAnyCluster: true
+  }),
+  replicas: defineRpc<object, readonly ReplicaSummary[]>('/myelin.Cluster/Copies', CHANGE),
+  report: defineRpc<NodeReport, ReportAnswer>('/myelin.Cluster/Report'),
+  /** Must be sent to the leader of the group. */
+  transferLeadership: defineRpc<TransferCall, { readonly leader: string }>(
+    '/myelin.Cluster/TransferLeadership',
+    CHANGE
+  )
+}
 
 /** Increase this when a new node of this version could not take part in a cluster of the previous version. */
 export const CLUSTER_PROTOCOL = 1
@@ -246,76 +262,4 @@ export interface CorruptionReport {
 export interface ReportAnswer {
   /** False: the node is in no cluster, so it has lost its data or its journal. Absent: it is still starting, or of an earlier version. */
   readonly isMember?: boolean | undefined
-}
-
-const TIMEOUT_MS = 2000
-/** A change may have to wait for a leader on the other side. */
-const CHANGE_TIMEOUT_MS = 15_000
-/** The other side reads a whole segment. */
-const SCAN_TIMEOUT_MS = 60_000
-/** Long enough to wait for another caller, and to read a segment of 2 GiB from a slow disk. */
-const ATTEST_TIMEOUT_MS = 10 * 60_000
-
-/** Calls these methods. Rejects with the error of the other node, or with AXONIQ-1500. */
-export class ClusterCalls {
-  constructor(
-    private readonly calls: NodeCalls,
-    private readonly clock: Clock
-  ) {}
-
-  join(first: PeerTarget, call: JoinCall): Promise<JoinAnswer> {
-    return this.#ask(first, ClusterMethod.join, call, CHANGE_TIMEOUT_MS)
-  }
-
-  rejoin(node: string, call: RejoinCall): Promise<RejoinAnswer> {
-    return this.#ask(node, ClusterMethod.rejoin, call, CHANGE_TIMEOUT_MS)
-  }
-
-  /** Resolves with the index of the change in the log of `_admin`. */
-  change(leader: string, change: MetadataChange): Promise<{ readonly index: number }> {
-    return this.#ask(leader, ClusterMethod.change, change, CHANGE_TIMEOUT_MS)
-  }
-
-  removal(
-    node: string,
-    call: RemovalCall
-  ): Promise<{ readonly isRemoved: boolean; readonly hasConfiguration?: boolean }> {
-    return this.#ask(node, ClusterMethod.removal, call, TIMEOUT_MS)
-  }
-
-  clusterIdentity(address: PeerAddress, call: ClusterIdentityCall): Promise<ClusterIdentityAnswer> {
-    return this.#ask({ ...address, inAnyCluster: true }, ClusterMethod.clusterIdentity, call, TIMEOUT_MS)
-  }
-
-  attest(node: string | PeerAddress, call: AttestCall): Promise<AttestAnswer> {
-    const target = typeof node === 'string' ? node : { ...node, inAnyCluster: true as const }
-    return this.#ask(target, ClusterMethod.attest, call, ATTEST_TIMEOUT_MS)
-  }
-
-  copies(node: string): Promise<readonly ReplicaSummary[]> {
-    return this.#ask(node, ClusterMethod.copies, {}, CHANGE_TIMEOUT_MS)
-  }
-
-  /** `node` must be the leader of the group. */
-  transferLeadership(node: string, call: TransferCall): Promise<{ readonly leader: string }> {
-    return this.#ask(node, ClusterMethod.transferLeadership, call, CHANGE_TIMEOUT_MS)
-  }
-
-  store(node: string, call: StoreCall): Promise<StoreAnswer> {
-    return this.#ask(node, ClusterMethod.store, call, TIMEOUT_MS)
-  }
-
-  history(node: string, call: HistoryCall): Promise<HistoryAnswer> {
-    return this.#ask(node, ClusterMethod.history, call, SCAN_TIMEOUT_MS)
-  }
-
-  report(node: string, report: NodeReport): Promise<ReportAnswer> {
-    return this.#ask(node, ClusterMethod.report, report, TIMEOUT_MS)
-  }
-
-  async #ask<T>(target: PeerTarget, path: string, message: unknown, timeoutMs: number): Promise<T> {
-    const bytes = Buffer.from(JSON.stringify(message), 'utf8')
-    const answer = await callNode(this.calls, target, { path }, bytes, { timeoutMs, clock: this.clock })
-    return JSON.parse(answer.toString('utf8')) as T
-  }
 }

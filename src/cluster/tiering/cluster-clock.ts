@@ -1,5 +1,5 @@
-import { callNode } from '../../peers/index.js'
-import { type GrpcMethod, unaryMethod } from '../../wire/grpc/index.js'
+import { defineRpc, rpcHandler } from '../../peers/index.js'
+import type { GrpcMethod } from '../../wire/grpc/index.js'
 import {
   agreedOffset,
   type ClockOffset,
@@ -30,8 +30,8 @@ interface Steady {
   readonly hasJumped: boolean
 }
 
-const PATH = '/myelin.Retention/Time'
-const TIMEOUT_MS = 2000
+/** Returns the node's wall-clock time, in milliseconds since the epoch. */
+const TIME = defineRpc<undefined, number>('/myelin.Retention/Time')
 /** For how long all contexts share one reading. */
 const AGREEMENT_VALID_MS = 5000
 const DISAGREEMENT_VALID_MS = 1000
@@ -49,12 +49,10 @@ export class ClusterClock {
   constructor(
     private readonly options: Pick<
       RetentionOptions,
-      'node' | 'metadata' | 'connected' | 'calls' | 'clock' | 'log'
+      'node' | 'metadata' | 'connected' | 'rpc' | 'clock' | 'log'
     >
   ) {
-    this.method = unaryMethod(PATH, async () => Buffer.from(String(options.clock.now())), {
-      anyContext: true
-    })
+    this.method = rpcHandler(TIME, () => options.clock.now())
   }
 
   /** By a reading that may be a few seconds old. */
@@ -117,15 +115,11 @@ export class ClusterClock {
   }
 
   async #ask(node: string): Promise<ClockOffset | undefined> {
-    const { calls, clock, connected } = this.options
+    const { rpc, clock, connected } = this.options
     if (!connected().includes(node)) return undefined
     const sentMs = clock.monotonicMs()
     try {
-      const answer = await callNode(calls, node, { path: PATH, lane: 'messages' }, Buffer.alloc(0), {
-        clock,
-        timeoutMs: TIMEOUT_MS
-      })
-      const wallMs = Number.parseFloat(String(answer))
+      const wallMs = await rpc.call(node, TIME, undefined)
       return Number.isFinite(wallMs) ? this.#offsetOf(wallMs, sentMs) : undefined
     } catch {
       // The node is down, or runs a release without this call. The caller reports it if no majority is left.

@@ -3,7 +3,7 @@ import { ADMIN_GROUP } from '../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import { LocalReplica } from './local-replica.js'
 import { isNeeded, leavers, oldEventsIn } from './needed-members.js'
-import type { ReplicaCalls } from './replica-calls.js'
+import { ReplicaRpc } from './replica-calls.js'
 import type { RetentionOptions } from './retention-options.js'
 
 interface Inquiry {
@@ -22,10 +22,7 @@ export class LeaveGuard {
   /** By store. */
   readonly #oldEventsHeld = new WeakMap<object, number>()
 
-  constructor(
-    private readonly options: RetentionOptions,
-    private readonly calls: ReplicaCalls
-  ) {}
+  constructor(private readonly options: RetentionOptions) {}
 
   /** The members that must not leave yet. Never waits: until fresh answers of the members are there, these are all that are to leave. */
   needed(record: ContextRecord, actual: readonly Member[]): Member[] {
@@ -65,10 +62,15 @@ export class LeaveGuard {
     for (const backup of leaving.filter(({ role }) => role === 'ACTIVE_BACKUP')) {
       const holding = replica.hasLostLog(backup)
         ? null
-        : await this.calls.holding(backup.node, replica.record).catch(() => undefined)
+        : await this.#queryHolding(backup.node, replica.record)
       if (holding !== undefined && holding?.member !== backup.id) lost.push(backup.id)
     }
     return lost
+  }
+
+  /** Returns undefined if the call fails. */
+  #queryHolding(node: string, { name, group }: ContextRecord) {
+    return this.options.rpc.call(node, ReplicaRpc.holding, { name, group }).catch(() => undefined)
   }
 
   async #findFree(replica: LocalReplica, leaving: readonly Member[]): Promise<number[]> {
@@ -79,9 +81,7 @@ export class LeaveGuard {
     const others = members.filter(
       ({ id, node, role }) => id !== self && storesEvents(role) && connected().includes(node)
     )
-    const answers = await Promise.all(
-      others.map(({ node }) => this.calls.holding(node, replica.record).catch(() => undefined))
-    )
+    const answers = await Promise.all(others.map(({ node }) => this.#queryHolding(node, replica.record)))
     const holdings = [await replica.holding(), ...answers.flatMap(answer => answer ?? [])]
     this.#oldEventsHeld.set(replica.store, oldEventsIn(holdings))
     // Such a node goes on under its new id, with all events that it still has.

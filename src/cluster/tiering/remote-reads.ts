@@ -3,7 +3,7 @@ import { type DroppedRead, ReadSlots, type SegmentSummary } from '../../storage/
 import { GrpcStatus, ServerError } from '../../wire/index.js'
 import { storesEvents } from '../metadata/records.js'
 import type { ContextName } from './local-replica.js'
-import { READ_BYTES_MAX, type ReplicaCalls } from './replica-calls.js'
+import { READ_BYTES_MAX, ReplicaRpc } from './replica-calls.js'
 import type { RetentionOptions } from './retention-options.js'
 
 const RETRY_MS = 250
@@ -17,10 +17,7 @@ export class RemoteReads {
   readonly stats = { bytes: 0, active: 0, failures: 0 }
   readonly #slots = new ReadSlots(READS_MAX)
 
-  constructor(
-    private readonly options: RetentionOptions,
-    private readonly calls: Pick<ReplicaCalls, 'read' | 'summary'>
-  ) {}
+  constructor(private readonly options: RetentionOptions) {}
 
   /** Fills the target, or rejects with AXONIQ-7000. */
   async read(context: ContextName, read: DroppedRead): Promise<void> {
@@ -46,7 +43,9 @@ export class RemoteReads {
     const nodes = this.#candidates(group).filter(node => this.options.connected().includes(node))
     const answers = await Promise.all(
       nodes.map(node =>
-        this.calls.summary(node, { name, group, segment, nextToken, versionMin }).catch(() => null)
+        this.options.rpc
+          .call(node, ReplicaRpc.summary, { name, group, segment, nextToken, versionMin })
+          .catch(() => null)
       )
     )
     return answers
@@ -79,7 +78,7 @@ export class RemoteReads {
           const bytes = await this.#slots.run(() =>
             node === self
               ? eventStore.spare.read(name, summary, position, target.length)
-              : this.calls.read(node, call)
+              : this.options.rpc.call(node, ReplicaRpc.read, call)
           )
           if (bytes?.copy(target) === target.length) return
         } catch (error) {

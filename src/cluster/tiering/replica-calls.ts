@@ -1,8 +1,8 @@
 import { ReturnedSegments } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
-import { callNode } from '../../peers/index.js'
+import { defineRpc, RAW_BYTES, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import { type SegmentSummary, StorageDamagedError } from '../../storage/index.js'
-import { type GrpcMethod, unaryMethod } from '../../wire/grpc/index.js'
+import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import { type ContextName, LocalReplica } from './local-replica.js'
 import type { Holding } from './needed-members.js'
@@ -28,58 +28,28 @@ interface SummaryCall extends ContextName {
   readonly versionMin?: number | undefined
 }
 
-const ReplicaMethod = {
-  summary: '/myelin.Retention/Summary',
-  read: '/myelin.Retention/Read',
-  confirm: '/myelin.Retention/Confirm',
-  holding: '/myelin.Retention/Holding'
-} as const
-
 export const READ_BYTES_MAX = 1024 * 1024
-const TIMEOUT_MS = 10_000
-/** Long enough to read a segment of 2 GiB from a slow disk. */
-const CONFIRM_TIMEOUT_MS = 10 * 60_000
+const DATA = { lane: 'data', timeoutMs: 10_000 } as const
 
-/** What a node asks another about its replica of a context. Requests are JSON. */
-export class ReplicaCalls {
-  constructor(private readonly options: Pick<RetentionOptions, 'calls' | 'clock'>) {}
-
-  /** Bytes of a segment file. Rejects unless the node has exactly its records, in whichever files, also spare ones. */
-  read(node: string, call: ReadCall): Promise<Buffer> {
-    return this.#call(node, ReplicaMethod.read, call)
-  }
-
-  /** Resolves if the node is a SECONDARY in the same revision, has the events of the segment durably, and has just read them intact. */
-  async confirm(node: string, call: ConfirmCall): Promise<void> {
-    await this.#call(node, ReplicaMethod.confirm, call)
-  }
-
-  /** The file that the node has of these tokens, or would have if its segments ended there. Null: it does not have them. */
-  async summary(node: string, call: SummaryCall): Promise<SegmentSummary | null> {
-    return JSON.parse(String(await this.#call(node, ReplicaMethod.summary, call))) as SegmentSummary | null
-  }
-
-  /** Null: the context does not run on the node. */
-  async holding(node: string, { name, group }: ContextName): Promise<Holding | null> {
-    return JSON.parse(
-      String(await this.#call(node, ReplicaMethod.holding, { name, group }))
-    ) as Holding | null
-  }
-
-  #call(node: string, path: string, call: ContextName): Promise<Buffer> {
-    const { calls, clock } = this.options
-    const timeoutMs = path === ReplicaMethod.confirm ? CONFIRM_TIMEOUT_MS : TIMEOUT_MS
-    return callNode(calls, node, { path, lane: 'data' }, Buffer.from(JSON.stringify(call)), {
-      clock,
-      timeoutMs
-    })
-  }
+/** The methods that query another node's replica of a context. They fail with AXONIQ-7000. */
+export const ReplicaRpc = {
+  /** Reads bytes of a segment file. Fails unless the node has exactly the segment's records, in any files, including spare ones. */
+  read: defineRpc<ReadCall, Buffer>('/myelin.Retention/Read', { ...DATA, response: RAW_BYTES }),
+  /**
+   * Succeeds if the node is a SECONDARY in the same revision, stores the segment's events durably, and has just verified them. The timeout
+   * allows for reading a 2 GiB segment from a slow disk.
+   */
+  confirm: defineRpc<ConfirmCall, void>('/myelin.Retention/Confirm', { ...DATA, timeoutMs: 10 * 60_000 }),
+  /** Describes the file that the node has for these tokens, or would have if its segments ended there. Null if it lacks the events. */
+  summary: defineRpc<SummaryCall, SegmentSummary | null>('/myelin.Retention/Summary', DATA),
+  /** Returns null if the context is not running on the node. */
+  holding: defineRpc<ContextName, Holding | null>('/myelin.Retention/Holding', DATA)
 }
 
-/** Answers `ReplicaCalls`. */
+/** Implements the methods of `ReplicaRpc`. */
 export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
   return [
-    method(ReplicaMethod.read, async (call: ReadCall) => {
+    method(ReplicaRpc.read, async call => {
       const { name, summary, position, length } = call
       if (!(position >= 0 && length <= READ_BYTES_MAX && position + length <= summary.fileLength))
         throw new Error(`${length} bytes at ${position} cannot be read at once`)
@@ -92,7 +62,7 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
         return bytes
       }
     }),
-    method(ReplicaMethod.confirm, async (call: ConfirmCall) => {
+    method(ReplicaRpc.confirm, async call => {
       const replica = runningReplica(options, call)
       if (replica.desired.revision !== call.revision || !replica.is('SECONDARY'))
         throw new Error('its role is changing')
@@ -102,17 +72,14 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
       await replica.makeDurable(call.summary, 'nextToken')
       await verifyRecords(replica, call.summary)
       if (!replica.isCurrent) throw new Error('its role is changing')
-      return Buffer.alloc(0)
     }),
-    method(ReplicaMethod.summary, async (call: SummaryCall) => {
+    method(ReplicaRpc.summary, async call => {
       // The caller may adopt the answer, and nothing would prove it wrong.
       const isForked = options.consensus.status(call.group)?.fork !== undefined
       const summary = isForked ? undefined : await summaryFor(LocalReplica.of(options, call), call)
-      return Buffer.from(JSON.stringify(summary ?? null))
+      return summary ?? null
     }),
-    method(ReplicaMethod.holding, async (call: ContextName) =>
-      Buffer.from(JSON.stringify((await LocalReplica.of(options, call)?.holding()) ?? null))
-    )
+    method(ReplicaRpc.holding, async call => (await LocalReplica.of(options, call)?.holding()) ?? null)
   ]
 }
 
@@ -162,13 +129,13 @@ async function verifyRecords({ state }: LocalReplica, summary: SegmentSummary): 
   }
 }
 
-function method<Call>(path: string, answer: (call: Call) => Promise<Buffer>): GrpcMethod {
-  return unaryMethod(
-    path,
-    request =>
-      answer(JSON.parse(String(request)) as Call).catch((cause: unknown) => {
-        throw new ServerError('AXONIQ-7000', reasonOf(cause), { cause })
-      }),
-    { anyContext: true }
+function method<Request, Response>(
+  rpc: RpcMethod<Request, Response>,
+  handle: (request: Request) => Promise<NoInfer<Response>>
+): GrpcMethod {
+  return rpcHandler(rpc, request =>
+    handle(request).catch((cause: unknown) => {
+      throw new ServerError('AXONIQ-7000', reasonOf(cause), { cause })
+    })
   )
 }

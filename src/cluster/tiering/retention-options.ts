@@ -1,7 +1,7 @@
 import type { Consensus } from '../../consensus/index.js'
 import type { EventStore, Sequencer } from '../../eventstore/index.js'
 import type { Clock, Logger } from '../../kernel/index.js'
-import type { NodeCalls } from '../../peers/index.js'
+import type { RpcClient } from '../../peers/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 
 export interface RetentionOptions {
@@ -11,7 +11,7 @@ export interface RetentionOptions {
   readonly eventStore: EventStore
   readonly sequencer: Sequencer
   readonly consensus: Pick<Consensus, 'status' | 'membershipOf'>
-  readonly calls: NodeCalls
+  readonly rpc: RpcClient
   readonly connected: () => readonly string[]
   readonly clock: Clock
   readonly log: Logger

@@ -2,7 +2,7 @@ import { reasonOf } from '../../kernel/index.js'
 import { type SegmentSummary, StorageDamagedError } from '../../storage/index.js'
 import type { RetentionPolicy } from '../metadata/context-properties.js'
 import type { LocalReplica } from './local-replica.js'
-import type { ReplicaCalls } from './replica-calls.js'
+import { ReplicaRpc } from './replica-calls.js'
 import type { RetentionOptions } from './retention-options.js'
 
 /** A round offloads or fetches at most this many segments, so that other contexts get their turn. */
@@ -12,7 +12,6 @@ const SEGMENTS_MAX = 64
 export class RetentionRound {
   constructor(
     private readonly options: RetentionOptions,
-    private readonly calls: ReplicaCalls,
     private readonly replica: LocalReplica
   ) {}
 
@@ -91,7 +90,7 @@ export class RetentionRound {
     const { record, desired } = this.replica
     try {
       if (!this.options.connected().includes(node)) throw new Error('it is not connected')
-      await this.calls.confirm(node, {
+      await this.options.rpc.call(node, ReplicaRpc.confirm, {
         name: record.name,
         group: record.group,
         revision: desired.revision,

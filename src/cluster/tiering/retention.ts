@@ -8,7 +8,7 @@ import { DeletionRound, DeletionSuspendedError } from './deletion-round.js'
 import { LeaveGuard } from './leave-guard.js'
 import { LocalReplica } from './local-replica.js'
 import { RemoteReads } from './remote-reads.js'
-import { ReplicaCalls, replicaMethods } from './replica-calls.js'
+import { replicaMethods } from './replica-calls.js'
 import type { RetentionOptions } from './retention-options.js'
 import { RetentionRound } from './retention-round.js'
 
@@ -48,7 +48,6 @@ export class Retention {
   readonly reads: RemoteReads
   readonly guard: LeaveGuard
   readonly methods: readonly GrpcMethod[]
-  readonly #calls: ReplicaCalls
   readonly #clusterClock: ClusterClock
   /** By store. */
   readonly #progress = new WeakMap<object, Progress>()
@@ -57,9 +56,8 @@ export class Retention {
   #workers = 0
 
   constructor(private readonly options: RetentionOptions) {
-    this.#calls = new ReplicaCalls(options)
-    this.reads = new RemoteReads(options, this.#calls)
-    this.guard = new LeaveGuard(options, this.#calls)
+    this.reads = new RemoteReads(options)
+    this.guard = new LeaveGuard(options)
     this.#clusterClock = new ClusterClock(options)
     this.methods = [...replicaMethods(options), this.#clusterClock.method]
     options.eventStore.readDropped = (context, read) => this.reads.read(context, read)
@@ -168,7 +166,7 @@ export class Retention {
     await new DeletionRound(this.options, { replica, policy, policyAgeMs, clusterClock: this.#clusterClock })
       .run()
       .catch(failed)
-    await new RetentionRound(this.options, this.#calls, replica).run(policy).catch(failed)
+    await new RetentionRound(this.options, replica).run(policy).catch(failed)
     progress.failures = errors.length === 0 ? 0 : progress.failures + 1
     if (progress.failures === 0 || progress.failures >= FAILURES_TO_REPORT) this.#report(replica, errors[0])
     progress.dueMs = clock.monotonicMs() + Math.min((progress.failures - 1) * POLL_MS, RETRY_MS_MAX)

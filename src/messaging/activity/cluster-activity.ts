@@ -1,5 +1,5 @@
+import { defineRpc, type RpcClient, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
-import { type PeerQuestions, questionMethod } from '../peers/peer-questions.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
 import { type ActivityList, type ActivityRows, type ActivitySources, NODE_ACTIVITY } from './node-activity.js'
 import { OLDER_ACTIVITY, type OlderSources } from './older-activity.js'
@@ -22,7 +22,7 @@ export interface ClusterActivityPorts extends ActivitySources {
   readonly served: ServedContexts
   /** Undefined on a node that cannot call others. */
   readonly peers:
-    | { questions: PeerQuestions; loads: OlderSources['loads']; clients: OlderSources['remoteClients'] }
+    | { rpc: RpcClient; loads: OlderSources['loads']; clients: OlderSources['remoteClients'] }
     | undefined
 }
 
@@ -37,8 +37,9 @@ export class ClusterActivity {
   list<List extends ActivityList>(list: List): Promise<ClusterRows<ActivityRows[List]>> {
     const { ports } = this
     const { peers } = ports
-    return this.gather<ActivityRows[List]>({
-      path: pathOf(list),
+    return this.gather({
+      method: listRpc<ActivityRows[List]>(list),
+      request: {},
       own: NODE_ACTIVITY[list](ports),
       ofOlder: async node =>
         (peers &&
@@ -47,26 +48,26 @@ export class ClusterActivity {
     })
   }
 
-  /** Joins `own` with the rows that the other nodes which serve clients answer to a `questionMethod` at `path`. */
-  async gather<Row>(request: {
-    readonly path: string
-    readonly question?: unknown
+  /** Merges `own` with the rows that `method` returns on the other nodes that serve clients. */
+  async gather<Request, Row>(options: {
+    readonly method: RpcMethod<Request, readonly Row[]>
+    readonly request: NoInfer<Request>
     readonly own: readonly Row[]
     readonly ofOlder?: (node: string) => Promise<readonly Row[]>
   }): Promise<ClusterRows<Row>> {
-    const { path, question = {}, own, ofOlder } = request
+    const { method, request, own, ofOlder } = options
     const { node, served, peers } = this.ports
     const { otherNodes, disconnectedNodes } = served
     const {
-      answers = [],
-      silent = [],
-      older = []
-    } = (await peers?.questions.askAll<readonly Row[]>(otherNodes, path, question, ANSWER_MS)) ?? {}
-    const byNode = new Map<string, readonly Row[]>([[node, own], ...answers])
+      responses = [],
+      failed = [],
+      unsupported: older = []
+    } = (await peers?.rpc.broadcast(otherNodes, method, request, ANSWER_MS)) ?? {}
+    const byNode = new Map<string, readonly Row[]>([[node, own], ...responses])
     await Promise.all(older.map(async name => byNode.set(name, (await ofOlder?.(name)) ?? [])))
     return {
       rows: [...byNode.keys()].sort().flatMap(node => byNode.get(node)!.map(row => ({ ...row, node }))),
-      silent: [...disconnectedNodes, ...silent.filter(name => !older.includes(name))].sort(),
+      silent: [...disconnectedNodes, ...failed.filter(name => !older.includes(name))].sort(),
       older: older.toSorted()
     }
   }
@@ -74,11 +75,9 @@ export class ClusterActivity {
 
 /** Answers the questions of `ClusterActivity` on other nodes. */
 export function activityMethods(sources: ActivitySources): UnaryMethod[] {
-  return Object.entries(NODE_ACTIVITY).map(([list, read]) =>
-    questionMethod(pathOf(list), () => read(sources))
-  )
+  return Object.entries(NODE_ACTIVITY).map(([list, read]) => rpcHandler(listRpc(list), () => read(sources)))
 }
 
-function pathOf(list: string): string {
-  return `/myelin.Activity/${list}`
+function listRpc<Row>(list: string): RpcMethod<object, readonly Row[]> {
+  return defineRpc(`/myelin.Activity/${list}`)
 }

@@ -1,16 +1,15 @@
 import type { Clock } from '../../kernel/index.js'
-import type { NodeCalls, NodeService } from '../../peers/index.js'
+import { type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../peers/index.js'
 import { activityMethods } from '../activity/cluster-activity.js'
 import type { Admission } from '../admission.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import type { CommandRouter } from '../command/command-router.js'
-import { countClients, LOAD_PATH, type NodeLoad, NodeLoads } from '../placement/node-loads.js'
+import { countClients, LOAD_RPC, NodeLoads } from '../placement/node-loads.js'
 import type { Platform } from '../platform/platform.js'
 import type { ProcessorInfos } from '../processor/processor-infos.js'
 import type { Queries } from '../query/queries.js'
 import { HandlerLinks } from './handler-links.js'
 import type { PeerOptions } from './peer-options.js'
-import { PeerQuestions, questionMethod } from './peer-questions.js'
 import { RemoteClients } from './remote-clients.js'
 import { USE_HANDLERS } from './remote-handlers.js'
 import type { ServedContexts } from './served-contexts.js'
@@ -31,7 +30,7 @@ export interface PeerMessagingPorts {
 
 /** The part of messaging that works with other nodes, and the methods that they call. */
 export class PeerMessaging implements NodeService {
-  readonly questions: PeerQuestions
+  readonly rpc: RpcClient
   readonly links: HandlerLinks
   readonly loads: NodeLoads
   readonly clients: RemoteClients
@@ -40,19 +39,18 @@ export class PeerMessaging implements NodeService {
     options: PeerOptions,
     private readonly ports: PeerMessagingPorts
   ) {
-    const questions = new PeerQuestions(ports.calls, ports.clock)
-    this.questions = questions
+    const rpc = new RpcClient(ports.calls, ports.clock)
+    this.rpc = rpc
     this.links = new HandlerLinks({ ...ports, options, leaves: node => this.loads.leaves(node) })
-    this.loads = new NodeLoads({ ...ports, questions }, options.loadIntervalMs, options.loadDelayMs)
-    this.clients = new RemoteClients({ ...ports, questions })
+    this.loads = new NodeLoads({ ...ports, rpc }, options.loadIntervalMs, options.loadDelayMs)
+    this.clients = new RemoteClients({ ...ports, rpc })
   }
 
   get methods(): NodeService['methods'] {
     const { admission, clients } = this.ports
-    const load = (): NodeLoad => ({ counts: countClients(clients), isLeaving: admission.isLeaving })
     return [
       { path: USE_HANDLERS, kind: 'bidiStream', anyContext: true, open: call => this.links.offer(call) },
-      questionMethod(LOAD_PATH, load),
+      rpcHandler(LOAD_RPC, () => ({ counts: countClients(clients), isLeaving: admission.isLeaving })),
       ...activityMethods(this.ports),
       ...this.clients.methods()
     ]

@@ -1,3 +1,4 @@
+import { defineRpc, type RpcClient, rpcHandler } from '../../peers/index.js'
 import type { EventProcessorInfo } from '../../wire/generated/control.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
@@ -7,16 +8,14 @@ import type { InstructionRequest } from '../platform/outbound-instruction.js'
 import type { Platform } from '../platform/platform.js'
 import type { OtherProcessors } from '../processor/event-processors.js'
 import type { ProcessorInfos, ReportedProcessor } from '../processor/processor-infos.js'
-import { type PeerQuestions, questionMethod } from './peer-questions.js'
 import type { ServedContexts } from './served-contexts.js'
 
-const PATHS = {
-  processors: '/myelin.Clients/Processors',
-  instruct: '/myelin.Clients/Instruct',
-  reconnect: '/myelin.Clients/Reconnect'
+const BROADCAST = { timeoutMs: 500 }
+const ClientsRpc = {
+  processors: defineRpc<object, readonly ReportText[]>('/myelin.Clients/Processors', BROADCAST),
+  instruct: defineRpc<InstructText, InstructionOutcome>('/myelin.Clients/Instruct'),
+  reconnect: defineRpc<ReconnectText, boolean>('/myelin.Clients/Reconnect', BROADCAST)
 }
-/** How long to wait for the answer of each node. */
-const LIST_MS = 500
 
 interface ReportText {
   readonly client: Omit<ConnectedClient, 'tags' | 'node'> & {
@@ -38,7 +37,7 @@ interface ReconnectText {
 }
 
 export interface RemoteClientsPorts {
-  readonly questions: PeerQuestions
+  readonly rpc: RpcClient
   readonly served: ServedContexts
   readonly platform: Platform
   readonly processors: ProcessorInfos
@@ -53,20 +52,14 @@ export class RemoteClients implements OtherProcessors {
   async reports(
     nodes = this.ports.served.otherNodes
   ): Promise<{ reports: ReportedProcessor[]; silent: readonly string[] }> {
-    const { questions } = this.ports
-    const { answers, silent } = await questions.askAll<readonly ReportText[]>(
-      nodes,
-      PATHS.processors,
-      {},
-      LIST_MS
-    )
-    const reports = [...answers].flatMap(([node, texts]) =>
+    const { responses, failed } = await this.ports.rpc.broadcast(nodes, ClientsRpc.processors, {})
+    const reports = [...responses].flatMap(([node, texts]) =>
       texts.map(({ client, info }) => ({
         client: { ...client, tags: new Map(Object.entries(client.tags)), node },
         info
       }))
     )
-    return { reports, silent }
+    return { reports, silent: failed }
   }
 
   instruct(
@@ -74,27 +67,30 @@ export class RemoteClients implements OtherProcessors {
     clients: readonly ConnectedClient[],
     request: InstructionRequest
   ): Promise<InstructionOutcome> {
-    const question: InstructText = { streams: clients.map(({ streamId }) => streamId), request }
-    return this.ports.questions.ask(node, PATHS.instruct, question, this.ports.instructMs)
+    const streams = clients.map(({ streamId }) => streamId)
+    return this.ports.rpc.call(node, ClientsRpc.instruct, { streams, request }, this.ports.instructMs)
   }
 
   /** False: no node that answered has this client. */
   async requestReconnect(clientId: string, reason: string, context?: string): Promise<boolean> {
-    const { questions, served } = this.ports
-    const question: ReconnectText = { clientId, reason, context }
-    const { answers } = await questions.askAll<boolean>(served.otherNodes, PATHS.reconnect, question, LIST_MS)
-    return [...answers.values()].includes(true)
+    const { rpc, served } = this.ports
+    const { responses } = await rpc.broadcast(served.otherNodes, ClientsRpc.reconnect, {
+      clientId,
+      reason,
+      context
+    })
+    return [...responses.values()].includes(true)
   }
 
   /** Answers the same questions when other nodes ask them about the clients of this node. */
   methods(): readonly UnaryMethod[] {
     const { platform, processors } = this.ports
     return [
-      questionMethod(PATHS.processors, () => [...processors.all()].map(textOf)),
-      questionMethod<ReconnectText>(PATHS.reconnect, ({ clientId, reason, context }) =>
+      rpcHandler(ClientsRpc.processors, () => [...processors.all()].map(textOf)),
+      rpcHandler(ClientsRpc.reconnect, ({ clientId, reason, context }) =>
         platform.requestReconnect(clientId, reason, context)
       ),
-      questionMethod<InstructText>(PATHS.instruct, ({ streams, request }) => {
+      rpcHandler(ClientsRpc.instruct, ({ streams, request }) => {
         const clients = platform.clientsOf(streams)
         if (clients.length === streams.length) return platform.instruct(clients, request)
         const message = `A client left before it got the instruction ${request.$case}. Repeat it when the client is connected again.`

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../kernel/index.js'
+import { defineRpc, type RpcClient } from '../../peers/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
-import type { PeerQuestions } from '../peers/peer-questions.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
 
 /** How many clients of one component a node has in a context. */
@@ -16,7 +16,7 @@ export interface NodeLoad {
   readonly isLeaving: boolean
 }
 
-export const LOAD_PATH = '/myelin.Clients/Load'
+export const LOAD_RPC = defineRpc<object, NodeLoad>('/myelin.Clients/Load')
 /** How long a client that was sent to a node is added to its count. After that, the node itself reports the client. */
 const EXPECTED_MS = 3_000
 const EXPECTED_MAX = 10_000
@@ -29,7 +29,7 @@ interface Expected {
 
 export interface NodeLoadsPorts {
   readonly clock: Clock
-  readonly questions: PeerQuestions
+  readonly rpc: RpcClient
   readonly served: ServedContexts
 }
 
@@ -96,10 +96,10 @@ export class NodeLoads {
   }
 
   async #ask(): Promise<void> {
-    const { questions, served } = this.ports
+    const { rpc, served } = this.ports
     const known = new Map(this.#loads)
-    const { answers } = await questions.askAll<NodeLoad>(served.otherNodes, LOAD_PATH, {}, this.intervalMs)
-    for (const [node, load] of answers) {
+    const { responses } = await rpc.broadcast(served.otherNodes, LOAD_RPC, {}, this.intervalMs)
+    for (const [node, load] of responses) {
       // Ignores an answer that is outdated: while slower nodes answered, the node may have reported its stop or disconnected.
       if (this.#loads.get(node) === known.get(node)) this.#loads.set(node, load)
     }

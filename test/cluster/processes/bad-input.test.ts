@@ -3,8 +3,9 @@ import { connect, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
 import { PeerNetwork } from '../../../plugins/peers/peer-network.js'
 import { CHANGE_SCHEMA, newestFeatureVersion } from '../../../src/cluster/metadata/schema.js'
-import { CLUSTER_PROTOCOL, ClusterCalls, type JoinCall } from '../../../src/cluster/rpc/protocol.js'
+import { CLUSTER_PROTOCOL, ClusterRpc, type JoinCall } from '../../../src/cluster/rpc/protocol.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
+import { RpcClient } from '../../../src/peers/index.js'
 import { call, json } from '../../plugins/rest/http-client.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
@@ -73,10 +74,11 @@ async function strangerOf(t: Test, name: string) {
     cluster: undefined
   }
   return (changes: Partial<JoinCall>, description: object = {}) =>
-    new ClusterCalls(network.calls, systemClock).join(
-      { host: 'localhost', port: internal },
-      { ...call, node: { ...node, ...description }, ...changes }
-    )
+    new RpcClient(network.calls, systemClock).call({ host: 'localhost', port: internal }, ClusterRpc.join, {
+      ...call,
+      node: { ...node, ...description },
+      ...changes
+    })
 }
 
 t.before(async () => {

@@ -2,7 +2,8 @@ import t, { type Test } from 'tap'
 import { clientRoutes } from '../../../plugins/rest/client-routes.js'
 import { handlerRoutes } from '../../../plugins/rest/handler-routes.js'
 import { messageRoutes } from '../../../plugins/rest/message-routes.js'
-import { DEFAULT_PEER_OPTIONS, questionMethod } from '../../../src/messaging/index.js'
+import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
+import { defineRpc, rpcHandler } from '../../../src/peers/index.js'
 import { GrpcStatus, ServerError } from '../../../src/wire/index.js'
 import { handler } from '../../messaging/command-fixtures.js'
 import { command, commandResponse } from '../../messaging/fixtures.js'
@@ -68,7 +69,7 @@ t.test('the clients of a node with release 0.2.0 are listed from what it does re
     cluster
       .get('b')
       .peers!.methods.map(method =>
-        method.path.startsWith('/myelin.Activity/') ? questionMethod(method.path, unknown) : method
+        method.path.startsWith('/myelin.Activity/') ? rpcHandler(defineRpc(method.path), unknown) : method
       )
   )
   handler(cluster.get('b').commands, { clientId: 'handles' })
