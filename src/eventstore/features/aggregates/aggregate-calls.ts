@@ -2,8 +2,8 @@ import { checkEvents, markSnapshot } from '../../../wire/index.js'
 import { checkAggregates, checkSize, mayExist } from '../../core/append/append-limits.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import type { ContextStore } from '../../core/context-store.js'
+import { type Caller, Pace } from '../../core/read/pace.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import { type Caller, Pace } from '../dcb/pace.js'
 import {
   type AggregateEventsRequest,
   firstRemainingSequence,

@@ -2,7 +2,7 @@ import { FieldReader, GrpcStatus, int64Fields, ServerError } from '../../../wire
 import { type AppendLimits, checkSize } from '../../core/append/append-limits.js'
 import { storeTagged } from '../../core/append/stored-event.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import { readSelection, type Selection } from './criteria.js'
+import { readSelection, type Selection } from '../../core/tags/criteria.js'
 import type { DcbOptions } from './dcb-options.js'
 import { checkTagged } from './tag-limits.js'
 

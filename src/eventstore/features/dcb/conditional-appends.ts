@@ -2,15 +2,15 @@ import { ServerError } from '../../../wire/index.js'
 import { requireDcb } from '../../core/context-kind.js'
 import type { AppendResult } from '../../core/context-state.js'
 import type { ContextStore } from '../../core/context-store.js'
+import { type Caller, Pace, type SearchTurns } from '../../core/read/pace.js'
+import { matchesTerms } from '../../core/tags/criteria.js'
+import { termsOf } from '../../core/tags/terms.js'
 import { AppendRequest, type Condition } from './append-request.js'
 import { Conflicts } from './conflicts.js'
-import { matchesTerms } from './criteria.js'
 import { type Checked, DcbEntry, encodeAppendIf } from './dcb-entries.js'
 import type { Conflict, DcbState } from './dcb-state.js'
 import { findTransaction, identifierOf } from './find-transaction.js'
 import { LongChecks } from './long-checks.js'
-import { type Caller, Pace, type SearchTurns } from './pace.js'
-import { termsOf } from './terms.js'
 
 /** A long check looks again at what happened meanwhile, until at most this many events and tag changes are left for `apply`. */
 const LEFT_TO_APPLY_MAX = 256

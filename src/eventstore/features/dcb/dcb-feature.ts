@@ -1,10 +1,10 @@
 import type { Feature } from '../../core/feature.js'
+import { SearchTurns } from '../../core/read/pace.js'
 import { ConditionalAppends } from './conditional-appends.js'
 import { DcbEntry } from './dcb-entries.js'
 import { DcbReads } from './dcb-reads.js'
 import { DcbState } from './dcb-state.js'
 import { removeTables } from './index/table-files.js'
-import { SearchTurns } from './pace.js'
 import { TagCalls } from './tag-calls.js'
 import { type SavedTagChanges, TagKey } from './tag-changes.js'
 

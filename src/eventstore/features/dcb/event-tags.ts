@@ -1,6 +1,14 @@
 import { aggregateOf, encodePair, FieldReader, wrapMessage } from '../../../wire/index.js'
 import { isTagged, withoutMark } from '../../core/append/stored-event.js'
-import { AGGREGATE_KEY, keyOf, TaggedEventField, type Term, tagTerm, termOf, termsOf } from './terms.js'
+import {
+  AGGREGATE_KEY,
+  keyOf,
+  TaggedEventField,
+  type Term,
+  tagTerm,
+  termOf,
+  termsOf
+} from '../../core/tags/terms.js'
 
 /** All that criteria can ask about one event. */
 export interface EventTags {

@@ -2,10 +2,10 @@ import type { EventSegments } from '../../../storage/index.js'
 import { FieldReader } from '../../../wire/index.js'
 import { isTagged, scanStored, withoutTags } from '../../core/append/stored-event.js'
 import type { AppendResult } from '../../core/context-state.js'
+import type { Pace } from '../../core/read/pace.js'
+import { termsOf } from '../../core/tags/terms.js'
 import { BYTES_PER_READ } from './match-reader.js'
-import type { Pace } from './pace.js'
 import { type Searched, TagSearch } from './tag-search.js'
-import { termsOf } from './terms.js'
 
 /** dcb.proto: protobuf tag of `Event.identifier`. */
 const IDENTIFIER = 10

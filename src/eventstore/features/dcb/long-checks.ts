@@ -1,5 +1,5 @@
 import type { ContextOptions } from '../../core/event-store-options.js'
-import { type Selection, termCount } from './criteria.js'
+import { type Selection, termCount } from '../../core/tags/criteria.js'
 
 const LONG_MS = 1000
 const LOG_EVERY_MS = 10_000

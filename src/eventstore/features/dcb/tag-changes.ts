@@ -1,11 +1,11 @@
 import { ServerError } from '../../../wire/index.js'
 import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
 import type { StateOverlay } from '../../core/state/state-overlay.js'
+import type { Term } from '../../core/tags/terms.js'
 import type { TagChange } from './dcb-entries.js'
 import { decodeEventTags, type EventTags, encodeEventTags, tagsIn } from './event-tags.js'
 import type { SearchRange } from './index/postings.js'
 import { tooManyTags } from './tag-limits.js'
-import type { Term } from './terms.js'
 
 export const TagKey = {
   /** suffix: token of an event whose tags were changed; value: its name and its tags of now */

@@ -1,9 +1,9 @@
 import { ServerError } from '../../../wire/index.js'
+import { Cost, type Pace } from '../../core/read/pace.js'
+import { keyOf, type Term, termOf, termsOf } from '../../core/tags/terms.js'
 import { UnusableTableError } from './index/tag-table.js'
 import { BYTES_PER_READ, EVENTS_PER_READ } from './match-reader.js'
-import { Cost, type Pace } from './pace.js'
 import type { Searched } from './tag-search.js'
-import { keyOf, type Term, termOf, termsOf } from './terms.js'
 
 const KEYS_MAX = 1000
 

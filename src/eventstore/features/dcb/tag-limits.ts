@@ -1,6 +1,6 @@
 import { checkMessage, DCB_EVENT, FieldReader, ServerError } from '../../../wire/index.js'
+import { TaggedEventField, tagBytes } from '../../core/tags/terms.js'
 import type { DcbOptions } from './dcb-options.js'
-import { TaggedEventField, tagBytes } from './terms.js'
 
 /**
  * Returns the number of tags of a `TaggedEvent`, or of a request that changes tags, which has them in the same field. Throws when it is

@@ -1,13 +1,13 @@
 import type { EventSegments } from '../../../storage/index.js'
-import { type Criteria, matches, matchesTerms, termCount } from './criteria.js'
+import { Cost, type Pace } from '../../core/read/pace.js'
+import { type Criteria, matches, matchesTerms, termCount } from '../../core/tags/criteria.js'
+import { type Term, termsOf } from '../../core/tags/terms.js'
 import { completeUpTo, locationOf, type Match, type SearchRange, unite } from './index/postings.js'
 import { possibleIn, SourceSearch } from './index/source-search.js'
 import type { TagIndex } from './index/tag-index.js'
 import { UnusableTableError } from './index/tag-table.js'
 import { BYTES_PER_READ, EVENTS_PER_READ, type FoundEvent, isLarge, readMatches } from './match-reader.js'
-import { Cost, type Pace } from './pace.js'
 import type { TagChanges } from './tag-changes.js'
-import { type Term, termsOf } from './terms.js'
 
 export interface Searched {
   readonly segments: EventSegments

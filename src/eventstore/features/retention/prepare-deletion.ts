@@ -1,9 +1,9 @@
 import assert from 'node:assert'
 import { isTagged } from '../../core/append/stored-event.js'
 import type { ContextState } from '../../core/context-state.js'
+import { Cost, type Pace } from '../../core/read/pace.js'
+import { type Term, termsOf } from '../../core/tags/terms.js'
 import { BYTES_PER_READ, EVENTS_PER_READ } from '../dcb/match-reader.js'
-import { Cost, type Pace } from '../dcb/pace.js'
-import { type Term, termsOf } from '../dcb/terms.js'
 import type { Deletion } from './retention-entries.js'
 import { type Tombstone, tombstoneOf } from './tombstones.js'
 

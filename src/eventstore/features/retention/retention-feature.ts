@@ -1,8 +1,8 @@
 import type { ContextStore } from '../../core/context-store.js'
 import { encodeEntry } from '../../core/entry.js'
 import type { Feature } from '../../core/feature.js'
+import { Pace } from '../../core/read/pace.js'
 import { encodeOrdered } from '../../core/state/keys.js'
-import { Pace } from '../dcb/pace.js'
 import { prepareDeletion } from './prepare-deletion.js'
 import {
   DELETION_FEATURE_VERSION,

@@ -1,10 +1,10 @@
 import { hash } from 'node:crypto'
 import { ServerError } from '../../../wire/index.js'
 import type { ContextState } from '../../core/context-state.js'
+import { Cost, type Pace } from '../../core/read/pace.js'
 import { contextBucket } from '../../core/state/keys.js'
-import type { Criteria } from '../dcb/criteria.js'
-import { Cost, type Pace } from '../dcb/pace.js'
-import { AGGREGATE_KEY, decodeKeyPiece, keyPiece, type Term, termOf } from '../dcb/terms.js'
+import type { Criteria } from '../../core/tags/criteria.js'
+import { AGGREGATE_KEY, decodeKeyPiece, keyPiece, type Term, termOf } from '../../core/tags/terms.js'
 
 /**
  * What remains of the deleted events with one tag or name.

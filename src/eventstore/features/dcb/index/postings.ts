@@ -1,4 +1,4 @@
-import type { Term } from '../terms.js'
+import type { Term } from '../../../core/tags/terms.js'
 
 /** The first `limit` matches with `from` ≤ token < `to`. */
 export interface SearchRange {

@@ -1,5 +1,5 @@
-import { Cost, type Pace } from '../pace.js'
-import { keyPiece, type Term, termsOf } from '../terms.js'
+import { Cost, type Pace } from '../../../core/read/pace.js'
+import { keyPiece, type Term, termsOf } from '../../../core/tags/terms.js'
 import { locationOf, type PostingSource, type Postings } from './postings.js'
 
 /** Estimates of the memory that a term needs beyond its characters, and that a number in a growing array needs. */

@@ -1,6 +1,6 @@
-import { type Criteria, type Criterion, matches } from '../criteria.js'
-import { Cost, type Pace } from '../pace.js'
-import type { Term } from '../terms.js'
+import { Cost, type Pace } from '../../../core/read/pace.js'
+import { type Criteria, type Criterion, matches } from '../../../core/tags/criteria.js'
+import type { Term } from '../../../core/tags/terms.js'
 import {
   completeUpTo,
   type Match,

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import type { Term } from '../terms.js'
+import type { Term } from '../../../core/tags/terms.js'
 import { EncodedPostings, POSTING_BYTES } from './postings.js'
 
 /**

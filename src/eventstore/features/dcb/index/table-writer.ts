@@ -1,6 +1,6 @@
 import type { OpenFile } from '../../../../storage/index.js'
-import { Cost, type Pace } from '../pace.js'
-import type { Term } from '../terms.js'
+import { Cost, type Pace } from '../../../core/read/pace.js'
+import type { Term } from '../../../core/tags/terms.js'
 import { encodePostings } from './postings.js'
 import type { RecentTags } from './recent-tags.js'
 import { BLOCK_BYTES, TableBlock } from './table-block.js'

@@ -10,8 +10,8 @@ import {
   type TransactionRecord
 } from '../../../../storage/index.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
-import { type Criteria, matches } from '../criteria.js'
-import { Cost, Pace } from '../pace.js'
+import { Cost, Pace } from '../../../core/read/pace.js'
+import { type Criteria, matches } from '../../../core/tags/criteria.js'
 import { BackgroundTask } from './background-task.js'
 import type { PostingSource } from './postings.js'
 import { RecentTags } from './recent-tags.js'

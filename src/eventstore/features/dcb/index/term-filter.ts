@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import type { OpenFile } from '../../../../storage/index.js'
 import { hasAllBits, hashesOf, setBits } from '../../../core/index/bloom-filter.js'
-import type { Term } from '../terms.js'
+import type { Term } from '../../../core/tags/terms.js'
 
 const BYTES_PER_TERM = 2
 /** The filter of an open table stays in memory. A table with more terms than this has none. */

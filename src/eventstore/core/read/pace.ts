@@ -1,6 +1,6 @@
 import { type Clock, yieldToEventLoop } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
-import { type AppendedTo, GivingWay } from '../../core/append/giving-way.js'
+import { type AppendedTo, GivingWay } from '../append/giving-way.js'
 
 /** What steps of a search cost, in units of about 50 ns. Work is counted and not timed, so that simulations repeat exactly. */
 export const Cost = { posting: 2, term: 4, event: 30, block: 100, key: 200 } as const

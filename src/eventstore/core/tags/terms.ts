@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { aggregateOf, FieldReader, payloadTypeOf } from '../../../wire/index.js'
-import { isTagged, withoutMark } from '../../core/append/stored-event.js'
+import { isTagged, withoutMark } from '../append/stored-event.js'
 
 /**
  * What an event can be found by: its name, or one of its tags. Each character is one byte. A name is one piece; a tag is two, the value
