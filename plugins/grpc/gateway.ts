@@ -1,11 +1,11 @@
 import {
   type Clock,
   type HealthCheck,
-  IS_LATE,
   type Measurement,
   type MetricsSource,
+  TIMED_OUT,
   token,
-  withDeadline
+  withTimeout
 } from '../../src/kernel/index.js'
 import type { Forwarding } from '../../src/peers/index.js'
 import {
@@ -122,11 +122,11 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
   /** If a service fails or takes too long, the other services and the node stop all the same. */
   async #tellServices(step: (service: GrpcService) => void | Promise<void>): Promise<void> {
     const { clock, drainMs, log } = this.options
-    const limits = { clock, deadlineMs: drainMs + CLOSING_MS }
+    const limits = { clock, timeoutMs: drainMs + CLOSING_MS }
     const tell = async (service: GrpcService) => {
       const method = service.methods[0]?.path
       try {
-        if ((await withDeadline(limits, () => step(service))) !== IS_LATE) return
+        if ((await withTimeout(limits, () => step(service))) !== TIMED_OUT) return
         log.warn({ method }, 'a service did not finish its work in time, the stop goes on without it')
       } catch (error) {
         log.error(

@@ -1,10 +1,4 @@
-import {
-  type Clock,
-  type HealthCheck,
-  type Logger,
-  sharedRounds,
-  type Timer
-} from '../../src/kernel/index.js'
+import { type Clock, coalesced, type HealthCheck, type Logger, type Timer } from '../../src/kernel/index.js'
 import {
   HealthCheckRequest,
   HealthCheckResponse,
@@ -56,7 +50,7 @@ export class HealthService implements GrpcService {
   #timer: Timer | undefined
 
   constructor(private readonly options: HealthServiceOptions) {
-    this.#checksPass = sharedRounds(options.clock, () => this.#runChecks())
+    this.#checksPass = coalesced(options.clock, () => this.#runChecks())
   }
 
   /** Sends watchers the last status and ends their streams, which would delay the stop. */

@@ -1,4 +1,4 @@
-import { type Clock, IS_LATE, withDeadline } from '../../src/kernel/index.js'
+import { type Clock, TIMED_OUT, withTimeout } from '../../src/kernel/index.js'
 import { statusOf } from '../../src/wire/grpc/index.js'
 import type { HttpAnswer } from '../../src/wire/index.js'
 
@@ -27,9 +27,9 @@ async function* keptAlive(events: AsyncGenerator<string>, clock: Clock): AsyncGe
   let next: Promise<IteratorResult<string>> | undefined
   try {
     for (; ; hasBegun = true) {
-      const deadlineMs = hasBegun ? QUIET_MS.later : QUIET_MS.first
-      const result = await withDeadline({ clock, deadlineMs }, () => (next ??= events.next()))
-      if (result === IS_LATE) yield ':\n\n'
+      const timeoutMs = hasBegun ? QUIET_MS.later : QUIET_MS.first
+      const result = await withTimeout({ clock, timeoutMs }, () => (next ??= events.next()))
+      if (result === TIMED_OUT) yield ':\n\n'
       else if (result.done) return
       else {
         next = undefined

@@ -1,4 +1,4 @@
-import { type Clock, IS_LATE, type Logger, withDeadline } from '../kernel/index.js'
+import { type Clock, type Logger, TIMED_OUT, withTimeout } from '../kernel/index.js'
 import { type Identity, ServerError } from '../wire/index.js'
 import { NAME_CHARACTERS_MAX } from './access-change.js'
 import type { AuthenticationRequest, Authenticator, Principal } from './authenticator.js'
@@ -77,8 +77,8 @@ export class AuthenticatorChain {
   }
 
   async #inTime<T>(answer: Promise<T>, late: AbortController): Promise<T> {
-    const result = await withDeadline({ clock: this.clock, deadlineMs: DEADLINE_MS }, () => answer)
-    if (result !== IS_LATE) return result
+    const result = await withTimeout({ clock: this.clock, timeoutMs: DEADLINE_MS }, () => answer)
+    if (result !== TIMED_OUT) return result
     late.abort()
     throw new Error(`no answer within ${DEADLINE_MS} ms`)
   }

@@ -33,8 +33,3 @@ export const systemClock: Clock = {
   },
   defer: task => void setImmediate(task)
 }
-
-/** Lets other work run before a long task continues. */
-export function yieldToEventLoop(clock: Pick<Clock, 'defer'>): Promise<void> {
-  return new Promise(resolve => clock.defer(resolve))
-}

@@ -1,5 +1,5 @@
 import type { ContextStore, EventStore, StreamStatus as Status } from '../../../src/eventstore/index.js'
-import { withDeadline } from '../../../src/kernel/index.js'
+import { withTimeout } from '../../../src/kernel/index.js'
 import {
   CreateResult,
   CreateStreamRequest,
@@ -70,9 +70,9 @@ export function streamService(
     ],
     async leave(timeoutMs) {
       const all = eventStore.stores().map(store => store.parts.streams.deliveries)
-      const limit = { clock, deadlineMs: Math.min(WITHDRAW_MS, timeoutMs / 2) }
-      await withDeadline(limit, () => Promise.all(all.map(deliveries => deliveries.withdraw())))
-      await withDeadline(limit, () => Promise.all(all.map(deliveries => deliveries.flush())))
+      const limit = { clock, timeoutMs: Math.min(WITHDRAW_MS, timeoutMs / 2) }
+      await withTimeout(limit, () => Promise.all(all.map(deliveries => deliveries.withdraw())))
+      await withTimeout(limit, () => Promise.all(all.map(deliveries => deliveries.flush())))
     },
     drain: () => eventStore.endStreams()
   }

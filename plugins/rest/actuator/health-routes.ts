@@ -1,10 +1,10 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import {
+  coalesced,
   type Health,
   type HealthCheck,
   type HealthStatus,
   reasonOf,
-  sharedRounds,
   systemClock
 } from '../../../src/kernel/index.js'
 import { ACTUATOR } from '../descriptions/actuator.js'
@@ -64,7 +64,7 @@ export function healthRoutes(options: HealthRoutesOptions): Routes {
 
 /** Anybody may ask for health, so callers share the work. */
 function shared(check: HealthCheck): HealthCheck {
-  return { name: check.name, check: sharedRounds(systemClock, () => check.check()) }
+  return { name: check.name, check: coalesced(systemClock, () => check.check()) }
 }
 
 async function checkAll(checks: readonly HealthCheck[]): Promise<Record<string, Health>> {

@@ -1,10 +1,10 @@
 import type { FastifyRequest } from 'fastify'
 import {
+  coalesced,
   type Logger,
   type LoggerControl,
   type Measurement,
   type MetricsSource,
-  sharedRounds,
   systemClock
 } from '../../../src/kernel/index.js'
 import { ACTUATOR } from '../descriptions/actuator.js'
@@ -28,7 +28,7 @@ export interface MetricsRoutesOptions {
 /** `/actuator/metrics`, collected once for the requests that arrive together. */
 export function metricsRoutes(options: MetricsRoutesOptions): Routes {
   const { basePath } = options
-  const collected = sharedRounds(systemClock, () => collect(options), { isSliced: true })
+  const collected = coalesced(systemClock, () => collect(options), { isSerial: true })
   return app => {
     app.get(`${basePath}/metrics`, needs('OPEN', ACTUATOR.metrics), async (request, reply) => {
       const names = [...new Set((await collected()).flatMap(namesOf))].sort()
@@ -43,7 +43,7 @@ export function metricsRoutes(options: MetricsRoutesOptions): Routes {
 
 /** `/actuator/prometheus`. */
 export function prometheusRoutes(options: MetricsRoutesOptions): Routes {
-  const text = sharedRounds(systemClock, () => scrape(options), { isSliced: true })
+  const text = coalesced(systemClock, () => scrape(options), { isSerial: true })
   return app => {
     app.get(`${options.basePath}/prometheus`, needs('OPEN', ACTUATOR.prometheus), async (_request, reply) =>
       reply.type('text/plain; version=0.0.4; charset=utf-8').send(await text())

@@ -1,10 +1,10 @@
+import { TIMED_OUT, withTimeout } from '../async/timeout.js'
 import type { Clock } from '../clock.js'
 import { KernelError, reasonOf } from '../kernel-error.js'
 import type { Logger } from '../logger.js'
 import type { Plugin, PluginContext, Services } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import type { BootTiming } from './boot-timing.js'
-import { IS_LATE, withDeadline } from './deadline.js'
 
 const START_DEADLINE_MS = 30_000
 const STOP_DEADLINE_MS = 10_000
@@ -50,12 +50,16 @@ export class PluginRunner {
   async #start(plugin: Plugin, cancel: AbortSignal): Promise<unknown> {
     const { name, startDeadlineMs: deadlineMs = START_DEADLINE_MS } = plugin
     const step = new AbortController()
-    const limits = { clock: this.options.clock, deadlineMs, cancel, graceMs: STOP_DEADLINE_MS }
+    const limits = {
+      clock: this.options.clock,
+      timeoutMs: deadlineMs,
+      cancel: { signal: cancel, graceMs: STOP_DEADLINE_MS }
+    }
     const abort = () => step.abort(cancel.reason)
     cancel.addEventListener('abort', abort, { once: true })
     try {
-      const result = await withDeadline(limits, () => plugin.start?.(this.#context(plugin, step.signal)))
-      if (result !== IS_LATE) return result
+      const result = await withTimeout(limits, () => plugin.start?.(this.#context(plugin, step.signal)))
+      if (result !== TIMED_OUT) return result
       const late = new KernelError('KERNEL_START_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
       step.abort(late)
       throw late
@@ -75,12 +79,10 @@ export class PluginRunner {
   async #stop({ plugin, state }: StartedPlugin): Promise<KernelError | undefined> {
     const { name, stopDeadlineMs: deadlineMs = STOP_DEADLINE_MS } = plugin
     const step = new AbortController()
-    const limits = { clock: this.options.clock, deadlineMs }
+    const limits = { clock: this.options.clock, timeoutMs: deadlineMs }
     try {
-      const result = await withDeadline(limits, () =>
-        plugin.stop?.(this.#context(plugin, step.signal), state)
-      )
-      if (result !== IS_LATE) return undefined
+      const result = await withTimeout(limits, () => plugin.stop?.(this.#context(plugin, step.signal), state))
+      if (result !== TIMED_OUT) return undefined
       const late = new KernelError('KERNEL_STOP_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
       step.abort(late)
       return late

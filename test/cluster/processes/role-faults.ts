@@ -1,4 +1,4 @@
-import { IS_LATE, systemClock, withDeadline } from '../../../src/kernel/index.js'
+import { systemClock, TIMED_OUT, withTimeout } from '../../../src/kernel/index.js'
 import type { SeededRandom } from '../../../src/storage/testing.js'
 import type { ListedContext } from '../../support/cluster-processes.js'
 import type { Fault } from './faults.js'
@@ -70,9 +70,9 @@ async function ask(
   const endMs = performance.now() + ASK_MS
   for (let i = 0; ; i++) {
     const node = nodes[i % nodes.length]!
-    const limits = { clock: systemClock, deadlineMs: ANSWER_MS }
-    const failure = await withDeadline(limits, () => node.admin.change(method, path, body)).then(
-      answer => (answer === IS_LATE ? 'no answer in time' : undefined),
+    const limits = { clock: systemClock, timeoutMs: ANSWER_MS }
+    const failure = await withTimeout(limits, () => node.admin.change(method, path, body)).then(
+      answer => (answer === TIMED_OUT ? 'no answer in time' : undefined),
       (error: Error) => error.message
     )
     // An earlier attempt without an answer may have removed the node.

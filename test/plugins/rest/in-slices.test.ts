@@ -1,6 +1,6 @@
 import t from 'tap'
 import { inSlices } from '../../../plugins/rest/actuator/in-slices.js'
-import { ManualClock, sharedRounds } from '../../../src/kernel/index.js'
+import { coalesced, ManualClock } from '../../../src/kernel/index.js'
 
 t.test('other work runs between slices, but the next round waits for the last one', async t => {
   const order: (number | string)[] = []
@@ -12,7 +12,7 @@ t.test('other work runs between slices, but the next round waits for the last on
       second ??= round()
     }
   }
-  const round = sharedRounds(new ManualClock(), work, { isSliced: true })
+  const round = coalesced(new ManualClock(), work, { isSerial: true })
   await round()
   await second
   t.same(order, [1000, 'other', 1000, 500, 1000, 'other', 1000, 500])
