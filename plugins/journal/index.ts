@@ -6,7 +6,8 @@ import {
   Logger,
   type Measurement,
   MetricsSource,
-  type Services
+  type Services,
+  yieldToEventLoop
 } from '../../src/kernel/index.js'
 import {
   FileSystem,
@@ -78,7 +79,7 @@ export default definePlugin({
 
 function quickSync(limitMs: number, clock: Clock): Pick<JournalOptions, 'quickSync'> {
   if (limitMs === 0) return {}
-  const afterSends = () => new Promise<void>(resolve => setImmediate(resolve))
+  const afterSends = () => yieldToEventLoop(clock)
   return { quickSync: { limitMs, now: () => clock.monotonicMs(), afterSends } }
 }
 

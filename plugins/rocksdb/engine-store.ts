@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Logger } from '../../src/kernel/index.js'
+import { type Logger, SingleFlight } from '../../src/kernel/index.js'
 import {
   checkKey,
   isEmptyRange,
@@ -72,8 +72,8 @@ export class EngineStore implements KeyValueStore {
   readonly #closedError: StoreClosedError
   #session: EngineSession | undefined
   #opening: Promise<void> | undefined
-  #closing: Promise<void> | undefined
-  #recovery: Promise<void> | undefined
+  readonly #closing = new SingleFlight()
+  readonly #recovery = new SingleFlight()
   /** Set while the engine is drained, closed and opened again. */
   #reopening: Promise<unknown> | undefined
   #nextRecoveryMs = 0
@@ -99,7 +99,7 @@ export class EngineStore implements KeyValueStore {
   }
 
   async open(): Promise<void> {
-    await this.#closing
+    await this.#closing.current
     this.#opening ??= this.#openSession().catch(error => {
       this.#opening = undefined
       throw error
@@ -108,10 +108,7 @@ export class EngineStore implements KeyValueStore {
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#close().finally(() => {
-      this.#closing = undefined
-    })
-    return this.#closing
+    return this.#closing.run(() => this.#close())
   }
 
   async get(key: Buffer): Promise<Buffer | undefined> {
@@ -213,14 +210,19 @@ export class EngineStore implements KeyValueStore {
         return await this.#openSession()
       } catch (error) {
         const isFinal = error instanceof StorageFullError || error instanceof StorageDamagedError
-        if (isFinal || attempt === REOPEN_ATTEMPTS_MAX || this.#closing !== undefined) throw error
+        if (isFinal || attempt === REOPEN_ATTEMPTS_MAX || this.#closing.current !== undefined) throw error
         await sleep(this.options.reopenIntervalMs ?? REOPEN_INTERVAL_MS)
       }
     }
   }
 
   async #close(): Promise<void> {
-    await Promise.allSettled([this.#opening, this.#recovery, this.#reopening, this.#writes.whenIdle()])
+    await Promise.allSettled([
+      this.#opening,
+      this.#recovery.current,
+      this.#reopening,
+      this.#writes.whenIdle()
+    ])
     const session = this.#session
     const hasFailed = this.#writes.failure !== undefined
     this.#opening = undefined
@@ -254,16 +256,14 @@ export class EngineStore implements KeyValueStore {
 
   /** Runs in the background. The caller gets the failure and tries again later, as after any full disk. */
   #recover(): void {
-    if (this.#recovery !== undefined || performance.now() < this.#nextRecoveryMs) return
+    if (this.#recovery.current !== undefined || performance.now() < this.#nextRecoveryMs) return
     this.#nextRecoveryMs = performance.now() + (this.options.reopenIntervalMs ?? REOPEN_INTERVAL_MS)
-    this.#recovery = this.#reopenIfRoom()
-      .catch(error => {
+    void this.#recovery.run(() =>
+      this.#reopenIfRoom().catch(error => {
         const { directory } = this.options
         this.options.log.warn({ directory, error }, 'the state store could not be opened again')
       })
-      .finally(() => {
-        this.#recovery = undefined
-      })
+    )
   }
 
   /** Only a full disk is handled here. After any other failure the owner of the store ends the process. */
@@ -300,7 +300,7 @@ export class EngineStore implements KeyValueStore {
   }
 
   #assertOpen(): void {
-    if (this.#opening === undefined || this.#closing !== undefined) throw this.#closedError
+    if (this.#opening === undefined || this.#closing.current !== undefined) throw this.#closedError
     if ((this.#session ?? this.#reopening ?? this.#writes.failure) === undefined) throw this.#closedError
   }
 }

@@ -1,3 +1,4 @@
+import { Mutex } from '../../src/kernel/index.js'
 import { StorageBusyError } from '../../src/storage/index.js'
 
 /**
@@ -5,8 +6,7 @@ import { StorageBusyError } from '../../src/storage/index.js'
  * its log, confirm synced writes, and lose them all at the next start.
  */
 export class WriteQueue {
-  #last: Promise<unknown> = Promise.resolve()
-  #waiting = 0
+  readonly #mutex = new Mutex()
   #failure: Error | undefined
 
   constructor(private readonly waitingMax: number) {}
@@ -16,23 +16,17 @@ export class WriteQueue {
   }
 
   async run(write: () => Promise<void>): Promise<void> {
-    if (this.#waiting >= this.waitingMax) {
+    const { pending } = this.#mutex
+    if (pending >= this.waitingMax) {
       throw new StorageBusyError(
-        `${this.#waiting} batches wait for the state store, which is the limit: write fewer at once`
+        `${pending} batches wait for the state store, which is the limit: write fewer at once`
       )
     }
-    this.#waiting++
-    const turn = this.#last.then(() => this.#runNow(write))
-    this.#last = turn.catch(() => {})
-    try {
-      await turn
-    } finally {
-      this.#waiting--
-    }
+    await this.#mutex.run(() => this.#runNow(write))
   }
 
   async whenIdle(): Promise<void> {
-    await this.#last
+    await this.#mutex.idle()
   }
 
   forget(): void {

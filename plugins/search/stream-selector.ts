@@ -5,11 +5,12 @@ import {
   gauge,
   type Measurement,
   type MetricsSource,
+  Semaphore,
   type Timer,
   token
 } from '../../src/kernel/index.js'
 import type { Selection, Verdict } from '../../src/search/index.js'
-import { type EventRun, ReadSlots } from '../../src/storage/index.js'
+import type { EventRun } from '../../src/storage/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { Evaluator, type EvaluatorLimits } from './evaluator.js'
 
@@ -25,9 +26,9 @@ const CHECKS_MAX = 1000
 
 /** Evaluates the filters and payload paths of all persistent streams of a node, in a few processes that start when they are needed. */
 export class StreamSelector implements EventSelector, MetricsSource {
-  readonly #slots: ReadSlots
+  readonly #slots: Semaphore
   /** Streams whose last step was slow take turns here first, so that together they occupy only one evaluator. */
-  readonly #slowLane = new ReadSlots(1)
+  readonly #slowLane = new Semaphore(1)
   readonly #slow = new WeakSet<Selection>()
   /** Tokens of a run that was too costly. Its events are evaluated one by one, to find the cause. */
   readonly #suspects = new WeakMap<Selection, { readonly from: number; readonly to: number }>()
@@ -41,7 +42,7 @@ export class StreamSelector implements EventSelector, MetricsSource {
     private readonly limits: SelectorLimits,
     private readonly clock: Clock
   ) {
-    this.#slots = new ReadSlots(limits.evaluatorsMax)
+    this.#slots = new Semaphore(limits.evaluatorsMax)
   }
 
   async select(selection: Selection, run: EventRun): Promise<readonly (Verdict | 'undecided')[]> {

@@ -59,7 +59,6 @@ export {
 export { findLaterTransactions, type LaterTransactions } from './segments/later-transactions.js'
 export { repairRecords } from './segments/partial-repair.js'
 export { partKey, ReadCache } from './segments/read-cache.js'
-export { ReadSlots } from './segments/read-slots.js'
 export { RECORD_HEADER_BYTES } from './segments/record-header.js'
 export { intactEventsOf, LocalRecordSource } from './segments/record-source.js'
 export {

@@ -1,5 +1,5 @@
-import { defaultNumber, reasonOf } from '../../kernel/index.js'
-import { type DroppedRead, ReadSlots, type SegmentSummary } from '../../storage/index.js'
+import { defaultNumber, reasonOf, Semaphore, sleep } from '../../kernel/index.js'
+import type { DroppedRead, SegmentSummary } from '../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
 import { storesEvents } from '../metadata/records.js'
 import type { ContextName } from './local-replica.js'
@@ -15,7 +15,7 @@ const READS_MAX = 32
  */
 export class RemoteReads {
   readonly stats = { bytes: 0, active: 0, failures: 0 }
-  readonly #slots = new ReadSlots(READS_MAX)
+  readonly #slots = new Semaphore(READS_MAX)
 
   constructor(private readonly options: RetentionOptions) {}
 
@@ -88,7 +88,7 @@ export class RemoteReads {
       // Not awaited, because it waits for a fetch, which this read may be part of. A new stub ends the read through `signal`.
       if (!isStubChecked) void eventStore.integrity.checkStub({ name, group }, summary.segment)
       isStubChecked = true
-      await new Promise<void>(resolve => clock.after(RETRY_MS, resolve))
+      await sleep(clock, RETRY_MS)
       signal.throwIfAborted()
     } while (clock.monotonicMs() < untilMs)
     this.stats.failures++

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { SingleFlight } from '../../kernel/index.js'
 import { StorageFullError } from '../log-storage.js'
 import type { JournalOptions } from './journal-options.js'
 
@@ -15,7 +16,7 @@ const SPARES_MAX = 2
 export class SpareFiles {
   readonly #ready: string[] = []
   #next = 0
-  #preparing: Promise<void> | undefined
+  readonly #preparation = new SingleFlight()
   #closed = false
 
   constructor(private readonly options: JournalOptions) {}
@@ -65,22 +66,20 @@ export class SpareFiles {
 
   /** Prepares a spare file in the background. When there is little free space, it does not, and the next file grows as it is written. */
   prepare(): void {
-    if (this.#closed || this.#ready.length > 0 || this.#preparing !== undefined) return
+    if (this.#closed || this.#ready.length > 0) return
     const { directory, log } = this.options
-    this.#preparing = this.#prepare()
-      .catch((error: unknown) => {
+    void this.#preparation.run(() =>
+      this.#prepare().catch((error: unknown) => {
         if (error instanceof StorageFullError)
           log.debug({ directory }, 'not enough free space to prepare a journal file')
         else log.warn({ directory, error }, 'no journal file could be prepared ahead')
       })
-      .finally(() => {
-        this.#preparing = undefined
-      })
+    )
   }
 
   async close(): Promise<void> {
     this.#closed = true
-    await this.#preparing
+    await this.#preparation.current
   }
 
   /** A file whose preparation was interrupted is too short. A file that a very large entry has made long would waste space forever. */

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
+import { Semaphore } from '../../kernel/index.js'
 import type { BlockIndex } from './block-index.js'
 import { partKey, type ReadCache } from './read-cache.js'
-import { ReadSlots } from './read-slots.js'
 import type { Segment } from './segment.js'
 import { type BlockPlace, SegmentBlock } from './segment-block.js'
 import { damaged, isMediumError } from './segment-damage.js'
@@ -9,7 +9,7 @@ import { decodeFooterIndex, decodeTrailer, footerBytesMax } from './segment-foot
 import { summaryOf } from './segment-summary.js'
 import type { ReadDropped } from './types.js'
 
-const UNLIMITED = new ReadSlots(Number.POSITIVE_INFINITY)
+const UNLIMITED = new Semaphore(Number.POSITIVE_INFINITY)
 
 /**
  * Gets blocks and block indexes of segments from the cache or from disk. Blocks are read in the thread pool: old events may not be in the
@@ -28,7 +28,7 @@ export class BlockReader {
   }
 
   /** A read from another node may wait for long, so it takes no slot from the readers of the disk. `readDropped` has its own limit. */
-  slotsOf(segment: Segment): ReadSlots {
+  slotsOf(segment: Segment): Semaphore {
     return segment.isDropped ? UNLIMITED : this.cache.slots
   }
 

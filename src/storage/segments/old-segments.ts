@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { Mutex } from '../../kernel/index.js'
 import { type Evidence, replaceEventFile, unlinkEventFile } from '../gate.js'
 import { StorageFullError } from '../log-storage.js'
 import type { BlockReader } from './block-reader.js'
@@ -20,7 +21,7 @@ const PIECE_BYTES = 512 * 1024
  */
 export class OldSegments {
   #holds = 0
-  #changing: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   constructor(
     private readonly options: SegmentFilesOptions,
@@ -182,18 +183,16 @@ export class OldSegments {
 
   /** Resolves when no file is being changed. */
   async idle(): Promise<void> {
-    await this.#changing
+    await this.#mutex.idle()
   }
 
   async #change<T>(change: (replacement: string) => Promise<T>): Promise<T> {
     const { fs, directory } = this.options
     const replacement = join(directory, REPLACEMENT_FILE)
-    const changing = this.#changing.then(() => {
+    return this.#mutex.run(() => {
       this.blocks.closing.signal.throwIfAborted()
       return change(replacement).finally(() => fs.remove(replacement))
     })
-    this.#changing = changing.catch(() => {})
-    return changing
   }
 
   async #replaceStub(summary: SegmentSummary, path: string): Promise<void> {

@@ -1,7 +1,6 @@
-import { defaultNumber } from '../../kernel/index.js'
+import { defaultNumber, Semaphore } from '../../kernel/index.js'
 import { CacheBudget } from '../cache-budget.js'
 import { ReadFiles } from './read-files.js'
-import { ReadSlots } from './read-slots.js'
 
 export interface ReadCacheOptions {
   /** Bytes that stay in memory. Default 32 MiB. */
@@ -40,7 +39,11 @@ const PARTS_MAX = 2 ** 20
 /** Verified blocks and block indexes of all segments of the process. The least recently used ones are removed first. */
 export class ReadCache {
   readonly files: ReadFiles
-  readonly slots: ReadSlots
+  /**
+   * Limits the reads in the thread pool, so that they never delay an fsync of the journal. Each waiting read belongs to a reader that does
+   * nothing else meanwhile, so the number of readers bounds the queue.
+   */
+  readonly slots: Semaphore
   readonly tails: CacheBudget
   readonly bytesMax: number
   readonly #entries = new Map<number, Entry>()
@@ -56,7 +59,7 @@ export class ReadCache {
     this.bytesMax = options.bytesMax ?? defaultNumber('myelin.event.read-cache-size')
     this.files = new ReadFiles(options.openFilesMax ?? 128)
     this.tails = new CacheBudget(options.tailsBytesMax ?? Number.POSITIVE_INFINITY)
-    this.slots = new ReadSlots(options.readsMax ?? 8)
+    this.slots = new Semaphore(options.readsMax ?? 8)
   }
 
   get stats(): ReadCacheStats {
@@ -99,7 +102,7 @@ export class ReadCache {
 
   /** Whether a reader may read ahead: only while most read slots are free, and while few of the blocks read ahead are still unused. */
   get hasRoomAhead(): boolean {
-    return this.slots.free > this.slots.max / 2 && this.#aheadBytes < this.bytesMax / 4
+    return this.slots.available > this.slots.permits / 2 && this.#aheadBytes < this.bytesMax / 4
   }
 
   loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, slots = this.slots): void {

@@ -1,4 +1,4 @@
-import { reasonOf } from '../../kernel/index.js'
+import { Mutex, reasonOf } from '../../kernel/index.js'
 import type { FileSystem, OpenFile } from '../file-system.js'
 import { StorageFullError, StorageIoError } from '../log-storage.js'
 import type { Segment } from './segment.js'
@@ -31,7 +31,7 @@ export class SegmentWriter {
   #collecting: PendingWrite | undefined
   #writing: Promise<void> | undefined
   #next: Promise<void> | undefined
-  #syncing: Promise<void> = Promise.resolve()
+  readonly #syncMutex = new Mutex()
   #syncs = 0
   #failure: StorageIoError | undefined
   #directoryChanged = false
@@ -92,30 +92,25 @@ export class SegmentWriter {
 
   /** Flushes, then makes durable all that is written. One at a time. */
   sync(): Promise<void> {
-    const run = () => this.#sync()
-    const syncing = this.#syncing.then(run, run)
-    this.#syncing = syncing
-    return syncing
+    return this.#syncMutex.run(() => this.#sync())
   }
 
   /** Resolves when no write or sync is running any more, even if they failed. */
   async idle(): Promise<void> {
-    await Promise.allSettled([this.#syncing, this.#writing, this.#next])
+    await Promise.allSettled([this.#syncMutex.idle(), this.#writing, this.#next])
   }
 
   /** Goes on writing to the file that has the segment's name now. Its own may have been removed or replaced from outside. */
   async reopen(segment: Segment): Promise<void> {
     const file = await this.fs.open(segment.path, 'write')
     // In turn with the fsyncs, which close the file of a full segment.
-    const exchange = async () => {
+    await this.#syncMutex.run(async () => {
       const old = segment.writer
       if (old === undefined) return file.close()
       segment.writer = file
       await this.#writing?.catch(() => {})
       await old.close()
-    }
-    this.#syncing = this.#syncing.then(exchange, exchange)
-    await this.#syncing
+    })
   }
 
   #pieceFor(segment: Segment, position: number): PendingWrite {

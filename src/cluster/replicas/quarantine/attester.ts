@@ -7,10 +7,9 @@ import {
   placeholdersIn,
   type Sequencer
 } from '../../../eventstore/index.js'
-import { type Clock, reasonOf } from '../../../kernel/index.js'
+import { type Clock, Mutex, reasonOf } from '../../../kernel/index.js'
 import {
   ClosedSegments,
-  ReadSlots,
   StorageDamagedError,
   stampAt,
   type TransactionRecord
@@ -42,7 +41,7 @@ export function archivingMembers(members: readonly Member[]): Member[] {
 /** Vouches, to a node that wants to purge quarantined files, that this node has the same events intact and is going to keep them. */
 export class Attester {
   /** Each other node asks one question at a time, which bounds the queue. */
-  readonly #slot = new ReadSlots(1)
+  readonly #mutex = new Mutex()
 
   constructor(private readonly options: AttesterOptions) {}
 
@@ -51,7 +50,7 @@ export class Attester {
     if (call.cluster !== metadata().cluster) return { refusal: 'it is in another cluster, or in none' }
     const order = metadata().orderFor(call.contextId, call.member)
     if (order !== undefined) return { order }
-    return this.#slot
+    return this.#mutex
       .run(() => this.#attest(call))
       .catch((error: unknown) => ({
         refusal: reasonOf(error),

@@ -1,5 +1,5 @@
-import { type Clock, systemClock, yieldToEventLoop } from '../../../kernel/index.js'
-import { CacheBudget, ReadSlots } from '../../../storage/index.js'
+import { type Clock, Semaphore, systemClock, yieldToEventLoop } from '../../../kernel/index.js'
+import { CacheBudget } from '../../../storage/index.js'
 import { RunCache } from './run-cache.js'
 
 const SEARCHES_AT_ONCE_MAX = 128
@@ -20,7 +20,7 @@ export class IndexMemory {
   readonly cache: RunCache
   readonly known: CacheBudget
   /** A store refuses iterations beyond its limit. Readers of aggregates wait here, so that they leave enough for applying entries. */
-  readonly searchSlots = new ReadSlots(SEARCHES_AT_ONCE_MAX)
+  readonly searchSlots = new Semaphore(SEARCHES_AT_ONCE_MAX)
   readonly filterBytesMax: number
   readonly searchesBeforeFilter: number
   readonly stats = {

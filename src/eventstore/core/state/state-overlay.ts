@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib'
-import { type KeyValueBatch, type KeyValueStore, ReadSlots } from '../../../storage/index.js'
+import { Semaphore } from '../../../kernel/index.js'
+import type { KeyValueBatch, KeyValueStore } from '../../../storage/index.js'
 import { BUCKET_BYTES, prefixEnd } from './keys.js'
 
 /** A deletion is kept as null until the checkpoint has written it. */
@@ -26,7 +27,7 @@ export interface StateItem {
 const ENTRY_OVERHEAD_BYTES = 120
 /** A store refuses iterations beyond its limit, and a refusal in `prepare` stops a group. So all contexts of a store share these. */
 const RANGES_AT_ONCE_MAX = 128
-const rangeSlots = new WeakMap<KeyValueStore, ReadSlots>()
+const rangeSlots = new WeakMap<KeyValueStore, Semaphore>()
 
 /**
  * Keeps the changes since the last checkpoint in memory, in layers over the key-value store. Reads see both, the newest value first. A
@@ -40,10 +41,10 @@ export class StateOverlay {
    */
   changesDigest = 0
   #layers: Layer[] = [newLayer()]
-  readonly #slots: ReadSlots
+  readonly #slots: Semaphore
 
   constructor(private readonly store: KeyValueStore) {
-    this.#slots = rangeSlots.get(store) ?? new ReadSlots(RANGES_AT_ONCE_MAX)
+    this.#slots = rangeSlots.get(store) ?? new Semaphore(RANGES_AT_ONCE_MAX)
     rangeSlots.set(store, this.#slots)
   }
 
