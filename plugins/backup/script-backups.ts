@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { ADMIN_CONTEXT } from '../../src/cluster/index.js'
-import type { Clock } from '../../src/kernel/index.js'
+import { type Clock, SingleFlight } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { BadRequest, ServerError } from '../../src/wire/index.js'
 import type { BackupReport } from './backup-status.js'
@@ -43,7 +43,7 @@ const LISTS_MAX = 100_000
  */
 export class ScriptBackups {
   #newest: Session | undefined
-  #running: Promise<Session> | undefined
+  readonly #creation = new SingleFlight<Session>()
 
   constructor(private readonly options: ScriptBackupsOptions) {}
 
@@ -87,7 +87,7 @@ export class ScriptBackups {
 
   async #sessionFor(list: string): Promise<Session> {
     const { fs, clock } = this.options
-    let session = (await this.#running) ?? this.#newest
+    let session = (await this.#creation.current) ?? this.#newest
     if (
       session === undefined ||
       session.lists.has(list) ||
@@ -102,15 +102,12 @@ export class ScriptBackups {
 
   /** A backup that is running already may lack what was acknowledged since it began. */
   async #createNext(): Promise<Session> {
-    await this.#running?.catch(() => {})
+    await this.#creation.current?.catch(() => {})
     return this.#joinOrCreate()
   }
 
   #joinOrCreate(): Promise<Session> {
-    this.#running ??= this.#create().finally(() => {
-      this.#running = undefined
-    })
-    return this.#running
+    return this.#creation.run(() => this.#create())
   }
 
   /** A script names its contexts itself, and keeps the old event files that it has copied. */

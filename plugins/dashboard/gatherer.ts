@@ -1,4 +1,4 @@
-import type { Clock } from '../../src/kernel/index.js'
+import { type Clock, SingleFlight, withTimeout } from '../../src/kernel/index.js'
 import { type ClusterFigures, clusterFigures, type ListedProcessor, nextPosition } from './cluster-figures.js'
 import type { EventPosition, NodeFigures } from './node-figures.js'
 
@@ -20,7 +20,7 @@ export class Gatherer {
   #round: Promise<ClusterFigures> | undefined
   #roundOver = Promise.resolve()
   #processors: readonly ListedProcessor[] = []
-  #pendingProcessors: Promise<void> | undefined
+  readonly #listing = new SingleFlight()
 
   constructor(private readonly ports: GathererPorts) {}
 
@@ -51,17 +51,10 @@ export class Gatherer {
   /** The list waits seconds for a node that hangs. The verdict must not wait with it, so the round then takes the previous list. */
   async #newestProcessors(): Promise<readonly ListedProcessor[]> {
     const { processors, clock } = this.ports
-    this.#pendingProcessors ??= processors()
-      .then(list => {
-        this.#processors = list
-      })
-      .finally(() => {
-        this.#pendingProcessors = undefined
-      })
-    await Promise.race([
-      this.#pendingProcessors,
-      new Promise<void>(resolve => clock.after(PROCESSORS_WAIT_MS, resolve))
-    ])
+    const listing = this.#listing.run(async () => {
+      this.#processors = await processors()
+    })
+    await withTimeout({ clock, timeoutMs: PROCESSORS_WAIT_MS }, () => listing)
     return this.#processors
   }
 }

@@ -1,4 +1,5 @@
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
+import { Mutex } from '../kernel/index.js'
 import { ServerError } from '../wire/index.js'
 
 /** OWASP's recommendation for scrypt with 16 MiB of memory. */
@@ -18,14 +19,13 @@ interface Cost {
 
 /** Hashes passwords as `scrypt$N$r$p$salt$key`, salt and key in base64, and checks them, one after the other. */
 export class Passwords {
-  #waiting = 0
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   /** Checked for unknown users, so that the response time does not reveal which names exist. */
   readonly #nobody =
     `scrypt$${COST.N}$${COST.r}$${COST.p}$${randomBytes(SALT_BYTES).toString('base64')}$${randomBytes(KEY_BYTES).toString('base64')}`
 
   get waiting(): number {
-    return this.#waiting
+    return this.#mutex.pending
   }
 
   async hash(password: string): Promise<string> {
@@ -46,10 +46,9 @@ export class Passwords {
   #derive(password: string, salt: Buffer, cost: Cost): Promise<Buffer> {
     if (password.length > CHARACTERS_MAX)
       throw new ServerError('AXONIQ-2311', `A password has at most ${CHARACTERS_MAX} characters`)
-    if (this.#waiting >= WAITING_MAX)
+    if (this.waiting >= WAITING_MAX)
       throw new ServerError('AXONIQ-1900', 'Many passwords are being checked: try again in a moment')
-    this.#waiting++
-    const derived = this.#turn.then(
+    return this.#mutex.run(
       () =>
         new Promise<Buffer>((resolve, reject) => {
           scrypt(password.normalize('NFC'), salt, KEY_BYTES, cost, (error, key) =>
@@ -57,11 +56,5 @@ export class Passwords {
           )
         })
     )
-    this.#turn = derived
-      .catch(() => {})
-      .finally(() => {
-        this.#waiting--
-      })
-    return derived
   }
 }

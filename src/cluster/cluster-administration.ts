@@ -1,4 +1,4 @@
-import type { Clock } from '../kernel/index.js'
+import { type Clock, Mutex } from '../kernel/index.js'
 import { ServerError } from '../wire/index.js'
 import type {
   Administration,
@@ -37,7 +37,7 @@ export interface ClusterAdministrationOptions {
 /** Carries out what operators ask for, over any interface. */
 export class ClusterAdministration implements Administration {
   /** Runs one `initialise` or `join` at a time. Otherwise commands, `standalone` and `autocluster` could begin two clusters. */
-  #initialising: Promise<unknown> = Promise.resolve()
+  readonly #initialisation = new Mutex()
   readonly #health = new HealthEvaluator()
 
   constructor(private readonly options: ClusterAdministrationOptions) {}
@@ -67,7 +67,7 @@ export class ClusterAdministration implements Administration {
   }
 
   initialise(contexts: readonly string[], dcbContexts: readonly string[] = []): Promise<void> {
-    return this.#oneAtATime(async () => {
+    return this.#initialisation.run(async () => {
       for (const name of contexts) checkName(name)
       const { admin } = this.options.cluster
       if (this.isInitialised) {
@@ -91,7 +91,7 @@ export class ClusterAdministration implements Administration {
 
   /** Founds a cluster as the template says. Changes nothing on a node that is in a cluster. */
   applyTemplate(template: ClusterTemplate): Promise<void> {
-    return this.#oneAtATime(async () => {
+    return this.#initialisation.run(async () => {
       if (this.isInitialised) return
       const { cluster, randomId, describe } = this.options
       await cluster.admin.found()
@@ -100,7 +100,7 @@ export class ClusterAdministration implements Administration {
   }
 
   join(request: JoinRequest): Promise<void> {
-    return this.#oneAtATime(() => this.options.cluster.joiner.join(request))
+    return this.#initialisation.run(() => this.options.cluster.joiner.join(request))
   }
 
   removeNode(name: string): Promise<void> {
@@ -324,12 +324,6 @@ export class ClusterAdministration implements Administration {
     if (waiting === undefined) return { changePending: false, pendingSince: 0 }
     const waitsFor = this.options.cluster.reports.waitsFor(waiting.group)
     return { changePending: true, pendingSince: changedAtMs, waitsFor }
-  }
-
-  #oneAtATime(task: () => Promise<void>): Promise<void> {
-    const done = this.#initialising.then(task)
-    this.#initialising = done.catch(() => {})
-    return done
   }
 
   #now(): number {

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { Clock, Logger } from '../../../src/kernel/index.js'
+import { type Clock, type Logger, yieldToEventLoop } from '../../../src/kernel/index.js'
 import { encodeGone, encodeWelcome, type Hello, Lane, RefusalLog } from '../../../src/peers/index.js'
 import { affordableConnections, Connections, type PortTls } from '../../../src/wire/index.js'
 import type { Identity } from '../sockets/identity.js'
@@ -94,7 +94,7 @@ export class PeerListener {
     this.#isListening = false
     this.#connections.stopAccepting()
     // Answers of this turn of the event loop are only written at its end.
-    await new Promise(resolve => setImmediate(resolve))
+    await yieldToEventLoop(this.options.clock)
     for (const socket of this.#open) socket.finish()
     await this.#connections.closed(DRAIN_MS)
     this.#connections.destroy()

@@ -1,4 +1,5 @@
 import type { PeerStream } from '../../../src/consensus/index.js'
+import { Mutex } from '../../../src/kernel/index.js'
 import {
   encodeEnd,
   encodePiece,
@@ -32,7 +33,7 @@ export class PieceStream implements PeerStream {
   #receivedBytes = 0
   #isPaused = false
   /** Runs writes one after the other, in the order of the calls. */
-  #turns: Promise<void> = Promise.resolve()
+  readonly #writes = new Mutex()
   #writer: (() => void) | undefined
   #reader: (() => void) | undefined
 
@@ -48,13 +49,13 @@ export class PieceStream implements PeerStream {
     if (piece.length > FRAME_BYTES_MAX)
       return Promise.reject(new RangeError(`a piece of ${piece.length} bytes is too large`))
     if (this.#hasEnded) return Promise.reject(new Error('the stream was ended'))
-    return this.#inTurn(encodePiece(piece))
+    return this.#enqueue(encodePiece(piece))
   }
 
   end(): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
-    this.#inTurn(encodeEnd()).then(
+    this.#enqueue(encodeEnd()).then(
       () => {
         this.#hasSentEnd = true
         this.#closeIfDone()
@@ -109,10 +110,8 @@ export class PieceStream implements PeerStream {
     this.onClosed()
   }
 
-  #inTurn(frame: Buffer): Promise<void> {
-    const turn = this.#turns.then(() => this.#send(frame))
-    this.#turns = turn.catch(() => {})
-    return turn
+  #enqueue(frame: Buffer): Promise<void> {
+    return this.#writes.run(() => this.#send(frame))
   }
 
   async #send(frame: Buffer): Promise<void> {

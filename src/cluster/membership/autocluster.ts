@@ -1,4 +1,4 @@
-import { type Clock, formatAddress, isSameHost, type Logger, reasonOf } from '../../kernel/index.js'
+import { type Clock, formatAddress, isSameHost, type Logger, reasonOf, sleep } from '../../kernel/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { FoundingGuard, FoundingPolicy } from './founding-guard.js'
@@ -45,7 +45,7 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
   // Nodes that are started together wait for each other at first, which is no reason for a warning.
   if (!isOwn(first)) return untilInside(options, 'info', () => join(first))
   const rules = { ...options.rules, peers: options.rules.peers.filter(peer => !isOwn(peer)) }
-  await new Promise<void>(resolve => clock.after(LISTEN_MS, resolve))
+  await sleep(clock, LISTEN_MS)
   // All others wait for this node, so it tries again after a failure: its disk may be full for a while.
   await untilInside(options, 'warn', async () => {
     const member = await guard.findCluster(rules)
@@ -86,7 +86,7 @@ async function untilInside(
         log[level]({ first: place, reason }, 'this node is not in the cluster yet, and tries again')
         told = { reason, atMs: nowMs }
       }
-      await new Promise<void>(resolve => clock.after(RETRY_MS, resolve))
+      await sleep(clock, RETRY_MS)
     }
   }
   onWaiting(undefined)

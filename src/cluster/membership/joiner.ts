@@ -1,4 +1,4 @@
-import { type Clock, formatAddress, isSameHost, type Logger, reasonOf } from '../../kernel/index.js'
+import { type Clock, formatAddress, isSameHost, type Logger, reasonOf, sleep } from '../../kernel/index.js'
 import type { PeerAddress, RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
@@ -47,7 +47,7 @@ export class Joiner {
         const isLeaving = error instanceof ServerError && error.code === 'AXONIQ-2307'
         if (!isLeaving || clock.monotonicMs() >= untilMs) throw error
       }
-      await new Promise<void>(resolve => clock.after(RETRY_MS, resolve))
+      await sleep(clock, RETRY_MS)
     }
   }
 

@@ -1,5 +1,5 @@
 import type { Consensus, GroupPosition } from '../../consensus/index.js'
-import { type Clock, type Logger, reasonOf, type Timer } from '../../kernel/index.js'
+import { type Clock, DelayedTask, type Logger, reasonOf } from '../../kernel/index.js'
 import type { RpcClient } from '../../peers/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
@@ -32,11 +32,13 @@ export class Rejoiner {
   #obstacle = 'no other node has answered yet'
   #roundRobin = 0
   #logAtMs = 0
-  #timer: Timer | undefined
-  #hasStarted = false
-  #isStopped = false
+  /** Undefined until `start`. */
+  #position: GroupPosition | undefined
+  readonly #retry: DelayedTask
 
-  constructor(private readonly options: RejoinerOptions) {}
+  constructor(private readonly options: RejoinerOptions) {
+    this.#retry = new DelayedTask(options.clock, () => void this.#attempt(this.#position!))
+  }
 
   /** Why this node takes no part in its cluster, and what to do. Undefined: it does not wait for a new id. */
   get reason(): string | undefined {
@@ -48,7 +50,7 @@ export class Rejoiner {
   /** True until the new id is in force in all groups. A rolling restart that goes on before that costs the majority. */
   get isUnderWay(): boolean {
     const { isJournalLost, metadata, ownId } = this.options.admin
-    if (!this.#hasStarted || ownId === undefined) return false
+    if (this.#position === undefined || ownId === undefined) return false
     if (isJournalLost || !metadata.hasGivenId(ownId)) return true
     return [metadata.admin, ...metadata.contexts].some(context => {
       const { revision, members } = metadata.groupOf(context)
@@ -62,14 +64,13 @@ export class Rejoiner {
     log.warn(
       'the journal was lost, and with it the votes of this node: it keeps its events, and asks the other nodes for a new member id'
     )
-    this.#hasStarted = true
+    this.#position = position
     this.#logAtMs = clock.monotonicMs() + PATIENCE_MS
     void this.#attempt(position)
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
+    this.#retry.stop()
   }
 
   async #attempt(position: GroupPosition): Promise<void> {
@@ -81,12 +82,12 @@ export class Rejoiner {
       await this.#ask(node, position).catch((error: unknown) => {
         this.#obstacle = `${node}: ${reasonOf(error)}`
       })
-    if (this.#isStopped || !admin.isJournalLost) return
+    if (this.#retry.isStopped || !admin.isJournalLost) return
     if (clock.monotonicMs() >= this.#logAtMs) {
       this.#logAtMs = clock.monotonicMs() + REPEAT_LOG_MS
       log.error(`this node takes no part in its cluster: ${this.reason}`)
     }
-    this.#timer = clock.after(RETRY_MS, () => void this.#attempt(position))
+    this.#retry.schedule(RETRY_MS)
   }
 
   async #ask(node: string, position: GroupPosition): Promise<void> {
@@ -97,7 +98,7 @@ export class Rejoiner {
       member: before,
       rulesMax: admin.featureVersionMax
     })
-    if (this.#isStopped) return
+    if (this.#retry.isStopped) return
     if (member === null) return leave()
     const renewed = asSuccessor(position, member)
     if (isOwnMember(renewed))

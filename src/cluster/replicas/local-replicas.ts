@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import type { Member, OpenedGroup } from '../../consensus/index.js'
 import type { EventStore, QuarantineReason } from '../../eventstore/index.js'
-import { type Clock, KeyedQueue, type Logger, reasonOf, type Timer } from '../../kernel/index.js'
+import { type Clock, DelayedTask, KeyedQueue, type Logger, reasonOf, sleep } from '../../kernel/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { firstMembership } from '../metadata/positions.js'
@@ -77,12 +77,15 @@ export class LocalReplicas {
   readonly #discovered = new Promise<void>(resolve => {
     this.#markDiscovered = resolve
   })
-  #retry: Timer | undefined
+  readonly #retry: DelayedTask
   #isOpen = false
   #isLeaving = false
-  #isStopped = false
 
   constructor(private readonly options: LocalReplicasOptions) {
+    this.#retry = new DelayedTask(options.clock, () => {
+      for (const failure of this.#failures.values()) failure.isDue = true
+      void this.reconcile()
+    })
     this.#unclaimed = new UnclaimedDirectories({
       ...options,
       changed: () => void this.reconcile().then(options.failuresChanged)
@@ -211,8 +214,7 @@ export class LocalReplicas {
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#retry?.cancel()
+    this.#retry.stop()
     this.#unclaimed.stop()
   }
 
@@ -437,12 +439,16 @@ export class LocalReplicas {
     while (!this.#isStopped && this.#replicas.get(id) === replica) {
       replica.isRemovedByGroup = await isRemoved(id, replica.member!)
       if (replica.isRemovedByGroup) return this.reconcile()
-      await new Promise<void>(resolve => clock.after(INQUIRY_INTERVAL_MS, resolve))
+      await sleep(clock, INQUIRY_INTERVAL_MS)
     }
   }
 
+  get #isStopped(): boolean {
+    return this.#retry.isStopped
+  }
+
   #failed(id: number, failure: Failure, error: unknown): void {
-    const { log, clock, failuresChanged } = this.options
+    const { log, failuresChanged } = this.options
     if (this.#isStopped) return
     if (this.#failures.get(id)?.reason !== failure.reason)
       log.error(
@@ -451,10 +457,6 @@ export class LocalReplicas {
       )
     this.#failures.set(id, failure)
     failuresChanged()
-    this.#retry ??= clock.after(RETRY_MS, () => {
-      this.#retry = undefined
-      for (const waiting of this.#failures.values()) waiting.isDue = true
-      void this.reconcile()
-    })
+    this.#retry.schedule(RETRY_MS)
   }
 }

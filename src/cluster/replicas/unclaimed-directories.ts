@@ -1,5 +1,5 @@
 import type { EventStore } from '../../eventstore/index.js'
-import { type Clock, reasonOf, type Timer } from '../../kernel/index.js'
+import { type Clock, DelayedTask, reasonOf } from '../../kernel/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { KnownContext } from './replica-facts.js'
 
@@ -20,10 +20,11 @@ export class UnclaimedDirectories {
   #contexts: LabelledContext[] = []
   #unreadable: ReadonlyMap<string, string> = new Map()
   readonly #awaited = new Set<string>()
-  #retry: Timer | undefined
-  #isStopped = false
+  readonly #retry: DelayedTask
 
-  constructor(private readonly options: UnclaimedDirectoriesOptions) {}
+  constructor(private readonly options: UnclaimedDirectoriesOptions) {
+    this.#retry = new DelayedTask(options.clock, () => this.#readAgain())
+  }
 
   /** The directories whose labels an I/O error hides, with the reason. They are read again every few seconds. */
   get unreadable(): ReadonlyMap<string, string> {
@@ -57,8 +58,7 @@ export class UnclaimedDirectories {
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#retry?.cancel()
+    this.#retry.stop()
   }
 
   async #read(isSelected: (directory: string) => boolean) {
@@ -76,16 +76,17 @@ export class UnclaimedDirectories {
   }
 
   #retryLater(): void {
-    this.#retry?.cancel()
-    if (this.#unreadable.size + this.#awaited.size === 0 || this.#isStopped) return
-    this.#retry = this.options.clock.after(RETRY_MS, () => {
-      const hadFailures = this.#unreadable.size > 0
-      const isDue = (name: string) =>
-        this.#unreadable.has(name) || this.#awaited.has(name.replace(/^context\./, ''))
-      this.#read(isDue).then(
-        labels => (hadFailures || labels.length + this.#unreadable.size > 0) && this.options.changed(),
-        () => this.#retryLater()
-      )
-    })
+    if (this.#unreadable.size + this.#awaited.size === 0) this.#retry.cancel()
+    else this.#retry.reschedule(RETRY_MS)
+  }
+
+  #readAgain(): void {
+    const hadFailures = this.#unreadable.size > 0
+    const isDue = (name: string) =>
+      this.#unreadable.has(name) || this.#awaited.has(name.replace(/^context\./, ''))
+    this.#read(isDue).then(
+      labels => (hadFailures || labels.length + this.#unreadable.size > 0) && this.options.changed(),
+      () => this.#retryLater()
+    )
   }
 }

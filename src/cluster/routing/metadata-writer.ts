@@ -1,5 +1,4 @@
-import type { Clock } from '../../kernel/index.js'
-import { formatList } from '../../kernel/index.js'
+import { type Clock, formatList, sleep } from '../../kernel/index.js'
 import { NodeCallError, type RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
@@ -145,7 +144,7 @@ export class MetadataWriter {
     const { admin, clock } = this.options
     const untilMs = clock.monotonicMs() + APPLIED_MS_MAX
     while (admin.appliedIndex < index && clock.monotonicMs() < untilMs) {
-      await new Promise<void>(resolve => clock.after(APPLIED_POLL_MS, resolve))
+      await sleep(clock, APPLIED_POLL_MS)
     }
     await admin.carriedOut()
     return admin.appliedIndex >= index

@@ -1,5 +1,5 @@
 import { type Consensus, FOUNDING_TERM, type GroupStatus } from '../../consensus/index.js'
-import type { Clock, Timer } from '../../kernel/index.js'
+import { type Clock, DelayedTask, type Timer } from '../../kernel/index.js'
 import type { FoundingFacts } from '../metadata/first-quorum.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
 import type {
@@ -69,10 +69,10 @@ export class NodeReports {
   readonly #sent = new Map<string, string>()
   #ownText = ''
   readonly #timer: Timer
-  #gathering: Timer | undefined
-  #isStopped = false
+  readonly #nextReport: DelayedTask
 
   constructor(private readonly options: NodeReportsOptions) {
+    this.#nextReport = new DelayedTask(options.clock, () => this.#sendReports())
     options.consensus.subscribe({ leaderChanged: () => this.notify() })
     this.#timer = pollContexts(
       options.clock,
@@ -201,10 +201,7 @@ export class NodeReports {
   /** Call this when something may have changed on this node. */
   notify(): void {
     this.#wake()
-    this.#gathering ??= this.options.clock.after(this.#gatherMs(), () => {
-      this.#gathering = undefined
-      this.#sendReports()
-    })
+    if (!this.#nextReport.isScheduled) this.#nextReport.schedule(this.#gatherMs())
   }
 
   /** Resolves when something has changed, at the latest after `timeoutMs`. */
@@ -221,9 +218,8 @@ export class NodeReports {
   }
 
   stop(): void {
-    this.#isStopped = true
     this.#timer.cancel()
-    this.#gathering?.cancel()
+    this.#nextReport.stop()
     this.#wake()
   }
 
@@ -245,7 +241,7 @@ export class NodeReports {
   }
 
   #sendReports(): void {
-    if (this.#isStopped) return
+    if (this.#nextReport.isStopped) return
     const { connected, isFull, rulesMax } = this.options
     const report: NodeReport = {
       groups: this.#own(),

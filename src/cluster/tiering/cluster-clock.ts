@@ -1,3 +1,4 @@
+import { SingleFlight } from '../../kernel/index.js'
 import { defineRpc, rpcHandler } from '../../peers/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import {
@@ -43,7 +44,7 @@ export class ClusterClock {
   #disagreement: string | undefined
   /** Monotonic. */
   #validUntilMs = Number.NEGATIVE_INFINITY
-  #reading: Promise<void> | undefined
+  readonly #reading = new SingleFlight()
   #outliers = ''
 
   constructor(
@@ -63,7 +64,7 @@ export class ClusterClock {
 
   /** By a reading that begins after this call. The monotonic clock may have stood still since an earlier one, in a suspended machine. */
   async fresh(): Promise<ClusterTime> {
-    await this.#reading
+    await this.#reading.current
     await this.#read()
     return this.#time()
   }
@@ -81,10 +82,7 @@ export class ClusterClock {
   }
 
   #read(): Promise<void> {
-    this.#reading ??= this.#readAll().finally(() => {
-      this.#reading = undefined
-    })
-    return this.#reading
+    return this.#reading.run(() => this.#readAll())
   }
 
   async #readAll(): Promise<void> {

@@ -1,4 +1,4 @@
-import type { Clock } from '../../kernel/index.js'
+import { type Clock, TIMED_OUT, withTimeout } from '../../kernel/index.js'
 import type { PeerStream } from '../ports.js'
 import { decodeBlob, encodeBlob } from './frames.js'
 import { asFailure, TransferFailure } from './transfer-failure.js'
@@ -36,18 +36,9 @@ export class FrameStream {
 
   /** Rejects when the promise does not settle in time. Its later result is ignored. */
   async within<T>(promise: Promise<T>, ms: number, what: string): Promise<T> {
-    let expire: (error: Error) => void = () => {}
-    const expired = new Promise<never>((_, reject) => {
-      expire = reject
-    })
-    const timer = this.clock.after(ms, () =>
-      expire(new TransferFailure('timeout', `The transfer of a state was stopped: ${what} for ${ms} ms`))
-    )
-    try {
-      return await Promise.race([promise, expired])
-    } finally {
-      timer.cancel()
-    }
+    const result = await withTimeout({ clock: this.clock, timeoutMs: ms }, () => promise)
+    if (result !== TIMED_OUT) return result
+    throw new TransferFailure('timeout', `The transfer of a state was stopped: ${what} for ${ms} ms`)
   }
 
   async #guard<T>(promise: Promise<T>): Promise<T> {

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../kernel/index.js'
+import { type Clock, DelayedTask, type Timer } from '../../kernel/index.js'
 import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
 import { nodeStops } from '../admission.js'
 import type { ContextEnd } from '../context-end.js'
@@ -31,10 +31,10 @@ export class HandlerLinks {
   /** All nodes that were ever waited for. A node is waited for only once: handlers that it loses later are awaited by name. */
   readonly #met = new Set<string>()
   #isWithdrawn = false
-  #isStopped = false
-  #retry: Timer | undefined
+  readonly #retry: DelayedTask
 
   constructor(private readonly ports: HandlerLinksPorts) {
+    this.#retry = new DelayedTask(ports.clock, () => this.#adapt())
     ports.served.onChange(() => this.#adapt())
   }
 
@@ -77,15 +77,14 @@ export class HandlerLinks {
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#retry?.cancel()
+    this.#retry.stop()
     for (const offered of [...this.#offered]) offered.terminate(nodeStops())
     for (const remote of [...this.#remote.values()]) remote.close('this node stops')
   }
 
   /** Opens and closes connections, so that they match the nodes that the cluster reports. */
   #adapt(): void {
-    if (this.#isStopped) return
+    if (this.#retry.isStopped) return
     this.#waiting.releaseProbes()
     const wanted = new Set<string>()
     for (const [context, nodes] of this.ports.served.knownPeers) {
@@ -95,7 +94,7 @@ export class HandlerLinks {
       for (const node of nodes) {
         const key = keyOf(context, node)
         wanted.add(key)
-        if (this.#waiting.has(context, node)) this.#adaptLater()
+        if (this.#waiting.has(context, node)) this.#retry.schedule(RETRY_MS)
         else if (!this.#remote.has(key)) this.#open(context, node)
       }
     }
@@ -143,15 +142,7 @@ export class HandlerLinks {
   #closed(remote: RemoteHandlers): void {
     this.#remote.delete(keyOf(remote.context, remote.node))
     this.#waiting.add(remote.context, remote.node)
-    this.#adaptLater()
-  }
-
-  #adaptLater(): void {
-    if (this.#isStopped || this.#retry !== undefined) return
-    this.#retry = this.ports.clock.after(RETRY_MS, () => {
-      this.#retry = undefined
-      this.#adapt()
-    })
+    this.#retry.schedule(RETRY_MS)
   }
 }
 

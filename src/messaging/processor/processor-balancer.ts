@@ -1,4 +1,4 @@
-import { type Clock, type Logger, reasonOf, type Timer } from '../../kernel/index.js'
+import { type Clock, DelayedTask, type Logger, reasonOf } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import { type EventProcessors, THREAD_NUMBER } from './event-processors.js'
 import { processorOverview } from './processor-overview.js'
@@ -32,20 +32,22 @@ interface Imbalance {
 export class ProcessorBalancer {
   readonly stats = { attempts: 0, failures: 0 }
   #plan: BalancingPlan | undefined
-  #timer: Timer | undefined
+  readonly #nextRound: DelayedTask
   #imbalances = new Map<string, Imbalance>()
 
   constructor(
     private readonly processors: EventProcessors,
     private readonly ports: { readonly clock: Clock; readonly log: Logger }
-  ) {}
+  ) {
+    this.#nextRound = new DelayedTask(ports.clock, async () => {
+      await this.#round(this.#plan!.ofThisNode())
+      this.#nextRound.schedule(ROUND_MS)
+    })
+  }
 
   follow(plan: BalancingPlan): void {
     this.#plan = plan
-    this.#timer = this.ports.clock.after(ROUND_MS, async () => {
-      await this.#round(plan.ofThisNode())
-      if (this.#timer !== undefined) this.follow(plan)
-    })
+    this.#nextRound.schedule(ROUND_MS)
   }
 
   strategyOf(processor: ProcessorIdentity): string {
@@ -68,8 +70,7 @@ export class ProcessorBalancer {
   }
 
   stop(): void {
-    this.#timer?.cancel()
-    this.#timer = undefined
+    this.#nextRound.stop()
   }
 
   async #round(wanted: readonly ProcessorIdentity[]): Promise<void> {

@@ -1,5 +1,5 @@
 import { FROM_BACKUP } from '../../../eventstore/index.js'
-import { type Clock, reasonOf } from '../../../kernel/index.js'
+import { type Clock, reasonOf, sleep } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { FirstStore } from '../../metadata/change.js'
 import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
@@ -97,7 +97,7 @@ export class StoreSurvey {
     for (;;) {
       await Promise.all(open().map(askOne))
       if (open().length === 0 || clock.monotonicMs() >= untilMs) break
-      await new Promise<void>(resolve => clock.after(RETRY_MS, resolve))
+      await sleep(clock, RETRY_MS)
     }
     const holders = primaries.filter(node => stores.get(node)?.contextId === contextId)
     if (holders.length * 2 > primaries.length) {

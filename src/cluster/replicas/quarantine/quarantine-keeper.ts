@@ -6,7 +6,14 @@ import type {
   QuarantineReason,
   TokenRange
 } from '../../../eventstore/index.js'
-import { type Clock, formatAddress, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
+import {
+  type Clock,
+  DelayedTask,
+  formatAddress,
+  type Logger,
+  Mutex,
+  reasonOf
+} from '../../../kernel/index.js'
 import type { PeerAddress } from '../../../peers/index.js'
 import { type Evidence, StorageDamagedError } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
@@ -82,11 +89,12 @@ const PRESERVED = 'an operator has ordered that these files be preserved'
  */
 export class QuarantineKeeper {
   readonly #entries = new Map<string, Progress>()
-  #refreshing = Promise.resolve()
-  #timer: Timer | undefined
-  #isStopped = false
+  readonly #refreshMutex = new Mutex()
+  readonly #nextPoll: DelayedTask
 
-  constructor(private readonly options: QuarantineKeeperOptions) {}
+  constructor(private readonly options: QuarantineKeeperOptions) {
+    this.#nextPoll = new DelayedTask(options.clock, () => void this.#poll())
+  }
 
   /** The number and size of the entries, as of the last poll. */
   get totals(): { readonly entries: number; readonly bytes: number } {
@@ -113,17 +121,11 @@ export class QuarantineKeeper {
   }
 
   start(): void {
-    if (this.#isStopped) return
-    this.#timer?.cancel()
-    this.#timer = this.options.clock.after(
-      POLL_MS * (1 + this.#entries.size / ENTRIES_PER_POLL),
-      () => void this.#poll()
-    )
+    this.#nextPoll.reschedule(POLL_MS * (1 + this.#entries.size / ENTRIES_PER_POLL))
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
+    this.#nextPoll.stop()
   }
 
   async list(): Promise<QuarantineStatus[]> {
@@ -210,7 +212,7 @@ export class QuarantineKeeper {
       await this.#refresh()
       for (const progress of [...this.#entries.values()]) {
         const isDue = clock.monotonicMs() >= progress.dueMs || this.#orderFor(progress.entry) === 'erase'
-        if (this.#isStopped || progress.isLocked || !isDue) continue
+        if (this.#nextPoll.isStopped || progress.isLocked || !isDue) continue
         progress.keptBecause = (await this.#expire(progress).catch(reasonOf)) ?? ''
         progress.dueMs = clock.monotonicMs() + Math.min(POLL_MS * 2 ** progress.attempts++, BACKOFF_MS_MAX)
       }
@@ -222,9 +224,7 @@ export class QuarantineKeeper {
 
   /** One at a time, because an older listing that ends later would drop the entries that a newer one has found. */
   #refresh(): Promise<void> {
-    const readEntries = () => this.#readEntries()
-    this.#refreshing = this.#refreshing.then(readEntries, readEntries)
-    return this.#refreshing
+    return this.#refreshMutex.run(() => this.#readEntries())
   }
 
   async #readEntries(): Promise<void> {
@@ -322,7 +322,7 @@ export class QuarantineKeeper {
     const reasons: string[] = []
     const byRevision = new Map<number, Set<string>>()
     for (const node of nodes) {
-      if (this.#isStopped) break
+      if (this.#nextPoll.isStopped) break
       const answer = await this.options
         .attest(node, call)
         .catch((error: unknown) => ({ refusal: reasonOf(error) }))

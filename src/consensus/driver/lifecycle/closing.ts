@@ -1,4 +1,4 @@
-import type { Clock } from '../../../kernel/index.js'
+import { type Clock, withTimeout } from '../../../kernel/index.js'
 import { beingStopped, GroupFailedError, OutcomeUnknownError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
 import type { Leadership } from '../leadership/leadership.js'
@@ -30,10 +30,8 @@ export async function handOverAll(
   groups: readonly ClosingGroup[],
   { clock, timing }: ClosingNeeds
 ): Promise<void> {
-  await Promise.race([
-    Promise.all(groups.map(group => group.parts.leadership.handOverToAnyone())),
-    new Promise<void>(resolve => clock.after(timing.closeTimeoutMs, resolve))
-  ])
+  const handovers = Promise.all(groups.map(group => group.parts.leadership.handOverToAnyone()))
+  await withTimeout({ clock, timeoutMs: timing.closeTimeoutMs }, () => handovers)
 }
 
 /** Waits until the pending proposals are answered, then closes the groups. */

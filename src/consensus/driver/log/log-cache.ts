@@ -1,3 +1,4 @@
+import { Semaphore } from '../../../kernel/index.js'
 import type { LogStorage } from '../../../storage/index.js'
 import type { Entry, Index } from '../../core/index.js'
 import type { Limits } from '../options.js'
@@ -35,20 +36,21 @@ export class LogCache {
   /** Least recently used first. */
   readonly #logs = new Set<CachedLog>()
   readonly #pieces = new Map<LoadedPiece, CachedLog>()
-  #running = 0
-  readonly #waiting: (() => void)[] = []
+  readonly #loadPermits: Semaphore
 
   constructor(
     private readonly log: LogStorage,
     private readonly limits: Limits
-  ) {}
+  ) {
+    this.#loadPermits = new Semaphore(limits.loadsMax)
+  }
 
   get bytes(): number {
     return this.#tailBytes + this.#pieceBytes + this.#startingBytes
   }
 
   get waitingLoads(): number {
-    return this.#waiting.length
+    return this.#loadPermits.waiting
   }
 
   /** Reserves memory for a group that is starting. False: starting groups may use no more. */
@@ -88,7 +90,7 @@ export class LogCache {
 
   /** Reads a piece of a log. */
   async load(owner: CachedLog, group: number, range: { from: Index; to: Index }): Promise<LoadedPiece> {
-    await this.#turn()
+    await this.#loadPermits.acquire()
     try {
       this.loads++
       const entries = await this.log.entries(group, range.from, range.to, this.limits.loadBytesMax)
@@ -96,8 +98,7 @@ export class LogCache {
       for (const entry of entries) bytes += costOf(entry)
       return this.#keep(owner, { first: range.from, entries, bytes })
     } finally {
-      this.#running--
-      this.#waiting.shift()?.()
+      this.#loadPermits.release()
     }
   }
 
@@ -111,15 +112,6 @@ export class LogCache {
       holder.forget(oldest)
     }
     return piece
-  }
-
-  async #turn(): Promise<void> {
-    while (this.#running >= this.limits.loadsMax) {
-      await new Promise<void>(resolve => {
-        this.#waiting.push(resolve)
-      })
-    }
-    this.#running++
   }
 
   #makeRoom(): void {
