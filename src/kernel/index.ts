@@ -44,6 +44,7 @@ export { LEVELS, type Level, parseLevel } from './logging/level.js'
 export type { LoggerLevel } from './logging/level-table.js'
 export { LoggerControl } from './logging/logger-control.js'
 export { addressesOf, lookupHost } from './lookup-host.js'
+export { lruCache } from './lru-cache.js'
 export { ManualClock } from './manual-clock.js'
 export { counter, gauge, rates, type Tags, timer } from './measurements.js'
 export {

@@ -1,3 +1,4 @@
+import { type EventSourceMessage, EventSourceParserStream } from 'eventsource-parser/stream'
 import { useEffect, useState } from 'preact/hooks'
 
 const CALL_TIMEOUT_MS = 60_000
@@ -19,24 +20,13 @@ export async function change(method: string, path: string, json?: unknown): Prom
 }
 
 /** Reads server-sent events. `EventSource` would hide why a request was refused, and would repeat a search that has ended. */
-export async function* events(
-  path: string,
-  signal: AbortSignal
-): AsyncGenerator<{ name: string; data: string }> {
-  const reader = (await send(path, { signal })).body!.pipeThrough(new TextDecoderStream()).getReader()
-  let rest = ''
-  for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
-    const blocks = (rest + piece.value).split('\n\n')
-    rest = blocks.pop()!
-    for (const lines of blocks.map(block => block.split('\n'))) {
-      const field = (name: string) =>
-        lines
-          .filter(line => line.startsWith(name))
-          .map(line => line.slice(name.length))
-          .join('\n')
-      yield { name: field('event:'), data: field('data:') }
-    }
-  }
+export async function* events(path: string, signal: AbortSignal): AsyncGenerator<EventSourceMessage> {
+  const { body } = await send(path, { signal })
+  const reader = body!
+    .pipeThrough(new TextDecoderStream())
+    .pipeThrough(new EventSourceParserStream())
+    .getReader()
+  for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value
 }
 
 /** Reads JSON whenever `path` or `version` changes. The previous value stays until the next one is there. */

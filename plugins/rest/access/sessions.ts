@@ -1,41 +1,33 @@
 import { randomBytes } from 'node:crypto'
+import { parseCookie, stringifySetCookie } from 'cookie'
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import { type Clock, counter, gauge, type Measurement } from '../../../src/kernel/index.js'
+import type { LRUCache } from 'lru-cache'
+import { type Clock, counter, gauge, lruCache, type Measurement } from '../../../src/kernel/index.js'
 import type { Identity } from '../../../src/wire/index.js'
 
-interface Session {
-  readonly identity: Identity
-  usedMs: number
-}
-
 const COOKIE = 'JSESSIONID'
-/** One more login ends the session that this user has not used for longest, and never that of another user. */
+/** A further login evicts the user's own least recently used session, never another user's. */
 const SESSIONS_PER_USER_MAX = 100
 const ID_BYTES = 24
 
-/** Browser logins on this node. The rights of a user are not stored here, but checked at each request. */
+/** The browser sessions on this node. A session stores only the identity; its permissions are checked on every request. */
 export class Sessions {
-  /** Sorted by last use, the oldest first. */
-  readonly #sessions = new Map<string, Session>()
-  /** The ids of the sessions of each user, sorted by last use, the oldest first. */
-  readonly #ofUser = new Map<string, Set<string>>()
+  readonly #identities: LRUCache<string, Identity>
   #replaced = 0
 
   constructor(
-    private readonly clock: Pick<Clock, 'monotonicMs'>,
+    clock: Pick<Clock, 'monotonicMs'>,
     /** server.servlet.session.timeout */
-    private readonly timeoutMs: number,
+    timeoutMs: number,
     /** server.servlet.session.cookie.secure */
     private readonly isAlwaysSecure = false
-  ) {}
-
-  get size(): number {
-    return this.#sessions.size
+  ) {
+    this.#identities = lruCache(Number.MAX_SAFE_INTEGER, { clock, ttlMs: timeoutMs })
   }
 
   *measurements(): Iterable<Measurement> {
-    this.#removeExpired()
-    yield gauge('myelin.http.sessions', 'Browser sessions', this.size)
+    this.#identities.purgeStale()
+    yield gauge('myelin.http.sessions', 'Browser sessions', this.#identities.size)
     yield counter(
       'myelin.http.sessions.replaced',
       'Sessions ended because their user had too many',
@@ -43,69 +35,43 @@ export class Sessions {
     )
   }
 
+  /** Returns the identity of the request's session and resets its idle timeout. Returns undefined if there is no live session. */
   identityOf(request: FastifyRequest): Identity | undefined {
-    const id = idOf(request)
-    const session = id === undefined ? undefined : this.#sessions.get(id)
-    if (id === undefined || session === undefined) return undefined
-    this.#remove(id)
-    const nowMs = this.clock.monotonicMs()
-    if (nowMs - session.usedMs > this.timeoutMs) return undefined
-    session.usedMs = nowMs
-    this.#add(id, session)
-    return session.identity
+    return this.#identities.get(sessionId(request) ?? '', { updateAgeOnGet: true })
   }
 
-  /** Creates a new session id at each login, against session fixation. */
+  /** Starts a session. Every login gets a new id, which prevents session fixation. */
   begin(request: FastifyRequest, reply: FastifyReply, identity: Identity): void {
     this.end(request, reply)
+    this.#identities.purgeStale()
+    const own = [...this.#identities.rkeys()].filter(id => this.#identities.peek(id)?.id === identity.id)
+    if (own.length >= SESSIONS_PER_USER_MAX && this.#identities.delete(own[0]!)) this.#replaced++
     const id = randomBytes(ID_BYTES).toString('base64url')
-    this.#removeExpired()
-    this.#add(id, { identity, usedMs: this.clock.monotonicMs() })
-    reply.header('Set-Cookie', cookie(id, this.isAlwaysSecure || request.protocol === 'https'))
+    this.#identities.set(id, identity)
+    reply.header('Set-Cookie', this.#cookie(request, { value: id }))
   }
 
+  /** Deletes the request's session, if it has one, and clears the cookie. */
   end(request: FastifyRequest, reply: FastifyReply): void {
-    const id = idOf(request)
+    const id = sessionId(request)
     if (id === undefined) return
-    this.#remove(id)
-    reply.header(
-      'Set-Cookie',
-      `${cookie('', this.isAlwaysSecure || request.protocol === 'https')}; Max-Age=0`
-    )
+    this.#identities.delete(id)
+    reply.header('Set-Cookie', this.#cookie(request, { value: '', maxAge: 0 }))
   }
 
-  #add(id: string, session: Session): void {
-    const ids = this.#ofUser.get(session.identity.id) ?? new Set()
-    this.#sessions.set(id, session)
-    this.#ofUser.set(session.identity.id, ids.add(id))
-    const [oldest] = ids
-    if (ids.size <= SESSIONS_PER_USER_MAX) return
-    this.#replaced++
-    this.#remove(oldest!)
-  }
-
-  #remove(id: string): void {
-    const user = this.#sessions.get(id)?.identity.id
-    if (user === undefined) return
-    const ids = this.#ofUser.get(user)!
-    this.#sessions.delete(id)
-    ids.delete(id)
-    if (ids.size === 0) this.#ofUser.delete(user)
-  }
-
-  #removeExpired(): void {
-    for (const [id, { usedMs }] of this.#sessions) {
-      if (this.clock.monotonicMs() - usedMs <= this.timeoutMs) return
-      this.#remove(id)
-    }
+  #cookie({ protocol }: FastifyRequest, content: { value: string; maxAge?: number }): string {
+    const secure = this.isAlwaysSecure || protocol === 'https'
+    return stringifySetCookie({
+      name: COOKIE,
+      ...content,
+      path: '/',
+      httpOnly: true,
+      sameSite: 'strict',
+      secure
+    })
   }
 }
 
-function cookie(id: string, isSecure: boolean): string {
-  return `${COOKIE}=${id}; Path=/; HttpOnly; SameSite=Strict${isSecure ? '; Secure' : ''}`
-}
-
-function idOf({ headers }: FastifyRequest): string | undefined {
-  const cookies = (headers.cookie ?? '').split(';').map(text => text.trim())
-  return cookies.find(text => text.startsWith(`${COOKIE}=`))?.slice(COOKIE.length + 1)
+function sessionId({ headers }: FastifyRequest): string | undefined {
+  return parseCookie(headers.cookie ?? '')[COOKIE]
 }

@@ -1,3 +1,4 @@
+import { distance as editDistance } from 'fastest-levenshtein'
 import { normaliseKey } from './key.js'
 
 const LENGTH_MAX = 120
@@ -11,7 +12,7 @@ export function nearestName(key: string, names: Iterable<string>, editsMax?: num
   for (const name of names) {
     const candidate = comparable(name)
     if (Math.abs(candidate.length - wanted.length) >= bestDistance) continue
-    const distance = editDistance(wanted, candidate, bestDistance)
+    const distance = editDistance(wanted, candidate)
     if (distance < bestDistance) {
       best = name
       bestDistance = distance
@@ -25,22 +26,4 @@ function comparable(name: string): string {
   return normaliseKey(name)
     .replaceAll('.', '')
     .replace(/^axoniqaxonserver/, '')
-}
-
-/** Levenshtein distance, or `limit` when the distance is not smaller. */
-function editDistance(a: string, b: string, limit: number): number {
-  let previous = Array.from({ length: b.length + 1 }, (_, i) => i)
-  for (let i = 1; i <= a.length; i++) {
-    const current = [i]
-    let least = i
-    for (let j = 1; j <= b.length; j++) {
-      const change = previous[j - 1]! + (a[i - 1] === b[j - 1] ? 0 : 1)
-      const cost = Math.min(change, previous[j]! + 1, current[j - 1]! + 1)
-      current.push(cost)
-      if (cost < least) least = cost
-    }
-    if (least >= limit) return limit
-    previous = current
-  }
-  return previous[b.length]!
 }

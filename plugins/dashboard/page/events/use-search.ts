@@ -65,7 +65,7 @@ async function search(
     show({ ...results, rows: [...rows.values()].sort(descending) })
   }
   try {
-    for await (const { name, data } of events(
+    for await (const { event: name, data } of events(
       `v1/search?${parameters}&clientToken=${CLIENT_TOKEN}`,
       left.signal
     )) {

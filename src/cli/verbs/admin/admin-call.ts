@@ -1,8 +1,10 @@
 import type { IncomingMessage } from 'node:http'
 import type { RequestOptions } from 'node:https'
+import { text as readText } from 'node:stream/consumers'
+import type { EventSourceMessage } from 'eventsource-parser'
+import { createParser } from 'eventsource-parser'
 import { lookupHost } from '../../../kernel/index.js'
 import { MISSING_NODE_HEADERS } from '../../../wire/index.js'
-import { type ServerEvent, serverEvents } from './server-events.js'
 import { type ClientTls, describeTlsError } from './tls-options.js'
 
 export interface AdminCallOptions {
@@ -78,13 +80,18 @@ export class AdminCall {
   }
 
   /** Gets server-sent events, for as long as the server sends them. */
-  async *stream(path: string): AsyncGenerator<ServerEvent> {
+  async *stream(path: string): AsyncGenerator<EventSourceMessage> {
     const response = await this.#open('GET', path, {
       headers: { Accept: `${EVENT_STREAM}, application/json` }
     })
     response.setTimeout(SILENCE_MS_MAX, () => response.destroy())
+    const events: EventSourceMessage[] = []
+    const parser = createParser({ onEvent: event => events.push(event) })
     try {
-      yield* serverEvents(response.setEncoding('utf8'))
+      for await (const chunk of response.setEncoding('utf8')) {
+        parser.feed(chunk)
+        yield* events.splice(0)
+      }
     } catch (cause) {
       throw new Error(
         `the answer of ${this.options.server} broke off: see its log, or ask another node with -S`,
@@ -105,11 +112,11 @@ export class AdminCall {
     content: Buffer,
     { part, fileName }: { part: string; fileName: string }
   ): Promise<void> {
-    const boundary = `myelin-${process.pid}-${content.length}`
-    const disposition = `Content-Disposition: form-data; name="${part}"; filename="${fileName}"`
-    const head = `--${boundary}\r\n${disposition}\r\nContent-Type: application/octet-stream\r\n\r\n`
-    const body = Buffer.concat([Buffer.from(head), content, Buffer.from(`\r\n--${boundary}--\r\n`)])
-    const headers = { 'Content-Type': `multipart/form-data; boundary=${boundary}` }
+    const form = new FormData()
+    form.set(part, new Blob([content]), fileName)
+    const encoded = new Response(form)
+    const headers = { 'Content-Type': encoded.headers.get('Content-Type')! }
+    const body = Buffer.from(await encoded.arrayBuffer())
     await this.#send('POST', path, { headers, body })
   }
 
@@ -127,7 +134,7 @@ export class AdminCall {
   }
 
   async #send(method: string, path: string, content: Content): Promise<string> {
-    return textOf(await this.#open(method, path, content))
+    return readText(await this.#open(method, path, content))
   }
 
   async #open(
@@ -155,7 +162,7 @@ export class AdminCall {
     this.#warnOfMissingNodes(response)
     const { statusCode: status = 0, statusMessage: reason } = response
     if (status >= 200 && status < 300) return response
-    const text = await textOf(response)
+    const text = await readText(response)
     const advice = status === 401 && token === undefined ? `. ${NO_TOKEN}` : ''
     throw new AnswerError(`HTTP/1.1 ${status} ${reason} - ${messageOf(text)}${advice}`, status, url.href)
   }
@@ -185,12 +192,6 @@ async function request(
     sent.once('error', error => reject(new Error(describe(error, url))))
     sent.end(body)
   })
-}
-
-async function textOf(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = []
-  for await (const chunk of response) chunks.push(chunk as Buffer)
-  return Buffer.concat(chunks).toString('utf8')
 }
 
 /** The message in an answer: the member `message` of a JSON object, or the first line of a text. */

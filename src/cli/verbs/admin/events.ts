@@ -73,7 +73,7 @@ async function* search(
   call: AdminCall,
   parameters: Record<string, string>
 ): AsyncGenerator<SearchRow | 'done'> {
-  for await (const { name, data } of call.stream(`/v1/search?${new URLSearchParams(parameters)}`)) {
+  for await (const { event: name, data } of call.stream(`/v1/search?${new URLSearchParams(parameters)}`)) {
     if (name === 'error') throw new Error(data)
     if (name === 'row') yield parseRow(data)
     if (name === 'done') yield 'done'
