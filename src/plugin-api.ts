@@ -70,7 +70,6 @@ export {
   Interceptor,
   type Payload
 } from './wire/intercept/interceptor.js'
-export type { CommandHead } from './wire/scan/command-scan.js'
-export type { QueryRequestHead } from './wire/scan/query-scan.js'
+export type { CommandHead, QueryRequestHead } from './wire/scan/request-scan.js'
 export { ServerError } from './wire/server-error.js'
 export { type PortTls, Tls, type TlsPort } from './wire/tls.js'

@@ -52,12 +52,6 @@ export { type Intercept, type Interception, interceptionOf } from './intercept/i
 export { type InterceptedMessage, Interceptor } from './intercept/interceptor.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export { checkPort } from './port-check.js'
-export {
-  type CommandHead,
-  scanCommand,
-  scanCommandMetaData,
-  scanCommandResponse
-} from './scan/command-scan.js'
 export { embeddedMessage } from './scan/embedded-message.js'
 export { scanEnvelope } from './scan/envelope-scan.js'
 export {
@@ -72,11 +66,17 @@ export { eventSignal } from './scan/event-signal.js'
 export { FieldReader } from './scan/field-reader.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'
 export {
+  type CommandHead,
+  type QueryRequestHead,
+  scanCommand,
+  scanQueryRequest,
+  scanRequestMetaData
+} from './scan/request-scan.js'
+export {
   type SubscriptionQueryResponseKind,
-  scanQueryResponse,
+  scanResponse,
   scanSubscriptionQueryResponse
-} from './scan/query-response-scan.js'
-export { type QueryRequestHead, scanQueryMetaData, scanQueryRequest } from './scan/query-scan.js'
+} from './scan/response-scan.js'
 export { checkMessage, DCB_EVENT, DCB_SNAPSHOT } from './scan/shape.js'
 export {
   eventWithToken,

@@ -12,14 +12,12 @@ import {
   encodeMessage,
   MalformedMessageError,
   scanCommand,
-  scanCommandMetaData,
-  scanCommandResponse,
   scanEnvelope,
   scanEvent,
   scanEventPayloadType,
-  scanQueryMetaData,
   scanQueryRequest,
-  scanQueryResponse,
+  scanRequestMetaData,
+  scanResponse,
   scanSubscriptionQueryResponse
 } from '../../src/wire/index.js'
 import { doubleText } from '../../src/wire/scan/double-text.js'
@@ -64,7 +62,7 @@ const eventSubject: Subject<Event> = {
 const commandSubject: Subject<Command> = {
   codec: Command,
   messages: commands,
-  scan: bytes => ({ ...scanCommand(bytes), metaData: clamped(scanCommandMetaData(bytes)) }),
+  scan: bytes => ({ ...scanCommand(bytes), metaData: clamped(scanRequestMetaData(bytes)) }),
   expected: command => ({
     messageIdentifier: command.messageIdentifier,
     name: command.name,
@@ -79,7 +77,7 @@ const commandSubject: Subject<Command> = {
 const queryRequestSubject: Subject<QueryRequest> = {
   codec: QueryRequest,
   messages: queryRequests,
-  scan: bytes => ({ ...scanQueryRequest(bytes), metaData: clamped(scanQueryMetaData(bytes)) }),
+  scan: bytes => ({ ...scanQueryRequest(bytes), metaData: clamped(scanRequestMetaData(bytes)) }),
   expected: query => ({
     messageIdentifier: query.messageIdentifier,
     query: query.query,
@@ -96,7 +94,7 @@ const queryRequestSubject: Subject<QueryRequest> = {
 const commandResponseSubject: Subject<CommandResponse> = {
   codec: CommandResponse,
   messages: commandResponses,
-  scan: scanCommandResponse,
+  scan: scanResponse,
   expected: response => ({
     requestIdentifier: response.requestIdentifier,
     isError: response.errorCode !== '' || response.errorMessage !== undefined
@@ -106,11 +104,10 @@ const commandResponseSubject: Subject<CommandResponse> = {
 const queryResponseSubject: Subject<QueryResponse> = {
   codec: QueryResponse,
   messages: queryResponses,
-  scan: scanQueryResponse,
+  scan: scanResponse,
   expected: response => ({
     requestIdentifier: response.requestIdentifier,
-    isError: response.errorCode !== '' || response.errorMessage !== undefined,
-    errorCode: response.errorCode
+    isError: response.errorCode !== '' || response.errorMessage !== undefined
   })
 }
 
@@ -254,11 +251,9 @@ t.test('random bytes cause no other exception than MalformedMessageError', async
     scanEvent,
     scanEventPayloadType,
     scanCommand,
-    scanCommandMetaData,
-    scanCommandResponse,
+    scanRequestMetaData,
+    scanResponse,
     scanQueryRequest,
-    scanQueryMetaData,
-    scanQueryResponse,
     scanSubscriptionQueryResponse,
     (bytes: Buffer) => scanEnvelope(bytes, 6)
   ]
@@ -315,7 +310,7 @@ t.test('numbers beyond the safe range are clamped to it, by scans and by decoder
 t.test('metadata numbers keep every digit', async t => {
   const entry = Buffer.from([10, 1, 65, 18, 11, 16, 254, 255, 255, 255, 255, 255, 255, 255, 255, 1])
   const command = Buffer.concat([Buffer.of(42, entry.length), entry])
-  t.equal(scanCommandMetaData(command).get('A'), '9223372036854775807')
+  t.equal(scanRequestMetaData(command).get('A'), '9223372036854775807')
 })
 
 t.test('doubles are written as Java writes them', async t => {

@@ -1,6 +1,6 @@
 import type { Clock, Logger, Timer } from '../../kernel/index.js'
 import { keepable } from '../../wire/http2/index.js'
-import { type ErrorCode, scanCommand, scanCommandMetaData, scanCommandResponse } from '../../wire/index.js'
+import { type ErrorCode, scanCommand, scanRequestMetaData, scanResponse } from '../../wire/index.js'
 import type { Admission } from '../admission.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import type {
@@ -75,7 +75,7 @@ export class CommandRouter implements HandlerDirectory, RemoteCommandHandlerList
   dispatch(context: string, command: Buffer, reply: CommandReply): PendingCommand | undefined {
     const head = scanCommand(command)
     const state = this.context(context)
-    this.ports.admission.checkMessage(context, head.clientId, () => scanCommandMetaData(command))
+    this.ports.admission.checkMessage(context, head.clientId, () => scanRequestMetaData(command))
     this.stats.received(context)
     const receivedAtMs = this.ports.clock.monotonicMs()
     const pending = newPendingCommand({ context, head, command, caller: reply, receivedAtMs })
@@ -185,7 +185,7 @@ export class CommandRouter implements HandlerDirectory, RemoteCommandHandlerList
   }
 
   responded(from: HandlerAddress, response: Buffer): void {
-    const { requestIdentifier, isError } = scanCommandResponse(response)
+    const { requestIdentifier, isError } = scanResponse(response)
     const pending = this.#contexts.get(from.context)?.pending.get(requestIdentifier)
     // The answer may come from another stream than the command went to: a client that reconnects uses either of its streams.
     if (pending === undefined || !pending.isDelivered) {
@@ -264,7 +264,7 @@ export class CommandRouter implements HandlerDirectory, RemoteCommandHandlerList
   }
 
   #isNeeded({ head, command }: PendingCommand): boolean {
-    return this.ports.admission.isNeeded(head.clientId, () => scanCommandMetaData(command))
+    return this.ports.admission.isNeeded(head.clientId, () => scanRequestMetaData(command))
   }
 
   /** Clients do not retry after "no handler" (AXONIQ-4000). A stopping node answers AXONIQ-4003, after which they may retry. */

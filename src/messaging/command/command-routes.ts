@@ -1,4 +1,4 @@
-import { type CommandHead, scanCommandMetaData } from '../../wire/index.js'
+import { type CommandHead, scanRequestMetaData } from '../../wire/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import { HashRing } from '../routing/consistent-hash.js'
 import { preferredByTags } from '../routing/tag-preference.js'
@@ -68,6 +68,6 @@ export class CommandRoutes {
 
   #preferred(handlers: readonly CommandHandler[], command: Buffer): readonly CommandHandler[] {
     if (!this.clients.hasTags(this.context)) return handlers
-    return preferredByTags(handlers, scanCommandMetaData(command), handler => handler.tags)
+    return preferredByTags(handlers, scanRequestMetaData(command), handler => handler.tags)
   }
 }

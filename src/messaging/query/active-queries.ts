@@ -2,9 +2,9 @@ import { keepable } from '../../wire/http2/index.js'
 import {
   type ErrorCode,
   type QueryRequestHead,
-  scanQueryMetaData,
   scanQueryRequest,
-  scanQueryResponse
+  scanRequestMetaData,
+  scanResponse
 } from '../../wire/index.js'
 import type { AwaitedHandlers } from '../clients/awaited-handlers.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
@@ -41,7 +41,7 @@ export class ActiveQueries implements QueryOwner {
   dispatch(request: Buffer, caller: OutboundStream, clientId: string): ActiveQuery | undefined {
     const scanned = scanQueryRequest(request)
     const head = scanned.clientId === '' ? { ...scanned, clientId } : scanned
-    this.shared.admission.checkMessage(this.context, head.clientId, () => scanQueryMetaData(request))
+    this.shared.admission.checkMessage(this.context, head.clientId, () => scanRequestMetaData(request))
     this.shared.stats.received(this.context)
     const registrations = this.#select(head, request)
     const isHandled = registrations.length > 0 || this.awaited.canHold(head.query)
@@ -81,7 +81,7 @@ export class ActiveQueries implements QueryOwner {
 
   /** Takes a `QueryResponse` of a handler. */
   respond(stream: QueryHandler, response: Buffer): void {
-    const { requestIdentifier, isError } = scanQueryResponse(response)
+    const { requestIdentifier, isError } = scanResponse(response)
     const isWanted = this.#queries.get(requestIdentifier)?.respond(stream, response, isError)
     if (isWanted !== true) this.shared.stats.lateResponses++
   }
@@ -182,7 +182,7 @@ export class ActiveQueries implements QueryOwner {
     const registrations = this.handlers.select(head.query, request)
     const { admission } = this.shared
     if (registrations.length > 0 || !admission.isLeaving) return registrations
-    return admission.isNeeded(head.clientId, () => scanQueryMetaData(request))
+    return admission.isNeeded(head.clientId, () => scanRequestMetaData(request))
       ? this.handlers.retired(head.query)
       : registrations
   }

@@ -1,4 +1,4 @@
-import { scanQueryMetaData } from '../../wire/index.js'
+import { scanRequestMetaData } from '../../wire/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import { preferredByTags } from '../routing/tag-preference.js'
 import type { HandlerSelector } from './handler-selector.js'
@@ -93,7 +93,7 @@ export class QueryHandlers {
 
   #preferred(registrations: readonly QueryRegistration[], request: Buffer): readonly QueryRegistration[] {
     const preferred = this.clients.hasTags(this.context)
-      ? preferredByTags(registrations, scanQueryMetaData(request), ({ stream }) => stream.tags)
+      ? preferredByTags(registrations, scanRequestMetaData(request), ({ stream }) => stream.tags)
       : registrations
     const isElsewhere = ({ stream }: QueryRegistration) => stream.node !== undefined
     if (!preferred.some(isElsewhere) || preferred.every(isElsewhere)) return preferred

@@ -3,7 +3,7 @@ import {
   type ErrorCode,
   GrpcStatus,
   ServerError,
-  scanQueryMetaData,
+  scanRequestMetaData,
   scanSubscriptionQueryResponse
 } from '../../wire/index.js'
 import type { AwaitedHandlers } from '../clients/awaited-handlers.js'
@@ -67,7 +67,7 @@ export class Subscriptions implements SubscriptionHost {
   open(description: SubscriptionDescription): SubscriptionQuery {
     const { clientId, subscriptionQuery } = description
     this.shared.admission.checkMessage(this.context, clientId, () =>
-      scanQueryMetaData(queryOf(subscriptionQuery))
+      scanRequestMetaData(queryOf(subscriptionQuery))
     )
     const providers = [...this.handlers.registrations(description.query)]
     this.#check(description, providers.length)

@@ -1,8 +1,7 @@
 import { token } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
-import type { CommandHead } from '../scan/command-scan.js'
 import type { MetaDataText } from '../scan/meta-data-scan.js'
-import type { QueryRequestHead } from '../scan/query-scan.js'
+import type { CommandHead, QueryRequestHead } from '../scan/request-scan.js'
 
 /**
  * Sees the messages of clients before they are stored or routed, and may change or refuse them. Its methods are synchronous and hold up

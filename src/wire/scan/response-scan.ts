@@ -1,6 +1,6 @@
 import { FieldReader } from './field-reader.js'
 
-/** query.proto, `QueryResponse`. */
+/** Tags that `CommandResponse` (command.proto) and `QueryResponse` (query.proto) have in common. */
 const TAGS = { errorCode: 18, errorMessage: 26, requestIdentifier: 58 }
 /** query.proto, `SubscriptionQueryResponse`. */
 const SUBSCRIPTION_TAGS = {
@@ -11,17 +11,17 @@ const SUBSCRIPTION_TAGS = {
   completeExceptionally: 50
 }
 
-export interface QueryResponseHead {
+export interface ResponseHead {
   readonly requestIdentifier: string
-  /** An error code or an error message is set. */
+  /** Whether the response has an error code or an error message. */
   readonly isError: boolean
-  readonly errorCode: string
 }
 
-export function scanQueryResponse(response: Buffer): QueryResponseHead {
+/** Reads the routing fields of a `CommandResponse` or a `QueryResponse`. */
+export function scanResponse(response: Buffer): ResponseHead {
   const reader = new FieldReader(response)
   let requestIdentifier = ''
-  let errorCode = ''
+  let hasCode = false
   let hasMessage = false
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
@@ -29,7 +29,7 @@ export function scanQueryResponse(response: Buffer): QueryResponseHead {
         requestIdentifier = reader.string()
         break
       case TAGS.errorCode:
-        errorCode = reader.string()
+        hasCode = reader.bytes() < reader.position
         break
       case TAGS.errorMessage:
         reader.bytes()
@@ -39,7 +39,7 @@ export function scanQueryResponse(response: Buffer): QueryResponseHead {
         reader.skip(tag)
     }
   }
-  return { requestIdentifier, isError: hasMessage || errorCode !== '', errorCode }
+  return { requestIdentifier, isError: hasCode || hasMessage }
 }
 
 export type SubscriptionQueryResponseKind = 'initialResult' | 'update' | 'complete' | 'completeExceptionally'
