@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import { SingleFlight } from '../../kernel/index.js'
 import { StorageFullError } from '../log-storage.js'
 import type { JournalOptions } from './journal-options.js'
 
@@ -16,7 +15,7 @@ const SPARES_MAX = 2
 export class SpareFiles {
   readonly #ready: string[] = []
   #next = 0
-  readonly #preparation = new SingleFlight()
+  #preparing: Promise<void> | undefined
   #closed = false
 
   constructor(private readonly options: JournalOptions) {}
@@ -66,20 +65,22 @@ export class SpareFiles {
 
   /** Prepares a spare file in the background. When there is little free space, it does not, and the next file grows as it is written. */
   prepare(): void {
-    if (this.#closed || this.#ready.length > 0) return
+    if (this.#closed || this.#ready.length > 0 || this.#preparing !== undefined) return
     const { directory, log } = this.options
-    void this.#preparation.run(() =>
-      this.#prepare().catch((error: unknown) => {
+    this.#preparing = this.#prepare()
+      .catch((error: unknown) => {
         if (error instanceof StorageFullError)
           log.debug({ directory }, 'not enough free space to prepare a journal file')
         else log.warn({ directory, error }, 'no journal file could be prepared ahead')
       })
-    )
+      .finally(() => {
+        this.#preparing = undefined
+      })
   }
 
   async close(): Promise<void> {
     this.#closed = true
-    await this.#preparation.current
+    await this.#preparing
   }
 
   /** A file whose preparation was interrupted is too short. A file that a very large entry has made long would waste space forever. */
