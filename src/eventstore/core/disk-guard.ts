@@ -1,4 +1,4 @@
-import { type Clock, type Logger, reasonOf, type Timer } from '../../kernel/index.js'
+import { type Clock, type Logger, reasonOf, SingleFlight, type Timer } from '../../kernel/index.js'
 import type { FileSystem } from '../../storage/index.js'
 
 export interface DiskGuardOptions {
@@ -19,7 +19,7 @@ const CHECK_INTERVAL_MS = 1000
 export class DiskGuard {
   #refusal: string | undefined
   #timer: Timer | undefined
-  #checking: Promise<void> | undefined
+  readonly #checking = new SingleFlight()
 
   constructor(private readonly options: DiskGuardOptions) {}
 
@@ -39,10 +39,7 @@ export class DiskGuard {
 
   /** Joins a check that is under way: each occupies a thread for as long as a network disk does not answer. */
   check(): Promise<void> {
-    this.#checking ??= this.#check().finally(() => {
-      this.#checking = undefined
-    })
-    return this.#checking
+    return this.#checking.run(() => this.#check())
   }
 
   async #check(): Promise<void> {

@@ -1,3 +1,4 @@
+import { sleep } from '../../kernel/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
 import type { ContextStore } from './context-store.js'
 
@@ -18,6 +19,6 @@ export async function requireFeatureVersion(
         `${feature} cannot be used in context ${store.name} yet: one of its nodes runs an older version of Myelin, or has not reported its version. Nothing was changed. Update and start all its nodes; "myelin cluster" lists them`,
         { status: GrpcStatus.FAILED_PRECONDITION }
       )
-    await new Promise<void>(resolve => store.options.clock.after(LOOK_MS, resolve))
+    await sleep(store.options.clock, LOOK_MS)
   }
 }

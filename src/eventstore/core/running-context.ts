@@ -1,4 +1,5 @@
 import type { CommittedEntry, GroupPosition, StateMachine } from '../../consensus/index.js'
+import { sleep } from '../../kernel/index.js'
 import {
   type ReadCache,
   type ReadDropped,
@@ -251,8 +252,7 @@ export class RunningContext implements StateMachine {
     const describeCorruption = () => JSON.stringify(this.files.corrupt)
     const before = describeCorruption()
     this.#awaitsRepair = true
-    while (isRunning() && describeCorruption() === before)
-      await new Promise<void>(resolve => clock.after(REPAIR_POLL_MS, resolve))
+    while (isRunning() && describeCorruption() === before) await sleep(clock, REPAIR_POLL_MS)
     this.#awaitsRepair = false
     if (!isRunning()) throw error
     await this.prepare(data)

@@ -1,7 +1,14 @@
 import assert from 'node:assert'
 import type { GroupPosition } from '../../../consensus/index.js'
-import type { Clock, Logger, Timer } from '../../../kernel/index.js'
-import { yieldToEventLoop } from '../../../kernel/index.js'
+import {
+  batched,
+  type Clock,
+  type Logger,
+  Mutex,
+  SingleFlight,
+  type Timer,
+  yieldToEventLoop
+} from '../../../kernel/index.js'
 import {
   type CheckpointChain,
   type KeyValueBatch,
@@ -10,7 +17,6 @@ import {
   StorageIoError
 } from '../../../storage/index.js'
 import type { Sequencer } from '../ports.js'
-import { sharedTurn } from '../state/shared-turn.js'
 
 /** A group's state at one moment, taken between two applies. */
 export interface CheckpointCut {
@@ -83,18 +89,15 @@ export class Checkpointer {
   /** The newest checkpoint of each group. For groups that do not run, the next checkpoint repeats the last one. */
   readonly #groups = new Map<number, GroupCheckpoint>()
   #timer: Timer | undefined
-  #running: Promise<void> | undefined
+  readonly #checkpointing = new SingleFlight()
   /** The last run left out a group, or all of them, because a disk was full. */
   #isDiskFull = false
   /** Log bytes that the last run did not free, such as those of a group that has stopped. */
   #keptBytes = 0
-  /** Checkpoints are written and opened for transfers one after another, in this chain. */
-  #turn: Promise<unknown> = Promise.resolve()
+  /** Checkpoints are written and opened for transfers one after another. */
+  readonly #mutex = new Mutex()
   /** Each batch repeats the checkpoints of all groups, so groups that wait at the same time share one. */
-  readonly #replace = sharedTurn<Replacement>(
-    task => this.between(task),
-    all => this.#replaceAll(all)
-  )
+  readonly #replace = batched<Replacement>(this.#mutex, all => this.#replaceAll(all))
 
   constructor(private readonly options: CheckpointerOptions) {}
 
@@ -165,18 +168,18 @@ export class Checkpointer {
 
   async stop(): Promise<void> {
     this.#timer?.cancel()
-    await this.#turn
+    await this.#mutex.idle()
   }
 
   /**
    * Writes a checkpoint, or waits for the one that is being written. A full disk is no error: the next run writes the same changes again.
    */
   run(): Promise<void> {
-    this.#running ??= this.between(() => this.#run()).finally(() => {
-      this.#running = undefined
-      this.#keptBytes = this.options.sequencer.replayBytes
-    })
-    return this.#running
+    return this.#checkpointing.run(() =>
+      this.between(() => this.#run()).finally(() => {
+        this.#keptBytes = this.options.sequencer.replayBytes
+      })
+    )
   }
 
   /** Takes checkpoints until the newest of a group contains the log index, but only a limited number. */
@@ -199,9 +202,7 @@ export class Checkpointer {
 
   /** Runs the task while no checkpoint is being written, so that the content of the store matches `newest`. */
   between<T>(task: () => T | Promise<T>): Promise<T> {
-    const result = this.#turn.then(task)
-    this.#turn = result.catch(() => {})
-    return result
+    return this.#mutex.run(task)
   }
 
   /**

@@ -1,4 +1,4 @@
-import { type Clock, Semaphore, systemClock, yieldToEventLoop } from '../../../kernel/index.js'
+import { type Clock, Mutex, Semaphore, systemClock, yieldToEventLoop } from '../../../kernel/index.js'
 import { CacheBudget } from '../../../storage/index.js'
 import { RunCache } from './run-cache.js'
 
@@ -32,7 +32,7 @@ export class IndexMemory {
     /** Aggregates that the store was asked for and did not have. A filter saves nearly all of these searches. */
     searchesInVain: 0
   }
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #filterSteps = new Mutex()
 
   constructor(
     options: IndexMemoryOptions = {},
@@ -46,8 +46,6 @@ export class IndexMemory {
 
   /** Runs a step of building a filter. The contexts take turns, and client calls are served between any two steps. */
   inTurn<T>(step: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(() => yieldToEventLoop(this.clock)).then(step)
-    this.#turn = Promise.allSettled([result])
-    return result
+    return this.#filterSteps.run(() => yieldToEventLoop(this.clock).then(step))
   }
 }

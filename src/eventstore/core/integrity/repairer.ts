@@ -1,4 +1,4 @@
-import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
+import { type Clock, DelayedTask, type Logger, Mutex, reasonOf } from '../../../kernel/index.js'
 import { StorageDamagedError } from '../../../storage/index.js'
 import type { RepairSources, ReplicaFiles } from './replica-files.js'
 import { formatRanges } from './token-ranges.js'
@@ -41,13 +41,14 @@ const RETRY_MS_MAX = 10 * 60_000
 export class Repairer {
   readonly stats = { found: 0, repaired: 0, failedAttempts: 0, waitingReads: 0 }
   #tasks: Task[] = []
-  #timer: Timer | undefined
+  readonly #nextAttempt: DelayedTask
   /** Attempts and operators' commands run one after the other. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   #isWorking = false
-  #isStopped = false
 
-  constructor(private readonly options: RepairerOptions) {}
+  constructor(private readonly options: RepairerOptions) {
+    this.#nextAttempt = new DelayedTask(options.clock, () => void this.#work())
+  }
 
   /** Why the last attempt to repair a segment has failed; undefined when there was none. */
   problemOf(replica: ReplicaFiles, segment: number): string | undefined {
@@ -57,7 +58,7 @@ export class Repairer {
   /** Call this when the corrupt segments have changed. */
   refresh(): void {
     const before = this.#tasks
-    this.#tasks = (this.#isStopped ? [] : this.options.corruptReplicas()).flatMap(replica =>
+    this.#tasks = (this.#nextAttempt.isStopped ? [] : this.options.corruptReplicas()).flatMap(replica =>
       replica.corrupt.map(({ segment, path, reason, ranges }) => {
         const known = this.#find(replica, segment)
         if (known !== undefined) return known
@@ -70,7 +71,7 @@ export class Repairer {
       })
     )
     const remaining = new Set(this.#tasks)
-    for (const task of before) if (!remaining.has(task)) release(task, !this.#isStopped)
+    for (const task of before) if (!remaining.has(task)) release(task, !this.#nextAttempt.isStopped)
     this.#schedule()
   }
 
@@ -103,12 +104,14 @@ export class Repairer {
 
   /** Runs the work while no attempt does. */
   inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(work).finally(() => {
-      this.refresh()
-      this.options.onAttempt()
+    return this.#mutex.run(async () => {
+      try {
+        return await work()
+      } finally {
+        this.refresh()
+        this.options.onAttempt()
+      }
     })
-    this.#turn = result.catch(() => {})
-    return result
   }
 
   /** One attempt. Resolves with its error, if it fails. Must run `inTurn`. */
@@ -130,7 +133,7 @@ export class Repairer {
       failure = error
       this.stats.failedAttempts++
       const problem = [reasonOf(error), ...sources.unavailable()].join('; ')
-      if (problem !== task.problem && !this.#isStopped)
+      if (problem !== task.problem && !this.#nextAttempt.isStopped)
         log.warn(
           { ...fields, reason: problem },
           'an event segment cannot be repaired yet; the node tries again'
@@ -152,7 +155,7 @@ export class Repairer {
   }
 
   stop(): void {
-    this.#isStopped = true
+    this.#nextAttempt.stop()
     this.refresh()
   }
 
@@ -162,12 +165,12 @@ export class Repairer {
 
   #schedule(): void {
     const { clock } = this.options
-    this.#timer?.cancel()
+    this.#nextAttempt.cancel()
     if (this.#isWorking || this.#tasks.length === 0) return
     const dueMs = this.#tasks.reduce((earliest, task) => Math.min(earliest, task.dueMs), Infinity)
     const delayMs = dueMs - clock.monotonicMs()
     if (delayMs <= 0) void this.#work()
-    else if (delayMs < Infinity) this.#timer = clock.after(delayMs, () => void this.#work())
+    else if (delayMs < Infinity) this.#nextAttempt.schedule(delayMs)
   }
 
   async #work(): Promise<void> {

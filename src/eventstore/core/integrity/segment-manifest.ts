@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { Mutex } from '../../../kernel/index.js'
 import {
   type EventSegments,
   type FileSystem,
@@ -30,7 +31,7 @@ type Changes = ReadonlyMap<number, readonly ManifestEntry[]>
 export class SegmentManifest {
   readonly #stored = new Map<number, readonly ManifestEntry[]>()
   /** Updates and exchanges run one after the other, so that none overwrites an entry with an older one. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   private constructor(
     private readonly place: ManifestPlace,
@@ -92,23 +93,17 @@ export class SegmentManifest {
 
   /** Records the files that were replaced, or had no entry yet. Durable when it resolves. */
   update(segments: EventSegments): Promise<void> {
-    return this.#inTurn(() => this.#update(segments))
+    return this.#mutex.run(() => this.#update(segments))
   }
 
   /** Runs `replace`, which gives a segment other content. Both files are accepted meanwhile, so that a crash leaves a valid one either way. */
   exchange(segments: EventSegments, successor: SegmentSummary, replace: () => Promise<void>): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       const present = this.#stored.get(successor.segment)?.slice(0, 1) ?? []
       await this.#write(new Map([[successor.segment, [...present, successor]]]))
       await replace()
       await this.#update(segments)
     })
-  }
-
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const result = this.#turn.then(work)
-    this.#turn = result.catch(() => {})
-    return result
   }
 
   async #update(segments: EventSegments): Promise<void> {

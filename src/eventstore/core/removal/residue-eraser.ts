@@ -1,4 +1,4 @@
-import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
+import { type Clock, DelayedTask, type Logger, reasonOf } from '../../../kernel/index.js'
 import { type KeyValueStore, StorageFullError } from '../../../storage/index.js'
 import { CONTEXT_KEY_KINDS } from '../../assemble.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
@@ -41,15 +41,18 @@ const REPORT_AFTER_MS = 30_000
  */
 export class ResidueEraser {
   readonly #tasks = new Map<number, Task>()
-  #timer: Timer | undefined
+  readonly #nextRun: DelayedTask
   #running: Promise<void> | undefined
   #pass: Pass | undefined
   #nextPassAtMs = Number.NEGATIVE_INFINITY
   #waitingSinceMs: number | undefined
   #obstacle: string | undefined
-  #isStopped = false
 
-  constructor(private readonly options: ResidueEraserOptions) {}
+  constructor(private readonly options: ResidueEraserOptions) {
+    this.#nextRun = new DelayedTask(options.clock, () => {
+      this.#running = this.#run()
+    })
+  }
 
   /** The number of removed replicas of which this node may still have bytes. */
   get pendingCount(): number {
@@ -91,16 +94,12 @@ export class ResidueEraser {
   }
 
   async stop(): Promise<void> {
-    this.#isStopped = true
-    this.#timer?.cancel()
+    this.#nextRun.stop()
     await this.#running
   }
 
   #schedule(delayMs: number): void {
-    if (this.#isStopped || this.#timer !== undefined) return
-    this.#timer = this.options.clock.after(delayMs, () => {
-      this.#running = this.#run()
-    })
+    if (this.#running === undefined) this.#nextRun.schedule(delayMs)
   }
 
   async #run(): Promise<void> {
@@ -111,7 +110,7 @@ export class ResidueEraser {
     if (isLate && obstacle !== this.#obstacle)
       log.warn({ reason: obstacle }, 'removed replicas are not completely erased yet')
     this.#obstacle = isLate ? obstacle : undefined
-    this.#timer = undefined
+    this.#running = undefined
     if (obstacle !== undefined) this.#schedule(POLL_MS)
     else this.resume()
   }
@@ -137,7 +136,7 @@ export class ResidueEraser {
       // End the pass before reopening the engine. Reopening needs free disk space, which a later pass may have to reclaim first.
       this.#pass = undefined
     }
-    if (!this.#isStopped && (await store.eraseKeyTraces?.()) === false)
+    if (!this.#nextRun.isStopped && (await store.eraseKeyTraces?.()) === false)
       return 'the state store is busy, or its disk is nearly full, so that its engine cannot be reopened'
     for (const [contextId, task] of [...this.#tasks])
       if (task.isCompacted && this.#isDue(contextId, task)) await this.#finish(contextId, task)
@@ -146,7 +145,7 @@ export class ResidueEraser {
 
   /** A replica that was added and removed again during the pass has a new task. */
   #isDue(contextId: number, task: Task): boolean {
-    return !this.#isStopped && this.#tasks.get(contextId) === task
+    return !this.#nextRun.isStopped && this.#tasks.get(contextId) === task
   }
 
   async #compact(contextId: number): Promise<void> {

@@ -1,15 +1,12 @@
+import { batched, Mutex } from '../../../kernel/index.js'
 import type { KeyValueStore } from '../../../storage/index.js'
 import { firstKeySpace, otherKeySpace } from './keys.js'
 import { purgeKeySpaces } from './purge.js'
-import { sharedTurn } from './shared-turn.js'
 
 /** Deletes whole key spaces from the state store. One purge runs at a time, and the requests that wait for it share the next one. */
 export class KeySpacePurger {
-  readonly purge = sharedTurn<number>(
-    task => this.#enqueue(task),
-    keySpaces => purgeKeySpaces(this.store, keySpaces)
-  )
-  #last: Promise<void> = Promise.resolve()
+  readonly #mutex = new Mutex()
+  readonly purge = batched<number>(this.#mutex, keySpaces => purgeKeySpaces(this.store, keySpaces))
 
   constructor(private readonly store: KeyValueStore) {}
 
@@ -22,12 +19,6 @@ export class KeySpacePurger {
 
   /** Resolves when all purges that were requested so far have ended. */
   idle(): Promise<void> {
-    return this.#last
-  }
-
-  #enqueue(task: () => Promise<void>): Promise<void> {
-    const purging = this.#last.then(task)
-    this.#last = purging.catch(() => {})
-    return purging
+    return this.#mutex.idle()
   }
 }

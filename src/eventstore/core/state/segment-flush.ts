@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '../../../kernel/index.js'
+import { type Clock, type Logger, sleep } from '../../../kernel/index.js'
 import { type EventSegments, StorageFullError } from '../../../storage/index.js'
 
 export interface SegmentFlushOptions {
@@ -67,7 +67,7 @@ export class SegmentFlush {
     const { clock, unwrittenBytesMax } = this.options
     const mayGetRoom = () => this.#isDiskFull && !this.#isClosed && this.segments.failure === undefined
     while (mayGetRoom() && this.#unwrittenBytes > 2 * unwrittenBytesMax) {
-      await new Promise<void>(resolve => clock.after(FULL_DISK_RETRY_MS, resolve))
+      await sleep(clock, FULL_DISK_RETRY_MS)
       await this.run()
     }
     // The context is about to be closed. Until then, or until its log is replayed, memory must not fill up.

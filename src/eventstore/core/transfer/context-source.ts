@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { GroupPosition, StateSource } from '../../../consensus/index.js'
-import type { Clock } from '../../../kernel/index.js'
+import { type Clock, withTimeout } from '../../../kernel/index.js'
 import { openIfExists, type ReadCache, type SegmentSummary, segmentFileName } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { PinnedSegment } from '../backup/pinned-state.js'
@@ -86,14 +86,7 @@ export class ContextSource implements StateSource {
 
   /** The receiver verifies each file too. So a slow check need not be awaited: if it finds corruption, the next attempt knows. */
   async #awaitIntact({ verify, isIntact, path }: PinnedSegment): Promise<void> {
-    await new Promise<void>(resolve => {
-      const timer = this.options.clock.after(VERIFY_MS_MAX, resolve)
-      const end = () => {
-        timer.cancel()
-        resolve()
-      }
-      verify().then(end, end)
-    })
+    await withTimeout({ clock: this.options.clock, timeoutMs: VERIFY_MS_MAX }, () => verify().catch(() => {}))
     if (isIntact()) return
     throw new ServerError(
       'AXONIQ-9000',

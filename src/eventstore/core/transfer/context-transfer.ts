@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { GroupPosition, StateSink, StateSource, StateTransfer } from '../../../consensus/index.js'
-import type { Clock, Logger, Timer } from '../../../kernel/index.js'
+import { type Clock, type Logger, Mutex, type Timer } from '../../../kernel/index.js'
 import { type KeyValueStore, type SegmentSummary, segmentFileName } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { savedFeatures } from '../../assemble.js'
@@ -59,7 +59,7 @@ export class ContextTransfer implements StateTransfer {
   #sink: ContextSink | undefined
   /** Retention must not drop the files that a received state was compared with. */
   #releaseOwn = () => {}
-  #discarding: Promise<void> = Promise.resolve()
+  readonly #discards = new Mutex()
   #discardTimer: Timer | undefined
   #installing: Promise<unknown> = Promise.resolve()
   #isInstalling = false
@@ -83,9 +83,7 @@ export class ContextTransfer implements StateTransfer {
   /** Removes what earlier transfers have left: the data of an interrupted one, and the keys of a replaced state. */
   async discardReceived(): Promise<void> {
     this.#discardTimer?.cancel()
-    const discarding = this.#discarding.then(() => this.#discard())
-    this.#discarding = discarding.catch(() => {})
-    await discarding
+    await this.#discards.run(() => this.#discard())
     await this.context.purged()
   }
 
@@ -176,7 +174,7 @@ export class ContextTransfer implements StateTransfer {
     this.#discardTimer?.cancel()
     await this.#installing
     await this.#sink?.close()
-    await this.#discarding
+    await this.#discards.idle()
   }
 
   get #name(): string {
@@ -251,7 +249,7 @@ export class ContextTransfer implements StateTransfer {
   async #openStaging(ownDirectory: string | undefined): Promise<Staging> {
     this.#discardTimer?.cancel()
     await this.context.purged()
-    await this.#discarding
+    await this.#discards.idle()
     if (this.#staging !== undefined) return this.#staging
     const { state, group } = this.context
     const newest = this.options.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
@@ -293,12 +291,14 @@ export class ContextTransfer implements StateTransfer {
     this.stats.aborts++
     if (!this.#closed)
       this.#discardTimer = this.options.clock.after(STAGING_KEPT_MS, () => {
-        this.#discarding = this.#discard().catch(error =>
-          this.options.log.warn(
-            { context: this.#name, error },
-            'the data of an interrupted transfer could not be removed; the next start removes it'
+        this.#discards
+          .run(() => this.#discard())
+          .catch(error =>
+            this.options.log.warn(
+              { context: this.#name, error },
+              'the data of an interrupted transfer could not be removed; the next start removes it'
+            )
           )
-        )
       })
   }
 

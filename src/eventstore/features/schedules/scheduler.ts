@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../kernel/index.js'
+import { type Clock, DelayedTask } from '../../../kernel/index.js'
 import type { ContextStore } from '../../core/context-store.js'
 import type { LeaderWork } from '../../core/feature.js'
 
@@ -14,16 +14,16 @@ const BATCH = 256
  */
 export class Scheduler implements LeaderWork {
   readonly #clock: Clock
-  #timer: Timer | undefined
+  readonly #nextRun: DelayedTask
   /** Time of the next run. */
   #wakeMs = 0
   #retryMs = RETRY_MS_MIN
   #running = false
-  #stopped = false
 
   /** The first run finds all due events in the state. */
   constructor(private readonly store: ContextStore) {
     this.#clock = store.options.clock
+    this.#nextRun = new DelayedTask(this.#clock, () => void this.#run())
     store.state.parts.schedules.onScheduled = dueMs => {
       if (dueMs < this.#wakeMs) this.#wakeAt(dueMs)
     }
@@ -31,27 +31,24 @@ export class Scheduler implements LeaderWork {
   }
 
   stop(): void {
-    this.#stopped = true
-    this.#timer?.cancel()
+    this.#nextRun.stop()
   }
 
   #wakeAt(atMs: number): void {
-    if (this.#stopped) return
-    this.#timer?.cancel()
     this.#wakeMs = atMs
     const delayMs = Math.max(0, Math.min(atMs - this.#clock.now(), SLEEP_MS_MAX))
-    this.#timer = this.#clock.after(delayMs, () => void this.#run())
+    this.#nextRun.reschedule(delayMs)
   }
 
   async #run(): Promise<void> {
-    if (this.#running || this.#stopped) return
+    if (this.#running) return
     this.#running = true
     this.#wakeMs = Number.POSITIVE_INFINITY
     try {
       this.#planNext(await this.#publishDue())
       this.#retryMs = RETRY_MS_MIN
     } catch (error) {
-      if (this.#stopped) return
+      if (this.#nextRun.isStopped) return
       this.store.options.log.warn(
         { context: this.store.name, retryMs: this.#retryMs, error },
         'a scheduled event could not be published yet; the node tries again'
@@ -68,7 +65,7 @@ export class Scheduler implements LeaderWork {
     for (;;) {
       const entries = await this.store.state.parts.schedules.stored.due(Number.MAX_SAFE_INTEGER, BATCH)
       const due = entries.filter(entry => entry.dueMs <= this.#clock.now())
-      if (this.#stopped) return undefined
+      if (this.#nextRun.isStopped) return undefined
       // All at once and in order, so that they share syncs. An event that is tried again after a failure is still published only once.
       await Promise.all(due.map(({ token }) => this.#publish(token)))
       if (due.length < entries.length || entries.length === 0) return entries[due.length]?.dueMs

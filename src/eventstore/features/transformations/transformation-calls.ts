@@ -1,3 +1,4 @@
+import { sleep } from '../../../kernel/index.js'
 import { GivingWay } from '../../core/append/giving-way.js'
 import type { ContextState } from '../../core/context-state.js'
 import type { ContextStore } from '../../core/context-store.js'
@@ -61,7 +62,7 @@ export class TransformationCalls {
     const expected = { id, lastSequence: sequence - 1 }
     const { clock } = this.store.options
     const pauseMs = this.#way.takePauseMs()
-    if (pauseMs > 0) await new Promise<void>(resolve => clock.after(pauseMs, resolve))
+    if (pauseMs > 0) await sleep(clock, pauseMs)
     const beganMs = clock.monotonicMs()
     await this.store.caughtUp()
     throwIfRefused(refuseUnexpected(this.#state.saved.newest, expected))
@@ -110,7 +111,7 @@ export class TransformationCalls {
         throw refusal(
           `Context ${store.name} is being compacted: ${this.#state.obstacle ?? 'try again later'}`
         )
-      await new Promise<void>(resolve => store.options.clock.after(LOOK_AGAIN_MS, resolve))
+      await sleep(store.options.clock, LOOK_AGAIN_MS)
     }
   }
 }

@@ -1,6 +1,5 @@
-import { reasonOf } from '../../../kernel/index.js'
+import { BackgroundTask, reasonOf } from '../../../kernel/index.js'
 import type { MemberServices } from '../../core/feature.js'
-import { BackgroundTask } from '../dcb/index/background-task.js'
 import type { Unfinished } from './backlog.js'
 import { eraseOldContent } from './erasure.js'
 import { rewriteSegments } from './rewriting.js'
@@ -28,13 +27,13 @@ export class TransformationWork {
     const { clock, log, name: context } = state.context.options
     const waits = new Waits(services.store)
     this.#place = { ...services, state, waits }
-    this.#task = new BackgroundTask(
+    this.#task = new BackgroundTask({
       clock,
-      () =>
+      step: () =>
         this.#nextStep()?.then(() => {
           this.#failures = undefined
         }),
-      error => {
+      onError: error => {
         if (waits.isStopped) return
         waits.obstacle = reasonOf(error)
         waits.isOverdue = false
@@ -46,7 +45,7 @@ export class TransformationWork {
           'the work on a transformation has failed; the node tries again'
         )
       }
-    )
+    })
   }
 
   get obstacle(): string | undefined {

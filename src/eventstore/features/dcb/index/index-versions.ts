@@ -1,6 +1,5 @@
-import { reasonOf } from '../../../../kernel/index.js'
+import { BackgroundTask, reasonOf } from '../../../../kernel/index.js'
 import type { ContextState } from '../../../core/context-state.js'
-import { BackgroundTask } from './background-task.js'
 import { removeTables, tableVersions } from './table-files.js'
 import { TagIndex } from './tag-index.js'
 
@@ -71,15 +70,15 @@ export class IndexVersions {
     this.current = this.#create(oldest)
     this.renew()
     await this.current.open()
-    this.#renewal = new BackgroundTask(
-      options.clock,
-      () => this.#nextStep(),
-      error =>
+    this.#renewal = new BackgroundTask({
+      clock: options.clock,
+      step: () => this.#nextStep(),
+      onError: error =>
         options.log.warn(
           { context: options.name, reason: reasonOf(error) },
           'the index of tags cannot be renewed after a transformation, so searches by name stay slow; the node tries again'
         )
-    )
+    })
     this.#renewal.wake()
   }
 

@@ -1,4 +1,4 @@
-import { reasonOf } from '../../../../kernel/index.js'
+import { BackgroundTask, reasonOf } from '../../../../kernel/index.js'
 import {
   type EventSegments,
   FRAME_HEADER_BYTES,
@@ -12,7 +12,6 @@ import {
 import type { ContextOptions } from '../../../core/event-store-options.js'
 import { Cost, Pace } from '../../../core/read/pace.js'
 import { type Criteria, matches } from '../../../core/tags/criteria.js'
-import { BackgroundTask } from './background-task.js'
 import type { PostingSource } from './postings.js'
 import { RecentTags } from './recent-tags.js'
 import { TableFiles } from './table-files.js'
@@ -72,7 +71,9 @@ export class TagIndex {
     this.#active = new RecentTags(segments.firstToken)
     this.#durableToken = segments.nextToken
     const steps = [() => this.#nextCatchUp(), () => this.#nextWrite(), () => this.#nextMerge()]
-    this.#tasks = steps.map(step => new BackgroundTask(options.clock, step, error => this.#failed(error)))
+    this.#tasks = steps.map(
+      step => new BackgroundTask({ clock: options.clock, step, onError: error => this.#failed(error) })
+    )
   }
 
   /** Begins to index. Until then the index is empty and costs nothing. */

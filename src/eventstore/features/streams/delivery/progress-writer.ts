@@ -1,4 +1,4 @@
-import type { Timer } from '../../../../kernel/index.js'
+import { DelayedTask } from '../../../../kernel/index.js'
 import type { ContextStore } from '../../../core/context-store.js'
 import type { Progress } from '../stream-record.js'
 import type { Lease } from './lease.js'
@@ -18,15 +18,21 @@ export class ProgressWriter {
   /** One value for each segment of a generation, until it is stored. */
   readonly #unstored = new Map<string, Progress>()
   #writing: Promise<void> | undefined
-  #timer: Timer | undefined
-  #skippedTimer: Timer | undefined
+  readonly #nextWrite: DelayedTask
+  readonly #skippedCheck: DelayedTask
   #hasFailed = false
-  #isStopped = false
 
   constructor(
     private readonly store: ContextStore,
     private readonly stream: WrittenStream
-  ) {}
+  ) {
+    const { clock } = store.options
+    this.#nextWrite = new DelayedTask(clock, () => void this.#write())
+    this.#skippedCheck = new DelayedTask(clock, () => {
+      for (const lease of stream.leases.values())
+        if (lease.passedToken > lease.reportedToken) this.report(lease, lease.passedToken)
+    })
+  }
 
   get unstored(): Progress[] {
     return [...this.#unstored.values()]
@@ -47,12 +53,7 @@ export class ProgressWriter {
 
   /** No client acknowledges events that a segment has passed over. So its position follows by itself, some seconds later. */
   watchSkipped(): void {
-    if (this.#isStopped) return
-    this.#skippedTimer ??= this.store.options.clock.after(SKIPPED_INTERVAL_MS, () => {
-      this.#skippedTimer = undefined
-      for (const lease of this.stream.leases.values())
-        if (lease.passedToken > lease.reportedToken) this.report(lease, lease.passedToken)
-    })
+    this.#skippedCheck.schedule(SKIPPED_INTERVAL_MS)
   }
 
   /** Resolves when all that was reported before is stored, or when an attempt has failed. */
@@ -62,22 +63,20 @@ export class ProgressWriter {
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
-    this.#skippedTimer?.cancel()
+    this.#nextWrite.stop()
+    this.#skippedCheck.stop()
   }
 
   #plan(): void {
-    if (this.#writing !== undefined || this.#isStopped) return
+    if (this.#writing !== undefined || this.#nextWrite.isStopped) return
     const delayMs = this.#hasFailed ? RETRY_MS : this.store.parts.streams.options.bufferMs
     if (delayMs === 0) void this.#write()
-    else this.#timer ??= this.store.options.clock.after(delayMs, () => void this.#write())
+    else this.#nextWrite.schedule(delayMs)
   }
 
   #write(): Promise<void> | undefined {
-    this.#timer?.cancel()
-    this.#timer = undefined
-    if (this.#unstored.size === 0 || this.#isStopped) return undefined
+    this.#nextWrite.cancel()
+    if (this.#unstored.size === 0 || this.#nextWrite.isStopped) return undefined
     this.#writing ??= this.#propose().then(() => {
       this.#writing = undefined
       if (this.#unstored.size > 0) this.#plan()
@@ -96,7 +95,7 @@ export class ProgressWriter {
       this.#hasFailed = false
     } catch (error) {
       store.parts.streams.deliveries.counts.failedWrites++
-      if (!this.#hasFailed && !this.#isStopped)
+      if (!this.#hasFailed && !this.#nextWrite.isStopped)
         store.options.log.warn(
           { context: store.name, stream: stream.id, error },
           'the progress of a persistent stream could not be stored yet; delivery goes on, and the node tries again'
