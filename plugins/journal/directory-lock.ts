@@ -9,17 +9,17 @@ export interface DirectoryLockOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly intervalMs?: number
-  /** Called when another process has the lock or the lock file was removed: this process must stop writing. */
+  /** Called if another process has taken the lock or the lock file was removed. This process must then stop writing. */
   readonly onLost: (error: Error) => void
 }
 
 const INTERVAL_MS = 1500
-/** A process that was only paused tries to renew its lock once in this time, finds that another process has it, and ends. */
+/** Grace period after a takeover. It lets a holder that was merely paused attempt one renewal, notice the loss and exit. */
 const HANDOVER_INTERVALS = 1.5
 
 /**
- * Keeps two processes from writing to one directory. The lock of a process that has ended is taken over: at once where its process id can
- * be checked, otherwise (another container or machine on a shared volume) once it has not been renewed for a while.
+ * Prevents two processes from writing to the same directory. A dead process's lock is taken over immediately if its pid can be checked. If
+ * the holder is in another container or on another machine, the lock is taken over once it has not been renewed for a while.
  */
 export class DirectoryLock {
   readonly #intervalMs: number
@@ -38,16 +38,17 @@ export class DirectoryLock {
     const onWait = (holder: string) =>
       log.warn(
         { directory, holder, waitMs },
-        'the directory is locked by a process that may still run: the start continues if that process does not renew its lock'
+        'directory is locked by a process that may still be running; startup will continue unless that process renews its lock'
       )
     this.#file = new LockFile(join(directory, 'lock'), { intervalMs, onWait })
   }
 
+  /** Acquires the lock and starts renewing it. Throws if another running process holds it. */
   async take(): Promise<void> {
     await mkdir(this.directory, { recursive: true })
     const isFromSilent = await this.#takeFile()
     this.#timer = this.options.clock.every(this.#intervalMs, () => void this.#renew())
-    // Not a timer of `clock`: those don't keep a process alive that does nothing else yet.
+    // Timers of `clock` do not keep the process alive, and nothing else may be running yet.
     if (isFromSilent) await setTimeout(this.#intervalMs * HANDOVER_INTERVALS)
   }
 
@@ -62,10 +63,10 @@ export class DirectoryLock {
       return await this.#file.take()
     } catch (error) {
       if (isDiskFull(error))
-        throw new Error(`The disk of ${this.directory} is full: free some space`, { cause: error })
+        throw new Error(`The disk that holds ${this.directory} is full: free up some space`, { cause: error })
       if (!(error instanceof LockInUseError)) throw error
       throw new Error(
-        `${error.holder} uses ${this.directory} already (${this.#file.path}). Stop it, or give this node directories of its own (axoniq.axonserver.replication.log-storage-folder, axoniq.axonserver.controldb-path, axoniq.axonserver.event.storage)`
+        `${error.holder} is already using ${this.directory} (${this.#file.path}). Stop it, or give this node its own directories (axoniq.axonserver.replication.log-storage-folder, axoniq.axonserver.controldb-path, axoniq.axonserver.event.storage)`
       )
     }
   }
@@ -87,17 +88,17 @@ export class DirectoryLock {
   #lose(): void {
     if (this.#timer === undefined) return
     this.#stopRenewing()
-    const message = `${this.#file.path} is not the lock of this process any more: another process has taken it over, or the file was removed`
+    const message = `This process no longer holds the lock ${this.#file.path}: another process has taken it over, or the file was removed`
     this.options.onLost(new Error(message))
   }
 
-  /** The lock is not lost yet: a process that takes it over first gives this one the time to notice and to end. */
+  /** A failed renewal does not lose the lock yet: a process that takes it over first gives this one time to notice and exit. */
   #doubt(error: unknown): void {
     if (this.#timer === undefined || this.#isDoubtful) return
     this.#isDoubtful = true
     this.options.log.warn(
       { directory: this.directory, error },
-      'the lock of the directory cannot be renewed: a server that starts in it on another machine or in another container will assume that this process has ended'
+      'failed to renew the directory lock; a server that starts in this directory from another machine or container will assume that this process has exited'
     )
   }
 

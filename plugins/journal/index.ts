@@ -21,7 +21,7 @@ import { DirectoryLock } from './directory-lock.js'
 
 const IDENTITY_MAX = 2 ** 32 - 1
 
-/** Provides the journal on this node's disk, and the file system that all storage uses. */
+/** Provides the on-disk journal, and the file system that all storage uses. */
 export default definePlugin({
   name: 'journal',
   version: '1.0.0',
@@ -35,7 +35,7 @@ export default definePlugin({
       return new NodeFileSystem(path =>
         log.warn(
           { path },
-          'this file system cannot sync directories: after a power cut of the machine that has the disk, files created shortly before may be missing, with the events in them'
+          'file system cannot fsync directories; if the machine that hosts the disk loses power, recently created files and the events in them may be lost'
         )
       )
     })
@@ -55,7 +55,7 @@ export default definePlugin({
           bound
             .get(Fatal)
             .end(
-              'the journal cannot be written: the process ends, so that nothing is confirmed that is not on disk',
+              'failed to write the journal; exiting so that nothing is acknowledged without being durable',
               error
             )
       })
@@ -69,7 +69,10 @@ export default definePlugin({
       onLost: error =>
         services
           .get(Fatal)
-          .end('the process ends, so that two processes never write to the directory of the journal', error)
+          .end(
+            'lost the lock on the journal directory; exiting so that two processes never write to it',
+            error
+          )
     })
     await lock.take()
     return lock
@@ -99,19 +102,19 @@ function journalMetrics(services: Services): MetricsSource {
       yield {
         name: 'myelin.journal.batches',
         kind: 'counter',
-        description: 'Writes to the journal',
+        description: 'Batches appended to the journal',
         value: batches
       }
       yield {
         name: 'myelin.journal.syncs',
         kind: 'counter',
-        description: 'Syncs of the journal',
+        description: 'Journal fsyncs',
         value: syncs
       }
       yield {
         name: 'myelin.journal.syncs.in-loop',
         kind: 'counter',
-        description: 'Syncs of the journal in the event loop, without a helper thread',
+        description: 'Journal fsyncs that ran on the event loop instead of in the thread pool',
         value: syncsInLoop
       }
       yield {
@@ -125,7 +128,7 @@ function journalMetrics(services: Services): MetricsSource {
         name: 'myelin.journal.queued',
         kind: 'gauge',
         unit: 'bytes',
-        description: 'Bytes that wait to be written to the journal',
+        description: 'Bytes waiting to be written to the journal',
         value: queuedBytes
       }
       yield {
@@ -139,14 +142,14 @@ function journalMetrics(services: Services): MetricsSource {
         name: 'myelin.journal.size',
         kind: 'gauge',
         unit: 'bytes',
-        description: 'Size of the journal files, without spare files and the reserve',
+        description: 'Size of the journal files, excluding spare files and the reserve',
         value: fileBytes
       }
       yield {
         name: 'myelin.journal.carried',
         kind: 'counter',
         unit: 'bytes',
-        description: 'Bytes of needed entries that were copied out of old journal files',
+        description: 'Bytes of live entries copied out of old journal files',
         value: carriedBytes
       }
     }

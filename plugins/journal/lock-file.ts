@@ -4,32 +4,32 @@ import { setTimeout } from 'node:timers/promises'
 import { isRunning, type ProcessIdentity, parseIdentity, thisProcess } from './process-identity.js'
 
 export interface LockFileOptions {
-  /** How often a holder renews its lock. */
+  /** Interval at which the holder renews the lock. */
   readonly intervalMs: number
-  /** Called before a wait of `SILENT_INTERVALS`, because `holder` may still run. */
+  /** Called before waiting `MISSED_RENEWALS_MAX` intervals for a `holder` that may still be running. */
   readonly onWait: (holder: string) => void
 }
 
-/** `holder` describes the process, as the subject of a sentence. */
+/** Another running process holds the lock. `holder` describes it in a form that can start a sentence, such as `Process 42`. */
 export class LockInUseError extends Error {
   constructor(readonly holder: string) {
     super(`${holder} holds the lock`)
   }
 }
 
-/** A process on another machine or in another container counts as ended when it has not renewed its lock for this many intervals. */
+/** A holder on another machine or in another container is presumed dead after this many intervals without a renewal. */
 export const SILENT_INTERVALS = 3
 const ATTEMPTS_MAX = 5
 
 interface Found {
   readonly text: string
-  /** Earlier releases renewed the modification time of the file, not its text. */
+  /** Modification time. Earlier releases renewed the lock by touching the file instead of rewriting it. */
   readonly changedMs: number
 }
 
 /**
- * A file that names the only process that may continue. The file system only has to create a file exclusively: file shares have neither
- * hard links nor the locks of Unix, and let only the owner of a file set its times.
+ * A lock file that names its holder. It relies only on exclusive file creation, because network shares support neither hard links nor Unix
+ * locks, and allow only a file's owner to set its timestamps.
  */
 export class LockFile {
   readonly #id = randomUUID()
@@ -42,8 +42,8 @@ export class LockFile {
   ) {}
 
   /**
-   * Throws a `LockInUseError` while another process holds the lock. True: the previous holder, in another container or on another machine,
-   * did not renew its lock, so it may have ended or may only be paused.
+   * Acquires the lock, or throws `LockInUseError` if another process holds it. Returns true if the lock was taken over from a holder in
+   * another container or on another machine that stopped renewing it. Such a holder may be dead or merely paused.
    */
   async take(): Promise<boolean> {
     this.#self = await thisProcess()
@@ -55,15 +55,15 @@ export class LockFile {
       if (await this.#refuseIfAlive(found, this.#self)) isFromSilent = true
       await this.#remove(found)
     }
-    throw new Error(`${this.path} appears again and again: another process starts in this directory`)
+    throw new Error(`${this.path} keeps reappearing: another process is starting in this directory`)
   }
 
-  /** False: another process has the lock now, or the file was removed. Throws when the file can't be read or written. */
+  /** Renews the lock. Returns false if another process has taken it or the file was removed. Throws on I/O errors. */
   async renew(): Promise<boolean> {
     const file = await open(this.path, 'r+').catch(ifMissing)
     if (file === undefined) return false
     try {
-      // Reads and writes through one handle, so that it never overwrites a new file that another process has created at this path.
+      // Read and write through one handle, so that a new file that another process has created at this path is never overwritten.
       if (!this.#isOwn(await file.readFile('utf8'))) return false
       this.#renewals++
       await file.write(this.#text(), 0)
@@ -90,12 +90,12 @@ export class LockFile {
     } finally {
       await file.close()
     }
-    // Other processes remove a lock file that stays empty, but never before this time is over.
+    // Other processes remove a lock file that stays empty, but never within the first interval.
     const wasQuick = performance.now() - startMs < this.options.intervalMs
     return wasQuick && this.#isOwn((await this.#look())?.text ?? '')
   }
 
-  /** Throws when the holder is alive. True: it has not renewed its lock, but may still run. */
+  /** Throws if the holder is alive. Returns true if it has stopped renewing the lock but may still be running. */
   async #refuseIfAlive(found: Found, self: ProcessIdentity): Promise<boolean> {
     if (this.#isOwn(found.text)) return false
     const holder = parseIdentity(found.text)
@@ -114,7 +114,9 @@ export class LockFile {
     return true
   }
 
-  /** Only one process at a time removes an old lock. Otherwise a slow process could remove the new lock of a third one. */
+  /**
+   * Removes a stale lock while holding a second lock. Otherwise a slow process could remove a lock that a third process has just created.
+   */
   async #remove(left: Found): Promise<void> {
     const removal = new LockFile(`${this.path}.removal`, this.options)
     await removal.take()
@@ -126,7 +128,7 @@ export class LockFile {
     }
   }
 
-  /** Opens the file each time, because clients of file shares check only then with the server whether their cache is still valid. */
+  /** Reopens the file each time, because network file systems revalidate their cache only on open. */
   async #look(): Promise<Found | undefined> {
     const file = await open(this.path, 'r').catch(ifMissing)
     if (file === undefined) return undefined
@@ -141,7 +143,7 @@ export class LockFile {
     return text.includes(this.#id)
   }
 
-  /** Always of the same length, so that it can be written in place. */
+  /** The content always has the same length, so that it can be overwritten in place. */
   #text(): string {
     return JSON.stringify({ renewals: `${this.#renewals}`.padStart(12, '0'), id: this.#id, ...this.#self })
   }

@@ -2,14 +2,14 @@ import { readFile, readlink } from 'node:fs/promises'
 import { hostname } from 'node:os'
 
 /**
- * Identifies a process. Its id alone is not enough, because the system uses ids again: a server in a restarted container nearly always has
- * the id of the one before.
+ * Identifies a process in the lock file, where it is stored as JSON. The pid alone is not enough, because pids are reused: a server in a
+ * restarted container almost always gets the same pid as its predecessor.
  */
 export interface ProcessIdentity {
   readonly pid: number
-  /** Start time as the kernel reports it; empty where it reports none. */
+  /** Start time as reported by the kernel, or empty if unavailable. */
   readonly started: string
-  /** Machine, boot and container, where known. A process id can only be checked in the same place. */
+  /** Host name, boot id and pid namespace, where available. A pid can be checked only by a process for which these are the same. */
   readonly place: string
 }
 
@@ -20,7 +20,7 @@ export async function thisProcess(): Promise<ProcessIdentity> {
   return { pid: process.pid, started, place: [hostname(), boot.trim(), container].join(' ') }
 }
 
-/** Only valid for a process in the same place as this one. */
+/** Returns whether the process is still running. Valid only for a process with the same host, boot and pid namespace as this one. */
 export async function isRunning({ pid, started }: ProcessIdentity): Promise<boolean> {
   if (!Number.isInteger(pid) || pid <= 0) return false
   const view = await kernelView(pid)
@@ -28,7 +28,7 @@ export async function isRunning({ pid, started }: ProcessIdentity): Promise<bool
   return view.state !== 'Z' && view.started === started
 }
 
-/** Undefined for invalid text, such as that of a file whose write was interrupted. */
+/** Parses the content of a lock file. Returns undefined if it is invalid, for example after an interrupted write. */
 export function parseIdentity(content: string): ProcessIdentity | undefined {
   let value: unknown
   try {
@@ -43,7 +43,7 @@ export function parseIdentity(content: string): ProcessIdentity | undefined {
   return { pid, started, place }
 }
 
-/** State and start time of a process (proc(5), `stat`, fields 3 and 22). */
+/** Returns the state and start time of a process (fields 3 and 22 of `stat` in proc(5)). */
 async function kernelView(
   pid: number
 ): Promise<{ readonly state: string; readonly started: string } | undefined> {
@@ -62,7 +62,7 @@ function answers(pid: number): boolean {
   }
 }
 
-/** Undefined when the process has ended meanwhile (ESRCH), and on systems without /proc. */
+/** Resolves to undefined if the process has exited in the meantime (ESRCH), or if /proc is unavailable. */
 function unlessMissing(text: Promise<string>): Promise<string | undefined> {
   return text.catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT' || error.code === 'ESRCH' || error.code === 'EACCES') return undefined

@@ -6,23 +6,24 @@ import { type Leveldown, LeveldownEngine } from './engines/leveldown-engine.js'
 
 export type BindingName = 'rocksdb' | 'harperfast' | 'classic-level'
 
-/** Which engine the files belong to. The files of RocksDB and LevelDB look alike, and each engine destroys those of the other. */
+/** The engine that owns a directory. RocksDB and LevelDB files look alike, but each engine destroys the other's files. */
 export type EngineFamily = 'rocksdb' | 'leveldb'
 
+/** An npm package that provides a native storage engine. */
 export interface Binding {
-  /** The value of myelin.storage.engine that selects this binding. */
+  /** The value of `myelin.storage.engine` that selects this binding. */
   readonly name: BindingName
   readonly packageName: string
   readonly family: EngineFamily
   readonly engineName: string
-  /** The file in the package that has the engine's version, and the pattern that finds its numbers. */
+  /** The file in the package that contains the engine version, and the pattern that extracts its components. */
   readonly versionFile: string
   readonly versionNumbers: RegExp
-  /** `library` is what the package exports. */
+  /** Creates an engine for the database at `location`. `library` is the package's module export. */
   create(library: unknown, location: string): Engine
 }
 
-/** In the order in which they are tried. */
+/** The supported bindings, in order of preference. */
 export const BINDINGS: readonly Binding[] = [
   {
     name: 'rocksdb',

@@ -7,10 +7,10 @@ import type { StoreMarker } from './store-marker.js'
 
 export interface ChooseBindingOptions {
   readonly directory: string
-  /** myelin.storage.engine: `auto`, or the name of a binding. */
+  /** The value of `myelin.storage.engine`: `auto` or the name of a binding. */
   readonly setting: string
   readonly marker: StoreMarker | undefined
-  /** `Node 24.21.0 on linux-x64 (glibc)` */
+  /** Description of the runtime for error messages, such as `Node 24.21.0 on linux-x64 (glibc)`. */
   readonly here: string
   readonly find: (binding: Binding) => InstalledBinding | undefined
   readonly verify: (installed: InstalledBinding) => Promise<Verdict>
@@ -18,11 +18,14 @@ export interface ChooseBindingOptions {
 
 export interface Choice {
   readonly installed: InstalledBinding
-  /** Why the bindings that were tried before it were not used. */
+  /** The reason why each earlier candidate was skipped. */
   readonly passedOver: readonly string[]
 }
 
-/** Chooses the first binding that is installed, may open the directory, and works. The binding that wrote the directory is tried first. */
+/**
+ * Returns the first binding that is installed, is compatible with the directory, and works on this machine. The binding that wrote the
+ * directory is tried first. Throws if none qualifies.
+ */
 export async function chooseBinding(options: ChooseBindingOptions): Promise<Choice> {
   const passedOver: string[] = []
   for (const binding of candidates(options)) {
@@ -39,7 +42,7 @@ function candidates({ setting, marker }: ChooseBindingOptions): readonly Binding
     const forced = bindingNamed(setting)
     if (forced !== undefined) return [forced]
     throw new Error(
-      `myelin.storage.engine=${setting} is not known: set auto, ${BINDINGS.map(({ name }) => name).join(', ')}`
+      `myelin.storage.engine=${setting} is not a known engine: use one of auto, ${BINDINGS.map(({ name }) => name).join(', ')}`
     )
   }
   return [...BINDINGS].sort((a, b) => Number(b.name === marker?.binding) - Number(a.name === marker?.binding))
@@ -57,11 +60,11 @@ async function objectionTo(
   return works ? undefined : why
 }
 
-/** An engine may open files that an older version of its family wrote, but never those of a newer version or of another family. */
+/** An engine can open files written by an older version of the same family, but never those of a newer version or another family. */
 function mismatchWith(marker: StoreMarker, installed: InstalledBinding): string | undefined {
   const { binding, version, engineVersion } = installed
   if (marker.family !== binding.family) {
-    return `${describeBinding(installed)} destroys what ${marker.binding} ${marker.bindingVersion} wrote`
+    return `${describeBinding(installed)} would destroy data written by ${marker.binding} ${marker.bindingVersion}`
   }
   if (marker.engineVersion !== undefined && engineVersion !== undefined) {
     if (compareVersions(engineVersion, marker.engineVersion) >= 0) return undefined
@@ -69,7 +72,7 @@ function mismatchWith(marker: StoreMarker, installed: InstalledBinding): string 
   }
   if (marker.binding === binding.name && compareVersions(version, marker.bindingVersion) >= 0)
     return undefined
-  return `it is not known whether ${describeBinding(installed)} can read what ${marker.binding} ${marker.bindingVersion} wrote`
+  return `${describeBinding(installed)} may not be able to read data written by ${marker.binding} ${marker.bindingVersion}`
 }
 
 function compareVersions(a: string, b: string): number {
@@ -82,10 +85,10 @@ function refusal(
 ): string {
   const reasons = passedOver.join('; ')
   if (marker !== undefined) {
-    return `No storage engine may open ${directory}, which ${marker.binding} ${marker.bindingVersion} wrote, with ${here} (${reasons}). If Node has changed since Myelin was installed, install Myelin again: with Node 22.18 or later it opens the directories of all earlier engines. Run a Node version for which ${marker.binding} works with myelin.storage.engine=auto. ${REPLACE_ADVICE}`
+    return `No storage engine can open ${directory}, which was written by ${marker.binding} ${marker.bindingVersion}, with ${here} (${reasons}). If the Node version has changed since Myelin was installed, reinstall Myelin: on Node 22.18 or later it can open the directories of all earlier engines. Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_ADVICE}`
   }
   if (setting !== 'auto') {
-    return `myelin.storage.engine=${setting} does not work with ${here} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that it supports`
+    return `myelin.storage.engine=${setting} does not work with ${here} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that this engine supports`
   }
   return `No storage engine works with ${here} (${reasons}). Install one of the packages ${BINDINGS.map(({ packageName }) => packageName).join(', ')}`
 }

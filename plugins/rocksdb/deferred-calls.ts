@@ -1,8 +1,8 @@
 import type { EngineBatch, Entry } from './engine.js'
 
-// `batch` and `iterate` of a store are synchronous. These stand in for their results while the engine is being reopened.
+// A store's `batch` and `iterate` methods are synchronous. These proxies stand in for their results while the engine is being reopened.
 
-/** Collects changes until there is an engine to take them. */
+/** Buffers changes until an engine is available. */
 export class DeferredBatch implements Omit<EngineBatch, 'write'> {
   #changes: (readonly [key: Buffer, value?: Buffer])[] = []
 
@@ -18,7 +18,7 @@ export class DeferredBatch implements Omit<EngineBatch, 'write'> {
     this.#changes = []
   }
 
-  /** Moves the changes into `batch`, and returns it. */
+  /** Moves the buffered changes into `batch`, and returns `batch`. */
   replay(batch: EngineBatch): EngineBatch {
     for (const [key, value] of this.#changes) value === undefined ? batch.delete(key) : batch.put(key, value)
     this.discard()
@@ -26,11 +26,13 @@ export class DeferredBatch implements Omit<EngineBatch, 'write'> {
   }
 }
 
-/** Unlike an async generator, this closes the iteration also if it was never read. */
+/**
+ * Returns a proxy for an iterator that is still being opened. Unlike an async generator, it closes that iterator even if it was never read.
+ */
 export function deferredIteration(
   opening: Promise<Required<Pick<AsyncIterator<Entry>, 'next' | 'return'>>>
 ): AsyncIterableIterator<Entry> {
-  // The reader gets the error.
+  // The error surfaces in `next` or `return`.
   opening.catch(() => {})
   return {
     [Symbol.asyncIterator]() {

@@ -8,8 +8,8 @@ import {
 type FailureKind = 'damaged' | 'locked' | 'full'
 
 /**
- * `rocksdb` 5 gives no error codes, and no binding has a code for a full disk. Only the status in the engine's message tells these
- * errors apart. No other code depends on message texts.
+ * `rocksdb` 5 has no error codes, and no binding has a code for a full disk, so these errors can be recognized only by the status text in
+ * the message. No other code depends on message texts.
  */
 const STATUS_TEXTS: readonly (readonly [RegExp, FailureKind])[] = [
   [/(^|: )IO error: .*(No space left on device|Disk quota exceeded)/s, 'full'],
@@ -24,18 +24,21 @@ const CODES: Readonly<Record<string, FailureKind>> = {
   EDQUOT: 'full'
 }
 
-/** Turns an engine's error into one that says what happened, where, and what to do. */
+/** Translates an engine error into one that says what failed, where, and what to do. */
 export function engineError(error: unknown, directory: string): unknown {
   const [kind, text] = classify(error)
   if (kind === 'damaged') return damagedStore(directory, text, error)
   if (kind === 'full') {
-    return new StorageFullError(`The disk of the state store in ${directory} is full: free some space`, {
-      cause: error
-    })
+    return new StorageFullError(
+      `The disk that holds the state store in ${directory} is full: free up some space`,
+      {
+        cause: error
+      }
+    )
   }
   if (kind === 'locked') {
     return new Error(
-      `The state store in ${directory} is used by another process, or is open already in this one: stop the other node, or give this one a directory of its own (axoniq.axonserver.controldb-path)`,
+      `The state store in ${directory} is in use by another process, or is already open in this one: stop the other node, or give this node its own directory (axoniq.axonserver.controldb-path)`,
       { cause: error }
     )
   }
@@ -49,12 +52,12 @@ export function damagedStore(
   cause?: unknown
 ): StorageDamagedError {
   return new StorageDamagedError(
-    `The state store in ${directory} is damaged: ${what}. Restore the directory from a backup taken together with the event segments and the journal. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`,
+    `The state store in ${directory} is corrupt: ${what}. Restore the directory from a backup taken together with the event segments and the journal. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`,
     { cause }
   )
 }
 
-/** The first known error in the chain of causes decides, because abstract-level wraps errors that happen during an open. */
+/** Classifies by the first recognized error in the `cause` chain, because abstract-level wraps errors that occur while opening. */
 function classify(error: unknown): readonly [kind: FailureKind | undefined, text: string | undefined] {
   let text: string | undefined
   for (let cause = error; cause instanceof Error; cause = cause.cause) {

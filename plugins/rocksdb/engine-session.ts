@@ -11,13 +11,13 @@ export interface OpenedEngine {
 
 export interface EngineSessionOptions extends OpenedEngine {
   readonly directory: string
-  /** An open iteration keeps the data that it sees on disk, so iterations that are never closed would fill the disk. */
+  /** Maximum number of open iterators. Each one pins a snapshot on disk, so leaked iterators would eventually fill the disk. */
   readonly iterationsMax: number
 }
 
 /**
- * An engine from open to close. Counts running calls, because closing an engine during a call may crash the process. Verifies the values
- * that the engine returns, and turns its errors into clear messages.
+ * Wraps an engine from open to close. Tracks in-flight calls, because closing an engine during a call can crash the process. Also verifies
+ * the checksums of returned values and translates engine errors.
  */
 export class EngineSession {
   readonly #iterations = new Set<StoreIteration>()
@@ -37,12 +37,12 @@ export class EngineSession {
     return this.#iterations.size
   }
 
-  /** Batches that are being filled or written. */
+  /** Number of batches that are being built or written. */
   get openBatches(): number {
     return this.#openBatches
   }
 
-  /** Waits until all iterations are closed; false on timeout. The caller must not open new ones meanwhile. */
+  /** Waits until all iterators are closed. Resolves to false on timeout. The caller must not open new iterators in the meantime. */
   drain(timeoutMs: number): Promise<boolean> {
     if (this.#iterations.size === 0) return Promise.resolve(true)
     return new Promise(resolve => {
@@ -68,7 +68,7 @@ export class EngineSession {
     return sealed.map((value, i) => (value === undefined ? undefined : this.#verified(keys[i]!, value)))
   }
 
-  /** The batch must be written or discarded, once. */
+  /** Creates a batch, which must be written or discarded exactly once. */
   batch(): EngineBatch {
     this.assertUsable()
     const batch = this.options.engine.batch()
@@ -97,14 +97,14 @@ export class EngineSession {
     return page.map(([key, sealed]) => [key, this.#verified(key, sealed)])
   }
 
-  /** Also allowed after `end` was called, because `end` closes the iterations that are still open. */
+  /** Closes an iterator. Allowed even while the session is closing, because `close` uses it for the iterators that are still open. */
   closeIterator(iteration: StoreIteration, iterator: EngineIterator): Promise<void> {
     this.#iterations.delete(iteration)
     if (this.#iterations.size === 0) this.#whenDrained?.()
     return this.#count(() => iterator.close())
   }
 
-  /** Refuses further calls with `reason`, waits for running ones, and closes the iterations and the engine. */
+  /** Rejects further calls with `reason`, waits for in-flight calls, and closes the iterators and the engine. */
   async end(reason: Error): Promise<void> {
     this.#ended = reason
     await this.#idle()
@@ -136,7 +136,7 @@ export class EngineSession {
     if (value !== undefined) return value
     throw damagedStore(
       this.options.directory,
-      `the value of key ${key.subarray(0, 64).toString('hex')} does not fit its checksum`
+      `the value of key ${key.subarray(0, 64).toString('hex')} does not match its checksum`
     )
   }
 
@@ -144,7 +144,7 @@ export class EngineSession {
     const { iterationsMax, directory } = this.options
     if (this.#iterations.size < iterationsMax) return
     throw new Error(
-      `The state store in ${directory} has ${iterationsMax} iterations open, which is the limit: read each iteration to its end, or leave its loop`
+      `The state store in ${directory} has reached its limit of ${iterationsMax} open iterators: read each iterator to the end, or break out of its loop`
     )
   }
 }

@@ -19,20 +19,21 @@ import { WriteQueue } from './write-queue.js'
 
 export interface EngineStoreOptions {
   readonly directory: string
-  /** Opens an engine: the first time, after a full disk, and for `eraseKeyTraces`. */
+  /** Opens an engine. Called at startup, after the disk has been full, and by `eraseKeyTraces`. */
   readonly openEngine: () => Promise<OpenedEngine>
   readonly log: Logger
-  /** Free bytes on the disk of the directory. */
+  /** Returns the free space on the directory's disk. */
   readonly freeBytes: () => Promise<number>
   readonly batchBytesMax?: number
   readonly iterationsMax?: number
   readonly waitingWritesMax?: number
-  /** Minimum time between two attempts to reopen the engine. */
+  /** Minimum interval between attempts to reopen the engine. */
   readonly reopenIntervalMs?: number
-  /** How long `eraseKeyTraces` holds new calls back while it waits for the open iterations to end. */
+  /** Maximum time for which `eraseKeyTraces` delays new calls while it waits for open iterators to close. */
   readonly drainMs?: number
 }
 
+/** Counters since the store was created. The member names determine the names of the `myelin.state.*` metrics. */
 export interface EngineStoreStats {
   reads: number
   iterations: number
@@ -49,14 +50,14 @@ const REOPEN_INTERVAL_MS = 1000
 const REOPEN_ATTEMPTS_MAX = 10
 const DRAIN_MS = 50
 const KEYS_PER_READ = 1000
-/** Free space that an engine needs to open, because it then writes its log to a table. */
+/** Free space required to reopen an engine, which flushes its write-ahead log to a table when it opens. */
 const REOPEN_FREE_BYTES = 64 * 1024 * 1024
 
 const NOT_OPEN: KeyValueStoreInfo = { engine: 'not open', persistent: true }
 
 /**
- * A KeyValueStore over any engine. After a write that failed because the disk was full, the engine must be opened again before the next
- * write. The first call of `batch` after space was freed starts this. Reads still work meanwhile.
+ * A KeyValueStore on top of any `Engine`. After a write has failed on a full disk, the engine must be reopened before the next write. The
+ * first call to `batch` after space has been freed triggers the reopening. Reads keep working in the meantime.
  */
 export class EngineStore implements KeyValueStore {
   readonly stats: EngineStoreStats = {
@@ -74,10 +75,10 @@ export class EngineStore implements KeyValueStore {
   #opening: Promise<void> | undefined
   readonly #closing = new SingleFlight()
   readonly #recovery = new SingleFlight()
-  /** Set while the engine is drained, closed and opened again. */
+  /** Set while the engine is being drained, closed and reopened. */
   #reopening: Promise<unknown> | undefined
   #nextRecoveryMs = 0
-  /** Number of running compactions. Reopening would have to wait for them, and would block all other calls meanwhile. */
+  /** Number of running compactions. Reopening would have to wait for them, and would block all other calls in the meantime. */
   #compactions = 0
 
   constructor(private readonly options: EngineStoreOptions) {
@@ -93,7 +94,7 @@ export class EngineStore implements KeyValueStore {
     return this.#session?.openIterations ?? 0
   }
 
-  /** The reason why the store accepts no changes; undefined while it does. */
+  /** The reason why the store is rejecting writes, or undefined if it accepts them. */
   get writeFailure(): string | undefined {
     return this.#writes.failure?.message
   }
@@ -156,7 +157,7 @@ export class EngineStore implements KeyValueStore {
     this.stats.iterations++
     if (isEmptyRange(range)) return noEntries()
     if (this.#session !== undefined && this.#reopening === undefined) return this.#session.iterate(range)
-    // Batches that are written after this call wait for the same promise, behind it. So the iteration does not see them.
+    // Batches written after this call wait for the same promise and resume later, so the iterator does not see them.
     return deferredIteration(this.#usableSoon().then(session => session.iterate(range)))
   }
 
@@ -172,7 +173,7 @@ export class EngineStore implements KeyValueStore {
     await session.call(engine => engine.compact(range)).finally(() => this.#compactions--)
   }
 
-  /** An engine writes a new `MANIFEST` only when it opens. */
+  /** Reopens the engine, because it writes a fresh `MANIFEST` only when it opens. */
   async eraseKeyTraces(): Promise<boolean> {
     this.#assertOpen()
     if ((await this.options.freeBytes()) < REOPEN_FREE_BYTES) return false
@@ -182,7 +183,7 @@ export class EngineStore implements KeyValueStore {
     return this.#whileReopening(async () => {
       if (!(await session.drain(this.options.drainMs ?? DRAIN_MS)) || this.#compactions > 0) return false
       this.#session = undefined
-      // If the engine does not open, the store behaves as after a failed write.
+      // If the engine fails to open, the store behaves as it does after a failed write.
       await this.#writes.run(() => session.end(this.#closedError).then(() => this.#openWithRetries()))
       this.stats.reopenings++
       return true
@@ -231,7 +232,7 @@ export class EngineStore implements KeyValueStore {
     try {
       await session?.end(this.#closedError)
     } catch (error) {
-      // After a failed write the engine may fail to close too. That failure was already reported.
+      // After a failed write, closing may fail too. The write failure has already been reported.
       if (!hasFailed) throw error
     }
   }
@@ -254,19 +255,19 @@ export class EngineStore implements KeyValueStore {
     if (sync) this.stats.syncedBatches++
   }
 
-  /** Runs in the background. The caller gets the failure and tries again later, as after any full disk. */
+  /** Starts recovery in the background. The caller still gets the failure and retries later, as it does for any full disk. */
   #recover(): void {
     if (this.#recovery.current !== undefined || performance.now() < this.#nextRecoveryMs) return
     this.#nextRecoveryMs = performance.now() + (this.options.reopenIntervalMs ?? REOPEN_INTERVAL_MS)
     void this.#recovery.run(() =>
       this.#reopenIfRoom().catch(error => {
         const { directory } = this.options
-        this.options.log.warn({ directory, error }, 'the state store could not be opened again')
+        this.options.log.warn({ directory, error }, 'failed to reopen the state store')
       })
     )
   }
 
-  /** Only a full disk is handled here. After any other failure the owner of the store ends the process. */
+  /** Recovers only from a full disk. After any other failure, the store's owner terminates the process. */
   async #reopenIfRoom(): Promise<void> {
     if (!(this.#writes.failure instanceof StorageFullError)) return
     if ((await this.options.freeBytes()) < REOPEN_FREE_BYTES) return
@@ -277,15 +278,15 @@ export class EngineStore implements KeyValueStore {
 
   async #reopen(session: EngineSession | undefined): Promise<void> {
     const { directory, log } = this.options
-    const words = `The state store in ${directory} was opened again after a full disk: begin again with a new batch or iteration`
+    const words = `The state store in ${directory} was reopened after its disk was full: retry with a new batch or iterator`
     await Promise.allSettled([session?.end(new StorageFullError(words))])
     await this.#openSession()
     this.#writes.forget()
     this.stats.reopenings++
-    log.info({ directory }, 'the state store takes changes again after a full disk')
+    log.info({ directory }, 'state store accepts writes again after its disk was full')
   }
 
-  /** Synchronous, so that a call made before `close` is already running when `close` waits for running calls. */
+  /** Synchronous, so that a call made before `close` is already counted as in flight when `close` starts waiting. */
   #usableNow(): EngineSession | undefined {
     this.#assertOpen()
     return this.#session

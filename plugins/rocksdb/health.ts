@@ -3,7 +3,7 @@ import type { EngineStore } from './engine-store.js'
 
 const ANY_KEY = Buffer.from([0])
 
-/** Component `db` of /actuator/health. */
+/** Returns the health check for the `db` component of /actuator/health. */
 export function stateStoreHealth(store: EngineStore): HealthCheck {
   return {
     name: 'db',

@@ -8,7 +8,7 @@ import { stateStore } from './open-state-store.js'
 
 const VERSION = '1.0.0'
 
-/** Provides the state store: RocksDB or LevelDB, through the binding that works on this machine. The event store opens it. */
+/** Provides the state store on RocksDB or LevelDB, using a binding that works on this machine. The event store opens it. */
 export default definePlugin({
   name: 'rocksdb',
   version: VERSION,

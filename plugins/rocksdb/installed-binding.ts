@@ -5,29 +5,29 @@ import { readProduct } from '../../src/kernel/index.js'
 import type { Binding } from './bindings.js'
 import type { Engine } from './engine.js'
 
-/** An installed binding. It may still not work on this machine. */
+/** A binding whose package is installed. It does not necessarily work on this machine. */
 export interface InstalledBinding {
   readonly binding: Binding
   /** Version of the package. */
   readonly version: string
-  /** Version of RocksDB or LevelDB; undefined when the package has no source files. */
+  /** Version of RocksDB or LevelDB, or undefined if the package does not include the engine's sources. */
   readonly engineVersion: string | undefined
   /** The file that `require` loads. */
   readonly entry: string
-  /** False when it was compiled on this machine, against this machine's libraries. */
+  /** Whether the binary is prebuilt, as opposed to compiled on this machine against its libraries. */
   readonly isPrebuilt: boolean
 }
 
 const require = createRequire(import.meta.url)
 
 /**
- * Looks among the engines that Myelin carries (`scripts/packaging/carry-engines.mjs`), then among the installed packages. Reads only
- * manifests and headers, and loads no native code.
+ * Locates a binding's package, first among the engines bundled with Myelin (`scripts/packaging/carry-engines.mjs`) and then in
+ * `node_modules`. Returns undefined if it is not installed. Reads only manifests and headers, and loads no native code.
  */
 export function findInstalled(binding: Binding): InstalledBinding | undefined {
   const { packageName } = binding
   const carried = join(readProduct().directory, 'dist', 'engines', packageName)
-  // `require.resolve` can't find the manifest of a package that does not export it.
+  // `require.resolve` cannot find a `package.json` that the package does not export.
   const installed = (require.resolve.paths(packageName) ?? []).map(modules => join(modules, packageName))
   const directory = [carried, ...installed].find(place => existsSync(join(place, 'package.json')))
   if (directory === undefined) return undefined
@@ -41,7 +41,7 @@ export function findInstalled(binding: Binding): InstalledBinding | undefined {
   }
 }
 
-/** `rocksdb 5.2.1 (RocksDB 6.17.3)` */
+/** Returns a description such as `rocksdb 5.2.1 (RocksDB 6.17.3)`. */
 export function describeBinding({ binding, version, engineVersion }: InstalledBinding): string {
   const engine = engineVersion === undefined ? binding.engineName : `${binding.engineName} ${engineVersion}`
   return `${binding.packageName} ${version} (${engine})`
@@ -50,13 +50,13 @@ export function describeBinding({ binding, version, engineVersion }: InstalledBi
 let loaded: InstalledBinding | undefined
 
 /**
- * The only place that loads native code. It loads one binding per process, because two copies of RocksDB crash a process with a
- * segmentation fault.
+ * Loads a binding and creates an engine for `location`. This is the only function that loads native code. It throws if a different binding
+ * is already loaded, because two copies of RocksDB in one process cause a segmentation fault.
  */
 export function createEngine(installed: InstalledBinding, location: string): Engine {
   if (loaded !== undefined && loaded.binding.name !== installed.binding.name) {
     throw new Error(
-      `This process has loaded ${describeBinding(loaded)} already, and two storage engines in one process are not safe: use ${describeBinding(installed)} in another`
+      `This process has already loaded ${describeBinding(loaded)}, and loading two storage engines is not safe: use ${describeBinding(installed)} in a separate process`
     )
   }
   loaded = installed

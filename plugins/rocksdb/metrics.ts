@@ -3,12 +3,12 @@ import type { EngineStore } from './engine-store.js'
 
 const DESCRIPTIONS = {
   reads: 'Keys looked up in the state store',
-  iterations: 'Iterations over the state store',
+  iterations: 'Iterators opened on the state store',
   batches: 'Batches written to the state store',
-  syncedBatches: 'Batches that were synced to disk',
-  changes: 'Changes in batches that were written',
-  failedWrites: 'Batches that could not be written',
-  reopenings: 'Times the state store was reopened, after a full disk or to erase a removed replica'
+  syncedBatches: 'Batches written to the state store with fsync',
+  changes: 'Puts and deletes written to the state store',
+  failedWrites: 'Batches that could not be written to the state store',
+  reopenings: 'Times the state store was reopened, after its disk was full or to erase a removed replica'
 } as const
 
 export function stateStoreMetrics(store: EngineStore): MetricsSource {
@@ -21,14 +21,14 @@ export function stateStoreMetrics(store: EngineStore): MetricsSource {
       yield {
         name: 'myelin.state.iterations.open',
         kind: 'gauge',
-        description: 'Open iterations over the state store',
+        description: 'Iterators currently open on the state store',
         value: store.openIterations
       }
     }
   }
 }
 
-/** `syncedBatches`: `synced.batches` */
+/** Converts camel case to dotted form: `syncedBatches` becomes `synced.batches`. */
 function dotted(name: string): string {
   return name.replace(/[A-Z]/g, letter => `.${letter.toLowerCase()}`)
 }

@@ -14,9 +14,9 @@ import { type VerdictSources, verifyBinding } from './verify-binding.js'
 
 export interface StateStoreOptions {
   readonly directory: string
-  /** myelin.storage.engine */
+  /** The value of `myelin.storage.engine`. */
   readonly engine: string
-  /** For the marker: the program that created the directory. */
+  /** Name of this program, recorded in the marker of a new directory. */
   readonly createdBy: string
   readonly fs: FileSystem
   readonly log: Logger
@@ -24,7 +24,7 @@ export interface StateStoreOptions {
   readonly platform?: NodeJS.Platform
 }
 
-/** The state store of a node. Nothing is read, chosen or loaded before it is opened. */
+/** Creates the state store of a node. No file is read and no binding is chosen or loaded until the store is opened. */
 export function stateStore(options: StateStoreOptions): EngineStore {
   const { directory, fs, log } = options
   return new EngineStore({
@@ -35,7 +35,7 @@ export function stateStore(options: StateStoreOptions): EngineStore {
   })
 }
 
-/** The marker is read before an engine is loaded, and is on disk before an engine first opens the directory. */
+/** Reads the marker before loading an engine, and makes it durable before an engine first opens the directory. */
 async function openEngine(options: StateStoreOptions): Promise<OpenedEngine> {
   const { directory, fs, log } = options
   await refuseUnsynced(options)
@@ -56,8 +56,8 @@ async function openEngine(options: StateStoreOptions): Promise<OpenedEngine> {
 }
 
 /**
- * Engines need directory syncs. Without this check the engine would fail with an unclear error, and would be treated as one that does not
- * work. Windows never syncs directories, and the engines do not try it there.
+ * Throws if the file system cannot fsync directories. The engine would otherwise fail with an obscure error and be classified as not
+ * working. Windows is exempt, because the engines do not fsync directories there.
  */
 async function refuseUnsynced({
   fs,
@@ -67,7 +67,7 @@ async function refuseUnsynced({
   await fs.createDirectory(directory)
   if (platform === 'win32' || (await fs.syncDirectory(directory))) return
   throw new Error(
-    `The file system of ${directory} cannot sync directories, which the state store needs: move it to another file system (axoniq.axonserver.controldb-path). Event segments and journal can stay`
+    `The file system of ${directory} cannot fsync directories, which the state store requires: move the store to another file system (axoniq.axonserver.controldb-path). The event segments and the journal can stay where they are`
   )
 }
 
@@ -78,7 +78,10 @@ function markerFor(
 ): StoreMarker {
   if (before !== undefined && before.binding !== binding.name) {
     const fields = { directory, from: before.binding, to: binding.name }
-    log.warn(fields, 'the state store changes to a newer engine: the previous engine cannot open it any more')
+    log.warn(
+      fields,
+      'upgrading the state store to a newer engine; the previous engine will no longer be able to open it'
+    )
   }
   return {
     format: MARKER_FORMAT,
@@ -100,7 +103,7 @@ async function choose(
   const sources: VerdictSources = {
     find: async installed => {
       const known = await cache.find(installed)
-      // If the operator has selected a binding that failed before, it may have been repaired: try it again.
+      // If the operator has explicitly selected a binding that failed before, it may have been fixed since, so probe it again.
       return known?.works === false && engine !== 'auto' ? undefined : known
     },
     remember: (installed, verdict) => cache.remember(installed, verdict),

@@ -4,11 +4,12 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import type { InstalledBinding } from './installed-binding.js'
 
+/** Whether a binding works on this machine. `works` and `why` are stored in `bindings.json`. */
 export interface Verdict {
   readonly works: boolean
-  /** The reason when it does not work. */
+  /** The reason why the binding does not work. */
   readonly why?: string
-  /** The next trial would end the same way. True after a failure to load or a crash, but not after a full disk, for example. */
+  /** Whether another probe would give the same result. That holds after a load failure or a crash, but not on a full disk, for example. */
   readonly isFinal: boolean
 }
 
@@ -17,8 +18,8 @@ const OUTPUT_CHARACTERS_MAX = 2000
 const LOAD_FAILED = 3
 
 /**
- * The script of the child process. It is plain CommonJS in a string, so that it needs no loader and none of our source files. It writes,
- * closes, opens again, and reads by key and by iteration, to run code that may need instructions which this processor lacks.
+ * The script for the child process. It is plain CommonJS in a string, so that it needs no loader and none of our source files. It writes,
+ * closes, reopens, reads and iterates, to exercise code that may use instructions that this CPU lacks.
  */
 const SCRIPT = `
 const [packageName, entry, location] = process.argv.slice(1)
@@ -64,18 +65,18 @@ async function harperfast() {
     db.close()
   }
 }
-function check([value]) { if (String(value) !== 'key7') throw new Error('it does not give back what it was given') }
+function check([value]) { if (String(value) !== 'key7') throw new Error('the value read back differs from the value written') }
 const run = { rocksdb: leveldown, '@harperfast/rocksdb-js': harperfast }[packageName] || abstractLevel
 run().then(() => process.exit(0), error => { console.error((error.cause || error).message); process.exit(1) })
 `
 
 /**
- * Tries a binding in a child process, because an incompatible one may abort its process, which can't be caught. Uses `directory`, where the
- * store will be: a temporary directory may be on another disk or not writable.
+ * Tests a binding in a child process, because an incompatible one can abort the process, which cannot be caught. The test runs inside the
+ * store's `directory`, because a temporary directory may be on another disk or not writable.
  */
 export async function probe(installed: InstalledBinding, directory: string): Promise<Verdict> {
   if (isSingleExecutable()) {
-    return { works: false, why: 'a single-file executable cannot test it', isFinal: false }
+    return { works: false, why: 'it cannot be probed from a single executable application', isFinal: false }
   }
   const place = join(directory, `probe.${installed.binding.name}`)
   try {
@@ -91,7 +92,7 @@ function runChild(args: readonly string[]): Promise<Verdict> {
   return new Promise(resolve => {
     const child = spawn(process.execPath, ['-e', SCRIPT, '--', ...args], {
       stdio: ['ignore', 'ignore', 'pipe'],
-      // Options meant for the server, such as a debugger, would stop or slow the child.
+      // Options meant for the server, such as a debugger, would pause or slow down the child.
       env: { ...process.env, NODE_OPTIONS: '' },
       timeout: PROBE_TIMEOUT_MS,
       killSignal: 'SIGKILL'
@@ -108,15 +109,14 @@ function runChild(args: readonly string[]): Promise<Verdict> {
 function verdictOf(code: number | null, signal: NodeJS.Signals | null, output: string): Verdict {
   if (code === 0) return { works: true, isFinal: true }
   const details = output === '' ? '' : `: ${output.split('\n')[0]}`
-  if (signal === 'SIGKILL')
-    return { works: false, why: `a trial did not end in time${details}`, isFinal: false }
+  if (signal === 'SIGKILL') return { works: false, why: `the probe timed out${details}`, isFinal: false }
   if (signal !== null)
-    return { works: false, why: `it ended a trial process with ${signal}${details}`, isFinal: true }
-  if (code === LOAD_FAILED) return { works: false, why: `it does not load${details}`, isFinal: true }
-  return { works: false, why: `it failed in a trial${details}`, isFinal: false }
+    return { works: false, why: `it crashed the probe with ${signal}${details}`, isFinal: true }
+  if (code === LOAD_FAILED) return { works: false, why: `it failed to load${details}`, isFinal: true }
+  return { works: false, why: `the probe failed${details}`, isFinal: false }
 }
 
-/** A single-file executable always runs the server, whatever its arguments are, so it can't run the script. */
+/** A single executable application always runs the server, regardless of its arguments, so it cannot run the probe script. */
 function isSingleExecutable(): boolean {
   try {
     return (createRequire(import.meta.url)('node:sea') as { isSea(): boolean }).isSea()

@@ -1,14 +1,14 @@
 import { existsSync } from 'node:fs'
 import { cpus } from 'node:os'
 
-/** What decides whether a native binding works. */
+/** The properties of the environment that determine whether a native binding works. */
 export interface Runtime {
   readonly nodeVersion: string
   readonly platform: string
   readonly arch: string
-  /** Distinguished in the same way as by node-gyp-build, which picks the prebuilt. */
+  /** Detected in the same way as in node-gyp-build, which selects the prebuilt binary. */
   readonly libc: 'glibc' | 'musl' | 'none'
-  /** Model name. A prebuilt may need instructions that an older processor lacks, and a volume may move to another machine. */
+  /** CPU model. A prebuilt binary may use instructions that an older CPU lacks, and a volume may move to another machine. */
   readonly processor: string
 }
 
@@ -27,7 +27,7 @@ export function nodeMajor(runtime: Runtime): number {
   return Number(runtime.nodeVersion.split('.')[0])
 }
 
-/** `Node 24.21.0 on linux-x64 (glibc)` */
+/** Returns a description such as `Node 24.21.0 on linux-x64 (glibc)`. */
 export function describeRuntime({ nodeVersion, platform, arch, libc }: Runtime): string {
   return `Node ${nodeVersion} on ${platform}-${arch}${libc === 'none' ? '' : ` (${libc})`}`
 }

@@ -3,9 +3,9 @@ import type { EngineBatch } from './engine.js'
 import { sealValue } from './value-seal.js'
 
 /**
- * An engine builds a batch in memory outside of the heap. A checkpoint is one batch and can't be split. It has all changes that were
- * applied during the previous checkpoint or found in the journal at a start, so a batch that is refused here would end the process at each
- * start. The engines were tested up to this size.
+ * Maximum size of a batch, which engines build in off-heap memory. The limit is high because a checkpoint is a single batch that cannot be
+ * split. It contains every change that was applied during the previous checkpoint or replayed from the journal, so rejecting it would crash
+ * the process on every restart. The engines have been tested up to this size.
  */
 export const BATCH_BYTES_MAX = 1500 * 1024 * 1024
 
@@ -15,7 +15,7 @@ export interface WriteOptions {
   readonly changes: number
 }
 
-/** Passes each change to the engine's own batch at once, so that a large batch is built in steps and written in one. */
+/** Forwards each change to the engine's batch immediately, so that a large batch is built incrementally but written atomically. */
 export class StoreBatch implements KeyValueBatch {
   #length = 0
   #bytes = 0
@@ -59,7 +59,7 @@ export class StoreBatch implements KeyValueBatch {
     const bytes = this.#bytes + key.length + valueBytes
     if (bytes > this.bytesMax) {
       throw new RangeError(
-        `A batch of the state store has at most ${this.bytesMax} bytes: write more, smaller ones`
+        `A state store batch must not exceed ${this.bytesMax} bytes: split it into smaller batches`
       )
     }
     this.#bytes = bytes
@@ -67,6 +67,6 @@ export class StoreBatch implements KeyValueBatch {
   }
 
   #assertUnused(): void {
-    if (this.#isUsed) throw new Error('This batch was already written or discarded: make a new one')
+    if (this.#isUsed) throw new Error('This batch has already been written or discarded: create a new one')
   }
 }

@@ -6,15 +6,15 @@ const PAGE_ENTRIES_MAX = 512
 
 const END: IteratorResult<Entry> = { done: true, value: undefined }
 
-/** The functions of the session that an iteration uses. */
+/** The subset of `EngineSession` that an iterator uses. */
 export interface IterationOwner {
-  /** Throws when the session has ended. */
+  /** Throws if the session has been closed. */
   assertUsable(): void
   readPage(iterator: EngineIterator, entriesMax: number): Promise<readonly Entry[]>
   closeIterator(iteration: StoreIteration, iterator: EngineIterator): Promise<void>
 }
 
-/** Reads an engine's iterator page by page, and closes it at the end, after an error, and when the loop ends early. */
+/** Reads an engine iterator page by page. Closes it when it is exhausted, when it fails, and when the loop exits early. */
 export class StoreIteration implements AsyncIterableIterator<Entry> {
   #page: readonly Entry[] = []
   #position = 0

@@ -3,22 +3,23 @@ import type { FileSystem } from '../../src/storage/index.js'
 import { type BindingName, bindingNamed, type EngineFamily } from './bindings.js'
 import { damagedStore } from './engine-errors.js'
 
-/** Says which engine a directory belongs to; read before any engine is loaded. */
+/** The content of `store.json`, which records the engine that owns a directory. It is read before any engine is loaded. */
 export interface StoreMarker {
-  /** Format of the stored data: keys, and values with their checksums. */
+  /** Version of the data format: the key layout and the value checksums. */
   readonly format: number
   readonly family: EngineFamily
   readonly binding: BindingName | typeof RETIRED_BINDING
   readonly bindingVersion: string
   readonly engineVersion?: string | undefined
   readonly createdBy: string
-  /** The engine has opened the directory before, so its files must exist. */
+  /** Whether the engine has opened the directory before, in which case its files must exist. */
   readonly isInitialized: boolean
 }
 
+/** The data format version that this release reads and writes. */
 export const MARKER_FORMAT = 1
 
-/** Releases up to 0.2.0 could use `@nxtedition/rocksdb` (RocksDB 9.7.4). `harperfast` opens the directories that it wrote. */
+/** Releases up to 0.2.0 could use `@nxtedition/rocksdb` (RocksDB 9.7.4). `harperfast` can open the directories that it wrote. */
 const RETIRED_BINDING = 'nxtedition'
 const MARKER_FILE = 'store.json'
 const MARKER_BYTES_MAX = 64 * 1024
@@ -32,8 +33,8 @@ export function engineLocation(directory: string): string {
 }
 
 /**
- * Undefined for a directory that no engine has used. Refuses engine files without a marker: an engine that opens the files of another
- * engine or of a newer version may report no error, show no data and delete the log.
+ * Reads and validates the marker. Returns undefined if no engine has used the directory. Throws if there are engine files but no marker: an
+ * engine that opens the files of another engine or a newer version may report no error, show no data and delete the write-ahead log.
  */
 export async function readMarker(fs: FileSystem, directory: string): Promise<StoreMarker | undefined> {
   const names = await fs.list(directory)
@@ -42,11 +43,11 @@ export async function readMarker(fs: FileSystem, directory: string): Promise<Sto
   const strangers = [...names, ...engineNames].filter(name => ENGINE_FILES.test(name))
   if (strangers.length === 0) return undefined
   throw new Error(
-    `${directory} holds files of a storage engine (${strangers.slice(0, 3).join(', ')}) but no ${MARKER_FILE}, so it is not known which engine may open them. Restore ${MARKER_FILE} together with them from a backup, or move the files away to begin with an empty store`
+    `${directory} contains storage engine files (${strangers.slice(0, 3).join(', ')}) but no ${MARKER_FILE}, so the engine that owns them is unknown. Restore them together with ${MARKER_FILE} from a backup, or move them away to start with an empty store`
   )
 }
 
-/** When it resolves, the file and its name are durable. */
+/** Writes the marker atomically and durably. */
 export async function writeMarker(fs: FileSystem, directory: string, marker: StoreMarker): Promise<void> {
   await fs.createDirectory(engineLocation(directory))
   const temporary = join(directory, `${MARKER_FILE}.new`)
@@ -70,7 +71,7 @@ function checked(
   const { format, family, binding, bindingVersion, isInitialized } = marker
   if (format !== MARKER_FORMAT) {
     throw new Error(
-      `${directory} has format ${format} of the state store, and this release knows ${MARKER_FORMAT}: start the release that wrote it`
+      `${directory} uses state store format ${format}, but this release supports format ${MARKER_FORMAT}: start the release that wrote it`
     )
   }
   const isComplete =
@@ -82,7 +83,7 @@ function checked(
   if (isInitialized && !engineNames.includes('CURRENT')) {
     throw damagedStore(
       directory,
-      `${MARKER_FILE} says that ${binding} keeps a store here, but its files are gone`
+      `${MARKER_FILE} says that ${binding} created a store here, but its files are missing`
     )
   }
   return marker as StoreMarker

@@ -3,8 +3,8 @@ import { crc32 } from 'node:zlib'
 const SEAL_BYTES = 4
 
 /**
- * Each value is stored with a checksum over key and value. Two of the three engines return blocks without verifying them, so a caller could
- * otherwise get a damaged value.
+ * Returns the value followed by a checksum over key and value. Two of the three engines return blocks without verifying them, so a caller
+ * could otherwise receive a corrupt value.
  */
 export function sealValue(key: Buffer, value: Buffer): Buffer {
   const sealed = Buffer.allocUnsafe(value.length + SEAL_BYTES)
@@ -13,7 +13,7 @@ export function sealValue(key: Buffer, value: Buffer): Buffer {
   return sealed
 }
 
-/** Undefined when the value is not the one that was sealed under this key. */
+/** Verifies and strips the checksum of a stored value. Returns undefined if it does not match the key and value. */
 export function openValue(key: Buffer, sealed: Buffer): Buffer | undefined {
   const length = sealed.length - SEAL_BYTES
   if (length < 0) return undefined

@@ -9,8 +9,8 @@ const ENTRIES_MAX = 32
 type Entries = Record<string, { readonly works: boolean; readonly why?: string }>
 
 /**
- * Stores the results of trials, with everything that can change a result as the key. If the file can't be read or written, the next start
- * just repeats the trial.
+ * Caches probe results in a file, keyed by everything that can affect a result. If the file cannot be read or written, the next startup
+ * simply repeats the probe.
  */
 export class VerdictCache {
   constructor(
@@ -35,7 +35,7 @@ export class VerdictCache {
       await writeFile(`${this.file}.new`, `${JSON.stringify(entries, undefined, 2)}\n`)
       await rename(`${this.file}.new`, this.file)
     } catch {
-      // The next start tries the binding again.
+      // The next startup probes the binding again.
     }
   }
 

@@ -9,7 +9,7 @@ export interface VerdictSources {
   probe(installed: InstalledBinding): Promise<Verdict>
 }
 
-/** Whether a binding works here. Uses a known result, else that of an earlier trial, else a new trial. */
+/** Determines whether a binding works on this machine, from a built-in result, a cached result or a new probe, in that order. */
 export async function verifyBinding(
   installed: InstalledBinding,
   runtime: Runtime,
@@ -23,19 +23,19 @@ export async function verifyBinding(
 }
 
 /**
- * The prebuilt of `rocksdb` 5.2.1 for Linux with glibc needs no trial. It uses only plain x86-64 instructions, and every test run loads it
- * on Node 20. On Node 22 and 24 it always aborts, and each trial would leave a core file.
+ * The prebuilt binary of `rocksdb` 5.2.1 for Linux with glibc needs no probe. It uses only baseline x86-64 instructions, and every test run
+ * loads it on Node 20. On Node 22 and 24 it always aborts, and each probe would leave a core dump.
  */
 function knownVerdict(
   { binding, version, isPrebuilt }: InstalledBinding,
   runtime: Runtime
 ): Verdict | undefined {
   if (binding.name === 'harperfast' && semver.lt(runtime.nodeVersion, '22.18.0'))
-    return { works: false, why: 'it needs Node 22.18 or later', isFinal: true }
+    return { works: false, why: 'it requires Node 22.18 or later', isFinal: true }
   const isKnownBuild = binding.name === 'rocksdb' && version === '5.2.1' && isPrebuilt
   const isKnownPlace = runtime.platform === 'linux' && runtime.arch === 'x64' && runtime.libc === 'glibc'
   if (!isKnownBuild || !isKnownPlace) return undefined
   if (nodeMajor(runtime) === 20) return { works: true, isFinal: true }
   if (nodeMajor(runtime) < 22) return undefined
-  return { works: false, why: 'its prebuilt aborts the process on Node 22 and later', isFinal: true }
+  return { works: false, why: 'its prebuilt binary aborts the process on Node 22 and later', isFinal: true }
 }

@@ -2,8 +2,8 @@ import { Mutex } from '../../src/kernel/index.js'
 import { StorageBusyError } from '../../src/storage/index.js'
 
 /**
- * Runs one write at a time. After a failed write it refuses all others until `forget`: `rocksdb` 5 would continue after the torn record in
- * its log, confirm synced writes, and lose them all at the next start.
+ * Serializes writes. After a failed write, it rejects all further writes until `clearFailure` is called. Otherwise `rocksdb` 5 would append
+ * after the torn record in its write-ahead log, acknowledge fsynced writes, and lose them all at the next startup.
  */
 export class WriteQueue {
   readonly #mutex = new Mutex()
@@ -19,7 +19,7 @@ export class WriteQueue {
     const { pending } = this.#mutex
     if (pending >= this.waitingMax) {
       throw new StorageBusyError(
-        `${pending} batches wait for the state store, which is the limit: write fewer at once`
+        `The write queue of the state store is full with ${pending} batches: write fewer batches concurrently`
       )
     }
     await this.#mutex.run(() => this.#runNow(write))

@@ -1,6 +1,6 @@
 /**
- * Bounds the sum of caches of which each context has its own. Above the bound, the caches that were filled longest ago are emptied,
- * but never the one that is being filled. A cache is known by the function that empties it.
+ * A shared size limit for per-context caches. When their total size exceeds the limit, the least recently updated caches are cleared, but
+ * never the one that is being updated. Each cache is identified by the function that clears it.
  */
 export class CacheBudget {
   readonly #sizes = new Map<() => void, number>()
@@ -13,7 +13,7 @@ export class CacheBudget {
     return this.#used
   }
 
-  /** The cache has this size now, in the unit of `max`. */
+  /** Records the current size of a cache, in the same unit as `max`, and clears other caches if the total exceeds the limit. */
   filled(empty: () => void, size: number): void {
     this.#used += size - (this.#sizes.get(empty) ?? 0)
     if (empty !== this.#newest) this.#sizes.delete(empty)
@@ -26,6 +26,7 @@ export class CacheBudget {
     }
   }
 
+  /** Stops tracking a cache, without clearing it. */
   forget(empty: () => void): void {
     this.#used -= this.#sizes.get(empty) ?? 0
     this.#sizes.delete(empty)

@@ -4,6 +4,7 @@ import type { KeyValueBatch, KeyValueStore } from './key-value-store.js'
 import { StorageDamagedError } from './log-storage.js'
 import { COLD_COPY_ADVICE, REPLACE_ADVICE } from './replace-advice.js'
 
+/** The newest checkpoint in the state store. */
 export interface StoredCheckpoint {
   readonly number: number
   readonly payload: Buffer
@@ -11,19 +12,19 @@ export interface StoredCheckpoint {
 
 export interface CheckpointChainOptions {
   /**
-   * How many records are kept. Must exceed the number of batches in an engine's log, so that the loss of any of them is detected. Default
-   * 10,000.
+   * Maximum number of records to retain. Must exceed the number of batches in the engine's write-ahead log, so that the loss of any of them
+   * is detected. Default: 10,000.
    */
   readonly recordsMax?: number
 }
 
-/** The value of a checkpoint record; its number is in the key. `u32 link, u32 payload checksum, u32 kept`. */
+/** A checkpoint record. The number is stored in the key, and the value is `u32 link, u32 payload checksum, u32 retained`. */
 interface CheckpointRecord {
   readonly number: number
-  /** Checksum of the previous record; 0 in the first. */
+  /** Checksum of the previous record, or 0 in the first record. */
   readonly link: number
   readonly payloadChecksum: number
-  /** Number of records in the store including this one, so that the loss of the oldest ones is detected too. */
+  /** Number of records in the store, including this one. Makes the loss of the oldest records detectable. */
   readonly kept: number
 }
 
@@ -33,13 +34,14 @@ const RECORD_KEY = 0
 const PAYLOAD_KEY = 1
 
 /**
- * Numbers the checkpoints and links each one to the previous, to detect a store that opens without an error but has lost a batch. A record
- * never changes once written: a later batch that rewrote it could hide that the record's own batch was lost. Only the payload of the newest
- * checkpoint is stored; its checksum is in the newest record.
+ * Numbers checkpoints and links each one to its predecessor, to detect a store that opens cleanly but has lost a batch. Records are
+ * immutable, because a later batch that rewrote a record could hide the loss of the batch that created it. Only the payload of the newest
+ * checkpoint is stored, and the newest record holds its checksum.
  *
- * The chain can't detect the loss of the *last* batches. The journal does: it no longer has the entries that these checkpoints contained.
+ * The chain cannot detect the loss of the *most recent* batches. The journal detects that case, because it no longer has the entries that
+ * those checkpoints covered.
  *
- * Keys: the prefix, then 0 and the number as u64, or 1 for the payload.
+ * Keys: the prefix, followed by 0 and the u64 number for a record, or by 1 for the payload.
  */
 export class CheckpointChain {
   readonly #recordsMax: number
@@ -55,7 +57,10 @@ export class CheckpointChain {
     assert(this.#recordsMax >= 1)
   }
 
-  /** Undefined when there never was a checkpoint. Throws StorageDamagedError when a record is missing or does not follow the one before. */
+  /**
+   * Verifies the chain and returns the newest checkpoint, or undefined if none was ever written. Throws StorageCorruptionError if a record
+   * is missing or does not link to its predecessor.
+   */
   async open(store: KeyValueStore): Promise<StoredCheckpoint | undefined> {
     this.#newest = await this.#readRecords(store)
     this.#appended = undefined
@@ -65,11 +70,11 @@ export class CheckpointChain {
   }
 
   /**
-   * Adds the next checkpoint to the batch with its changes. Write this batch and call `written` before the next `append`. If the write
-   * fails, the next `append` uses the same number again.
+   * Adds the next checkpoint to the batch that holds its changes. Write the batch and call `markWritten` before the next `append`. If the
+   * write fails, the next `append` reuses the number.
    */
   append(batch: KeyValueBatch, payload: Buffer): void {
-    assert(this.#isOpen, 'a chain is opened before it grows')
+    assert(this.#isOpen, 'the checkpoint chain must be opened before appending')
     const newest = this.#newest
     const number = (newest?.number ?? 0) + 1
     const standing = newest?.kept ?? 0
@@ -81,7 +86,7 @@ export class CheckpointChain {
     this.#appended = record
   }
 
-  /** Call when the batch of the last `append` is durable. */
+  /** Advances the chain. Call this once the batch of the last `append` is durable. */
   written(): void {
     if (this.#appended === undefined) return
     this.#newest = this.#appended
@@ -106,10 +111,10 @@ export class CheckpointChain {
     const payload = await store.get(this.#payloadKey())
     if (newest === undefined) {
       if (payload === undefined) return Buffer.alloc(0)
-      throw damaged('it has the content of a checkpoint, but no record of any')
+      throw damaged('it has a checkpoint payload but no checkpoint record')
     }
     if (payload !== undefined && crc32(payload) === newest.payloadChecksum) return payload
-    throw damaged(`its content is not that of its newest checkpoint, ${newest.number}`)
+    throw damaged(`the checkpoint payload does not match the newest checkpoint (${newest.number})`)
   }
 
   #key(number: number): Buffer {
@@ -139,9 +144,7 @@ function verifyFollows(before: CheckpointRecord, record: CheckpointRecord): void
 
 function verifyCount(newest: CheckpointRecord, count: number): void {
   if (count === newest.kept) return
-  throw damaged(
-    `there should be ${newest.kept} checkpoints up to number ${newest.number}, but there are ${count}`
-  )
+  throw damaged(`expected ${newest.kept} checkpoints up to number ${newest.number}, but found ${count}`)
 }
 
 function linkTo(record: CheckpointRecord | undefined): number {
@@ -157,7 +160,7 @@ function encode(record: CheckpointRecord): Buffer {
 }
 
 function decode(number: number, bytes: Buffer): CheckpointRecord {
-  if (bytes.length !== RECORD_BYTES) throw damaged(`the record of checkpoint ${number} cannot be read`)
+  if (bytes.length !== RECORD_BYTES) throw damaged(`the record of checkpoint ${number} is malformed`)
   return {
     number,
     link: bytes.readUInt32BE(0),
@@ -168,6 +171,6 @@ function decode(number: number, bytes: Buffer): CheckpointRecord {
 
 function damaged(what: string): StorageDamagedError {
   return new StorageDamagedError(
-    `The state store below axoniq.axonserver.controldb-path is damaged: ${what}. Restore its directory from a backup taken together with the event segments and the journal. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`
+    `The state store in axoniq.axonserver.controldb-path is corrupt: ${what}. Restore its directory from a backup taken together with the event segments and the journal. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`
   )
 }

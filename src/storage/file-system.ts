@@ -1,46 +1,63 @@
 import { token } from '../kernel/index.js'
 import { FileNotFoundError } from './log-storage.js'
 
-/** The port for all disk access. The server uses `NodeFileSystem`; tests use one that loses, tears and reorders unsynced writes. */
+/**
+ * File access for the journal and the event segments. The server uses `NodeFileSystem`, plugins can replace it, and tests use an
+ * implementation that loses, tears and reorders writes that were not fsynced.
+ *
+ * `open` must reject with `FileNotFoundError` when the mode is `read` or `write` and the file, or a parent directory, does not exist. Use a
+ * different error for every other failure, such as denied access, because callers treat a missing file as an expected case.
+ */
 export interface FileSystem {
-  /** Opens a file. It must exist for `read` and `write`, and must not exist for `create`. All modes allow reading. */
+  /** Opens a file. The file must exist for `read` and `write`, and must not exist for `create`. Every mode allows reading. */
   open(path: string, mode: 'read' | 'write' | 'create'): Promise<OpenFile>
   exists(path: string): Promise<boolean>
-  /** False for a file, and when the path does not exist. */
+  /** Returns whether the path exists and is a directory. */
   isDirectory(path: string): Promise<boolean>
-  /** Names in a directory, sorted; empty when it does not exist. */
+  /** Returns the sorted names of a directory's entries, or an empty array if the directory does not exist. */
   list(directory: string): Promise<string[]>
-  /** Creates the directory and its parents, and makes that durable. */
+  /** Durably creates the directory and any missing parents. */
   createDirectory(path: string): Promise<void>
   rename(from: string, to: string): Promise<void>
-  /** Removes a file; no error when it does not exist. No method removes a directory together with its content. */
+  /** Removes a file if it exists. There is deliberately no method that removes a directory recursively. */
   remove(path: string): Promise<void>
-  /** Removes a directory if it is empty; otherwise does nothing. */
+  /** Removes a directory if it is empty, and otherwise does nothing. */
   removeIfEmpty(directory: string): Promise<void>
-  /** Makes creations, renames and removals in this directory durable. False when the file system can't sync directories. */
+  /**
+   * Fsyncs a directory, which makes creations, renames and removals in it durable. Returns false if the file system does not support this.
+   */
   syncDirectory(path: string): Promise<boolean>
-  /** Bytes that an ordinary user may still write on the file system of `path`. */
+  /** Returns the number of bytes available to an unprivileged user on the file system that contains `path`. */
   freeBytes(path: string): Promise<number>
-  /** Creates the hard link `to`, which must not exist. Rejects, or is absent, where the file system has no hard links. */
+  /** Creates the hard link `to`, which must not exist. A file system without hard links rejects the call or omits this method. */
   link?(from: string, to: string): Promise<void>
-  /** Resolves all symbolic links in a path; undefined if it leads to nothing. Absent where there are no symbolic links. */
+  /**
+   * Resolves all symbolic links in a path. Returns undefined if the target does not exist. A file system without symbolic links omits this
+   * method.
+   */
   realPath?(path: string): Promise<string | undefined>
 }
 
+/** An open file. All reads and writes take an explicit byte position. */
 export interface OpenFile {
   readonly path: string
   size(): Promise<number>
-  /** Fills `target` from `position`; fewer bytes than asked only at the end of the file. Returns the number of bytes read. */
+  /**
+   * Fills `target` with the bytes at `position`, and returns the number of bytes read. A short read happens only at the end of the file.
+   */
   read(target: Buffer, position: number): Promise<number>
-  /** The same, blocking: for data that is known to be in the page cache or small. */
+  /** Synchronous version of `read`, for small reads and for data that is known to be in the page cache. */
   readNow(target: Buffer, position: number): number
-  /** Writes all buffers one after the other from `position`; the data is in the page cache when it returns, not on disk. */
+  /** Writes the buffers consecutively, starting at `position`. The data is not durable until the next `sync`. */
   write(buffers: readonly Buffer[], position: number): Promise<void>
-  /** The same, blocking: a copy into the page cache, cheaper than a thread-pool round trip for small data. */
+  /** Synchronous version of `write`. For small writes, copying into the page cache is cheaper than a round trip through the thread pool. */
   writeNow(buffers: readonly Buffer[], position: number): void
-  /** fdatasync. After a failure, even because of a full disk, the state of the file is unknown, so the caller must end the process. */
+  /**
+   * Flushes the file to disk with fdatasync. After any failure, even ENOSPC, the content of the file is unknown, so the caller must stop
+   * using it.
+   */
   sync(): Promise<void>
-  /** The same, blocking: cheaper where the disk is known to be fast. */
+  /** Synchronous version of `sync`, which is cheaper on a disk that is known to be fast. */
   syncNow(): void
   truncate(length: number): Promise<void>
   close(): Promise<void>
@@ -53,7 +70,7 @@ export async function openIfExists(fs: FileSystem, path: string): Promise<OpenFi
   try {
     return await fs.open(path, 'read')
   } catch (error) {
-    // The file system of a plugin reports a missing file with an error of its own.
+    // A plugin's file system may use its own error type for a missing file.
     if (error instanceof FileNotFoundError || !(await fs.exists(path))) return undefined
     throw error
   }

@@ -4,43 +4,43 @@ import type { FileSystem, OpenFile } from './file-system.js'
 import { parseSegmentFileName } from './segments/segment.js'
 import type { SegmentCheckpoint } from './segments/types.js'
 
-// The only module that unlinks, truncates or replaces event files. All other code of the event store works on a file system that refuses
-// to (`protectEventFiles`). Data for which there is no evidence is moved to quarantine instead (ADR 25).
+// This is the only module that unlinks, truncates or replaces event files. The rest of the event store uses a file system that rejects
+// those operations (`protectEventFiles`). Without evidence that data may be destroyed, it is quarantined instead (ADR 25).
 
-/** Why event data may be destroyed. */
+/** The justification for destroying event data. */
 export type Evidence =
   /** The file is in the staging directory of a state transfer, so it was never part of a replica. */
   | { readonly kind: 'staging' }
-  /** The data lies beyond this checkpoint, and the journal has been checked to hold it. */
+  /** The data lies beyond this checkpoint, and the journal has been verified to contain it. */
   | { readonly kind: 'journaled'; readonly checkpoint: SegmentCheckpoint }
-  /** Verified and fsynced files on this node hold the same records, or their committed transformation. */
+  /** Verified, fsynced files on this node hold the same records, or the result of a committed transformation of them. */
   | { readonly kind: 'successor' }
-  /** These members, which have to keep the range, have just read it intact. */
+  /** These members, which are required to retain the range, have just verified their replicas of it. */
   | { readonly kind: 'attested'; readonly nodes: readonly string[]; readonly required: number }
   /** The file ends before `nextToken`, and a committed entry has deleted all events before `deletedBefore`. */
   | { readonly kind: 'expired'; readonly nextToken: number; readonly deletedBefore: number }
-  /** The file has been read, and holds no event. */
+  /** The file has been read and contains no events. */
   | { readonly kind: 'empty' }
-  /** An operator has deleted the context, or purged the quarantine entry. */
+  /** An operator has deleted the context or purged the quarantine entry. */
   | { readonly kind: 'ordered' }
 
 type Operation =
   | { readonly kind: 'unlink' | 'replace'; readonly path: string }
   | { readonly kind: 'truncate'; readonly path: string; readonly length: number }
 
-/** Name of a directory, inside that of a replica, in which a state transfer stages its files. */
+/** Matches the name of the subdirectory of a replica in which a state transfer stages its files. */
 export const STAGING_DIRECTORY = /^incoming-\d+$/
 
 const unprotectedFileSystems = new WeakMap<FileSystem, FileSystem>()
 const unprotectedFiles = new WeakMap<OpenFile, OpenFile>()
 
-/** Unlinks an event file, if it exists. Throws an AssertionError, and changes nothing, unless the evidence permits it. */
+/** Unlinks an event file if it exists. Throws an AssertionError, and changes nothing, unless the evidence covers the operation. */
 export function unlinkEventFile(fs: FileSystem, path: string, evidence: Evidence): Promise<void> {
   check({ kind: 'unlink', path }, evidence)
   return (unprotectedFileSystems.get(fs) ?? fs).remove(path)
 }
 
-/** Renames `from` over the event file at `path`. Throws like `unlinkEventFile`. The caller fsyncs the directory. */
+/** Renames `from` over the event file at `path`. Throws like `unlinkEventFile`. The caller must fsync the directory. */
 export function replaceEventFile(
   fs: FileSystem,
   { from, path }: { readonly from: string; readonly path: string },
@@ -56,7 +56,7 @@ export function truncateEventFile(file: OpenFile, length: number, evidence: Evid
   return (unprotectedFiles.get(file) ?? file).truncate(length)
 }
 
-/** Decides whether the evidence covers the operation. */
+/** Returns whether the evidence justifies the operation. */
 export function permits(evidence: Evidence, operation: Operation): boolean {
   switch (evidence.kind) {
     case 'staging':
@@ -80,8 +80,8 @@ export function permits(evidence: Evidence, operation: Operation): boolean {
 }
 
 /**
- * Returns a view of the file system that rejects every attempt to unlink, truncate or rename over a file whose name is that of a segment
- * with this suffix, or to rename it to any other kind of name. Only the functions of this module get past it.
+ * Returns a view of the file system that protects segment files with this suffix. It rejects any attempt to unlink, truncate or rename over
+ * such a file, or to rename it to a name that is not a segment name. Only the functions in this module can bypass the protection.
  */
 export function protectEventFiles(fs: FileSystem, suffix: string): FileSystem {
   const isEventFile = (path: string) => parseSegmentFileName(basename(path), suffix) !== undefined
@@ -129,10 +129,10 @@ function protectFile(file: OpenFile): OpenFile {
 function check(operation: Operation, evidence: Evidence): void {
   assert(
     permits(evidence, operation),
-    `Refused to ${operation.kind} ${operation.path}: the evidence ${JSON.stringify(evidence)} does not cover it. Please report this bug`
+    `Refusing to ${operation.kind} ${operation.path}: the evidence ${JSON.stringify(evidence)} does not cover this operation. Please report this bug`
   )
 }
 
 function bypass(action: string, path: string): string {
-  return `Refused to ${action} the event file ${path} without evidence. Please report this bug`
+  return `Refusing to ${action} the event file ${path} without evidence. Please report this bug`
 }

@@ -4,13 +4,14 @@ import type { Settings } from '../kernel/index.js'
 
 const PROPERTY = 'myelin.journal.directory'
 const INHERITED = 'axoniq.axonserver.replication.log-storage-folder'
-/** Can't be the name of a context, which begins with a letter. */
+/** Cannot collide with a context name, because those start with a letter. */
 const BESIDE_STATE = '_journal'
 const JOURNAL_FILE = /^(identity|\d{10}\.journal)$/
 
 /**
- * The directory of the journal. Unless a property sets it, it is beside the state store, so that one volume or backup keeps both. A node
- * that has the directory of earlier versions, `./log`, continues to use it.
+ * Returns the journal directory. Unless a property overrides it, the journal is stored next to the state store, so that one volume or
+ * backup covers both. A node that already has the legacy default directory, `./log`, keeps using it. Throws if both directories contain a
+ * journal.
  */
 export function journalDirectory(settings: Settings): string {
   const earlier = settings.string(PROPERTY)!
@@ -20,11 +21,11 @@ export function journalDirectory(settings: Settings): string {
   if (!holdsJournal(atBeside)) return atEarlier === undefined ? beside : earlier
   if (!holdsJournal(atEarlier)) return beside
   throw new Error(
-    `Both ${earlier} and ${beside} hold a journal, but this node can use only one. Set ${PROPERTY} to the right directory, or move the other directory away`
+    `Both ${earlier} and ${beside} contain a journal, but this node can use only one. Set ${PROPERTY} to the correct directory, or move the other one away`
   )
 }
 
-/** Undefined when the directory does not exist. */
+/** Returns the entries of a directory, or undefined if it does not exist. */
 function namesIn(directory: string): readonly string[] | undefined {
   try {
     return readdirSync(directory)

@@ -1,6 +1,6 @@
 import { token } from '../kernel/index.js'
 
-/** Raft's persistent state of one group. A group of one node keeps term 1, vote 0. */
+/** The persistent Raft state of one group. A single-node group stays at term 1 and vote 0. */
 export interface HardState {
   readonly term: number
   readonly vote: number
@@ -10,125 +10,127 @@ export interface HardState {
 export interface LogEntry {
   readonly index: number
   readonly term: number
-  /** Raft's entry kind: 0 normal, 1 and 2 configuration changes. */
+  /** Raft entry type: 0 for a normal entry, 1 and 2 for configuration changes. */
   readonly kind: number
   readonly data: Buffer
 }
 
-/** A group's part of one batch; atomic. Entries follow each other without a gap. */
+/** One group's share of a batch, applied atomically. The entries must be contiguous. */
 export interface GroupAppend {
   readonly group: number
-  /** Entries replace all that the log holds from the first one's index on (Raft §5.3). May be empty: hard state only. */
+  /** Replaces all stored entries from the index of the first entry onward (Raft §5.3). Empty if only the hard state changes. */
   readonly entries: readonly LogEntry[]
-  /** Always the whole hard state: without it a restarted node could forget its vote, or which entries are committed. */
+  /** The complete hard state. Without it, a restarted node could forget its vote or its commit index. */
   readonly hardState: HardState
 }
 
-/** The last entry that a group's log no longer needs, because a checkpoint contains its effect. */
+/** The last entry that a group's log no longer needs, because a checkpoint covers it. */
 export interface LogCheckpoint {
   readonly index: number
   readonly term: number
 }
 
+/** The state of a group's log as recovered by `LogStorage.open`. */
 export interface RecoveredGroup {
   readonly group: number
   readonly hardState: HardState
-  /** First index that is still stored (checkpoint index + 1 when empty), and last index. */
+  /** Inclusive range of the stored entries. In an empty log, `firstIndex` is the checkpoint index + 1. */
   readonly firstIndex: number
   readonly lastIndex: number
-  /** Message for the operator when the group's log is damaged above its checkpoint. Such a group must refuse to work. */
+  /** Message for the operator if the log is corrupt above its checkpoint. Such a group must not be started. */
   readonly damage?: string
 }
 
 /**
- * The log of all replication groups of a node. A batch costs one gathered write and one sync, whatever the number of groups. Group numbers
- * are unsigned 32-bit, never reused.
+ * The write-ahead log shared by all replication groups of a node. It uses group commit: a batch costs one write and one fsync, regardless
+ * of the number of groups. Group numbers are unsigned 32-bit integers and are never reused.
  */
 export interface LogStorage {
   /**
-   * A number up to 2^32 - 1 that was drawn when the log was created. It tells this log from an empty one in its place. Known after `open`.
-   * Absent or 0 when no other node relies on what the log holds.
+   * A random 32-bit number, chosen when the log was created, that distinguishes this log from an empty replacement. Available after `open`.
+   * Undefined or 0 if no other node depends on the content of the log.
    */
   readonly identity?: number
-  /** True when nothing was ever written to the log before it was opened. */
+  /** Whether the log had never been written to when it was opened. */
   readonly isNew?: boolean
   /**
-   * Reads the stored log. `checkpoints` says for each group which entries are no longer needed: damage that affects only those is just
-   * logged. A torn write at the end is cut. Damage followed by valid records sets `damage` of the affected groups.
+   * Recovers the stored log and returns the state of each group. `checkpoints` gives the entries that each group no longer needs;
+   * corruption that affects only those is merely logged. A torn write at the end is discarded. Corruption that is followed by valid records
+   * sets `corruption` on the affected groups.
    */
   open(checkpoints: ReadonlyMap<number, LogCheckpoint>): Promise<readonly RecoveredGroup[]>
   /**
-   * Resolves when the batch is synced. Batches resolve in the order of the calls, and batches that wait are joined into one write. Rejects
-   * with `StorageFullError` when the disk is full; nothing of the batch is kept then.
+   * Appends a batch and resolves once it is fsynced. Batches resolve in call order, and queued batches are combined into one write. If the
+   * disk is full, rejects with `StorageFullError` and stores nothing from the batch.
    */
   append(batch: readonly GroupAppend[]): Promise<void>
   /**
-   * The error for new work while the disk is full. Work that has already begun is still appended as long as possible, so that its outcome
-   * is known. Each call also makes the storage check for free space again.
+   * Returns the error with which to reject new work while the disk is full, or undefined. Work that is already in flight is still appended
+   * for as long as possible, so that its outcome is known. Each call also triggers a new check for free space.
    */
   refusal?(): StorageFullError | undefined
-  /** Entries from..to (inclusive), at least one if there is any, otherwise at most `bytesMax` of data. */
+  /** Returns the entries from `from` to `to` (inclusive), limited to `bytesMax` bytes of data, but at least one entry if there is any. */
   entries(group: number, from: number, to: number, bytesMax: number): Promise<readonly LogEntry[]>
-  /** Term of an entry from the checkpoint's index up; undefined when not in the log. Synchronous: term runs are in memory. */
+  /** Returns the term of an entry or of the checkpoint, or undefined for any other index. Served from memory. */
   term(group: number, index: number): number | undefined
   firstIndex(group: number): number
   lastIndex(group: number): number
   hardState(group: number): HardState | undefined
-  /** Frees entries up to the checkpoint; files without any needed record are recycled. */
+  /** Discards the entries up to and including the checkpoint. Files without live records are recycled. */
   dropPrefix(group: number, checkpoint: LogCheckpoint): void
   /**
-   * Makes sure that the bytes of dropped entries and of removed groups leave the disk. With `group`, also those of all entries that this
-   * group has so far, once they are dropped. The returned function tells whether they have left, and must be polled. Other groups do not
-   * delay it. A restart forgets the request. Absent when dropped entries leave nothing behind.
+   * Starts erasing the bytes of dropped entries and removed groups from the disk. With `group`, this also covers all current entries of
+   * that group, once they are dropped. Returns a function that must be polled until it reports that the erasure is complete. Other groups
+   * do not delay the erasure. The request does not survive a restart. A log whose dropped entries leave no trace omits this method.
    */
   beginErasure?(group?: number): Promise<() => Promise<boolean>>
-  /** Forgets a group. Entries that are still appended for it are not written. */
+  /** Removes a group. Later appends for the group are ignored. */
   removeGroup(group: number): void
-  /** Accepts entries for a removed group again: this node joins the group once more, with an empty log. */
+  /** Recreates a removed group with an empty log, so that this node can rejoin it. */
   beginGroup(group: number): Promise<void>
   readonly stats: LogStorageStats
   close(): Promise<void>
 }
 
 export interface LogStorageStats {
-  /** Bytes of the records that are still needed. */
+  /** Size of the live records, which are those that are still needed. */
   readonly liveBytes: number
   readonly batches: number
   readonly syncs: number
-  /** The syncs among them that ran in the event loop, and blocked it for a moment. */
+  /** Number of `syncs` that ran on the event loop and briefly blocked it. */
   readonly syncsInLoop?: number
   readonly writtenBytes: number
   readonly queuedBytes: number
-  /** Size of the files that hold records, needed or not. */
+  /** Total size of the log files, including obsolete records. */
   readonly fileBytes?: number
-  /** Bytes of needed entries that were written again, so that their old files could be retired. Part of `writtenBytes`. */
+  /** Size of the live entries that were rewritten so that old files could be retired. Included in `writtenBytes`. */
   readonly carriedBytes?: number
 }
 
-/** The disk is full, or nearly: nothing was written, and the caller may try again when there is free space. */
+/** The disk is full or nearly full. Nothing was written, and the caller can retry once space has been freed. */
 export class StorageFullError extends Error {
   override readonly name = 'StorageFullError'
 }
 
-/** The operating system has refused a file operation, and not for lack of space. After a write or an fsync, the content of the file is unknown. */
+/** A file operation failed for a reason other than lack of space. After a failed write or fsync, the content of the file is unknown. */
 export class StorageIoError extends Error {
   override readonly name = 'StorageIoError'
 }
 
-/** `open` has failed because the file does not exist (ENOENT). */
+/** Thrown by `FileSystem.open` if the file does not exist (ENOENT). */
 export class FileNotFoundError extends StorageIoError {}
 
-/** More data waits than the limit allows: nothing was written, and the caller may try again. */
+/** The write queue is full. Nothing was written, and the caller can retry. */
 export class StorageBusyError extends Error {
   override readonly name = 'StorageBusyError'
 }
 
-/** Data on disk contradicts its own checksums or order. The message says which file, where, and what to do. */
+/** Stored data has failed a checksum or ordering check. The message gives the file, the position and the remedy. */
 export class StorageDamagedError extends Error {
   override readonly name = 'StorageDamagedError'
 }
 
-/** A state from the leader lacks something that this replica has applied. The replica stops, and keeps its own state. */
+/** The state received from the leader lacks something that this replica has applied. The replica stops and keeps its own state. */
 export class ForkedStateError extends Error {
   override readonly name = 'ForkedStateError'
 }

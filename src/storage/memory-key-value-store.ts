@@ -7,7 +7,7 @@ import {
   StoreClosedError
 } from './key-value-store.js'
 
-/** Immutable, so that an iteration over it has a consistent view. Keys are latin1 strings, which sort in the same order as their bytes. */
+/** Immutable, so that each iterator sees a consistent snapshot. Keys are latin1 strings, which sort in the same order as their bytes. */
 interface Table {
   readonly keys: readonly string[]
   readonly values: readonly Buffer[]
@@ -17,7 +17,7 @@ type Changes = Map<string, Buffer | undefined>
 
 const EMPTY: Table = { keys: [], values: [] }
 
-/** Keeps everything in memory: for tests and tools. A batch costs a copy of the table, so few large ones are better than many. */
+/** An in-memory KeyValueStore for tests and tools. Each batch copies the whole table, so prefer a few large batches to many small ones. */
 export class MemoryKeyValueStore implements KeyValueStore {
   readonly info = { engine: 'memory', persistent: false }
   #table = EMPTY
@@ -27,7 +27,7 @@ export class MemoryKeyValueStore implements KeyValueStore {
     this.#isOpen = true
   }
 
-  /** Keeps the data for the next `open`. */
+  /** Closes the store, but retains the data for the next `open`. */
   async close(): Promise<void> {
     this.#isOpen = false
   }
@@ -86,7 +86,7 @@ export class MemoryKeyValueStore implements KeyValueStore {
   }
 
   #assertOpen(): void {
-    if (!this.#isOpen) throw new StoreClosedError('The key-value store in memory is not open')
+    if (!this.#isOpen) throw new StoreClosedError('The in-memory key-value store is not open')
   }
 }
 
@@ -128,7 +128,7 @@ class MemoryBatch implements KeyValueBatch {
   }
 
   #assertUnused(): void {
-    if (this.#isUsed) throw new Error('This batch was already written or discarded: make a new one')
+    if (this.#isUsed) throw new Error('This batch has already been written or discarded: create a new one')
   }
 }
 

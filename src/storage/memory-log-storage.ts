@@ -31,7 +31,7 @@ class MemoryGroup {
 
   append(entries: readonly LogEntry[]): void {
     const first = entries[0]?.index ?? this.lastIndex + 1
-    // Entries at or below the checkpoint are committed and can't change.
+    // Entries at or below the checkpoint are committed and cannot change.
     this.#entries.length = Math.max(0, first - this.firstIndex)
     for (const entry of entries) if (entry.index >= this.firstIndex) this.#entries.push(entry)
   }
@@ -59,12 +59,12 @@ class MemoryGroup {
     const own = this.term(checkpoint.index) ?? checkpoint.term
     this.#entries = this.#entries.slice(checkpoint.index - this.checkpoint.index)
     this.checkpoint = checkpoint
-    // The log had another entry at the checkpoint's index, so the entries after it do not continue the checkpoint.
+    // The log conflicts with the checkpoint, so the entries that follow it are invalid too.
     if (own !== checkpoint.term) this.#entries = []
   }
 }
 
-/** A log in memory, which is lost when the process ends: for tests, and for nodes that keep nothing. */
+/** An in-memory LogStorage, for tests and for nodes without persistent state. */
 export class MemoryLogStorage implements LogStorage {
   readonly #groups = new Map<number, MemoryGroup>()
   readonly #removed = new Set<number>()

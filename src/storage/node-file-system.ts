@@ -19,18 +19,20 @@ import { FileNotFoundError, StorageFullError, StorageIoError } from './log-stora
 const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const
 const DISK_FULL_CODES = new Set(['ENOSPC', 'EDQUOT'])
 const MISSING_CODES = new Set(['ENOENT', 'ENOTDIR'])
-/** EBUSY: another file system is mounted on the directory. */
+/** EBUSY means that another file system is mounted on the directory. */
 const NOT_EMPTY_CODES = new Set(['ENOTEMPTY', 'EEXIST', 'EBUSY'])
-/** Errors of file systems that can't sync directories, such as file shares; Windows returns EPERM. Failing disks return other errors. */
+/**
+ * Returned by file systems that cannot fsync directories, such as network shares (EPERM on Windows). A failing disk returns other codes.
+ */
 const DIRECTORY_SYNC_UNKNOWN_CODES = new Set(['EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EPERM'])
 
-/** The operating system's file system. */
+/** The `FileSystem` implementation for real disks, based on `node:fs`. */
 export class NodeFileSystem implements FileSystem {
   readonly #withoutDirectorySync = new Set<number>()
 
   /**
-   * `onNoDirectorySync` is called once for each file system that can't sync directories: after a power cut, files created or renamed there
-   * may be missing.
+   * `onNoDirectorySync` is called once for each file system that cannot fsync directories. On such a file system, recently created or
+   * renamed files may be missing after a power failure.
    */
   constructor(private readonly onNoDirectorySync: (path: string) => void = () => {}) {}
 
@@ -44,7 +46,7 @@ export class NodeFileSystem implements FileSystem {
       return true
     } catch (error) {
       if (isMissing(error)) return false
-      // A path that this process may not access must not count as missing.
+      // An inaccessible path must not be reported as missing.
       throw translate(path, 'access', error)
     }
   }
@@ -136,7 +138,7 @@ class NodeFile implements OpenFile {
     private readonly handle: FileHandle
   ) {}
 
-  /** The kernel knows the size of an open file, and a trip through the thread pool would cost far more than the question. */
+  /** Uses a synchronous fstat: the kernel already knows the size of an open file, so a trip through the thread pool would cost far more. */
   size(): Promise<number> {
     return inWords(this.path, 'read', async () => fstatSync(this.handle.fd).size)
   }
@@ -214,10 +216,10 @@ class NodeFile implements OpenFile {
   }
 }
 
-/** IOV_MAX of Linux. */
+/** IOV_MAX on Linux. */
 const VECTORS_MAX = 1024
 
-/** The rest of the buffers after the first `bytes` bytes; empty buffers at the front are dropped too. */
+/** Returns the buffers that remain after the first `bytes` bytes, without leading empty buffers. */
 function skip(buffers: readonly Buffer[], bytes: number): readonly Buffer[] {
   let skipped = 0
   for (let i = 0; i < buffers.length; i++) {
@@ -244,15 +246,16 @@ async function inWords<T>(path: string, what: string, operation: () => Promise<T
   }
 }
 
+/** Returns whether a system error is ENOSPC or EDQUOT. */
 export function isDiskFull(error: unknown): boolean {
   return DISK_FULL_CODES.has((error as NodeJS.ErrnoException).code ?? '')
 }
 
 function translate(path: string, what: string, error: unknown): unknown {
   const { message } = error as NodeJS.ErrnoException
-  // A failed sync may have lost data. It must not become a StorageFullError, after which callers try again.
+  // A failed fsync may have lost data, so it must not become a StorageFullError, which callers retry.
   if (what !== 'sync' && isDiskFull(error)) {
-    return new StorageFullError(`The disk of ${path} is full: free some space`, { cause: error })
+    return new StorageFullError(`The disk that holds ${path} is full: free up some space`, { cause: error })
   }
   const Failure = what === 'open' && isMissing(error) ? FileNotFoundError : StorageIoError
   return new Failure(`Cannot ${what} ${path}: ${message}`, { cause: error })

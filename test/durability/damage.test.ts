@@ -38,7 +38,7 @@ t.test('damage in the middle of the journal stops the context that lost an entry
       const { file, position } = placeOf(node, JOURNAL, '.journal', `${HIT}-4/5`)
       damage(file, position)
       const server = await restart(t, node)
-      await refuses(t, server, HIT, /journal of replication group \d+ is damaged/)
+      await refuses(t, server, HIT, /journal of replication group \d+ is corrupt/)
       await servesAll(t, server, NEIGHBOUR)
       await isWarned(t, server, 'localEventStore', `${HIT}.damage`)
     })
@@ -75,7 +75,7 @@ t.test('damage in a full segment fails only the reads that need it', async t => 
       await servesAll(t, server, NEIGHBOUR)
       const client = new EventClient(server.address, HIT)
       t.equal(await client.lastToken(), EVENTS - 1)
-      await t.rejects(client.read(EVENTS), /\[AXONIQ-9000\] Event segment .* is damaged at byte \d+/)
+      await t.rejects(client.read(EVENTS), /\[AXONIQ-9000\] Event segment .* is corrupt at byte \d+/)
       await client.append(`${HIT}-new`, 0, 1)
       client.close()
       await isWarned(t, server, 'localEventStore', `${HIT}.damage`)
@@ -91,7 +91,7 @@ t.test('damage in the active segment below the checkpoint stops its context', as
       const { file, position } = placeOf(node, `data/${HIT}`, '.events', `${HIT}-13/5`)
       damage(file, position)
       const server = await restart(t, node)
-      await refuses(t, server, HIT, /Event segment .* is damaged at byte \d+/)
+      await refuses(t, server, HIT, /Event segment .* is corrupt at byte \d+/)
       await servesAll(t, server, NEIGHBOUR)
       await isWarned(t, server, 'localEventStore', `${HIT}.damage`)
     })
@@ -248,7 +248,7 @@ async function wholeOrRefused(t: Test, made: string, damage: (node: string) => v
       t.equal((await client.read(EVENTS)).length, EVENTS)
     } catch (error) {
       const { details } = error as { details?: string }
-      t.match(details, /\[AXONIQ-9000\] .*(damaged).*[Rr]estore/, `${context} refuses: ${details}`)
+      t.match(details, /\[AXONIQ-9000\] .*(damaged|corrupt).*[Rr]estore/, `${context} refuses: ${details}`)
       await isWarned(t, server, 'localEventStore', `${context}.damage`)
     } finally {
       client.close()

@@ -31,9 +31,9 @@ t.test(
     }
     const second = ServerProcess.launch({ directory: server.directory, properties })
     t.equal(await second.exited, 1)
-    t.match(second.output, /Process \d+ uses .* already/)
+    t.match(second.output, /Process \d+ is already using /)
     await client.append('one', 1, 1)
     await server.stop()
-    t.notMatch(server.output, /cannot be renewed/)
+    t.notMatch(server.output, /failed to renew the directory lock/)
   }
 )

@@ -37,7 +37,7 @@ t.test('a state store that lost every checkpoint is not taken for a new node', a
   const node = StoreFixture.unopened({ ...options, store: new MemoryKeyValueStore() })
   await t.rejects(node.cluster.open(), {
     code: 'AXONIQ-9000',
-    message: /group 0 is damaged: entries 1 to \d+ are missing, and the state store does not contain them/
+    message: /group 0 is corrupt: entries 1 to \d+ are missing, and the state store does not contain them/
   } as never)
   await node.eventStore.close()
   t.same(eventFiles(options.directory), before)
@@ -47,7 +47,7 @@ t.test('when the state store has lost its newest checkpoint, the affected contex
   const options = await lived(t)
   const store = await stateOfFirstLife(t)
   const node = await StoreFixture.open({ ...options, store })
-  t.match(node.eventStore.refused.get('default'), /group 1 is damaged: entries \d+ to \d+ are missing/)
+  t.match(node.eventStore.refused.get('default'), /group 1 is corrupt: entries \d+ to \d+ are missing/)
   t.throws(() => node.store, { code: 'AXONIQ-9000' } as never)
   await node.eventStore.close()
 })
@@ -87,7 +87,7 @@ t.test(
     writeFileSync(file, bytes)
     const node = await StoreFixture.open(options)
     t.equal(node.store.damage, undefined)
-    await t.rejects(node.readAggregate('a1/2'), { code: 'AXONIQ-9000', message: /is damaged/ } as never)
+    await t.rejects(node.readAggregate('a1/2'), { code: 'AXONIQ-9000', message: /is corrupt/ } as never)
     t.match(node.store.damage, /is damaged/)
     t.equal((await node.readAggregate('a2/0')).length, 1, 'undamaged events can be read')
     await node.eventStore.close()

@@ -160,11 +160,11 @@ t.test('event files that are gone, older or from another node are refused', asyn
   await node.eventStore.checkpointer.run()
   await kill(node)
   exchange(eventsOf(older), copy)
-  await refuses(t, older, /the file ends here, the checkpoint says/)
+  await refuses(t, older, /the file is truncated; the checkpoint expects/)
 
   const [options, other] = [await killed(t), await killed(t, 3, 2, 'other')]
   exchange(eventsOf(options), eventsOf(other))
-  await refuses(t, options, /is damaged|not those that the journal/)
+  await refuses(t, options, /is corrupt|not those that the journal/)
 })
 
 t.test('a state store that is missing for one start does no harm', async t => {

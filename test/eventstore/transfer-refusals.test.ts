@@ -51,7 +51,7 @@ t.test('a changed piece is detected before anything is installed', async t => {
       }
     }
   }
-  await t.rejects(receive(falsified, joined), { message: /is damaged/ })
+  await t.rejects(receive(falsified, joined), { message: /is corrupt/ })
   source.release()
   t.equal(joined.store.lastToken(), -1)
   await move(leader, joined)

@@ -84,7 +84,7 @@ t.test('segments that have another size or are damaged are replaced by those of 
   fs.flipBit(active, 100, 3)
   await t.rejects(
     move(leader, own),
-    { message: /is damaged/ },
+    { message: /is corrupt/ },
     'data that was copied from an own file is checked'
   )
   await move(leader, own)

@@ -23,7 +23,7 @@ const disks: [string, () => Promise<{ fs: FileSystem; root: string; remove: () =
 ]
 
 for (const [name, make] of disks) {
-  t.test(`${name} keeps the contract of the file system port`, async t => {
+  t.test(`${name} satisfies the FileSystem contract`, async t => {
     const { fs, root, remove } = await make()
     t.teardown(remove)
     await fs.createDirectory(join(root, 'a/b'))
@@ -60,7 +60,7 @@ for (const [name, make] of disks) {
   })
 }
 
-t.test('openIfExists works with the file system of a plugin, which has its own errors', async t => {
+t.test("openIfExists works with a plugin's file system that throws its own error types", async t => {
   const disk = new FaultyFileSystem({ seed: 1 })
   disk.put('/present', Buffer.from('content'))
   const fs: FileSystem = { ...disk.attach(), open: () => Promise.reject(new Error('refused')) }
@@ -98,7 +98,7 @@ t.test(
   }
 )
 
-t.test('NodeFileSystem reports a directory that it may not read, instead of an empty one', async t => {
+t.test('NodeFileSystem reports an unreadable directory as an error, not as empty', async t => {
   const root = unprivilegedDirectory(t)
   const fs = new NodeFileSystem()
   mkdirSync(join(root, 'closed'), { mode: 0 })
@@ -114,7 +114,7 @@ t.test('NodeFileSystem reports a directory that it may not read, instead of an e
 })
 
 t.test(
-  'NodeFileSystem continues without syncing directories if that is not possible, and reports it once',
+  'NodeFileSystem continues if it cannot fsync directories, and reports that once',
   { skip: process.platform !== 'linux' && 'only Linux has /proc' },
   async t => {
     const told: string[] = []
@@ -129,7 +129,7 @@ t.test(
 t.test('FaultyFileSystem', async t => {
   const content = Buffer.alloc(3000, 1)
 
-  t.test('keeps synced data and loses or tears the rest, identically for the same seed', async t => {
+  t.test('keeps fsynced data and loses or tears the rest, deterministically for a given seed', async t => {
     const outcomes = new Set<string>()
     const isTornWithinSector: boolean[] = []
     for (let seed = 1; seed <= 200; seed++) {
@@ -156,7 +156,7 @@ t.test('FaultyFileSystem', async t => {
     t.ok(isTornWithinSector.some(Boolean))
   })
 
-  t.test('sometimes loses a file whose directory was not synced', async t => {
+  t.test('sometimes loses a file whose directory was not fsynced', async t => {
     let lost = 0
     for (let seed = 1; seed <= 50; seed++) {
       const fs = new FaultyFileSystem({ seed })
@@ -169,7 +169,7 @@ t.test('FaultyFileSystem', async t => {
     t.ok(lost > 5 && lost < 45, `${lost} of 50`)
   })
 
-  t.test('refuses operations on files and by processes from before a crash', async t => {
+  t.test('rejects operations through handles from before a crash', async t => {
     const fs = new FaultyFileSystem({ seed: 1 })
     const process = fs.attach()
     const file = await process.open('/d/f', 'create')
@@ -178,7 +178,7 @@ t.test('FaultyFileSystem', async t => {
     await t.rejects(process.open('/d/g', 'create'), { name: 'CrashedError' })
   })
 
-  t.test('simulates a crash at the n-th operation, errors, a full disk and flipped bits', async t => {
+  t.test('simulates a crash at the nth operation, I/O errors, a full disk and bit flips', async t => {
     const fs = new FaultyFileSystem({ seed: 1, spaceBytes: 5000 })
     const file = await fs.open('/d/f', 'create')
     await file.write([content], 0)

@@ -22,7 +22,7 @@ const journaled = (length: number): Evidence => ({
 const attested = (required: number, ...nodes: string[]): Evidence => ({ kind: 'attested', nodes, required })
 const expired = (nextToken: number): Evidence => ({ kind: 'expired', nextToken, deletedBefore: 20 })
 
-t.test('evidence covers only what it proves', async t => {
+t.test('evidence permits only the operations that it justifies', async t => {
   const cases: [string, Evidence, Parameters<typeof permits>[1], boolean][] = [
     ['a staged file', { kind: 'staging' }, unlink(pathOf(10, '/events/orders/incoming-3')), true],
     ['a file of the replica is not staged', { kind: 'staging' }, unlink(), false],
@@ -30,24 +30,24 @@ t.test('evidence covers only what it proves', async t => {
     ['a byte below the checkpoint', journaled(500), truncate(499), false],
     ['a segment above the checkpoint', journaled(500), unlink(pathOf(12)), true],
     ['the checkpointed segment', journaled(500), unlink(), false],
-    ['a segment without a checkpointed byte', journaled(0), unlink(), true],
+    ['a segment with no checkpointed bytes', journaled(0), unlink(), true],
     ['a sealed segment', journaled(0), unlink(pathOf(0)), false],
-    ['replacing by a successor', { kind: 'successor' }, replace, true],
-    ['a successor is no reason to truncate', { kind: 'successor' }, truncate(0), false],
+    ['replacement by a successor', { kind: 'successor' }, replace, true],
+    ['a successor does not justify truncation', { kind: 'successor' }, truncate(0), false],
     ['enough attestations', attested(2, 'a', 'b'), unlink(), true],
     ['too few attestations', attested(2, 'a'), unlink(), false],
-    ['one node counts once', attested(2, 'a', 'a'), unlink(), false],
-    ['no attestation is never enough', attested(0), replace, false],
+    ['a duplicate node counts once', attested(2, 'a', 'a'), unlink(), false],
+    ['zero attestations are never enough', attested(0), replace, false],
     ['a segment of deleted events', expired(20), unlink(), true],
     ['a segment with a remaining event', expired(21), unlink(), false],
-    ['an order to delete', { kind: 'ordered' }, unlink(), true],
-    ['an order to delete is none to replace', { kind: 'ordered' }, replace, false]
+    ['a deletion by an operator', { kind: 'ordered' }, unlink(), true],
+    ['a deletion by an operator does not justify a replacement', { kind: 'ordered' }, replace, false]
   ]
   for (const [name, evidence, operation, expected] of cases)
     t.equal(permits(evidence, operation), expected, name)
 })
 
-t.test('only the gate destroys event files on a protected file system', async t => {
+t.test('a protected file system lets event files be destroyed only with evidence', async t => {
   const fs = protectEventFiles(new FaultyFileSystem({ seed: 1 }), '.events')
   await fs.createDirectory('/events/orders')
   const create = async (path: string) => {
@@ -58,11 +58,11 @@ t.test('only the gate destroys event files on a protected file system', async t 
   const file = await create(pathOf(10))
   await create('/events/orders/other')
 
-  await t.rejects(fs.remove(pathOf(10)), /Refused to unlink/)
-  await t.rejects(fs.rename('/events/orders/other', pathOf(10)), /Refused to replace/)
-  await t.rejects(fs.rename(pathOf(10), '/events/orders/hidden'), /Refused to hide/)
-  await t.rejects(file.truncate(0), /Refused to truncate/)
-  t.throws(() => unlinkEventFile(fs, pathOf(10), { kind: 'staging' }), /does not cover it/)
+  await t.rejects(fs.remove(pathOf(10)), /Refusing to unlink/)
+  await t.rejects(fs.rename('/events/orders/other', pathOf(10)), /Refusing to replace/)
+  await t.rejects(fs.rename(pathOf(10), '/events/orders/hidden'), /Refusing to hide/)
+  await t.rejects(file.truncate(0), /Refusing to truncate/)
+  t.throws(() => unlinkEventFile(fs, pathOf(10), { kind: 'staging' }), /does not cover this operation/)
   t.equal(await file.size(), 600)
 
   await truncateEventFile(file, 500, journaled(500))

@@ -10,15 +10,15 @@ t.test('the journal is stored next to the state store, or in ./log if that exist
   const [beside, earlier] = [join(directory, 'state/_journal'), join(directory, 'log')]
   t.equal(journalDirectory(settings), beside)
   mkdirSync(earlier)
-  t.equal(journalDirectory(settings), earlier, 'earlier versions needed ./log, so it was created by hand')
+  t.equal(journalDirectory(settings), earlier, 'earlier versions required ./log, so it was created manually')
   mkdirSync(beside, { recursive: true })
   writeFileSync(join(beside, 'identity'), '')
   t.equal(journalDirectory(settings), beside, './log was created for another purpose after the journal')
   writeFileSync(join(earlier, '0000000001.journal'), '')
-  t.throws(() => journalDirectory(settings), { message: /Both .* hold a journal/ })
+  t.throws(() => journalDirectory(settings), { message: /Both .* contain a journal/ })
 })
 
-t.test('a property overrides the directory of the journal', async t => {
+t.test('a property overrides the journal directory', async t => {
   const directory = t.testdir({ log: { identity: '' } })
   for (const name of ['myelin.journal.directory', 'axoniq.axonserver.replication.log-storage-folder'])
     t.equal(journalDirectory(settingsFrom({ [name]: 'fast' }, directory)), join(directory, 'fast'))

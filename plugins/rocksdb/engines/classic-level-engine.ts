@@ -10,7 +10,7 @@ import {
   WRITE_BUFFER_BYTES
 } from '../engine.js'
 
-/** What the package `classic-level` exports. */
+/** The exports of the `classic-level` package. */
 export interface ClassicLevelLibrary {
   readonly ClassicLevel: new (location: string, options: object) => Database
 }
@@ -32,10 +32,10 @@ interface Batch {
   write(options: object): Promise<void>
 }
 
-/** Sorts before all stored keys. Compacting the range from this key to itself therefore only writes the write buffer to a table. */
+/** Sorts before all stored keys, so compacting the range that contains only this key merely flushes the memtable. */
 const NO_KEY = Buffer.of(0)
 
-/** `classic-level` does all work in the thread pool. LevelDB does not verify the checksums of blocks that it reads. */
+/** Adapter for `classic-level`, which does all its work in the thread pool. LevelDB does not verify block checksums on reads. */
 export class ClassicLevelEngine implements Engine {
   readonly #database: Database
   #hasUnsynced = false
@@ -84,8 +84,8 @@ export class ClassicLevelEngine implements Engine {
   }
 
   /**
-   * LevelDB syncs only its current log file, but the previous one may hold batches that were not synced. So these batches are written to a
-   * table first. If that fails, LevelDB refuses the write.
+   * LevelDB fsyncs only its current log file, but the previous one may hold batches that were never fsynced. A synchronous write therefore
+   * flushes the memtable first. If the flush fails, LevelDB rejects the write.
    */
   async #write(batch: Batch, sync: boolean): Promise<void> {
     if (sync && this.#hasUnsynced) await this.#database.compactRange(NO_KEY, NO_KEY)

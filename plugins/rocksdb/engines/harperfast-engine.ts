@@ -9,22 +9,25 @@ import {
   SHORT_KEY_BYTES_MAX
 } from './harperfast-database.js'
 
-/** A change without a value deletes its key. */
+/** A put, or a delete if there is no value. */
 type Change = readonly [key: Buffer, value?: Buffer]
 
-/** A transaction is filled on the event loop, in slices of a few milliseconds. */
+/** Transactions are built on the event loop, in slices of a few milliseconds. */
 const SLICE_CHANGES_MAX = 500
 const SLICE_BYTES_MAX = 1024 * 1024
 
-/** The library shares a database that one process opens twice; the other engines refuse that. */
+/** The library allows a process to open the same database twice. The other engines reject that, so this adapter does too. */
 const openLocations = new Set<string>()
 const halfClosedLocations = new Set<string>()
 
-/** After a full disk, RocksDB looks for free space every 5 s, and refuses to flush until it has found some. */
+/** After the disk has been full, RocksDB polls for free space every 5 s, and refuses to flush until it finds some. */
 const CLOSE_ATTEMPTS_MAX = 100
 const CLOSE_RETRY_MS = 100
 
-/** `@harperfast/rocksdb-js` commits, syncs and reads keys from disk in other threads. It iterates on the event loop, a page at a time. */
+/**
+ * Adapter for `@harperfast/rocksdb-js`. Commits, fsyncs and point reads from disk run in other threads. Iterators run on the event loop,
+ * one page at a time.
+ */
 export class HarperfastEngine implements Engine {
   readonly #location: string
   #database!: HarperfastDatabase
@@ -36,16 +39,16 @@ export class HarperfastEngine implements Engine {
     this.#location = realpathSync(location)
   }
 
-  /** Always creates a missing database. `readMarker` has refused a store whose files are gone. */
+  /** Always creates a missing database. `readMarker` has already rejected a store whose files have disappeared. */
   async open(): Promise<void> {
     if (halfClosedLocations.has(this.#location)) await this.#finishClose()
     if (openLocations.has(this.#location))
-      throw Object.assign(new Error(`${this.#location} is open already`), { code: 'LEVEL_LOCKED' })
+      throw Object.assign(new Error(`${this.#location} is already open`), { code: 'LEVEL_LOCKED' })
     this.#database = openDatabase(this.library, this.#location)
     openLocations.add(this.#location)
   }
 
-  /** Closing flushes the write buffer, which fails after a full disk. The library keeps the database then, and `open` finishes the close. */
+  /** Closing flushes the memtable, which fails on a full disk. The library then keeps the database open, and `open` completes the close. */
   async close(): Promise<void> {
     openLocations.delete(this.#location)
     halfClosedLocations.add(this.#location)
@@ -53,7 +56,7 @@ export class HarperfastEngine implements Engine {
     halfClosedLocations.delete(this.#location)
   }
 
-  /** The library can read a long key only by itself. */
+  /** The library can read long keys only one at a time. */
   async getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
     if (keys.every(key => key.length <= SHORT_KEY_BYTES_MAX)) return this.#database.getManyBinary(keys)
     const values: (Buffer | undefined)[] = []
@@ -61,7 +64,7 @@ export class HarperfastEngine implements Engine {
     return values
   }
 
-  /** The transaction begins only at `write`, which runs alone. Two open transactions with a common key would conflict. */
+  /** The transaction starts only in `write`, which is serialized, because two open transactions that share a key would conflict. */
   batch(): EngineBatch {
     const changes: Change[] = []
     return {
@@ -77,7 +80,7 @@ export class HarperfastEngine implements Engine {
 
   iterator({ gte, lt, reverse = false, limit }: KeyRange): EngineIterator {
     const [start, end] = reverse ? [lt, lowerBound(gte)] : [lowerBound(gte), lt]
-    // In both directions, `exclusiveStart` is about the lower bound and `inclusiveEnd` about the upper one.
+    // In both directions, `exclusiveStart` refers to the lower bound and `inclusiveEnd` to the upper bound.
     const range = { start, end, reverse, limit, exclusiveStart: false, inclusiveEnd: false }
     const entries = this.#database.getRange(range)[Symbol.iterator]()
     let isFirstPage = true
@@ -100,7 +103,7 @@ export class HarperfastEngine implements Engine {
     }
   }
 
-  /** The library estimates only numbers of keys, so the range gets its share of the whole size. */
+  /** The library estimates only key counts, so this prorates the total size by the number of keys in the range. */
   async approximateSize({ gte, lt }: KeyRange): Promise<number> {
     const { count } = this.#database.estimateCount({ start: lowerBound(gte), end: lt })
     const keys = this.#database.getDBIntProperty('rocksdb.estimate-num-keys') ?? 0
@@ -112,7 +115,7 @@ export class HarperfastEngine implements Engine {
     return this.#database.compact({ start: lowerBound(gte), end: lt })
   }
 
-  /** `shutdown` is the only way to repeat a close. It closes all databases of the process, and a node has only this one. */
+  /** `shutdown` is the only way to retry a close. It closes every database in the process, but a node has only this one. */
   async #finishClose(): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
@@ -127,8 +130,8 @@ export class HarperfastEngine implements Engine {
   }
 
   /**
-   * Empties `changes` while it fills the transaction, so that a large batch is not in memory twice. A failed transaction can't be aborted;
-   * it ends with the database, which the store closes before it writes again.
+   * Empties `changes` while building the transaction, so that a large batch is not held in memory twice. A failed transaction cannot be
+   * aborted. It is released with the database, which the store closes before it writes again.
    */
   async #commit(changes: Change[]): Promise<void> {
     const transaction = new this.library.Transaction(this.#database.store, { disableSnapshot: true })
@@ -147,7 +150,7 @@ export class HarperfastEngine implements Engine {
   }
 }
 
-/** The library refuses an empty bound. No key is empty, so the smallest key gives the same range. */
+/** The library rejects an empty bound. Keys are never empty, so the smallest possible key is equivalent. */
 function lowerBound(gte: Buffer): Buffer {
   return gte.length === 0 ? Buffer.of(0) : gte
 }

@@ -12,7 +12,7 @@ import {
 
 type Callback<T> = (error: Error | null | undefined, value: T) => void
 
-/** The part of abstract-leveldown 7 that `rocksdb` 5 offers. */
+/** The subset of the abstract-leveldown 7 API that `rocksdb` 5 implements. */
 export interface Leveldown {
   open(options: object, callback: Callback<void>): void
   close(callback: Callback<void>): void
@@ -35,7 +35,7 @@ interface LeveldownIterator {
   end(callback: Callback<void>): void
 }
 
-/** `rocksdb` 5 uses callbacks and does all work in the thread pool. */
+/** Adapter for `rocksdb` 5, which uses callbacks and does all its work in the thread pool. */
 export class LeveldownEngine implements Engine {
   constructor(private readonly database: Leveldown) {}
 
@@ -48,7 +48,7 @@ export class LeveldownEngine implements Engine {
     return promised(done => this.database.close(done))
   }
 
-  /** Does not use `get`, where only the message of the error tells a missing key from a failure. */
+  /** Avoids the binding's `get`, where only the error message distinguishes a missing key from a failure. */
   getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
     return promised(done => this.database.getMany(keys, done))
   }
@@ -80,7 +80,7 @@ export class LeveldownEngine implements Engine {
   }
 }
 
-/** Uses one promise per page, not per entry: the binding reads ahead, so most calls of `next` only take an entry from its cache. */
+/** Uses one promise per page rather than per entry. The binding reads ahead, so most calls to `next` are served from its cache. */
 function readPage(iterator: LeveldownIterator, entriesMax: number): Promise<readonly Entry[]> {
   return new Promise((resolve, reject) => {
     const page: Entry[] = []

@@ -1,6 +1,6 @@
 import type { JournalRecord } from './record-format.js'
 
-/** The records of one call, and the callbacks for its result. */
+/** The records of one append call, with the callbacks that settle its promise. */
 export class PendingBatch {
   readonly bytes: number
   readonly entries: number
@@ -27,14 +27,14 @@ export interface AppendQueueLimits {
   readonly writeEntriesMax: number
 }
 
-/** Batches in the order of the calls. The bytes of a batch count until its caller has the result. */
+/** A FIFO queue of batches waiting for group commit. A batch counts toward the size limit until it is settled. */
 export class AppendQueue {
   #waiting: PendingBatch[] = []
   #bytes = 0
 
   constructor(private readonly limits: AppendQueueLimits) {}
 
-  /** Bytes of the batches that wait or are being written. */
+  /** Total size of the batches that are queued or being written. */
   get bytes(): number {
     return this.#bytes
   }
@@ -43,7 +43,7 @@ export class AppendQueue {
     return this.#waiting.length === 0
   }
 
-  /** A batch larger than the limit is accepted when no other batch waits or is being written. */
+  /** Returns whether a batch of this size can be queued. An oversized batch is accepted if no other batch is queued or being written. */
   hasRoom(bytes: number): boolean {
     return this.#bytes === 0 || this.#bytes + bytes <= this.limits.queueBytesMax
   }
@@ -53,7 +53,7 @@ export class AppendQueue {
     this.#bytes += batch.bytes
   }
 
-  /** The batches for the next write: as many as its limits allow, but at least one. */
+  /** Dequeues the batches for the next write: as many as the write limits allow, but at least one. */
   take(): PendingBatch[] {
     let bytes = 0
     let entries = 0
@@ -67,6 +67,7 @@ export class AppendQueue {
     return this.#waiting.splice(0, count)
   }
 
+  /** Stops counting a settled batch toward the size limit. */
   answered(batch: PendingBatch): void {
     this.#bytes -= batch.bytes
   }

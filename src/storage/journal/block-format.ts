@@ -1,9 +1,9 @@
 import { crc32 } from 'node:zlib'
 
 /**
- * A journal file is a sequence of 32 KiB blocks. A record is cut into fragments at block borders, so that a reader finds the next record
- * after damage. Fragment: `u32 crc, u16 length, u8 type, bytes`. The checksum is seeded with the file's serial number and the block number,
- * so fragments from an earlier use of a recycled file are never valid.
+ * A journal file is a sequence of 32 KiB blocks, as in RocksDB's write-ahead log. Records are split into fragments at block boundaries, so
+ * that a reader can find the next record after corruption. A fragment is `u32 crc, u16 length, u8 type, bytes`. The checksum is seeded with
+ * the file's serial number and the block number, so stale fragments in a recycled file are never valid.
  */
 export const BLOCK_BYTES = 32 * 1024
 export const FRAGMENT_HEADER_BYTES = 7
@@ -16,26 +16,26 @@ export function fragmentChecksum(serial: number, block: number, type: number, by
   return crc32(bytes, (Math.imul(serial, 0x9e3779b1) ^ Math.imul(block + 1, 0x85ebca6b) ^ type) >>> 0)
 }
 
-/** Free bytes for a fragment in the rest of the block. 0 when only a header or less fits: those bytes stay zero. */
+/** Returns the bytes left in the block at `position`, or 0 if at most a fragment header would fit. Those last bytes are zero padding. */
 export function roomInBlock(position: number): number {
   const room = BLOCK_BYTES - (position % BLOCK_BYTES)
   return room <= FRAGMENT_HEADER_BYTES ? 0 : room
 }
 
-/** Upper bound of the bytes that a record of this length needs in a file, wherever it begins. */
+/** Returns an upper bound on the encoded size of a record of this length, wherever in a block it starts. */
 export function encodedBytesMax(length: number): number {
   const perBlock = BLOCK_BYTES - FRAGMENT_HEADER_BYTES
   return length + (Math.ceil(length / perBlock) + 2) * (FRAGMENT_HEADER_BYTES * 2)
 }
 
 export interface WrittenRecord {
-  /** Byte of the file at which the first fragment begins. */
+  /** File offset of the first fragment. */
   readonly position: number
-  /** First byte after the last fragment. */
+  /** File offset just past the last fragment. */
   readonly end: number
 }
 
-/** Encodes the records of one write, which begins at byte `start` of a file. `target` must be large enough for them. */
+/** Encodes the records of one write, which starts at file offset `start`, into `target`. The caller must make `target` large enough. */
 export class BlockWriter {
   readonly #target: Buffer
   #length = 0
@@ -48,7 +48,7 @@ export class BlockWriter {
     this.#target = target
   }
 
-  /** Byte of the file at which the next fragment begins. */
+  /** File offset of the next fragment. */
   get position(): number {
     return this.start + this.#length
   }

@@ -8,14 +8,15 @@ import {
 import { RECORD_SERIAL_AT } from './record-format.js'
 
 const TYPE_AT = 6
-/** Offset of the file's serial number in the first fragment of a record, unless the block ends before it. */
+/** Offset of the file's serial number within a record's first fragment, unless the block ends before that offset. */
 const SERIAL_AT = FRAGMENT_HEADER_BYTES + RECORD_SERIAL_AT
 const SERIAL_END = SERIAL_AT + 4
 const EMPTY_BLOCK = Buffer.alloc(BLOCK_BYTES)
 
+/** The result of reading at one position of a journal file. */
 export type Found =
   | { readonly kind: 'record'; readonly position: number; readonly end: number; readonly bytes: Buffer }
-  /** No valid record here. Whether this is the end or damage depends on what follows. */
+  /** There is no valid record here. What follows determines whether this is the end of the log or corruption. */
   | { readonly kind: 'invalid'; readonly position: number }
   | { readonly kind: 'endOfFile'; readonly position: number }
 
@@ -25,7 +26,7 @@ interface Fragment {
   readonly end: number
 }
 
-/** Reads the records of a journal file, or of a part of it that begins at a block. Positions are bytes of the file. */
+/** Reads records from a journal file, or from a slice of it that starts at file offset `start`. All positions are file offsets. */
 export class BlockReader {
   readonly #end: number
 
@@ -37,7 +38,7 @@ export class BlockReader {
     this.#end = start + bytes.length
   }
 
-  /** The record that begins at `position`. */
+  /** Reads the record that starts at `position`. */
   read(position: number): Found {
     const pieces: Buffer[] = []
     let at = skipPadding(position)
@@ -66,8 +67,8 @@ export class BlockReader {
   }
 
   /**
-   * The next valid record that begins after `position`. It may begin at any byte, because damage may have destroyed the lengths that lead
-   * from one fragment to the next. The rest of a damaged record is skipped.
+   * Returns the first valid record that starts after `position`, skipping the rest of a corrupt record. Every offset is a candidate,
+   * because corruption may have destroyed the lengths that lead from one fragment to the next.
    */
   findAfter(position: number): (Found & { kind: 'record' }) | undefined {
     let isLedHere = false
@@ -82,12 +83,12 @@ export class BlockReader {
     return undefined
   }
 
-  /** The next byte of this block at which a record may begin, or else the start of the next block that is not empty. */
+  /** Returns the next offset in this block at which a record could start, or else the start of the next non-empty block. */
   #nextCandidate(from: number): number {
     if (from % BLOCK_BYTES === 0) return this.#behindEmptyBlocks(from)
     const { bytes, start } = this
     const blockEnd = Math.min(from - (from % BLOCK_BYTES) + BLOCK_BYTES, this.#end) - start
-    // A recycled file is full of old records, and each start after a crash searches them, so this uses the fast native `indexOf`.
+    // A recycled file is full of stale records that every crash recovery has to search, so use the fast native `indexOf`.
     const serial = Buffer.allocUnsafe(4)
     serial.writeUInt32BE(this.serial)
     const found = bytes.subarray(from - start + SERIAL_AT, blockEnd).indexOf(serial)
@@ -98,7 +99,7 @@ export class BlockReader {
     return this.#behindEmptyBlocks(blockEnd + start)
   }
 
-  /** Skips blocks of zeros: a prepared file has them after its last record, and each start after a crash searches the whole file. */
+  /** Skips all-zero blocks. A preallocated file has them after its last record, and crash recovery searches the whole file. */
   #behindEmptyBlocks(from: number): number {
     let at = from - this.start
     while (
@@ -117,7 +118,7 @@ export class BlockReader {
     return found.kind === 'record' ? found : undefined
   }
 
-  /** A cheap check that avoids computing checksums for bytes that only look like a fragment. */
+  /** A cheap precheck that avoids computing checksums for bytes that only look like a fragment. */
   #mayBegin(position: number): boolean {
     const serialAt = position - this.start + SERIAL_AT
     const isShort = roomInBlock(position) < SERIAL_END

@@ -12,14 +12,14 @@ export interface CarryForwardParts {
   readonly groups: ReadonlyMap<number, GroupIndex>
   readonly reader: EntryReader
   readonly writer: JournalWriter
-  /** Runs a task while nothing else is written, and then retires the files that are free. */
+  /** Runs a task while no other write is in progress, and then retires obsolete files. */
   readonly betweenWrites: (task: () => Promise<void>) => Promise<void>
-  /** myelin.journal.segment-size */
+  /** Size of a journal file (`myelin.journal.segment-size`). */
   readonly fileBytes: number
   readonly log: Logger
 }
 
-/** Consecutive entries of a group, as they were read. */
+/** Consecutive entries of one group, with the group's state at the time they were read. */
 interface Piece {
   readonly number: number
   readonly group: GroupIndex
@@ -30,23 +30,23 @@ interface Piece {
 
 const PIECES_PER_FILE = 16
 const PIECE_ENTRIES_MAX = 16_384
-/** Files of unneeded records that are tolerated on top of as many bytes as are needed. */
+/** How many files' worth of obsolete records are tolerated, on top of an amount equal to the live data. */
 const SLACK_FILES = 3
 
 /**
- * Copies the entries that hold back the oldest file to the end of the journal, so that a group without checkpoints does not keep the
- * records of all others on disk (ADR 30). Entries are read in the background; appends wait for one write of bounded size at a time.
+ * Copies the live entries that pin the oldest file to the end of the journal, so that a group that never checkpoints does not keep every
+ * other group's records on disk (ADR 30). Entries are read in the background, and an append waits for at most one bounded write.
  */
 export class CarryForward {
   carriedBytes = 0
-  /** An erasure waits for the files below this serial number. */
+  /** Files below this serial number must be freed, because an erasure is waiting for them. */
   erasingBelow = 0
-  /** A round has failed. The next checkpoint or check of an erasure clears this, so that a lasting failure is no busy loop. */
+  /** Set after a failed round, to avoid a busy loop on a persistent failure. The next checkpoint or erasure poll clears it. */
   isPaused = false
-  /** The next round waits until the journal has written this much, so that copies never outnumber new records. */
+  /** The next round waits until the journal has written this many bytes, so that copies never exceed new records in volume. */
   #notBeforeWrittenBytes = 0
   #warnedAtSerial = 0
-  /** The current round. It ends when it has passed the files that were there at its beginning, or is no longer needed. */
+  /** The current round. It stops once it has processed the files that existed when it started, or is no longer needed. */
   #running: Promise<void> | undefined
   #isStopped = false
 
@@ -81,7 +81,7 @@ export class CarryForward {
     this.#notBeforeWrittenBytes = writer.writtenBytes + this.carriedBytes - carriedBefore
   }
 
-  /** The oldest file with needed entries, if they are to be carried now. */
+  /** Returns the serial number of the oldest file with live entries, if they should be carried forward now. */
   #nextSerial(below: number): number | undefined {
     const { groups, files, writer, fileBytes } = this.parts
     let oldest = below
@@ -91,14 +91,14 @@ export class CarryForward {
       liveBytes += group.entryBytes
     }
     if (this.#isStopped || oldest === below) return undefined
-    // The reserve is for appends that have begun. It is spent on a copy only if one step frees all files.
+    // The reserve is meant for in-flight appends. Spend it on a copy only if a single step frees every file.
     if (writer.isFull && liveBytes > fileBytes / PIECES_PER_FILE) return undefined
     const isWasteful = files.bytesFrom(oldest) > 2 * liveBytes + SLACK_FILES * fileBytes
     const isPaidFor = writer.writtenBytes >= this.#notBeforeWrittenBytes
     return oldest < this.erasingBelow || (isWasteful && isPaidFor) ? oldest : undefined
   }
 
-  /** One piece of each group that needs the file, until there is enough for one write. */
+  /** Reads one chunk from each group that pins the file, until there is enough for one write. */
   async #read(serial: number): Promise<Piece[]> {
     const bytesMax = this.parts.fileBytes / PIECES_PER_FILE
     const pieces: Piece[] = []
@@ -114,9 +114,9 @@ export class CarryForward {
     return pieces
   }
 
-  /** Goes on into newer files: a piece that reaches the end of the log is an ordinary record, which release 0.3.0 can read too. */
+  /** Continues into newer files, because a chunk that reaches the end of the log becomes an ordinary record that release 0.3.0 can read. */
   async #readPiece(number: number, group: GroupIndex, first: number, bytesMax: number): Promise<Piece> {
-    assert(group.runOf(first) !== undefined, `group ${number} keeps a record without needed entries`)
+    assert(group.runOf(first) !== undefined, `group ${number} pins a record that has no live entries`)
     const { truncations } = group
     const entries: LogEntry[] = []
     let bytes = 0
@@ -126,7 +126,7 @@ export class CarryForward {
       if (run === undefined) break
       const range = { from, to: run.firstIndex + run.count - 1, bytesMax: bytesMax - bytes }
       for (const entry of await this.parts.reader.read(number, group, range)) {
-        // Copied, because a view would keep the whole block in memory.
+        // Copy the data, because a view would keep the whole block in memory.
         entries.push({ ...entry, data: Buffer.from(entry.data) })
         bytes += entry.data.length
       }
@@ -140,12 +140,12 @@ export class CarryForward {
     if (records.length === 0) return
     const bytes = records.reduce((sum, record) => sum + record.bytes, 0)
     if (writer.failure !== undefined) throw writer.failure
-    if (!writer.hasRoom(bytes)) throw new StorageFullError('the disk of the journal is full')
+    if (!writer.hasRoom(bytes)) throw new StorageFullError('the journal disk is full')
     await writer.write(records)
     this.carriedBytes += bytes
   }
 
-  /** Since the piece was read, its group may have been removed, truncated or checkpointed. */
+  /** Returns undefined if the chunk is obsolete: the group may have been removed, truncated or checkpointed since it was read. */
   #recordOf({ number, group, truncations, entries }: Piece): JournalRecord | undefined {
     if (this.parts.groups.get(number) !== group || group.truncations !== truncations) return undefined
     const needed = entries.filter(({ index }) => index >= group.firstIndex)
@@ -153,14 +153,14 @@ export class CarryForward {
     return JournalRecord.carried(number, group.hardStateToRewrite!, needed, group.lastIndex)
   }
 
-  /** Every checkpoint tries again, so this warns only once for each new file. */
+  /** Warns only once per journal file, because every checkpoint triggers a retry. */
   #warn(error: unknown): void {
     const { writer, log } = this.parts
     if (this.#isStopped || writer.failure !== undefined || this.#warnedAtSerial === writer.lastSerial) return
     this.#warnedAtSerial = writer.lastSerial
     log.warn(
       { error },
-      'needed entries could not be copied out of old journal files, so the journal grows. If they are corrupt, restart this node'
+      'failed to copy live entries out of old journal files, so the journal keeps growing; if they are corrupt, restart this node'
     )
   }
 }

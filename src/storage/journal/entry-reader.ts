@@ -9,13 +9,14 @@ import { decodeEntries } from './record-format.js'
 import type { EntryRun } from './run-list.js'
 import type { TailRing } from './tail-ring.js'
 
+/** An inclusive range of log indexes, with a limit on the size of the entry data. */
 export interface EntryRange {
   readonly from: number
   readonly to: number
   readonly bytesMax: number
 }
 
-/** Reads entries of a group: the newest from memory, others from their file. Each record is verified. */
+/** Reads a group's entries, from the in-memory tail if possible and otherwise from disk. Verifies the checksum of every record. */
 export class EntryReader {
   constructor(
     private readonly files: JournalFiles,
@@ -32,7 +33,7 @@ export class EntryReader {
     for (let next = from; next <= to; ) {
       const run = index.runOf(next)
       if (run === undefined) break
-      // Later entries may have replaced the last ones of this record.
+      // Later appends may have overwritten the last entries of this record.
       const last = Math.min(to, run.firstIndex + run.count - 1)
       const record = this.tail.find(run) ?? (await this.#readFile(group, run))
       for (const entry of decodeEntries(record, next, last, bytesMax - bytes)) {
@@ -48,7 +49,10 @@ export class EntryReader {
 
   async #readFile(group: number, run: EntryRun): Promise<Buffer> {
     const holder = this.files.get(run.serial)
-    assert(holder !== undefined, `journal file ${run.serial} holds entries of group ${group} and is gone`)
+    assert(
+      holder !== undefined,
+      `journal file ${run.serial} was retired but still holds entries of group ${group}`
+    )
     const start = run.position - (run.position % BLOCK_BYTES)
     const bytes = Buffer.allocUnsafe(run.position + run.length - start)
     holder.readers++
@@ -60,7 +64,7 @@ export class EntryReader {
     const found = new BlockReader(run.serial, bytes, start).read(run.position)
     if (found.kind === 'record') return found.bytes
     throw new StorageDamagedError(
-      `The journal of replication group ${group} is damaged: ${holder.file.path} has no valid record at byte ${run.position}. Restore this node from a backup. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`
+      `The journal of replication group ${group} is corrupt: ${holder.file.path} has no valid record at byte ${run.position}. Restore this node from a backup. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`
     )
   }
 }

@@ -3,9 +3,9 @@ import type { JournalFile, JournalFiles } from './journal-files.js'
 import type { JournalWriter } from './journal-writer.js'
 import { JournalRecord } from './record-format.js'
 
-/** Retires files that hold no needed record, oldest first. */
+/** Retires (recycles or removes) journal files that have no live entries, oldest first. */
 export class FileRetirement {
-  /** True when a checkpoint may have freed files, or when a running read kept a file from being retired. */
+  /** Whether another run is needed, because a checkpoint may have freed files or an in-flight read has blocked a retirement. */
   isDue = true
 
   constructor(
@@ -35,7 +35,7 @@ export class FileRetirement {
     return false
   }
 
-  /** Hard states or damage of groups that have no newer record: they must be written again before the file is retired. */
+  /** Returns the hard state and corruption records that must be rewritten before the file is retired, because no newer file has them. */
   #restingIn({ serial }: JournalFile): JournalRecord[] {
     const records: JournalRecord[] = []
     for (const [number, group] of this.groups) {

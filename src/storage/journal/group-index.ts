@@ -2,29 +2,31 @@ import type { HardState, LogCheckpoint } from '../log-storage.js'
 import type { TermRun } from './record-format.js'
 import { type EntryRun, type RecordPlace, RunList } from './run-list.js'
 
-/** The index of one group's log in memory: where its entries are, their terms, and the hard state. */
+/** The in-memory index of one group's log: the locations and terms of its entries, and its hard state. */
 export class GroupIndex {
   hardState: HardState | undefined
-  /** Message for the operator. Set when the group lost data above its checkpoint, so that it must not continue. */
+  /** Message for the operator, set if the group has lost data above its checkpoint and must not continue. */
   damage: string | undefined
   /**
-   * The journal is complete, but the state store is older than it or empty. The operator can still put the right state store in its place.
-   * So this damage is not written to the journal, and the entries are kept.
+   * Whether the journal is intact but the state store is outdated or empty. The operator can still restore the right state store, so this
+   * condition is not recorded in the journal and the entries are retained.
    */
   isStateOlder = false
-  /** Checksum of the group's newest record; 0 while there is none. */
+  /** Checksum of the group's newest record, or 0 if it has none. */
   link = 0
-  /** Serial number of the file with the newest record. Before this file is retired, the hard state must be written again. */
+  /** Serial number of the file with the newest record. The hard state must be rewritten before that file is retired. */
   newestSerial = 0
-  /** A checkpoint has overruled entries, and no record on disk says so yet. Such a record must be written before a file is retired. */
+  /**
+   * Whether a checkpoint has truncated conflicting entries and no record reflects that yet. One must be written before a file is retired.
+   */
   isEndUnwritten = false
-  /** Counts the changes that removed entries from the end of the log. Entries that were read before one may be outdated. */
+  /** Number of times the log's suffix was truncated. Entries that were read before a truncation may be stale. */
   truncations = 0
   readonly #runs = new RunList()
   #terms: TermRun[] = []
   #checkpoint: LogCheckpoint
   #lastIndex: number
-  /** The log had another entry at the checkpoint's index, so the entries after it are overruled: they do not continue the checkpoint. */
+  /** Whether the log had a different term at the checkpoint's index, which invalidates all entries after it. */
   #isOverruled = false
 
   constructor(checkpoint: LogCheckpoint) {
@@ -40,44 +42,44 @@ export class GroupIndex {
     return this.#lastIndex
   }
 
-  /** Bytes of the records that hold entries which are still needed. */
+  /** Total size of the records that hold live entries. */
   get entryBytes(): number {
     return this.#runs.bytes
   }
 
-  /** The first record with needed entries in the oldest file that has any. */
+  /** The first record with live entries in the oldest file that has any. */
   get oldestRun(): EntryRun | undefined {
     return this.#runs.oldest
   }
 
-  /** The first entries above the checkpoint that no record holds. */
+  /** The first inclusive range of indexes above the checkpoint that no record holds. */
   get firstGap(): { readonly from: number; readonly to: number } | undefined {
     return this.#runs.firstGap(this.firstIndex, this.#lastIndex)
   }
 
   /**
-   * The hard state for a record that replaces older ones. Its commit index is raised to the checkpoint that freed the entries. A start
-   * with an older checkpoint then finds that entries are missing, instead of taking the group for one without entries.
+   * The hard state for a record that supersedes older ones, with the commit index raised to the checkpoint. Recovery from an older
+   * checkpoint then detects that entries are missing, instead of assuming that the group never had any.
    */
   get hardStateToRewrite(): HardState | undefined {
     const { hardState } = this
     return hardState && { ...hardState, commit: Math.max(hardState.commit, this.#checkpoint.index) }
   }
 
-  /** Entries replace all stored entries from `firstIndex` on. Without entries the log ends before `firstIndex`. */
+  /** Replaces all entries from `firstIndex` onward. If `count` is 0, the log ends just before `firstIndex`. */
   append(firstIndex: number, count: number, terms: readonly TermRun[], place: RecordPlace): void {
     this.#dropFrom(firstIndex)
     this.isEndUnwritten = false
     const last = firstIndex + count - 1
     if (firstIndex < this.firstIndex) this.#isOverruled = this.#differs(last, terms)
     this.#lastIndex = Math.max(last, this.#checkpoint.index)
-    // All these entries are below the checkpoint. A start may read them again, but they are not needed.
+    // None of these entries is above the checkpoint. Recovery may replay them, but they are not needed.
     if (count === 0 || last < this.firstIndex) return
     this.#runs.push(firstIndex, count, place)
     for (const run of terms) if (this.#terms.at(-1)?.term !== run.term) this.#terms.push(run)
   }
 
-  /** Entries were written again at this place. A checkpoint may have freed or overruled them during the write. */
+  /** Records the new address of entries that were carried forward. A checkpoint may have freed or invalidated them during the write. */
   relocate(firstIndex: number, count: number, place: RecordPlace): void {
     const last = firstIndex + count - 1
     if (last < this.firstIndex || last > this.#lastIndex) return
@@ -85,7 +87,7 @@ export class GroupIndex {
     this.#runs.dropThrough(this.#checkpoint.index)
   }
 
-  /** Like `relocate`, for a start: the records from which these entries were copied may be retired. */
+  /** Like `relocate`, but for recovery, where the records that these entries were copied from may already be retired. */
   restoreCopy(firstIndex: number, count: number, terms: readonly TermRun[], place: RecordPlace): void {
     const last = firstIndex + count - 1
     if (firstIndex < this.firstIndex && this.#differs(last, terms)) this.#isOverruled = true
@@ -96,7 +98,7 @@ export class GroupIndex {
       .filter((run, i, all) => run.term !== all[i - 1]?.term)
   }
 
-  /** Forgets all entries. Used when a record is lost or unusable, so that the entries before it do not connect to those after it. */
+  /** Discards all entries. Used when a record is lost or unusable, which disconnects the entries before it from those after it. */
   breakOff(): void {
     this.#runs.clear()
     this.#terms = []
@@ -109,12 +111,12 @@ export class GroupIndex {
     return this.#terms.findLast(run => run.index <= index)?.term
   }
 
-  /** Whether an entry up to this index is still needed. */
+  /** Returns whether any entry up to and including this index is still live. */
   holdsUpTo(index: number): boolean {
     return this.#runs.size > 0 && this.firstIndex <= index
   }
 
-  /** The record that holds an entry. */
+  /** Returns the run that contains the entry, or undefined if the entry is not in the log. */
   runOf(index: number): EntryRun | undefined {
     return index < this.firstIndex ? undefined : this.#runs.find(index)
   }
@@ -132,8 +134,9 @@ export class GroupIndex {
   }
 
   /**
-   * Drops the entries after the checkpoint if they do not continue it (Raft figure 8). This happens when the checkpoint came from another
-   * node and the log had another entry at its index. Terms never decrease along a log, so a lower term after the checkpoint proves it too.
+   * Drops the entries after the checkpoint if they conflict with it (Raft Figure 8). This happens when the checkpoint came from another
+   * node and the log had a different entry at its index. Terms never decrease within a log, so a lower term after the checkpoint also
+   * proves a conflict.
    */
   dropOverruled(): void {
     const following = this.term(this.firstIndex) ?? this.#checkpoint.term
@@ -153,7 +156,7 @@ export class GroupIndex {
     if (index > this.#lastIndex) return
     this.truncations++
     this.#runs.dropFrom(index)
-    // What is left of a run may lie below the checkpoint.
+    // The remainder of a truncated run may lie entirely below the checkpoint.
     this.#runs.dropThrough(this.#checkpoint.index)
     while (this.#terms.length > 0 && this.#terms.at(-1)!.index >= index) this.#terms.pop()
   }

@@ -14,16 +14,16 @@ import {
 import type { RecordPlace } from './run-list.js'
 
 /**
- * Rebuilds the groups from their records, in the order of writing, and finds the groups that lost a record. A record lost in the middle
- * breaks the chain of checksums, and leaves a gap if it held entries above the checkpoint. A group's newest record holds its hard state; if
- * it is lost, a later manifest still names it.
+ * Rebuilds the group indexes by replaying records in write order, and detects groups that have lost a record. A lost record in the middle
+ * breaks the checksum chain, and leaves a gap if it held entries above the checkpoint. The loss of a group's newest record, which holds its
+ * hard state, is detected because a later manifest still lists it.
  */
 export class GroupRecovery {
   readonly groups = new Map<number, GroupIndex>()
   readonly removed = new Set<number>()
   /** Groups whose newest record is known to be lost. */
   readonly #lost = new Set<number>()
-  /** Groups that may have lost records: whole writes are missing, and no later manifest says what they held. */
+  /** Groups that may have lost records, because entire writes are missing and no later manifest shows what they contained. */
   readonly #suspects = new Set<number>()
 
   constructor(private readonly checkpoints: ReadonlyMap<number, LogCheckpoint>) {
@@ -35,7 +35,7 @@ export class GroupRecovery {
       this.#remove(header.group)
       return
     }
-    // A removed group gets no records, unless it has begun again.
+    // A record for a removed group means that the group has been recreated.
     this.removed.delete(header.group)
     const group = this.#group(header.group)
     if (group.link !== 0 && group.link !== header.previous) group.breakOff()
@@ -47,18 +47,18 @@ export class GroupRecovery {
     if (!hasEntries(header.kind)) return
     const { hardState, firstIndex, count, terms } = summarizeEntries(record)
     group.hardState = hardState
-    // The commit index of this record includes the checkpoint, so the log matched the checkpoint when the record was written. Earlier
-    // entries that do not match it are dropped.
+    // This record's commit index covers the checkpoint, so the log matched the checkpoint when the record was written. Drop any earlier
+    // entries that conflict with it.
     if (hardState.commit >= group.firstIndex - 1) group.dropOverruled()
     if (header.kind === RecordKind.entries) group.append(firstIndex, count, terms, place)
     else {
-      // The end of the log shows which entries must be there, even if the records that held them are lost.
+      // The last index shows which entries must exist, even if the records that held them are lost.
       group.append(lastIndexAtCopy(record) + 1, 0, [], place)
       group.restoreCopy(firstIndex, count, terms, place)
     }
   }
 
-  /** Compares the records so far with what the next write says about them. */
+  /** Checks the records replayed so far against the manifest of the next write. */
   compare(manifest: Manifest): void {
     for (const item of manifest.items) this.#compareItem(item)
     if (!manifest.isComplete) return
@@ -67,12 +67,12 @@ export class GroupRecovery {
     this.#suspects.clear()
   }
 
-  /** Called where whole writes are missing: any group may have lost a record. */
+  /** Marks every group as possibly having lost a record. Called when entire writes are missing. */
   suspectAll(): void {
     for (const number of this.groups.keys()) this.#suspects.add(number)
   }
 
-  /** Sets `damage` of every group that can't continue. Returns the groups whose damage must still be written to the journal. */
+  /** Sets `corruption` on every group that cannot continue. Returns the groups whose corruption has yet to be recorded in the journal. */
   finish(where: string | undefined): number[] {
     const damaged: number[] = []
     for (const [number, group] of this.groups) {
@@ -85,7 +85,7 @@ export class GroupRecovery {
         if (group.isStateOlder) continue
         damaged.push(number)
       }
-      // The remaining entries of this group are not used, and must not keep files from being retired.
+      // The group's remaining entries are unusable, and must not pin files.
       group.breakOff()
     }
     return damaged
@@ -99,8 +99,8 @@ export class GroupRecovery {
 
   #lossOf(number: number, group: GroupIndex): string | undefined {
     const { firstGap, lastIndex, hardState } = group
-    if (this.#lost.has(number)) return `what was written after entry ${lastIndex} is lost`
-    if (this.#suspects.has(number)) return `what was written after entry ${lastIndex} may be lost`
+    if (this.#lost.has(number)) return `everything written after entry ${lastIndex} is lost`
+    if (this.#suspects.has(number)) return `anything written after entry ${lastIndex} may be lost`
     if (firstGap !== undefined) return missing(firstGap.from, firstGap.to)
     const commit = hardState?.commit ?? 0
     if (commit > lastIndex) return missing(lastIndex + 1, commit)
@@ -124,12 +124,12 @@ export class GroupRecovery {
   }
 }
 
-/** The entries were lost with their records, or were dropped because of a checkpoint that is newer than the present one. */
+/** Either the records with these entries were lost, or they were dropped for a checkpoint that is newer than the current one. */
 function missing(first: number, last: number): string {
   return `entries ${first} to ${last} are missing, and the state store does not contain them`
 }
 
 function words(group: number, loss: string, where: string | undefined): string {
   const place = where === undefined ? '' : ` (${where})`
-  return `The journal of replication group ${group} is damaged: ${loss}${place}. Restore this node from a backup. ${COLD_COPY_ADVICE}. A node by itself can also go on with the events in its files, without journal and state store. ${REPLACE_ADVICE}`
+  return `The journal of replication group ${group} is corrupt: ${loss}${place}. Restore this node from a backup. ${COLD_COPY_ADVICE}. A standalone node can also continue from its event files alone, without the journal and the state store. ${REPLACE_ADVICE}`
 }

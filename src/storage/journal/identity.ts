@@ -7,9 +7,12 @@ const FILE_BYTES = 8
 type IdentityOptions = Pick<JournalOptions, 'fs' | 'directory' | 'newIdentity' | 'log'>
 
 /**
- * A random number that tells this journal from an empty one in its place, which would not know what this node has confirmed. It is drawn
- * once, and is on disk before this node confirms anything. 0 without `newIdentity`. The file: `u32 number, u32 checksum`. The journal files
- * hold the number too, so that the node keeps its identity if this small file is lost.
+ * Returns the journal's identity, creating it if necessary, or 0 if `newIdentity` is not set. The identity is a random number that
+ * distinguishes this journal from an empty replacement, which would not know what this node has acknowledged. It is durable before the node
+ * acknowledges anything.
+ *
+ * The file format is `u32 number, u32 checksum`. The journal files also hold the number (`recorded`), so the identity survives the loss of
+ * this file.
  */
 export async function journalIdentity(options: IdentityOptions, recorded: number): Promise<number> {
   const { fs, directory, newIdentity, log } = options
@@ -20,7 +23,7 @@ export async function journalIdentity(options: IdentityOptions, recorded: number
   if (recorded !== 0)
     log.warn(
       { file: path },
-      'the identity file of the journal is missing or wrong: it is restored from the journal files'
+      'journal identity file is missing or invalid; restoring it from the journal files'
     )
   const identity = recorded === 0 ? newIdentity() : recorded
   await fs.remove(path)
@@ -32,7 +35,7 @@ export async function journalIdentity(options: IdentityOptions, recorded: number
   return identity
 }
 
-/** Undefined when the file is incomplete or damaged. */
+/** Returns undefined if the file is truncated or corrupt. */
 async function read(fs: JournalOptions['fs'], path: string): Promise<number | undefined> {
   const file = await fs.open(path, 'read')
   const bytes = Buffer.alloc(FILE_BYTES)

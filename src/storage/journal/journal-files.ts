@@ -5,32 +5,33 @@ import { SpareFiles } from './spare-files.js'
 
 const NAME = /^(\d{10})\.journal$/
 const DAMAGED_NAME = /^\d{10}\.journal\.damaged$/
-/** A file that was not prepared stays small, so that a prepared one soon replaces it. */
+/** A file that was not preallocated is limited to this fraction of the normal size, so that a preallocated one soon takes over. */
 const UNPREPARED_SHARE = 1 / 16
 const UNPREPARED_BYTES_MIN = 1024 * 1024
 
+/** One open file of the journal. */
 export class JournalFile {
-  /** Number of running reads. The file is not retired while there are any. */
+  /** Number of in-flight reads. The file is not retired while there are any. */
   readers = 0
-  /** Length that the file already has. A sync of data below it does not have to write metadata. */
+  /** Offset up to which the file is already allocated. An fsync of data below it does not have to write metadata. */
   filledTo: number
-  /** A damaged file is kept for analysis instead of being recycled. */
+  /** Whether recovery found corruption in this file. Such a file is set aside for analysis instead of being recycled. */
   isDamaged = false
-  /** Size on disk, not counting zeros that were written ahead. */
+  /** Size on disk, excluding the zeros that were written ahead. */
   bytes = 0
 
   constructor(
     readonly serial: number,
     readonly file: OpenFile,
     readonly isPrepared: boolean,
-    /** A write that would make the file longer than this goes to the next file. */
+    /** A write that would grow the file beyond this size goes to the next file. */
     readonly bytesMax: number
   ) {
     this.filledTo = isPrepared ? Number.POSITIVE_INFINITY : 0
   }
 }
 
-/** The files of a journal, oldest first. A serial number is never used again. */
+/** The files of a journal, oldest first. Serial numbers are never reused. */
 export class JournalFiles {
   readonly #files = new Map<number, JournalFile>()
   readonly #spares: SpareFiles
@@ -63,14 +64,17 @@ export class JournalFiles {
     return [...this.#files.values()].filter(file => file.serial < serial)
   }
 
-  /** Size of the file `serial` and all later ones. */
+  /** Returns the total size of file `serial` and all later files. */
   bytesFrom(serial: number): number {
     let bytes = 0
     for (const file of this.#files.values()) if (file.serial >= serial) bytes += file.bytes
     return bytes
   }
 
-  /** Makes `serial` the file to write to; durable when it resolves. Throws StorageFullError only when nothing has changed. */
+  /**
+   * Durably creates file `serial`, from a spare if there is one, for subsequent writes. Throws StorageFullError only if nothing has
+   * changed.
+   */
   async activate(serial: number): Promise<JournalFile> {
     const { directory, fileBytes } = this.options
     const path = join(directory, `${String(serial).padStart(10, '0')}.journal`)
@@ -84,12 +88,12 @@ export class JournalFiles {
     return file
   }
 
-  /** Prepares the next file in the background before it is needed. A server that writes nothing prepares nothing. */
+  /** Preallocates the next file in the background once the current one is filling up, so an idle server preallocates nothing. */
   prepareAhead(current: JournalFile, position: number): void {
     if (position * (current.isPrepared ? 2 : 4) > current.bytesMax) this.#spares.prepare()
   }
 
-  /** Recycles or removes a file that holds no needed record. A damaged file is renamed and kept. */
+  /** Recycles or removes a file that has no live records. A corrupt file is renamed and kept. */
   async retire(file: JournalFile): Promise<void> {
     this.#files.delete(file.serial)
     const size = await file.file.size()
@@ -101,7 +105,7 @@ export class JournalFiles {
     await this.#fs.syncDirectory(this.options.directory)
   }
 
-  /** Removes the files that were retired. Those up to `serial` are removed when they are retired, and not kept. */
+  /** Removes all retired files, and ensures that files up to and including `serial` are removed rather than kept when they are retired. */
   async eraseThrough(serial: number): Promise<void> {
     const { directory } = this.options
     this.#erasedThrough = serial
@@ -111,7 +115,7 @@ export class JournalFiles {
     await this.#fs.syncDirectory(directory)
   }
 
-  /** True when no earlier file is left, also after a power cut. A retirement that failed may have left one. */
+  /** Returns whether all files below `serial` have been durably removed. Also removes any that a failed retirement left behind. */
   async isErasedBelow(serial: number): Promise<boolean> {
     if (this.below(serial).length > 0) return false
     const { directory } = this.options

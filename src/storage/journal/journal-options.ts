@@ -8,22 +8,22 @@ export interface JournalOptions {
   readonly log: Logger
   /** Default: the system clock. */
   readonly clock?: Clock
-  /** myelin.journal.segment-size */
+  /** Size of a journal file (`myelin.journal.segment-size`). */
   readonly fileBytes: number
-  /** myelin.journal.batch-bytes-max */
+  /** Maximum size of one group commit (`myelin.journal.batch-bytes-max`). */
   readonly batchBytesMax: number
-  /** myelin.journal.queue-bytes-max */
+  /** Maximum size of the append queue (`myelin.journal.queue-bytes-max`). */
   readonly queueBytesMax: number
-  /** myelin.journal.reserve-size */
+  /** Disk space set aside for finishing in-flight work when the disk is full (`myelin.journal.reserve-size`). */
   readonly reserveBytes: number
-  /** Bytes of the newest writes that are kept in memory for readers. Default 16 MiB. */
+  /** Size of the in-memory buffer that serves reads of the most recent writes. Default: 16 MiB. */
   readonly tailBytesMax?: number
-  /** Bytes of zeros that are written ahead in a file that was not prepared. Default 256 KiB. */
+  /** Number of zero bytes written ahead in a file that was not preallocated. Default: 256 KiB. */
   readonly fillBytes?: number
-  /** Syncs small writes in the event loop as long as the disk is fast. When absent, a helper thread does every sync. */
+  /** Enables fsyncing small writes on the event loop while the disk is fast. If omitted, every fsync runs in the thread pool. */
   readonly quickSync?: QuickSyncOptions
-  /** Draws the identity of a new journal, a number from 1 to 2^32 - 1. Absent when no other node relies on what this one holds. */
+  /** Generates the identity of a new journal, from 1 to 2^32 - 1. Omit it if no other node depends on this node's log. */
   readonly newIdentity?: () => number
-  /** Called once when a write or sync has failed: what the files hold is uncertain, so the process must end. */
+  /** Called once if a write or fsync fails. The content of the files is then unknown, so the process must exit. */
   readonly onFatal: (error: unknown) => void
 }

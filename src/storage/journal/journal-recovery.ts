@@ -12,34 +12,34 @@ import { decodeHeader, RecordKind, recordBody, type WritePlace } from './record-
 export interface RecoveredJournal {
   readonly groups: Map<number, GroupIndex>
   readonly removed: Set<number>
-  /** Groups whose damage was found by this start, not by an earlier one. */
+  /** Groups that this recovery found to be corrupt, excluding those already recorded as corrupt. */
   readonly damaged: readonly number[]
-  /** First byte of the last file after its last valid record. */
+  /** Offset just past the last valid record of the last file. */
   readonly end: number
-  /** The last file already has its end mark, because the journal was closed properly. */
+  /** Whether the last file has its end marker, which means that the journal was closed cleanly. */
   readonly isEnded: boolean
   readonly lastWrite: WritePlace
-  /** From the newest file that holds it; 0 when no file does. */
+  /** The identity from the newest file that has one, or 0 if none does. */
   readonly identity: number
 }
 
 const NO_WRITE: WritePlace = { serial: 0, offset: 0 }
-/** These bytes of a file are read first. If they contain the end mark, the rest of the file is not needed. */
+/** Size of the first read from each file. If it contains the end marker, the rest of the file is not read. */
 const BEGINNING_BYTES = 1024 * 1024
 
 /**
- * Reads all files once. Invalid bytes without a later write after them are a torn write, and are cut: a confirmed write was synced
- * completely before the next one began. Invalid bytes before a later write are damage, and every group that lost a record there must refuse
- * to work.
+ * Replays all journal files at startup. Invalid bytes that no later write follows are a torn write and are discarded. This is safe because
+ * every acknowledged write was fsynced before the next one started. Invalid bytes that precede a later write are corruption, and every
+ * group that lost a record there must not be started.
  */
 export class JournalRecovery {
   readonly #groups: GroupRecovery
   #lastWrite = NO_WRITE
   #identity = 0
-  /** Shared by all files: allocating this much memory is slow, and makes the garbage collector run. */
+  /** Reused for all files, because allocating this much memory is slow and triggers garbage collection. */
   #buffer = Buffer.alloc(0)
   #isEnded = false
-  /** Where the newest damage is, for messages. */
+  /** Location of the most recent corruption, for error messages. */
   #damagedAt: string | undefined
 
   constructor(
@@ -61,10 +61,7 @@ export class JournalRecovery {
     }
     const damaged = this.#groups.finish(this.#damagedAt)
     for (const group of damaged) {
-      this.log.error(
-        { group, words: this.#groups.groups.get(group)?.damage },
-        'a replication group is damaged'
-      )
+      this.log.error({ group, words: this.#groups.groups.get(group)?.damage }, 'replication group is corrupt')
     }
     const { groups, removed } = this.#groups
     const [isEnded, lastWrite, identity] = [this.#isEnded, this.#lastWrite, this.#identity]
@@ -95,7 +92,7 @@ export class JournalRecovery {
         continue
       }
       const next = nextOfLaterWrite(reader, serial, found.position)
-      // A file that is followed by another one must have an end mark, because its last write was synced.
+      // Every file but the last must have an end marker, because its final write was fsynced.
       if (next === undefined && isLast) return found.position
       this.#noteDamage(journalFile, found.position)
       if (next === undefined) return found.position
@@ -114,7 +111,7 @@ export class JournalRecovery {
     const { write } = header
     const isNewWrite = !isSame(write, this.#lastWrite)
     if (header.kind === RecordKind.manifest) this.#manifest(found.bytes, path)
-    // The manifest of this write is lost, and with it the information about earlier records.
+    // This write's manifest is lost, and with it the information about earlier records.
     else if (isNewWrite) this.#groups.suspectAll()
     this.#lastWrite = write
     if (header.kind === RecordKind.manifest) return
@@ -130,10 +127,10 @@ export class JournalRecovery {
     const manifest = decodeManifest(recordBody(record))
     if (manifest.format !== JOURNAL_FORMAT) {
       throw new Error(
-        `${path} was written by another version of Myelin (journal format ${manifest.format}, this version reads ${JOURNAL_FORMAT}): start that version, and keep the data as it is`
+        `${path} was written by a different version of Myelin (journal format ${manifest.format}, but this version reads format ${JOURNAL_FORMAT}): leave the data as it is and start that version`
       )
     }
-    // This is the first write of the oldest file. The records before it are not needed any more and can't be compared.
+    // This is the first write of the oldest file. Earlier records have been retired, so there is nothing to compare.
     if (isSame(this.#lastWrite, NO_WRITE) && this.#damagedAt === undefined) return
     if (!isSame(manifest.previous, this.#lastWrite)) this.#groups.suspectAll()
     this.#groups.compare(manifest)
@@ -144,17 +141,17 @@ export class JournalRecovery {
     this.#damagedAt = `${file.file.path} at byte ${position}`
     this.log.error(
       { file: file.file.path, position },
-      'the journal is damaged: there is no valid record at this position, but later writes exist'
+      'journal is corrupt: no valid record at this position, although later writes exist'
     )
   }
 
   #noteMissingFiles(before: JournalFile, after: JournalFile): void {
     this.#damagedAt = `files between ${before.file.path} and ${after.file.path} are missing`
-    this.log.error({ before: before.file.path, after: after.file.path }, 'files of the journal are missing')
+    this.log.error({ before: before.file.path, after: after.file.path }, 'journal files are missing')
   }
 }
 
-/** Where reading can continue after damage; undefined when everything that follows belongs to the torn write. */
+/** Returns the offset at which to resume after invalid bytes, or undefined if everything that follows belongs to a torn write. */
 function nextOfLaterWrite(reader: BlockReader, serial: number, position: number): number | undefined {
   let firstValid: number | undefined
   for (let found = reader.findAfter(position); found !== undefined; found = reader.findAfter(found.end - 1)) {

@@ -19,21 +19,21 @@ export interface JournalWriterParts {
   readonly files: JournalFiles
   readonly tail: TailRing
   readonly groups: Map<number, GroupIndex>
-  /** Groups that were removed; records that are still written for them have no effect. */
+  /** Groups that have been removed. Records that are still written for them have no effect. */
   readonly removed: ReadonlySet<number>
 }
 
-/** Writes at the end of the newest file: one gathered write and one sync at a time. */
+/** Appends to the newest journal file, one write and one fsync at a time. */
 export class JournalWriter {
   syncs = 0
   writtenBytes = 0
-  /** The disk is full. No new work should begin until the reserve file exists again. */
+  /** Whether the disk is full. No new work should start until the reserve file has been recreated. */
   isFull = false
-  /** Written at the beginning of each file. */
+  /** The identity record, which is written at the start of each file. */
   identity: JournalRecord | undefined
-  /** The first fatal error. After it nothing is written any more. */
+  /** The first fatal error. Once it is set, nothing more is written. */
   failure: unknown
-  /** Bytes that may still be written while the disk is full: the space that removing the reserve file has freed. */
+  /** Bytes that may still be written while the disk is full, out of the space freed by removing the reserve file. */
   #reserveLeft = 0
   readonly #reserve: ReserveFile
   readonly #manifests: ManifestWriter
@@ -62,7 +62,7 @@ export class JournalWriter {
     return this.#lastSerial
   }
 
-  /** Each start writes to a new file, so that the rest of a torn write in the last file is never taken for new records. */
+  /** Seals the last file. Every restart writes to a new file, so that the remains of a torn write are never mistaken for new records. */
   async open(
     last: JournalFile | undefined,
     { end, isEnded, lastWrite }: Pick<RecoveredJournal, 'end' | 'isEnded' | 'lastWrite'>
@@ -81,7 +81,7 @@ export class JournalWriter {
     }
   }
 
-  /** Whether `bytes` may be written. While the disk is full, they are subtracted from what is left of the reserve. */
+  /** Returns whether `bytes` may be written. While the disk is full, this deducts them from the remaining reserve. */
   hasRoom(bytes: number): boolean {
     if (!this.isFull) return true
     if (bytes > this.#reserveLeft) return false
@@ -89,9 +89,7 @@ export class JournalWriter {
     return true
   }
 
-  /**
-   * Resolves when the records are synced and the groups are updated. When it rejects with StorageFullError, none of the records is kept.
-   */
+  /** Writes and fsyncs the records, then updates the group indexes. If it rejects with StorageFullError, none of the records is stored. */
   async write(records: readonly JournalRecord[]): Promise<void> {
     const manifest = this.#manifests.next(this.#lastWrite)
     const { identity } = this
@@ -115,14 +113,14 @@ export class JournalWriter {
     this.parts.files.prepareAhead(file, end)
   }
 
-  /** Begins a new file, so that the current one can be retired. The first write gives it the identity of the journal. */
+  /** Rolls over to a new file, so that the current one can be retired. An empty write stamps the new file with the journal's identity. */
   async beginFile(): Promise<void> {
     if (this.failure !== undefined) throw this.failure
     await this.#nextFile()
     await this.write([])
   }
 
-  /** Creates the reserve file. After a full disk, only once the free space is twice its size. */
+  /** Creates the reserve file. After the disk has been full, does so only once the free space is twice the size of the reserve. */
   async takeReserve(): Promise<void> {
     const { fs, directory, reserveBytes } = this.options
     if (this.isFull && (await fs.freeBytes(directory)) < reserveBytes * 2) return
@@ -132,7 +130,7 @@ export class JournalWriter {
     } catch (error) {
       if (!(error instanceof StorageFullError)) throw error
       this.isFull = true
-      // The free space that is left must be enough: a node that starts writes a little before it can serve reads.
+      // Make do with the remaining free space: a starting node has to write a little before it can serve reads.
       this.#reserveLeft = Math.min(reserveBytes, await fs.freeBytes(directory))
     }
   }
@@ -209,7 +207,7 @@ export class JournalWriter {
     this.writtenBytes += bytes.length
   }
 
-  /** Removes the reserve file and tries again, so that work which has already begun can be finished. */
+  /** Releases the reserve file and retries, so that in-flight work can complete. */
   async #onFull<T>(error: unknown, again: () => Promise<T>): Promise<T> {
     if (!(error instanceof StorageFullError)) throw error
     if (!this.isFull) this.#reserveLeft = this.options.reserveBytes
@@ -218,7 +216,7 @@ export class JournalWriter {
     return again()
   }
 
-  /** Removes what a refused write left in the file, so that it does not come back at the next start. */
+  /** Truncates whatever a failed write left in the file, so that recovery does not replay it. */
   async #takeBack(journalFile: JournalFile, position: number): Promise<void> {
     try {
       await journalFile.file.truncate(position)
@@ -229,7 +227,7 @@ export class JournalWriter {
     }
   }
 
-  /** After a failed write or sync the kernel may have dropped pages, so nothing can be confirmed any more. */
+  /** After a failed write or fsync the kernel may have dropped dirty pages, so nothing more can be acknowledged. */
   #fail(error: unknown): unknown {
     if (this.failure === undefined) {
       this.failure = error
@@ -239,7 +237,7 @@ export class JournalWriter {
   }
 }
 
-/** Extends a file that was not prepared by many bytes at once, so that only a few syncs have to write its new length. */
+/** Extends a file that was not preallocated in large steps, so that few fsyncs have to persist a new file length. */
 function fillAhead(journalFile: JournalFile, end: number, fillBytes = FILL_BYTES): void {
   if (end <= journalFile.filledTo) return
   const to = Math.min(end + fillBytes, journalFile.bytesMax)
@@ -248,7 +246,7 @@ function fillAhead(journalFile: JournalFile, end: number, fillBytes = FILL_BYTES
     journalFile.filledTo = Math.max(to, end)
   } catch (error) {
     if (!(error instanceof StorageFullError)) throw error
-    // The little free space that is left is kept for records.
+    // Save the little remaining space for records.
     journalFile.filledTo = Number.POSITIVE_INFINITY
   }
 }

@@ -28,7 +28,9 @@ export type { JournalOptions }
 const WRITE_ENTRIES_MAX = 4096
 const TAIL_BYTES_MAX = 16 * 1024 * 1024
 
-/** The log of all groups of a node, in files of its own. Format: `block-format.ts`, `record-format.ts`, `manifest.ts`. */
+/**
+ * The on-disk write-ahead log shared by all groups of a node. For the format, see `block-format.ts`, `record-format.ts` and `manifest.ts`.
+ */
 export class Journal implements LogStorage {
   isNew = false
   readonly #groups = new Map<number, GroupIndex>()
@@ -40,7 +42,7 @@ export class Journal implements LogStorage {
   readonly #retirement: FileRetirement
   readonly #carry: CarryForward
   readonly #queue: AppendQueue
-  /** Tasks that run between two writes; one at most for `CarryForward` and for each caller of `beginErasure`. */
+  /** Tasks to run between writes: at most one for `CarryForward`, and one for each caller of `beginErasure`. */
   readonly #chores: (() => Promise<void>)[] = []
   #writing: Promise<void> | undefined
   #isClosed = false
@@ -114,7 +116,7 @@ export class Journal implements LogStorage {
     if (!this.#writer.isFull) return undefined
     this.#kick()
     return new StorageFullError(
-      `The disk of ${this.options.directory} is full: free some space, reading goes on`
+      `The disk that holds ${this.options.directory} is full: free up some space. Reads are not affected`
     )
   }
 
@@ -146,7 +148,7 @@ export class Journal implements LogStorage {
   dropPrefix(group: number, checkpoint: LogCheckpoint): void {
     if (this.#removed.has(group)) return
     const index = this.#groups.get(group)
-    // A group that begins with another node's checkpoint has no record yet.
+    // A group that starts from another node's checkpoint has no record yet.
     if (index === undefined) this.#groups.set(group, new GroupIndex(checkpoint))
     else index.dropPrefix(checkpoint)
     this.#carry.isPaused = false
@@ -158,7 +160,7 @@ export class Journal implements LogStorage {
     const index = group === undefined ? undefined : this.#groups.get(group)
     const last = await this.#betweenWrites(async () => index?.lastIndex ?? 0)
     let firstClean: number | undefined
-    // Entries can be carried forward as long as they are needed, so no file is known to be clean before they are dropped.
+    // Live entries can be carried forward at any time, so no file is known to be clean until they have been dropped.
     const beginCleanFile = async () => {
       const isKept = index !== undefined && index === this.#groups.get(group!)
       if (firstClean !== undefined || (isKept && index.holdsUpTo(last))) return
@@ -181,13 +183,13 @@ export class Journal implements LogStorage {
   removeGroup(group: number): void {
     if (!this.#groups.delete(group)) return
     this.#removed.add(group)
-    // If this can't be written, the next complete manifest omits the group, or the next start finds it and removes it again.
+    // If this write fails, either the next complete manifest omits the group, or the next startup finds the group and removes it again.
     this.#enqueue([JournalRecord.tombstone(group)]).catch((error: unknown) =>
-      this.options.log.warn({ group, error }, 'the removal of a group was not logged')
+      this.options.log.warn({ group, error }, 'failed to record the removal of a group in the journal')
     )
   }
 
-  /** Writes the removal before any new record. Otherwise a start would read the old and the new log as one damaged log. */
+  /** Writes a tombstone before any new record. Otherwise recovery would read the old and the new log as a single corrupt log. */
   async beginGroup(group: number): Promise<void> {
     if (!this.#removed.has(group)) return
     await this.#enqueue([JournalRecord.tombstone(group)])
@@ -224,7 +226,7 @@ export class Journal implements LogStorage {
     }
     if (this.#queue.hasRoom(bytes)) return undefined
     return new StorageBusyError(
-      `${this.#queue.bytes} bytes wait for the journal (myelin.journal.queue-bytes-max): try again later`
+      `The journal queue is full with ${this.#queue.bytes} bytes (myelin.journal.queue-bytes-max): try again later`
     )
   }
 
@@ -253,14 +255,14 @@ export class Journal implements LogStorage {
     while (this.#hasWork) {
       if (!this.#queue.isEmpty) await this.#writeNext()
       if (this.#chores.length > 0) await this.#chores.shift()!()
-      // Between writes, so that constant load does not delay it forever.
+      // Run this between writes, so that constant load cannot postpone it forever.
       if (this.#retirement.isDue) await this.#keepHouse()
     }
     if (this.#retirement.isDue || this.#writer.isFull) await this.#keepHouse()
   }
 
   async #keepHouse(): Promise<void> {
-    // A checkpoint drops the prefixes of all groups in one turn of the event loop. The files are checked after the last one.
+    // A checkpoint drops the prefixes of all groups in one tick. Wait for the last of them before checking the files.
     await Promise.resolve()
     if (this.#writer.failure !== undefined) return
     if (this.#writer.isFull) await this.#writer.takeReserve()
@@ -288,7 +290,9 @@ export class Journal implements LogStorage {
     }
   }
 
-  /** Finds batches with a gap before them, left by a refused batch. They are not written: a start would take the gap for damage. */
+  /**
+   * Finds batches that follow a gap left by a rejected batch. They must not be written, because recovery would treat the gap as corruption.
+   */
   #findGaps(batches: readonly PendingBatch[]): ReadonlyMap<PendingBatch, Error> {
     const gaps = new Map<PendingBatch, Error>()
     const lastIndexes = new Map<number, number>()
@@ -311,7 +315,7 @@ export class Journal implements LogStorage {
     return gaps
   }
 
-  /** Late records of a removed group are not written, because they would bring the group back. */
+  /** Skips late records of removed groups, which would otherwise resurrect those groups. */
   #recordsOf(batches: readonly PendingBatch[]): JournalRecord[] {
     const records: JournalRecord[] = []
     for (const batch of batches) {
@@ -322,7 +326,7 @@ export class Journal implements LogStorage {
     return records
   }
 
-  /** Damage is written before anything else: once the damaged files are retired, only this record shows it. */
+  /** Records corruption before anything else is written: once the corrupt files are retired, these records are the only evidence of it. */
   async #keepDamage(groups: readonly number[]): Promise<void> {
     if (groups.length === 0) return
     await this.#writer.write(
@@ -330,21 +334,23 @@ export class Journal implements LogStorage {
     )
   }
 
-  /** Optional: without the end mark, the next start must search for records after the last one. */
+  /** Best effort: without the end marker, the next startup merely has to search for records beyond the last one. */
   async #endFile(): Promise<void> {
     const { directory, log } = this.options
     await this.#writer
       .close()
-      .catch((error: unknown) => log.warn({ directory, error }, 'the end of the journal was not marked'))
+      .catch((error: unknown) =>
+        log.warn({ directory, error }, 'failed to write the end marker of the journal')
+      )
   }
 
-  /** Callers get the errors of their writes. This is about the reserve and old files, which the next run tries again. */
+  /** Handles failures to recreate the reserve or retire old files, which the next run retries. Write errors go to the callers instead. */
   #noteHouseKeeping(error: unknown): void {
     this.#retirement.isDue = true
     if (this.#writer.failure !== undefined) return
     this.options.log.warn(
       { directory: this.options.directory, error },
-      'old journal files could not be recycled: the next write tries again'
+      'failed to recycle old journal files; will retry after the next write'
     )
   }
 }

@@ -1,22 +1,22 @@
 import type { WritePlace } from './record-format.js'
 
-/** Format of the journal as a whole. A start refuses any other format. */
+/** Version of the journal's on-disk format. Recovery rejects any other version. */
 export const JOURNAL_FORMAT = 2
 
-/** The newest record of a group. */
+/** Identifies the newest record of a group by its checksum. */
 export interface ManifestItem {
   readonly group: number
   readonly checksum: number
 }
 
 /**
- * The first record of each write. It lists the records that must exist before this write, so that a reader knows which groups lost a record
- * to damage, even groups that wrote nothing since.
+ * The first record of each write. It lists the records that must precede this write, so that recovery can tell which groups lost a record
+ * to corruption, even if they have written nothing since.
  */
 export interface Manifest {
   readonly format: number
   readonly previous: WritePlace
-  /** True: the items are the newest records of all groups. False: only of the groups in the previous write. */
+  /** Whether `items` covers all groups. Otherwise it covers only the groups in the previous write. */
   readonly isComplete: boolean
   readonly items: readonly ManifestItem[]
 }
@@ -24,7 +24,7 @@ export interface Manifest {
 const HEADER_BYTES = 10
 const ITEM_BYTES = 8
 
-/** `u8 format, u8 complete, u32 serial, u32 offset`, then per item `u32 group, u32 checksum`. */
+/** Encodes a manifest as `u8 format, u8 complete, u32 serial, u32 offset`, followed by `u32 group, u32 checksum` for each item. */
 export function encodeManifest(
   previous: WritePlace,
   isComplete: boolean,
@@ -42,7 +42,7 @@ export function encodeManifest(
   return bytes
 }
 
-/** For another format only its number is returned. Bytes that can't be a manifest count as format 0. */
+/** Decodes a manifest. For an unsupported format, only `format` is meaningful. Malformed bytes are reported as format 0. */
 export function decodeManifest(body: Buffer): Manifest {
   const format =
     body.length < HEADER_BYTES || body.length % ITEM_BYTES !== HEADER_BYTES % ITEM_BYTES ? 0 : body[0]!

@@ -2,25 +2,26 @@ import { crc32 } from 'node:zlib'
 import type { HardState, LogEntry } from '../log-storage.js'
 
 /**
- * A record is one group's part of one write: `u8 kind, u32 group, u32 previous, u32 write serial, u32 write offset`, then the body.
- * `previous` is the checksum of the group's previous record. Records with the same write serial and offset went to disk together.
+ * The kinds of journal record. A record holds one group's share of a write: `u8 kind, u32 group, u32 previous, u32 write serial, u32 write
+ * offset`, then the body. `previous` is the checksum of the group's previous record. Records with the same write serial and offset were
+ * written together.
  */
 export const RecordKind = { entries: 1, tombstone: 2, manifest: 3, damage: 4, identity: 5, copy: 6 } as const
 
 const HEADER_BYTES = 17
-/** Offset of the serial number of the record's file. */
+/** Offset of the file's serial number within the record header. */
 export const RECORD_SERIAL_AT = 9
 const HARD_STATE_BYTES = 18
 const ENTRIES_HEADER_BYTES = HARD_STATE_BYTES + 10
 const ENTRY_HEADER_BYTES = 11
 const INDEX_BYTES = 6
-/** A group number that is never used. Older versions treat a record of an unknown kind as one of its group. */
+/** A group number that is never assigned. Needed because older versions attribute a record of an unknown kind to its group. */
 const NO_GROUP = 2 ** 32 - 1
 const NO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 }
 const NO_ENTRIES: readonly LogEntry[] = []
 const NO_BYTES = Buffer.alloc(0)
 
-/** Where a write begins. */
+/** The file and offset at which a write starts. */
 export interface WritePlace {
   readonly serial: number
   readonly offset: number
@@ -33,18 +34,18 @@ export interface RecordHeader {
   readonly write: WritePlace
 }
 
-/** A record that is to be written, for example a group's part of a batch, its removal, or its damage. */
+/** A record waiting to be written, such as a group's entries, its tombstone, or a report of its corruption. */
 export class JournalRecord {
   private constructor(
     readonly kind: number,
     readonly group: number,
     readonly hardState: HardState,
     readonly entries: readonly LogEntry[],
-    /** What follows the entries, or the whole body of a kind without entries. */
+    /** The bytes that follow the entries, or the entire body for a kind without entries. */
     readonly body: Buffer,
     /** Encoded length. */
     readonly bytes: number,
-    /** The entries are in the log already, and only get a new place. */
+    /** Whether the entries are already in the log and are only being relocated. */
     readonly isCarried = false
   ) {}
 
@@ -55,8 +56,8 @@ export class JournalRecord {
   }
 
   /**
-   * Entries that are written again. A record of the kind `entries` ends the log, so one that stops short of `lastIndex` is a `copy`: it
-   * has the same layout, followed by `u48 lastIndex`, and leaves the later entries alone.
+   * Creates a record for entries that are carried forward. An `entries` record truncates the log after its last entry, so entries that stop
+   * short of `lastIndex` need a `copy` record. That has the same layout, followed by `u48 lastIndex`, and leaves later entries intact.
    */
   static carried(
     group: number,
@@ -99,11 +100,11 @@ export interface RecordContext {
   /** Checksum of the group's previous record. */
   readonly previous: number
   readonly write: WritePlace
-  /** Index of the record's last entry, or else of the group's. It gives a record without entries its place in the log. */
+  /** Index of the record's last entry. For a record without entries, the group's last index, which anchors the record in the log. */
   readonly lastIndex: number
 }
 
-/** Encodes into `target`, which has exactly the record's length. */
+/** Encodes a record into `target`, which must be exactly `record.bytes` long. */
 export function encodeRecord(
   record: JournalRecord,
   { previous, write, lastIndex }: RecordContext,
@@ -119,17 +120,17 @@ export function encodeRecord(
   return target
 }
 
-/** Whether records of this kind hold a hard state and entries. */
+/** Returns whether records of this kind hold a hard state and entries. */
 export function hasEntries(kind: number): boolean {
   return kind === RecordKind.entries || kind === RecordKind.copy
 }
 
-/** The last index of the log at the time when a record of the kind `copy` was written. */
+/** Returns the last index that the log had when this `copy` record was written. */
 export function lastIndexAtCopy(record: Buffer): number {
   return record.readUIntBE(record.length - INDEX_BYTES, INDEX_BYTES)
 }
 
-/** Undefined when the bytes are too short for a record. */
+/** Decodes a record header. Returns undefined if the buffer is too short. */
 export function decodeHeader(record: Buffer): RecordHeader | undefined {
   if (record.length < HEADER_BYTES) return undefined
   return {
@@ -148,16 +149,16 @@ export function recordChecksum(record: Buffer): number {
   return crc32(record)
 }
 
-/** The entries from `index` on have `term`. */
+/** A run of entries with the same term, starting at `index`. */
 export interface TermRun {
   readonly index: number
   readonly term: number
 }
 
-/** The part of a record with entries that the index in memory needs. */
+/** The fields of an entries record that the in-memory index needs. */
 export interface EntriesSummary {
   readonly hardState: HardState
-  /** If the record has no entries, the index after the group's last one. */
+  /** Index of the first entry. For a record without entries, the group's last index + 1. */
   readonly firstIndex: number
   readonly count: number
   readonly terms: readonly TermRun[]
@@ -190,7 +191,10 @@ export function summarizeEntries(record: Buffer): EntriesSummary {
   return { hardState: decodeHardState(record, at), firstIndex, count, terms }
 }
 
-/** Entries from..to of a record, as views into it: at least one if there is any, otherwise at most `bytesMax` of data. */
+/**
+ * Returns a record's entries from `from` to `to` (inclusive) as views, limited to `bytesMax` bytes of data, but at least one if there is
+ * any.
+ */
 export function decodeEntries(record: Buffer, from: number, to: number, bytesMax: number): LogEntry[] {
   const at = HEADER_BYTES
   const firstIndex = record.readUIntBE(at + HARD_STATE_BYTES, 6)
@@ -216,7 +220,7 @@ export function decodeEntries(record: Buffer, from: number, to: number, bytesMax
   return entries
 }
 
-/** Hard state (three u48), `u48 first index, u32 count`, then per entry `u48 term, u8 kind, u32 length, bytes`. */
+/** Layout: hard state (three u48), `u48 first index, u32 count`, then `u48 term, u8 kind, u32 length, bytes` for each entry. */
 function encodeEntries(target: Buffer, { hardState, entries }: JournalRecord, lastIndex: number): void {
   const at = HEADER_BYTES
   target.writeUIntBE(hardState.term, at, 6)

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import type { JournalOptions } from './journal-options.js'
 
-/** Not zeros, because some file systems store zeros as holes, which reserve no space. */
+/** Non-zero, because some file systems store zeros as holes, which reserve no space. */
 const CHUNK = Buffer.alloc(1024 * 1024, 0xff)
 
-/** A file that reserves disk space. It is removed when the disk is full, so that work which has already begun can be finished. */
+/** A ballast file that reserves disk space. It is removed when the disk is full, so that in-flight work can complete. */
 export class ReserveFile {
   readonly #path: string
 
@@ -12,7 +12,7 @@ export class ReserveFile {
     this.#path = join(options.directory, 'reserve')
   }
 
-  /** Creates the file. When there is not enough free space, throws StorageFullError and leaves no file. */
+  /** Creates the file unless it exists. If there is not enough free space, throws StorageFullError and leaves no file behind. */
   async take(): Promise<void> {
     const { fs, reserveBytes } = this.options
     if (reserveBytes === 0 || (await this.#isTaken())) return

@@ -1,10 +1,11 @@
-/** Where one record with entries is: the serial number of its file, and its first byte and length there. */
+/** The location of a record: the serial number of its file, and its offset and length in that file. */
 export interface RecordPlace {
   readonly serial: number
   readonly position: number
   readonly length: number
 }
 
+/** Consecutive log entries that are stored in one record. */
 export interface EntryRun extends RecordPlace {
   readonly firstIndex: number
   readonly count: number
@@ -13,8 +14,8 @@ export interface EntryRun extends RecordPlace {
 const INITIAL_SLOTS = 16
 
 /**
- * The records that hold a group's entries. They are stored in a few typed arrays, because one object per record would burden the garbage
- * collector.
+ * The runs that hold a group's entries, in index order. They are stored in typed arrays, because one object per record would put pressure
+ * on the garbage collector.
  */
 export class RunList {
   #firstIndex = new Float64Array(INITIAL_SLOTS)
@@ -30,12 +31,12 @@ export class RunList {
     return this.#end - this.#head
   }
 
-  /** Bytes of all records. */
+  /** Total size of the records. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** The first of the runs in the oldest file. After entries were carried forward, this need not be the first run. */
+  /** The first run in the oldest file. Once entries have been carried forward, this is not necessarily the first run in the list. */
   get oldest(): EntryRun | undefined {
     if (this.size === 0) return undefined
     let oldest = this.#head
@@ -44,7 +45,7 @@ export class RunList {
     return this.#runAt(oldest)
   }
 
-  /** The first indexes between `from` and `to` that no run holds. */
+  /** Returns the first range of indexes within `from` to `to` (inclusive) that no run covers. */
   firstGap(from: number, to: number): { readonly from: number; readonly to: number } | undefined {
     let next = from
     for (let slot = this.#head; slot < this.#end; slot++) {
@@ -59,7 +60,7 @@ export class RunList {
     this.#set(this.#end++, firstIndex, count, place)
   }
 
-  /** Puts a run at its place in the list, instead of whatever holds its indexes. The runs before and after it stay. */
+  /** Inserts a run, replacing whatever covered its indexes. The entries before and after it are unaffected. */
   replace(firstIndex: number, count: number, place: RecordPlace): void {
     const next = firstIndex + count
     const runs = [{ ...place, firstIndex, count }]
@@ -79,13 +80,13 @@ export class RunList {
     for (const [i, run] of runs.entries()) this.#set(from + i, run.firstIndex, run.count, run)
   }
 
-  /** The run that holds an index. */
+  /** Returns the run that contains an index. */
   find(index: number): EntryRun | undefined {
     const slot = this.#slotAfter(index) - 1
     return slot < this.#head || index > this.#lastIndex(slot) ? undefined : this.#runAt(slot)
   }
 
-  /** Forgets all entries from an index on. */
+  /** Drops all entries from `index` onward. */
   dropFrom(index: number): void {
     while (this.size > 0 && this.#firstIndex[this.#end - 1]! >= index)
       this.#bytes -= this.#length[--this.#end]!
@@ -93,7 +94,7 @@ export class RunList {
     if (this.size > 0 && this.#lastIndex(last) >= index) this.#count[last] = index - this.#firstIndex[last]!
   }
 
-  /** Forgets the runs that hold no entry after an index. */
+  /** Drops the runs that end at or before `index`. */
   dropThrough(index: number): void {
     while (this.size > 0 && this.#lastIndex(this.#head) <= index) this.#bytes -= this.#length[this.#head++]!
     if (this.size === 0) this.clear()
@@ -105,7 +106,7 @@ export class RunList {
     this.#bytes = 0
   }
 
-  /** The slot of the first run that begins after an index. */
+  /** Returns the slot of the first run that starts after `index`. */
   #slotAfter(index: number): number {
     let low = this.#head
     let high = this.#end
@@ -140,7 +141,7 @@ export class RunList {
     return this.#firstIndex[slot]! + this.#count[slot]! - 1
   }
 
-  /** Moves the runs to the front of new arrays. These are twice as long when more than half of the old ones was in use. */
+  /** Moves the runs to the front of new arrays, doubling the capacity if more than half of it was in use. */
   #makeRoom(): void {
     const { size } = this
     const slots = size > this.#firstIndex.length / 2 ? this.#firstIndex.length * 2 : this.#firstIndex.length

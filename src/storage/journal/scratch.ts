@@ -1,14 +1,14 @@
-/** Larger records are rare. Each gets its own memory, which is not kept. */
+/** Larger records are rare, so each gets a temporary buffer of its own. */
 const KEPT_BYTES_MAX = 1024 * 1024
 
 /**
- * Memory that is used again for each record, between its encoding and its copy into a write. New memory for each record would burden the
- * garbage collector.
+ * A reusable buffer that holds each record between encoding it and copying it into a write. Allocating a buffer per record would put
+ * pressure on the garbage collector.
  */
 export class Scratch {
   #buffer = Buffer.alloc(0)
 
-  /** Exactly `bytes` bytes, not cleared. The next call may overwrite them. */
+  /** Returns exactly `bytes` uninitialized bytes, which are valid until the next call. */
   take(bytes: number): Buffer {
     if (bytes > KEPT_BYTES_MAX) return Buffer.allocUnsafeSlow(bytes)
     if (bytes > this.#buffer.length) {

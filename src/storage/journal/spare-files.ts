@@ -2,15 +2,15 @@ import { join } from 'node:path'
 import { StorageFullError } from '../log-storage.js'
 import type { JournalOptions } from './journal-options.js'
 
-/** The dot keeps these names apart from names that clients choose, which have none. Older versions wrote a dash. */
+/** The dot avoids collisions with client-chosen names, which cannot contain one. Older versions used a dash. */
 const NAME = /^spare[-.](\d+)$/
 const ZEROS = Buffer.alloc(1024 * 1024)
-/** Number of spare files that are kept; others are removed. */
+/** Maximum number of spare files. Any others are removed. */
 const SPARES_MAX = 2
 
 /**
- * Files that are ready for new records: either new ones, filled with zeros and synced, or retired ones. They already have their full
- * length, so a sync writes no metadata. Old records in a retired file are invalid under its next serial number.
+ * A pool of files that are ready for new records: either preallocated (zero-filled and fsynced) or recycled. They already have their full
+ * length, so an fsync writes no metadata. Stale records in a recycled file are invalid under its new serial number.
  */
 export class SpareFiles {
   readonly #ready: string[] = []
@@ -27,7 +27,7 @@ export class SpareFiles {
       if (number === undefined) continue
       this.#next = Math.max(this.#next, Number(number) + 1)
       const path = join(directory, name)
-      // If events are stored in the same directory, this may be the directory of a context.
+      // If events are stored in the same directory, this entry may be a context's directory.
       if (await fs.isDirectory(path)) continue
       const file = await fs.open(path, 'read')
       const size = await file.size()
@@ -37,7 +37,7 @@ export class SpareFiles {
     }
   }
 
-  /** Renames a spare file to `path`. False when there is none. */
+  /** Renames a spare file to `path`. Returns false if none is available. */
   async moveTo(path: string): Promise<boolean> {
     const spare = this.#ready[0]
     if (spare === undefined) return false
@@ -46,7 +46,7 @@ export class SpareFiles {
     return true
   }
 
-  /** Keeps a retired file as a spare, or removes it. The caller syncs the directory. */
+  /** Recycles a retired file as a spare, or removes it if it is not needed. The caller must fsync the directory. */
   async take(path: string, size: number): Promise<void> {
     const { fs } = this.options
     if (!this.#isOfUse(size)) return fs.remove(path)
@@ -55,7 +55,7 @@ export class SpareFiles {
     this.#ready.push(spare)
   }
 
-  /** Removes the files that are ready, because retired ones still hold their old records. The caller syncs the directory. */
+  /** Removes all spare files, because recycled ones still contain their old records. The caller must fsync the directory. */
   async removeAll(): Promise<void> {
     while (this.#ready[0] !== undefined) {
       await this.options.fs.remove(this.#ready[0])
@@ -63,15 +63,15 @@ export class SpareFiles {
     }
   }
 
-  /** Prepares a spare file in the background. When there is little free space, it does not, and the next file grows as it is written. */
+  /** Preallocates a spare file in the background. Does nothing if disk space is low; the next file then grows as it is written. */
   prepare(): void {
     if (this.#closed || this.#ready.length > 0 || this.#preparing !== undefined) return
     const { directory, log } = this.options
     this.#preparing = this.#prepare()
       .catch((error: unknown) => {
         if (error instanceof StorageFullError)
-          log.debug({ directory }, 'not enough free space to prepare a journal file')
-        else log.warn({ directory, error }, 'no journal file could be prepared ahead')
+          log.debug({ directory }, 'not enough free space to preallocate a journal file')
+        else log.warn({ directory, error }, 'failed to preallocate a journal file')
       })
       .finally(() => {
         this.#preparing = undefined
@@ -83,7 +83,9 @@ export class SpareFiles {
     await this.#preparing
   }
 
-  /** A file whose preparation was interrupted is too short. A file that a very large entry has made long would waste space forever. */
+  /**
+   * An interrupted preallocation leaves a file too short, and a file that was stretched by a very large entry would waste space forever.
+   */
   #isOfUse(size: number): boolean {
     const { fileBytes } = this.options
     return size >= fileBytes && size <= fileBytes * 2 && this.#ready.length < SPARES_MAX
@@ -91,14 +93,14 @@ export class SpareFiles {
 
   async #prepare(): Promise<void> {
     const { fs, directory, fileBytes } = this.options
-    // Events and state may be on the same disk. Trying this again and again would keep the disk full for them.
+    // Events and state may share this disk, and repeated attempts would keep it full for them.
     if ((await fs.freeBytes(directory)) < fileBytes * 2) return
     const path = this.#nextPath()
     const file = await fs.open(path, 'create')
     try {
       for (let at = 0; at < fileBytes && !this.#closed; at += ZEROS.length) {
         await file.write([ZEROS.subarray(0, Math.min(ZEROS.length, fileBytes - at))], at)
-        // Synced in steps, so that the disk never has much queued when an append comes.
+        // Fsync in steps, so that an append never finds a long queue at the disk.
         await file.sync()
       }
     } catch (error) {

@@ -1,27 +1,27 @@
 import type { OpenFile } from '../file-system.js'
 
+/** Options for fsyncing small writes directly on the event loop. */
 export interface QuickSyncOptions {
-  /** myelin.journal.quick-sync-limit. After a sync that took longer, a helper thread does the syncs for a while. */
+  /** After an fsync that takes longer than this, fsyncs move to the thread pool for a while (`myelin.journal.quick-sync-limit`). */
   readonly limitMs: number
-  /** Monotonic time in milliseconds. */
+  /** Returns monotonic time in milliseconds. */
   readonly now: () => number
-  /** Resolves when the data that was written to sockets in this turn of the event loop has been sent. */
+  /** Resolves once the data written to sockets in the current tick has been sent. */
   readonly afterSends: () => Promise<void>
 }
 
-/** One or two disk blocks. When more data comes at once, the event loop has other work to do while a helper thread waits for the disk. */
+/** One or two disk blocks. A larger write means that the event loop has other work to do while the thread pool waits for the disk. */
 const QUICK_BYTES_MAX = 4 * 1024
 /**
- * After a slow sync the helper thread takes over for this many times its duration. So slow syncs block the event loop for at most 2 % of
- * the time.
+ * Cooldown after a slow inline fsync, as a multiple of its duration. This limits the time for which slow fsyncs block the event loop to 2%.
  */
 const REST = 50
 const REST_MS_MAX = 60_000
 
 /**
- * Decides where a write is synced. A helper thread costs two thread switches, which take longer than the sync itself on a fast disk. But it
- * keeps a slow disk from blocking everything else. So small writes are synced in the event loop as long as that is fast. After a slow sync
- * the helper thread takes over for a while, and for twice as long if the next sync in the event loop is slow again.
+ * Decides whether an fsync runs inline or in the thread pool. The pool costs two context switches, which take longer than the fsync itself
+ * on a fast disk, but it keeps a slow disk from blocking the event loop. Small writes are therefore fsynced inline as long as that is fast.
+ * After a slow fsync, the pool takes over for a cooldown period, which doubles with each consecutive slow inline fsync.
  */
 export class SyncPolicy {
   syncsInLoop = 0

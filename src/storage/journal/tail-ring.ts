@@ -3,9 +3,9 @@ import type { EntryRun } from './run-list.js'
 
 interface KeptWrite {
   readonly serial: number
-  /** Byte of the file. */
+  /** Offset in the file. */
   readonly start: number
-  /** Byte of the ring. */
+  /** Offset in the ring. */
   readonly at: number
   readonly length: number
 }
@@ -13,8 +13,8 @@ interface KeptWrite {
 const FORGOTTEN_MAX = 1024
 
 /**
- * The newest writes, in a ring buffer: they are soon read again, to send them to followers and to apply them. Each write is encoded
- * directly into the ring, so that keeping it needs neither an allocation nor a copy.
+ * A ring buffer with the most recent writes, which are soon read back for replication and for applying. Each write is encoded directly into
+ * the ring, so caching it needs no allocation and no copy.
  */
 export class TailRing {
   #ring: Buffer | undefined
@@ -24,7 +24,7 @@ export class TailRing {
 
   constructor(private readonly bytesMax: number) {}
 
-  /** Memory for the next write; older writes in its place are forgotten. A write larger than the ring gets a buffer of its own. */
+  /** Returns a buffer for the next write, evicting the older writes that occupied it. A write larger than the ring gets its own buffer. */
   reserve(bytes: number): Buffer {
     if (bytes > this.bytesMax) return Buffer.allocUnsafeSlow(bytes)
     this.#ring ??= Buffer.allocUnsafeSlow(this.bytesMax)
@@ -36,14 +36,14 @@ export class TailRing {
     return this.#ring.subarray(this.#head, this.#head + bytes)
   }
 
-  /** Call when the write in the memory of the last `reserve` is on disk. */
+  /** Makes the write in the most recently reserved buffer available to readers. Call this once the write is durable. */
   keep(serial: number, start: number, write: Buffer): void {
     if (write.buffer !== this.#ring?.buffer) return
     this.#kept.push({ serial, start, at: this.#head, length: write.length })
     this.#head += write.length
   }
 
-  /** A copy of the record of a run, or undefined when it is only on disk. */
+  /** Returns a copy of a run's record, or undefined if it is no longer in memory. */
   find({ serial, position, length }: EntryRun): Buffer | undefined {
     const write = this.#newestNotAfter(serial, position)
     if (write === undefined || write.serial !== serial || position >= write.start + write.length)
@@ -68,7 +68,7 @@ export class TailRing {
     return low > this.#oldest ? this.#kept[low - 1] : undefined
   }
 
-  /** Forgets the writes in this part of the ring. They are always the oldest ones. */
+  /** Evicts the writes that overlap this range of the ring. They are always the oldest ones. */
   #forget(from: number, to: number): void {
     while (this.#oldest < this.#kept.length) {
       const { at, length } = this.#kept[this.#oldest]!

@@ -12,7 +12,7 @@ import {
 } from './record-format.js'
 import type { Scratch } from './scratch.js'
 
-/** A group's part of a write, and its place in the file. */
+/** A record and its position in the file. */
 interface PlacedRecord {
   readonly record: JournalRecord
   readonly checksum: number
@@ -21,11 +21,11 @@ interface PlacedRecord {
   readonly length: number
 }
 
-/** With at most this many groups, each manifest names them all, so that damage can be assigned to the right groups. */
+/** With at most this many groups, every manifest lists them all, so that corruption can be attributed precisely. */
 const ALWAYS_COMPLETE_GROUPS = 16
 const COMPLETE_EVERY_BYTES = 64 * 1024
 
-/** One write with records of many groups, encoded in memory. The groups do not change before `putInForce`. */
+/** Encodes the records of one group commit in memory. The group indexes do not change until `applyToIndexes` is called. */
 export class WriteLayout {
   readonly #writer: BlockWriter
   readonly #placed: PlacedRecord[] = []
@@ -68,7 +68,7 @@ export class WriteLayout {
     this.#placed.push({ record, checksum, lastIndex, position, length: end - position })
   }
 
-  /** Called after the sync: updates the groups from their records. */
+  /** Updates the group indexes from the records. Call this after the fsync. */
   putInForce(groupOf: (group: number) => GroupIndex | undefined): void {
     const { serial } = this.place
     for (const { record, checksum, lastIndex, position, length } of this.#placed) {
@@ -92,14 +92,14 @@ export class WriteLayout {
   }
 }
 
-/** Upper bound of the bytes that a write needs. */
+/** Returns an upper bound on the encoded size of a write. */
 export function bytesOf(records: readonly JournalRecord[], manifest: JournalRecord): number {
   let bytes = encodedBytesMax(manifest.bytes)
   for (let i = 0; i < records.length; i++) bytes += encodedBytesMax(records[i]!.bytes)
   return bytes
 }
 
-/** Decides which records the manifest of each write lists. */
+/** Builds the manifest for each write, and decides whether it lists all groups or only those in the previous write. */
 export class ManifestWriter {
   #lastGroups: readonly number[] = []
   #bytesSince = Number.POSITIVE_INFINITY
@@ -116,7 +116,7 @@ export class ManifestWriter {
     return JournalRecord.manifest(encodeManifest(previous, isComplete, items))
   }
 
-  /** Makes the next manifest name all groups. Needed when a file begins, and when a group was added or removed. */
+  /** Makes the next manifest list all groups. Required at the start of a file, and after a group has been added or removed. */
   completeNext(): void {
     this.#bytesSince = Number.POSITIVE_INFINITY
   }

@@ -1,4 +1,4 @@
-/** Returns a copy of the bytes with the one bit flipped that makes them valid; undefined when there is none. It tries every bit. */
+/** Corrects a single-bit error by trying every bit. Returns a corrected copy of the bytes, or undefined if no flip makes them valid. */
 export function withOneBitCorrected(bytes: Buffer, isValid: (guess: Buffer) => boolean): Buffer | undefined {
   const guess = Buffer.from(bytes)
   for (let bit = 0; bit < 8 * guess.length; bit++) {

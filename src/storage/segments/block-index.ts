@@ -2,18 +2,19 @@ import { FRAME_HEADER_BYTES, readU32 } from './event-frames.js'
 import { RECORD_HEADER_BYTES } from './record-header.js'
 import type { TransactionRecord } from './types.js'
 
-/** A block ends at the first frame or record that begins at least this many bytes after the beginning of the block. */
+/** Target block size. A block ends at the first frame or record that starts at least this many bytes after the start of the block. */
 export const BLOCK_BYTES = 128 * 1024
 
-/** `u32 position, u32 token - first token of the segment, u32 rest` */
+/** Size of a block index entry: `u32 position, u32 token relative to the start of the segment, u32 remainingFrames`. */
 export const BLOCK_ENTRY_BYTES = 12
 
 const CAPACITY_MIN = 64
 
 /**
- * Where the blocks of one segment begin. Readers load and cache whole blocks. A block consists of whole frames, so it can be verified by
- * itself. Its position depends only on the content, so the index is part of the file (its footer) and equal on every replica. `rest` is the
- * number of frames before the next record header: 0 when the block begins with a header, otherwise the block begins within a record.
+ * The start position and first token of each block of a segment. Readers load and cache whole blocks. A block consists of whole frames, so
+ * it can be verified on its own. Block boundaries depend only on the content, so the index is stored in the footer and is identical on
+ * every replica. `remainingFrames` is the number of frames before the next record header, which is 0 unless the block starts inside a
+ * record.
  */
 export class BlockIndex {
   #length = 0
@@ -43,12 +44,12 @@ export class BlockIndex {
     return this.#rests[block]!
   }
 
-  /** The block that holds this token, if the segment does. */
+  /** Returns the block that contains this token, which must be in the segment. */
   blockOfToken(token: number): number {
     return lastAtMost(this.#tokens, this.#length, token - this.segment)
   }
 
-  /** The block that holds this byte, if the segment does. */
+  /** Returns the block that contains this file offset, which must be in the segment. */
   blockOfPosition(position: number): number {
     return lastAtMost(this.#positions, this.#length, position)
   }
@@ -70,7 +71,7 @@ export class BlockIndex {
     return bytes
   }
 
-  /** `bytes` must already be verified with their checksum. */
+  /** Decodes a block index. The caller must already have verified the checksum of `bytes`. */
   static decode(segment: number, bytes: Buffer): BlockIndex {
     const index = new BlockIndex(segment)
     index.#resize(bytes.length / BLOCK_ENTRY_BYTES)

@@ -12,22 +12,25 @@ import type { ReadDropped } from './types.js'
 const UNLIMITED = new Semaphore(Number.POSITIVE_INFINITY)
 
 /**
- * Gets blocks and block indexes of segments from the cache or from disk. Blocks are read in the thread pool: old events may not be in the
- * page cache, and a blocking read from a slow disk would delay the heartbeats of all groups.
+ * Loads blocks and block indexes from the cache or from disk. Disk reads use the thread pool, because old events may not be in the page
+ * cache, and a synchronous read from a slow disk would delay the heartbeats of all groups.
  */
 export class BlockReader {
-  /** Ends the reads that wait for another node. */
+  /** Aborts the reads that are waiting for another node. */
   readonly closing = new AbortController()
 
   constructor(
     readonly cache: ReadCache,
     private readonly readDropped?: ReadDropped
   ) {
-    // Each read that waits for a repair listens.
+    // Every read that waits for a repair adds a listener.
     setMaxListeners(0, this.closing.signal)
   }
 
-  /** A read from another node may wait for long, so it takes no slot from the readers of the disk. `readDropped` has its own limit. */
+  /**
+   * Returns the limiter for reads of this segment. Remote reads can be slow, so they must not hold up disk reads; `readOffloaded` has its
+   * own limit.
+   */
   slotsOf(segment: Segment): Semaphore {
     return segment.isDropped ? UNLIMITED : this.cache.slots
   }
@@ -42,7 +45,7 @@ export class BlockReader {
   }
 
   block(segment: Segment, index: BlockIndex, block: number): SegmentBlock | Promise<SegmentBlock> {
-    // Not cached, because the next repair or check changes what is known about it.
+    // Bypass the cache, because the next repair or check changes which events are known to be corrupt.
     if (segment.corruption !== undefined)
       return this.slotsOf(segment).run(() =>
         this.#loadBlock(segment, blockPlace(segment, index, block), blockEnd(segment, index, block), false)
@@ -58,7 +61,7 @@ export class BlockReader {
     )
   }
 
-  /** Starts to read a block that a sequential reader will need soon, if this does not slow down other readers. */
+  /** Prefetches a block that a sequential reader will need soon, unless that would slow down other readers. */
   readAhead(segment: Segment, index: BlockIndex, block: number): void {
     const key = partKey(segment.cacheId, block + 1)
     if (segment.corruption !== undefined || !this.cache.hasRoomAhead || this.cache.has(key)) return
@@ -70,13 +73,16 @@ export class BlockReader {
     )
   }
 
-  /** Fills `target`. Throws StorageDamagedError when the file is too short. */
+  /** Fills `target` with the bytes at `position`. Throws StorageCorruptionError if the file is too short. */
   async readFully(segment: Segment, target: Buffer, position: number): Promise<void> {
     const count = await this.#read(segment, target, position)
     if (count < target.length) throw shorter(segment, position + count)
   }
 
-  /** The same, blocking; false when only `readFully` can tell, as when the file is not open yet. */
+  /**
+   * Synchronous version of `readFully`. Returns false if the caller must fall back to `readFully`, for example because the file is not open
+   * yet.
+   */
   readFullyNow(segment: Segment, target: Buffer, position: number): boolean {
     if (segment.corruption !== undefined) return false
     let count: number | undefined
@@ -102,7 +108,7 @@ export class BlockReader {
       ({ firstToken, nextToken }) => firstToken < place.nextToken && nextToken > place.firstToken
     )
     const block = SegmentBlock.verify(place, bytes, holes)
-    // A load for the cache may have begun before the holes were known.
+    // A load for the cache may have started before the corruption was discovered.
     if (holes?.length && isForCache)
       throw damaged(
         { path: segment.path, position: holes[0]!.position },
@@ -140,7 +146,7 @@ export class BlockReader {
       if (segment.isDropped) return this.#readElsewhere(segment, target, position)
       if (isMediumError(error)) throw damaged({ path, position }, 'the disk cannot read it', error)
       if (segment.closed || (await segment.fs.exists(segment.path))) throw error
-      throw damaged({ path: segment.path, position: 0 }, 'the file is not there', error)
+      throw damaged({ path: segment.path, position: 0 }, 'the file is missing', error)
     }
   }
 
@@ -150,13 +156,13 @@ export class BlockReader {
         this.closing.signal.throwIfAborted()
         if (segment.replacement !== undefined)
           throw new Error(
-            `A transformation or a repair has replaced ${segment.path} while it was read: try again`
+            `${segment.path} was replaced by a transformation or repair while it was being read: try again`
           )
       }
     }
     signal.throwIfAborted()
     if (this.readDropped === undefined)
-      throw damaged({ path: segment.path, position }, 'retention has dropped its events')
+      throw damaged({ path: segment.path, position }, 'its events have been offloaded to another node')
     const firstCopy = segment.nextCopy
     await this.readDropped({ summary: summaryOf(segment)!, target, position, firstCopy, signal })
     segment.lastCopy = firstCopy
@@ -180,5 +186,5 @@ function blockEnd(segment: Segment, index: BlockIndex, block: number): number {
 }
 
 function shorter(segment: Segment, at: number): Error {
-  return damaged({ path: segment.path, position: at }, 'the file ends here, and should be longer')
+  return damaged({ path: segment.path, position: at }, 'the file is truncated')
 }

@@ -4,8 +4,8 @@ import { crc32OfEight } from './short-crc32.js'
 const CHAIN_SEED = 0x6c796500
 
 /**
- * One checksum over many eight-byte pieces. Over the headers (length and checksum) of a record's frames, it protects the events and their
- * order without reading all their bytes again. Over the checksums in a segment's record headers, it protects the whole segment.
+ * A running checksum over 8-byte fields. Over the frame headers (length and checksum) of a record, it protects the events and their order
+ * without rereading their bytes. Over the checksums in a segment's record headers, it protects the whole segment.
  */
 export class ChecksumChain {
   #crc = CHAIN_SEED
@@ -23,13 +23,13 @@ export class ChecksumChain {
     this.#crc = crc32OfEight(this.#crc, bytes, offset)
   }
 
-  /** Checksum of all pieces since the last reset, as an unsigned number. More pieces may be added afterwards. */
+  /** The unsigned checksum of all fields added since the last reset. More fields can be added afterwards. */
   get value(): number {
     return this.#crc >>> 0
   }
 }
 
-/** The checksum over the frame headers, as a record header has it. */
+/** Computes the checksum over the frame headers, as stored in the record header. */
 export function framesCrcOf(frames: Buffer): number {
   const heads = new ChecksumChain()
   for (let at = 0; at + FRAME_HEADER_BYTES <= frames.length; at += FRAME_HEADER_BYTES + readU32(frames, at))

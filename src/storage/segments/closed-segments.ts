@@ -23,28 +23,32 @@ import type {
   TransactionRecord
 } from './types.js'
 
-/** Identifies a transaction by its log entry. Two stores with the same one have the same history up to it (Raft 5.3). */
+/** Identifies a transaction by its log entry. Two stores that share a stamp have the same history up to that point (Raft §5.3). */
 export type TransactionStamp = Omit<TransactionRecord, 'events'>
 
+/** The summary of a segment file, as found by `OfflineSegments.describe`. It is stored as JSON in the manifest of a preserved store. */
 export interface ClosedSegment extends SegmentSummary {
-  /** Retention has left only a stub of it on this node. */
+  /** Set if the segment is offloaded, so that this node has only a stub. */
   readonly isDropped?: true
 }
 
-/** Reads the event files in a directory without opening them as a store, which would cut them back to a checkpoint. */
+/**
+ * Inspects, verifies and repairs the event files in a directory without opening them as a store, which would truncate them to a checkpoint.
+ */
 export class ClosedSegments {
   constructor(private readonly place: SegmentDirectory) {}
 
   /**
-   * Syncs what the files hold beyond the checkpoint, and describes all of them. `expected` is what the sealed files should hold, as far as
-   * that is known. It overrides a file that is missing, corrupt or outdated. Any other file with a corrupt footer is left out.
+   * Fsyncs the data beyond the checkpoint and returns a summary of each file, in token order. `expected` lists what the sealed files should
+   * contain, where known, and takes precedence over a file that is missing, corrupt or outdated. Any other file with a corrupt footer is
+   * omitted.
    */
   async describe(
     checkpoint: SegmentCheckpoint,
     expected: readonly ManifestEntry[] = []
   ): Promise<ClosedSegment[]> {
     const later = await findLaterTransactions(this.place, checkpoint, () => {})
-    // The segment of the checkpoint may have got nothing but its footer since.
+    // The checkpoint's segment may have gained nothing but its footer since the checkpoint.
     const unsynced = (await this.#firstTokens()).filter(token => token >= checkpoint.segment)
     for (const segment of unsynced) await this.#withFile(segment, file => file.sync(), 'write')
     const { segment, length, nextToken, recordsCrc = 0 } = later?.end ?? checkpoint
@@ -57,7 +61,7 @@ export class ClosedSegments {
       const file = found && { path: this.#path(token), summary: found, isStub: found.isDropped === true }
       const summary = file && (await matchesManifest(this.place.fs, file, valid)) ? found : valid[0]
       if (summary === undefined) continue
-      // A power cut may have torn a footer that no checkpoint had synced.
+      // A power failure may have torn a footer that no checkpoint had fsynced.
       const isTorn = token >= checkpoint.segment && !(await this.#isIntact(summary))
       if (isTorn) return [...full, { ...summary, fileLength: summary.dataLength }]
       full.push(summary)
@@ -65,25 +69,27 @@ export class ClosedSegments {
     return [...full, { segment, nextToken, dataLength: length, fileLength: length, recordsCrc }]
   }
 
-  /** Reads every byte. Throws a StorageDamagedError unless the files are those that `describe` has found for this checkpoint. */
+  /** Reads every byte of the files. Throws StorageCorruptionError unless they match what `describe` returned for this checkpoint. */
   async verify(summaries: readonly ClosedSegment[], checkpoint: SegmentCheckpoint): Promise<void> {
     const found = await this.#firstTokens()
     const last = summaries.at(-1)!
     const stray = found.find(token => token < last.segment && !summaries.some(one => one.segment === token))
-    if (stray !== undefined) throw this.#damaged(stray, 'it has no valid footer, or is not of this store')
+    if (stray !== undefined) throw this.#damaged(stray, 'it has no valid footer, or belongs to another store')
     for (const summary of summaries.filter(({ dataLength }) => dataLength > 0)) {
       const { segment, recordsCrc } = summary
-      if (!found.includes(segment)) throw this.#damaged(segment, 'the file is not there')
+      if (!found.includes(segment)) throw this.#damaged(segment, 'the file is missing')
       if (summary.isDropped) await this.#verifyStub(summary)
       else if (summary !== last) await verifySegment(this.place.fs, this.#path(segment), summary)
       else if ((await this.scan(summary, () => {})).recordsCrc !== recordsCrc)
-        throw this.#damaged(segment, 'the file holds other events')
+        throw this.#damaged(segment, 'the file contains different events')
     }
     if ((await this.describe(checkpoint)).at(-1)!.nextToken !== last.nextToken)
-      throw this.#damaged(last.segment, 'the files hold more events than they did')
+      throw this.#damaged(last.segment, 'the files contain more events than expected')
   }
 
-  /** Rebuilds the files that are corrupt or missing. Throws a StorageDamagedError unless each event is intact in them, or in a source. */
+  /**
+   * Rebuilds the files that are corrupt or missing. Throws StorageCorruptionError unless every event is intact in the files or in a source.
+   */
   async repair(
     summaries: readonly ClosedSegment[],
     {
@@ -102,7 +108,7 @@ export class ClosedSegments {
     }
   }
 
-  /** Undefined: the segments hold no event, or the last one is dropped. */
+  /** Returns the stamp of the last transaction, or undefined if there are no events or the last segment is offloaded. */
   async lastStamp(summaries: readonly ClosedSegment[]): Promise<TransactionStamp | undefined> {
     const summary = summaries.findLast(({ dataLength }) => dataLength > 0)
     if (summary === undefined || summary.isDropped) return undefined
@@ -111,8 +117,7 @@ export class ClosedSegments {
 
   async #verifyStub(expected: ClosedSegment): Promise<void> {
     const found = await this.#withFile(expected.segment, fromFooter)
-    if (!isDeepStrictEqual(found, expected))
-      throw this.#damaged(expected.segment, 'it is not the stub that it was')
+    if (!isDeepStrictEqual(found, expected)) throw this.#damaged(expected.segment, 'the stub has changed')
   }
 
   async #isIntact(summary: SegmentSummary): Promise<boolean> {
@@ -125,7 +130,7 @@ export class ClosedSegments {
     }
   }
 
-  /** Verifies and visits the records that the summary names. The file may have more. */
+  /** Verifies and visits the records that the summary covers. The file may contain more. */
   scan({ segment, dataLength }: SegmentSummary, visit: RecordVisitor) {
     return this.#withFile(segment, file =>
       scanRecords({ path: file.path, firstToken: segment, length: dataLength, read: reader(file) }, visit)
@@ -151,7 +156,7 @@ export class ClosedSegments {
   }
 }
 
-/** The transaction that holds the token. `scan` visits the records of its segment. */
+/** Returns the stamp of the transaction that contains the token. `scan` must visit the records of the token's segment. */
 export async function stampAt(
   token: number,
   scan: (visit: (record: TransactionRecord) => void) => Promise<unknown>
@@ -163,7 +168,7 @@ export async function stampAt(
   return found
 }
 
-/** Returns the transaction that holds the token, as its record header tells it; undefined if that is corrupt. Verifies no events. */
+/** Returns the stamp of the transaction that contains the token, or undefined if its record header is corrupt. Does not verify events. */
 export async function stampInHeader(
   source: RecordSource,
   { firstToken, nextToken }: { readonly firstToken: number; readonly nextToken: number },

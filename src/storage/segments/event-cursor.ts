@@ -10,12 +10,12 @@ import { ShiftReader } from './shift-reader.js'
 import { Side } from './shift-table.js'
 import type { Corrections, Corruption, EventRun } from './types.js'
 
-/** The sources of a cursor. */
+/** The components from which a cursor reads. */
 export interface EventSource {
   readonly segments: SegmentList
   readonly tail: EventTail
   readonly blocks: BlockReader
-  /** For a read that has failed: resolves when it is worth repeating, or throws its error. */
+  /** Handles a failed read: resolves if the read should be retried, and otherwise rethrows the error. */
   readonly recover: (segment: Segment, error: unknown, known: Corruption | undefined) => Promise<void>
   corrections?: Corrections
 }
@@ -25,14 +25,14 @@ type Bounds = [countMax: number, bytesMax: number, positions: number[] | undefin
 const READ_AHEAD_BLOCKS = 2
 
 /**
- * Reads events in token order: from the tail if it still holds them, otherwise from blocks of the files. Keeps no block between two calls,
+ * Reads events in token order, from the in-memory tail if possible and otherwise from file blocks. A cursor holds no block between calls,
  * so a thousand cursors need hardly any memory.
  */
 export class EventCursor {
   readonly #place: TailPlace
   #reading = false
   #closed = false
-  /** The last run from a file ended at this token. A read that begins here is sequential. */
+  /** The token at which the last read from a file ended. A read that starts here is sequential. */
   #sequentialAt = -1
 
   constructor(
@@ -42,18 +42,21 @@ export class EventCursor {
     this.#place = { token: Math.max(fromToken, source.segments.firstToken), record: -1, offset: 0 }
   }
 
-  /** Token of the first event that `next` will give. */
+  /** Token of the next event to be returned. */
   get token(): number {
     return this.#place.token
   }
 
   /**
-   * The next events: at least one unless the cursor has caught up, and at most `countMax`. Together they have at most `bytesMax` bytes,
-   * unless the first one alone is larger. One call at a time. After `close` there are no more events. `positions` receives the byte of
-   * its segment file at which the frame of each event was first written.
+   * Returns the next events: at most `countMax`, and at least one unless the cursor has caught up or is closed. Their total size is at most
+   * `bytesMax`, unless the first event alone is larger. Calls must not overlap. If `positions` is given, the original file offset of each
+   * event's frame is appended to it.
    */
   next(countMax: number, bytesMax: number, positions?: number[]): EventRun | Promise<EventRun> {
-    assert(countMax >= 1 && !this.#reading, 'a cursor reads one run at a time, of at least one event')
+    assert(
+      countMax >= 1 && !this.#reading,
+      'cursor reads must not overlap and must request at least one event'
+    )
     const { tail, corrections } = this.source
     const { token } = this.#place
     if (token >= tail.nextToken || this.#closed) return { firstToken: token, events: [] }
@@ -81,7 +84,7 @@ export class EventCursor {
       this.#moveTo(firstToken)
       const corrected = await corrections.correct(run)
       if (this.#closed) return { firstToken, events: [] }
-      // The corrections of a segment may be gone once it is replaced.
+      // A segment's corrections may be discarded once the segment has been replaced.
       if (replacements !== this.source.segments.replacements) continue
       const events = leading(corrected, Math.max(bytesMax, corrected[0]!.length))
       positions?.push(...found.slice(0, events.length))
@@ -138,7 +141,7 @@ export class EventCursor {
     const end = Math.min(number + READ_AHEAD_BLOCKS, index.length - 1)
     for (let next = number + 1; next <= end; next++) {
       const nextToken = next + 1 < index.length ? index.firstToken(next + 1) : segment.nextToken
-      // Blocks that are incomplete or not yet written are always in the tail.
+      // Blocks that are incomplete or unwritten are always in the tail.
       if (nextToken > this.source.tail.firstToken) return
       this.source.blocks.readAhead(segment, index, next)
     }

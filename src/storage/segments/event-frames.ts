@@ -1,12 +1,12 @@
 import { crc32 } from 'node:zlib'
 
-/** Not zero, so that a zeroed page (length 0, checksum 0) never verifies. */
+/** Non-zero, so that a zeroed page (length 0, checksum 0) never passes verification. */
 export const EVENT_CRC_SEED = 0x4d79656c
 
-/** Before the bytes of each event: `u32 length, u32 crc32(bytes, EVENT_CRC_SEED)`. */
+/** Size of the header that precedes each event: `u32 length, u32 crc32(bytes, EVENT_CRC_SEED)`. */
 export const FRAME_HEADER_BYTES = 8
 
-/** Copies the events of one transaction as frames into one buffer, with `reservedBytes` free bytes at its beginning for the caller. */
+/** Encodes the events of one transaction as frames in a new buffer, leaving `reservedBytes` at the start for the caller. */
 export function encodeEventFrames(events: readonly Buffer[], reservedBytes = 0): Buffer {
   let total = reservedBytes
   for (const event of events) total += FRAME_HEADER_BYTES + event.length
@@ -21,7 +21,7 @@ export function encodeEventFrames(events: readonly Buffer[], reservedBytes = 0):
   return frames
 }
 
-/** Number of frames; undefined when the buffer does not end where a frame ends. Looks at lengths only. */
+/** Returns the number of frames, or undefined if the buffer does not end on a frame boundary. Does not verify checksums. */
 export function frameCount(frames: Buffer): number | undefined {
   let count = 0
   let offset = 0
@@ -32,7 +32,7 @@ export function frameCount(frames: Buffer): number | undefined {
   return offset === frames.length ? count : undefined
 }
 
-/** The events in frames, as views. Does not check the lengths, so the frames must have been created or verified by this process. */
+/** Yields the event in each frame as a view. Does not validate lengths, so this process must have created or verified the frames. */
 export function* iterateEvents(frames: Buffer): IterableIterator<Buffer> {
   for (let offset = 0; offset < frames.length; ) {
     const start = offset + FRAME_HEADER_BYTES
@@ -41,18 +41,18 @@ export function* iterateEvents(frames: Buffer): IterableIterator<Buffer> {
   }
 }
 
-/** Whether the frame at `offset` lies within the buffer and its event matches its checksum. */
+/** Returns whether the frame at `offset` fits within the buffer and its event matches its checksum. */
 export function verifyFrame(bytes: Buffer, offset: number): boolean {
   const start = offset + FRAME_HEADER_BYTES
   if (start > bytes.length) return false
   const length = readU32(bytes, offset)
   if (length > bytes.length - start) return false
-  // A plain view costs half as much as a Buffer, and this runs once for every event that is read from disk.
+  // A plain view costs half as much as a Buffer, and this runs for every event that is read from disk.
   const view = new Uint8Array(bytes.buffer, bytes.byteOffset + start, length)
   return crc32(view, EVENT_CRC_SEED) === readU32(bytes, offset + 4)
 }
 
-/** `readUInt32BE` without its checks: the caller must know that there are four bytes. */
+/** `readUInt32BE` without the bounds check. The caller must ensure that four bytes are available. */
 export function readU32(bytes: Uint8Array, offset: number): number {
   return (
     bytes[offset]! * 0x1000000 + ((bytes[offset + 1]! << 16) | (bytes[offset + 2]! << 8) | bytes[offset + 3]!)

@@ -38,28 +38,28 @@ import type {
 export interface EventSegmentsOptions {
   readonly fs: FileSystem
   readonly directory: string
-  /** Ending of the file names, with its dot. */
+  /** File name extension, including the dot. */
   readonly suffix: string
   /**
-   * A record that would make the segment longer than this begins the next one. A record that is longer by itself gets its own segment. At
-   * most 2 GiB.
+   * Maximum segment size, at most 2 GiB. A record that would exceed it starts a new segment, and an oversized record gets a segment of its
+   * own.
    */
   readonly segmentBytesMax: number
-  /** Bytes of the newest records that stay in memory. Records that are not written yet, and the newest block, always stay. */
+  /** Size of the in-memory tail of recent records. Unwritten records and the newest block stay in memory regardless of this limit. */
   readonly tailBytesMax: number
   readonly cache: ReadCache
   readonly log: Logger
-  /** Only for tests, which have less data. Must be the same for all data of a context. */
+  /** Overrides `EXTENT_BYTES` in tests. Must never change for a context that has data. */
   readonly partBytes?: number
-  /** Complete parts of the active segment whose records `open` need not visit. */
+  /** Complete extents of the active segment, whose records `open` does not need to visit. */
   readonly parts?: readonly SegmentPart[]
-  /** The events before this token are deleted, as the checkpoint says. */
+  /** The token before which all events are deleted, according to the checkpoint. */
   readonly deletedBefore?: number
   readonly readDropped?: ReadDropped | undefined
-  /** What the full segments should hold. Files without an entry are taken as their footers describe them. */
+  /** The expected content of the sealed segments. For a file without an entry, its footer is trusted. */
   readonly manifest?: readonly ManifestEntry[]
   readonly quarantineFile?: QuarantineFile
-  /** Called once, when a write or an fsync has failed. The segments must be closed, and opened again from the last checkpoint. */
+  /** Called once if a write or fsync fails. The segments must then be closed and reopened from the last checkpoint. */
   readonly onStorageFailure?: (error: StorageIoError) => void
 }
 
@@ -67,13 +67,13 @@ export interface EventSegmentsStats {
   readonly unwrittenBytes: number
   readonly tailBytes: number
   readonly segments: number
-  /** Bytes of all segments that are not dropped, written or not. */
+  /** Total size of the segments that are not offloaded, including unwritten data. */
   readonly bytes: number
 }
 
 const LENGTH_MAX = 2 ** 31 - 1
 
-/** The committed transactions of one context, in token order, in files of which only the newest changes. */
+/** Stores the committed transactions of one context in token order, in segment files of which only the newest is appended to. */
 export class EventSegments {
   readonly old: OldSegments
   readonly versions: SegmentVersions
@@ -88,7 +88,7 @@ export class EventSegments {
   readonly #headers = new RecordHeaderEncoder()
   readonly #heads = new ChecksumChain()
   readonly #shrinkTail = () => this.#tail.shrink(this.#readableToken)
-  /** Events before this one can be read from the files. */
+  /** Events before this token can be read from the files. */
   #readableToken = 0
   #closed = false
 
@@ -132,9 +132,9 @@ export class EventSegments {
   }
 
   /**
-   * Cuts everything above the checkpoint. Visits the records of the active segment below it, except those of the known parts. Without a
-   * checkpoint nothing in these files was ever confirmed, so they are removed. Throws, and changes nothing, when the active segment is damaged
-   * below the checkpoint or the known parts do not match the file.
+   * Opens the segments and truncates them to the checkpoint. Visits the remaining records of the active segment, except those in the known
+   * extents. Without a checkpoint, nothing in the files was ever confirmed as durable, so they are removed. Throws, and changes nothing, if
+   * the active segment is corrupt below the checkpoint or the known extents do not match the file.
    */
   static async open(
     options: EventSegmentsOptions,
@@ -142,9 +142,12 @@ export class EventSegments {
     visit: TransactionVisitor
   ): Promise<EventSegments> {
     const { segmentBytesMax, tailBytesMax } = options
-    assert(segmentBytesMax > 0 && segmentBytesMax <= LENGTH_MAX, 'a segment has at most 2 GiB')
+    assert(
+      segmentBytesMax > 0 && segmentBytesMax <= LENGTH_MAX,
+      'the segment size must be positive and at most 2 GiB'
+    )
     const tail = new EventTail(checkpoint?.segment ?? 0)
-    // The newest block must be in the tail unless it is complete. A block of BLOCK_BYTES is complete.
+    // The newest block must be in the tail unless it is complete, which it is once it has BLOCK_BYTES.
     const tailAt = (checkpoint?.length ?? 0) - Math.max(tailBytesMax, BLOCK_BYTES)
     const parts = options.parts ?? []
     const visitFrom = parts.at(-1)?.nextToken ?? 0
@@ -159,12 +162,12 @@ export class EventSegments {
     return this.#list.firstToken
   }
 
-  /** Token that the next event gets. */
+  /** Token that the next appended event will get. */
   get nextToken(): number {
     return this.#tail.nextToken
   }
 
-  /** First token of the active segment. The next record goes there, unless it does not fit. */
+  /** First token of the active segment, to which the next record is appended if it fits. */
   get activeSegment(): number {
     return this.#list.active.firstToken
   }
@@ -173,12 +176,12 @@ export class EventSegments {
     return this.#writer.unwrittenBytes
   }
 
-  /** The I/O error after which nothing is written any more. */
+  /** The I/O error that has stopped all writes, if any. */
   get failure(): StorageIoError | undefined {
     return this.#writer.failure
   }
 
-  /** Costs a step for each segment. */
+  /** Current statistics. Takes time linear in the number of segments. */
   get stats(): EventSegmentsStats {
     return {
       unwrittenBytes: this.#writer.unwrittenBytes,
@@ -191,7 +194,7 @@ export class EventSegments {
     }
   }
 
-  /** Full segments in order. */
+  /** Returns the sealed segments in token order. */
   sealed(): readonly SealedSegment[] {
     return this.#list.all.slice(0, -1).map(({ firstToken, nextToken, fileLength }) => ({
       segment: firstToken,
@@ -200,22 +203,22 @@ export class EventSegments {
     }))
   }
 
-  /** The segment in which this token is or would be. */
+  /** Returns the segment that contains this token, or would contain it. */
   segmentOf(
     token: number
   ): Readonly<Pick<Segment, 'firstToken' | 'nextToken' | 'fileLength' | 'version' | 'sealed'>> {
     return this.#list.ofToken(token)
   }
 
-  /** Appends the next transaction. Readers see it at once; the next flush writes it to the file. */
+  /** Appends the next transaction and returns its location. Readers see it immediately, and the next flush writes it to the file. */
   append(record: TransactionRecord): RecordLocation {
     assert(
       !this.#closed && record.firstToken === this.nextToken,
-      'transactions follow each other without a gap'
+      'transactions must be appended to open segments, without a gap'
     )
     this.#collectHeads(record)
     const length = RECORD_HEADER_BYTES + record.events.length
-    assert(length <= LENGTH_MAX, 'a transaction has at most 2 GiB')
+    assert(length <= LENGTH_MAX, 'a transaction must not exceed 2 GiB')
     const { dataLength } = this.#list.active
     if (dataLength > 0 && dataLength + length > this.options.segmentBytesMax) this.#roll()
     const segment = this.#list.active
@@ -227,47 +230,50 @@ export class EventSegments {
     return { segment: segment.firstToken, part: segment.part, position }
   }
 
-  /** Ends the active segment early, so that it can be rewritten. */
+  /** Seals the active segment before it is full, so that it can be rewritten. */
   seal(): void {
-    assert(this.#list.active.dataLength > 0, 'a full segment has records')
+    assert(this.#list.active.dataLength > 0, 'an empty segment cannot be sealed')
     this.#roll()
   }
 
-  /** Complete parts of the active segment, in order. A full segment needs none, because its footer has the whole index. */
+  /**
+   * Returns the complete extents of the active segment, in order. A sealed segment needs none, because its footer has the whole block
+   * index.
+   */
   activeParts(): readonly SegmentPart[] {
     return this.#list.active.parts
   }
 
-  /** Writes the records that are not in the files yet. After a `StorageFullError` nothing is lost, and the next flush tries again. */
+  /** Writes all unwritten records to the files. A `StorageFullError` loses nothing, and the next flush retries. */
   flush(): Promise<void> {
     return this.#writer.flush()
   }
 
-  /** The position of this moment. A checkpoint may store it once `sync` has made it durable. */
+  /** Returns the current end of the segments. A checkpoint may store it once `sync` has made it durable. */
   checkpointPosition(): SegmentCheckpoint {
     const { firstToken, dataLength, nextToken, chain } = this.#list.active
     return { segment: firstToken, length: dataLength, nextToken, recordsCrc: chain.value }
   }
 
-  /** Summaries of the full segments in order, then of the active one. A full segment with a damaged footer is left out. */
+  /** Returns a summary of each segment in token order, including the active one. Omits sealed segments whose footer is corrupt. */
   summaries(): SegmentSummary[] {
     return this.#list.all.flatMap(segment => summaryOf(segment) ?? [])
   }
 
-  /** Makes everything durable at least up to this position. Rejects with `StorageFullError`, or for good with `StorageIoError`. */
+  /** Makes everything up to at least this position durable. Rejects with `StorageFullError` (retryable) or `StorageIoError` (permanent). */
   sync(upTo: SegmentCheckpoint): Promise<void> {
-    assert(upTo.nextToken <= this.nextToken, 'only what was appended can be synced')
+    assert(upTo.nextToken <= this.nextToken, 'cannot fsync beyond the last appended event')
     return this.#writer.sync()
   }
 
-  /** Reads from this token on, or from the first stored event if the token lies before it. */
+  /** Returns a cursor that starts at this token, or at the first stored event if the token precedes it. */
   cursor(fromToken: number): EventCursor {
     return new EventCursor(this.#source, fromToken)
   }
 
   /**
-   * The events whose frames begin at `positions[from]` to `positions[to - 1]` of the segment of this token; positions ascend.
-   * With `bytesMax`, only the first ones that fit, which may be none.
+   * Returns the events whose frames start at the ascending offsets `positions[from]` to `positions[to - 1]`, in the segment that contains
+   * `token`. With `bytesMax`, returns only the leading events that fit, which may be none.
    */
   eventsAt(
     token: number,
@@ -279,7 +285,7 @@ export class EventSegments {
     return this.#points.eventsAt(token, positions.slice(from, to), bytesMax)
   }
 
-  /** Like `eventsAt`, for events that were read a moment ago. They are in the page cache, so they need not go through the thread pool. */
+  /** Like `eventsAt`, for events that have just been read. They are in the page cache, so the read can bypass the thread pool. */
   eventsAgainAt(
     token: number,
     positions: readonly number[],
@@ -288,20 +294,20 @@ export class EventSegments {
     return this.#points.eventsAt(token, positions, bytesMax, true)
   }
 
-  /** Reads and verifies a full segment, record by record. */
+  /** Reads and verifies a sealed segment, and visits each record. */
   async scan(segment: number, visit: TransactionVisitor): Promise<void> {
     const found = this.#find(segment)
-    assert(found.sealed, 'only a full segment is scanned')
+    assert(found.sealed, 'only a sealed segment can be scanned')
     if (found.written < found.fileLength) await this.flush()
     await scanSealed(found, this.#blocks, visit)
   }
 
-  /** Fails the reads that wait for another node, so that whoever closes the segments need not wait for them. */
+  /** Aborts the reads that are waiting for another node, so that they do not delay closing the segments. */
   beginClosing(): void {
     this.#blocks.closing.abort(new Error(`The event segments in ${this.options.directory} are closed`))
   }
 
-  /** Writes the remaining records and closes the files. Records that a full disk refuses are still in the journal. */
+  /** Writes the remaining records and closes the files. If the disk is full, the unwritten records are still in the journal. */
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
@@ -311,7 +317,7 @@ export class EventSegments {
     await this.flush().catch((error: unknown) =>
       this.options.log.warn(
         { directory: this.options.directory, error },
-        'event segments were closed, but their last records could not be written: the next start takes these from the journal'
+        'failed to write the last records while closing the event segments; the next startup recovers them from the journal'
       )
     )
     await this.#writer.idle()
@@ -335,7 +341,7 @@ export class EventSegments {
     }
     assert(
       offset === events.length && frames === count && count > 0,
-      'a transaction is a run of `count` frames'
+      'a transaction must consist of exactly `count` frames'
     )
   }
 
@@ -351,7 +357,7 @@ export class EventSegments {
     segment.closed = true
     this.options.cache.forget(segment.cacheId)
     await this.options.cache.files.close(segment)
-    // Network file systems report a failed write here. What a checkpoint covers was fsynced before.
+    // Network file systems report failed writes on close. Everything that a checkpoint covers has already been fsynced.
     await segment.writer?.close().catch((error: unknown) => this.#writer.fail(error))
     segment.writer = undefined
   }

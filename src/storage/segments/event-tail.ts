@@ -3,24 +3,24 @@ import { RECORD_HEADER_BYTES } from './record-header.js'
 import type { Segment } from './segment.js'
 import type { EventRun, TransactionRecord } from './types.js'
 
-/** Where a reader of the tail stopped, so that it can continue without a search. */
+/** A reader's position in the tail, which lets it continue without a search. */
 export interface TailPlace {
   token: number
-  /** Number of the record since the start of the process. */
+  /** Sequence number of the record, counted since the tail was created. */
   record: number
-  /** Byte of the next frame in that record's events. */
+  /** Offset of the next frame within that record's events. */
   offset: number
 }
 
 const COMPACT_MIN = 1024
 
-/** The newest records, in the buffers in which they were appended. Records that are not in the file yet are always here. */
+/** The most recent records, held in the buffers in which they were appended. Always includes all records that are not in the file yet. */
 export class EventTail {
   #events: (Buffer | undefined)[] = []
   #tokens: number[] = []
   #positions: number[] = []
   #head = 0
-  /** Records that were removed from the front of the arrays. */
+  /** Number of records that have been removed from the front of the arrays. */
   #removed = 0
   #bytes = 0
 
@@ -47,8 +47,8 @@ export class EventTail {
   }
 
   /**
-   * Drops the oldest records until at most `bytesMax` bytes are left. Keeps records from `readableToken` on, which can't be read from the
-   * file yet.
+   * Evicts the oldest records until at most `bytesMax` bytes remain. Never evicts records from `readableToken` onward, which cannot be read
+   * from the file yet.
    */
   trim(bytesMax: number, readableToken: number): void {
     while (this.#bytes > bytesMax && this.#head < this.#tokens.length) {
@@ -60,14 +60,14 @@ export class EventTail {
     if (this.#head >= COMPACT_MIN && this.#head * 2 >= this.#events.length) this.#compact()
   }
 
-  /** Keeps only the records that can't be read from the file, as copies: the originals may be slices of much larger buffers. */
+  /** Evicts every record that can be read from the file, and copies the rest, because they may be slices of much larger buffers. */
   shrink(readableToken: number): void {
     this.trim(0, readableToken)
     this.#compact()
     this.#events = this.#events.map(events => Buffer.from(events!))
   }
 
-  /** Events from `place.token` on, which must be in the tail: at least one, and as many as both limits allow. Advances `place`. */
+  /** Returns as many events as both limits allow, but at least one, and advances `at`. `at.token` must be in the tail. */
   run(place: TailPlace, countMax: number, bytesMax: number, positions?: number[]): EventRun {
     if (place.record < this.#removed + this.#head) this.#locate(place)
     const firstToken = place.token
@@ -96,7 +96,7 @@ export class EventTail {
     return { firstToken, events }
   }
 
-  /** First byte of the segment's file whose record is in the tail; undefined when none of its records is. */
+  /** Returns the file offset of the segment's first record in the tail, or undefined if the tail has none of its records. */
   firstPosition(segment: Segment): number | undefined {
     const first = this.#lowerBound(segment.firstToken)
     return first < this.#tokens.length && this.#tokens[first]! < segment.nextToken
@@ -104,7 +104,7 @@ export class EventTail {
       : undefined
   }
 
-  /** The event whose frame begins at this byte of the segment's file; undefined when no frame begins there. */
+  /** Returns the event whose frame starts at this file offset, or undefined if no frame starts there. */
   eventAt(segment: Segment, position: number): Buffer | undefined {
     const record = this.#recordAt(segment, position)
     const frames = this.#events[record]!
@@ -126,7 +126,7 @@ export class EventTail {
     place.offset = offset
   }
 
-  /** First record whose token is at least this one. */
+  /** Returns the first record whose first token is at least `token`. */
   #lowerBound(token: number): number {
     let low = this.#head
     let high = this.#tokens.length

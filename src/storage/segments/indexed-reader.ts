@@ -7,7 +7,7 @@ import { EventDeletedError } from './segment-list.js'
 import { ShiftReader } from './shift-reader.js'
 import { Side } from './shift-table.js'
 
-/** Reads events by the positions that indexes have for them, also when their segment is rewritten before or during the read. */
+/** Reads events by the original positions that indexes store, even if the segment is rewritten before or during the read. */
 export class IndexedReader {
   readonly #points: PointReader
 
@@ -15,7 +15,7 @@ export class IndexedReader {
     this.#points = new PointReader(source.blocks, source.tail)
   }
 
-  /** Like `PointReader.eventsAt`, in the segment of this token. */
+  /** Like `PointReader.eventsAt`, for the segment that contains `token`. */
   eventsAt(
     token: number,
     positions: readonly number[],
@@ -50,7 +50,7 @@ export class IndexedReader {
     return new ShiftReader(this.source.blocks, segment).translate(positions, Side.original)
   }
 
-  /** Corrections go by token, and only a cursor knows the token at a position. So this reads whole blocks. */
+  /** Reads whole blocks, because corrections are keyed by token and only a cursor can map a position to its token. */
   async #corrected(segment: Segment, positions: readonly number[], bytesMax: number): Promise<Buffer[]> {
     const index = await this.source.blocks.index(segment)
     const current = await this.#current(segment, positions)
@@ -65,7 +65,7 @@ export class IndexedReader {
       if (token >= segment.nextToken)
         throw damaged(
           { path: segment.path, position },
-          'the index has an event here, but no event begins here'
+          'the index points to this position, but no event starts here'
         )
       const found: number[] = []
       const run = await new EventCursor(this.source, token).next(

@@ -15,19 +15,24 @@ import { decodeTrailer, TRAILER_BYTES } from './segment-footer.js'
 import { decodeStub } from './segment-stub.js'
 import type { SegmentCheckpoint, TransactionRecord } from './types.js'
 
+/** The transactions that event files contain beyond a checkpoint. */
 export interface LaterTransactions {
-  /** The position of a checkpoint after the last of these transactions. */
+  /** The checkpoint position just past the last of these transactions. */
   readonly end: SegmentCheckpoint
   readonly transactions: number
   readonly events: number
-  /** First tokens of the files that hold them. */
+  /** First tokens of the segments that contain them. */
   readonly segments: readonly number[]
-  /** The newest record in the files, even if it comes after damage. */
+  /** The newest record in the files, even if it follows a gap. */
   readonly newest: Pick<RecordHeader, 'logIndex' | 'logTerm' | 'storedAtMs'>
-  /** Set when valid records follow after damage: the place where the damage begins. `end` does not go beyond it. `isStub`: the file is not corrupt, but was offloaded. */
+  /**
+   * Set if valid records follow unreadable data: where that data starts. `end` never goes beyond it. `isStub` is true if the file is
+   * offloaded rather than corrupt.
+   */
   readonly gap?: { readonly path: string; readonly position: number; readonly isStub: boolean }
 }
 
+/** The directory and file name extension of a context's segments. */
 export interface SegmentDirectory {
   readonly fs: FileSystem
   readonly directory: string
@@ -38,8 +43,8 @@ const START: SegmentCheckpoint = { segment: 0, length: 0, nextToken: 0 }
 const PIECE_BYTES = 1024 * 1024
 
 /**
- * Finds the transactions that event files hold beyond a checkpoint, without changing the files. Visits valid transactions up to the first
- * gap. Undefined when there are none; a last record that was torn while it was written does not count.
+ * Finds the transactions that event files contain beyond a checkpoint, without modifying the files. Visits the valid transactions up to the
+ * first gap. Returns undefined if there are none; a torn final record does not count.
  */
 export async function findLaterTransactions(
   place: SegmentDirectory,
@@ -56,9 +61,9 @@ class LaterSearch {
   readonly #segments = new Set<number>()
   #newest: LaterTransactions['newest'] | undefined
   readonly #chain = new ChecksumChain()
-  /** False while `#end` comes from a checkpoint of an older version, which has no checksum. */
+  /** False while `#end` is a checkpoint from an older version, which has no checksum. */
   #isChainKnown = true
-  /** The file ends at `#end`, as that of every idle context does, so it need not be read. */
+  /** Whether the file ends at `#end`, as it does for every idle context, and so does not need to be read. */
   #isAtFileEnd = false
   #isAtStub = false
 
@@ -76,7 +81,7 @@ class LaterSearch {
   async run(): Promise<LaterTransactions | undefined> {
     const tokens = await this.#segmentsFrom(this.#end.segment)
     while (tokens.includes(this.#end.segment) && (await this.#readSegment())) {
-      // This segment is full: continue with the next one.
+      // This segment is sealed, so continue with the next one.
     }
     const gap = await this.#findBehind(tokens)
     if (this.#newest === undefined) return undefined
@@ -91,7 +96,7 @@ class LaterSearch {
     return tokens.filter(token => token >= first).sort((a, b) => a - b)
   }
 
-  /** True when the segment is full and was read to its end. */
+  /** Returns true if the segment is sealed and was read to its end. */
   async #readSegment(): Promise<boolean> {
     const { segment } = this.#end
     return this.#withFile(segment, async (file, size) => {
@@ -111,13 +116,13 @@ class LaterSearch {
     })
   }
 
-  /** False when a record is not valid. */
+  /** Returns false if it reaches an invalid record. */
   async #readRecords(file: OpenFile, length: number): Promise<boolean> {
     const { nextToken: firstToken, length: position } = this.#end
     const { path } = file
     const read = async (target: Buffer, at: number) => {
       if ((await file.read(target, at)) < target.length)
-        throw new StorageDamagedError(`${path} became shorter while it was read`)
+        throw new StorageDamagedError(`${path} was truncated while it was being read`)
     }
     try {
       await scanRecords({ path, firstToken, position, length, read }, (record, at, bytes, headerAt) => {
@@ -143,13 +148,13 @@ class LaterSearch {
     this.#end = { segment, length, nextToken: firstToken + count, ...recordsCrc }
   }
 
-  /** Looks for valid records after the place where reading ended. If there are any, the files are damaged in between. */
+  /** Searches for valid records beyond the point where reading stopped. If there are any, the data in between is corrupt. */
   async #findBehind(tokens: readonly number[]): Promise<LaterTransactions['gap']> {
     const { segment, length } = this.#end
     let isFound = false
     for (const token of tokens) {
       if (token < segment || (token === segment && this.#isAtFileEnd)) continue
-      // Begins one byte later, because a torn record at this place may have a valid header.
+      // Start one byte later, because a torn record at this position may have a valid header.
       const newest = await this.#withFile(token, (file, size) =>
         newestHeader(file, token === segment ? length + 1 : 0, size)
       )

@@ -16,8 +16,8 @@ import type { SegmentSummary } from './types.js'
 const PIECE_BYTES = 512 * 1024
 
 /**
- * What retention does with full segments. A *dropped* segment is a stub here, and is read from another node. A *deleted* one is gone.
- * The caller decides what is safe. Changes run one after the other.
+ * Offloads, fetches and deletes sealed segments for retention. An *offloaded* segment is replaced by a stub and read from another node. A
+ * *deleted* segment is removed entirely. The caller decides what is safe. Changes are serialized.
  */
 export class OldSegments {
   #holds = 0
@@ -29,7 +29,7 @@ export class OldSegments {
     private readonly blocks: BlockReader
   ) {}
 
-  /** The dropped segments that have events which are not deleted, in order. */
+  /** The offloaded segments that still have undeleted events, in token order. */
   get dropped(): SegmentSummary[] {
     return this.list.all
       .filter(({ isDropped, nextToken }) => isDropped && nextToken > this.list.firstToken)
@@ -40,14 +40,14 @@ export class OldSegments {
     return this.list.all.some(({ isDropped, nextToken }) => isDropped && nextToken > this.list.firstToken)
   }
 
-  /** The full segments that end at or before the token, and whose files are here. */
+  /** Returns the locally stored sealed segments that end at or before the token. */
   storedBefore(token: number): SegmentSummary[] {
     return this.list.all
       .filter(({ sealed, isDropped, nextToken }) => sealed && !isDropped && nextToken <= token)
       .flatMap(segment => summaryOf(segment) ?? [])
   }
 
-  /** True if the file of exactly this segment is here. */
+  /** Returns whether exactly this segment is stored locally. */
   has(summary: SegmentSummary): boolean {
     const segment = this.#find(summary)
     return segment !== undefined && !segment.isDropped && segment.written === segment.fileLength
@@ -57,15 +57,15 @@ export class OldSegments {
     return this.list.find(segment)?.isDropped === true
   }
 
-  /** True if a file has only deleted events. */
+  /** Whether any file contains only deleted events. */
   get hasDeleted(): boolean {
     return (this.list.all[1]?.firstToken ?? Number.POSITIVE_INFINITY) <= this.list.firstToken
   }
 
   /**
-   * The end of the first segments that were all full at this instant (milliseconds since the epoch, by the clocks of the leaders). A segment
-   * became full when the next one got its first record. A stub has no time, and may have been dropped under a shorter retention
-   * time. So it counts as old only if a later file is, and so does a corrupt file.
+   * Returns the end token of the leading segments that were all sealed by `instantMs` (milliseconds since the epoch, by the leaders'
+   * clocks). A segment counts as sealed when the next one receives its first record. A stub has no timestamp and may have been offloaded
+   * under a shorter retention time, so it counts as old only if a later file does. The same applies to a corrupt file.
    */
   async endOfFullAt(instantMs: number): Promise<number> {
     let end = 0
@@ -77,7 +77,7 @@ export class OldSegments {
     return end
   }
 
-  /** No file is dropped or removed until the returned function is called. */
+  /** Prevents files from being offloaded or removed until the returned function is called. */
   hold(): () => void {
     let isHeld = true
     this.#holds++
@@ -87,7 +87,7 @@ export class OldSegments {
     }
   }
 
-  /** Runs the task once no file is being dropped, fetched or removed, and lets no such change begin meanwhile. */
+  /** Runs the task exclusively of any offload, fetch or removal. */
   withoutChanges(task: () => Promise<void>): Promise<void> {
     return this.#change(task)
   }
@@ -96,7 +96,7 @@ export class OldSegments {
     return this.#holds > 0
   }
 
-  /** Bytes of the segment's file, wherever it is. They are not verified. */
+  /** Returns unverified bytes of the segment's file, from the local disk or from another node. */
   async read(summary: SegmentSummary, position: number, length: number): Promise<Buffer> {
     const segment = this.#require(summary)
     const bytes = Buffer.allocUnsafe(length)
@@ -104,18 +104,21 @@ export class OldSegments {
     return bytes
   }
 
-  /** Like `read`, up to the end of the file. */
+  /** Like `read`, but yields the file in chunks from offset `from` to the end. */
   async *pieces(summary: SegmentSummary, from = 0): AsyncGenerator<Buffer> {
     for (let position = from; position < summary.fileLength; position += PIECE_BYTES)
       yield await this.read(summary, position, Math.min(PIECE_BYTES, summary.fileLength - position))
   }
 
-  /** Reads the whole file. Rejects unless it is here and intact. */
+  /** Verifies the whole file. Rejects unless it is stored locally and intact. */
   async verify(summary: SegmentCheck, visit?: RecordVisitor): Promise<void> {
     await verifySegment(this.options.fs, this.#require(summary).path, summary, visit)
   }
 
-  /** Replaces the file by a stub, if `isStillSafe` at the last moment. A checkpoint must lie beyond the segment. False: the file stays. */
+  /**
+   * Replaces the file with a stub. The segment must be covered by a checkpoint. Returns false, and keeps the file, if there is a hold or
+   * `isStillSafe` returns false at the last moment.
+   */
   drop(summary: SegmentSummary, evidence: Evidence, isStillSafe: () => boolean): Promise<boolean> {
     return this.#change(async replacement => {
       const { fs, cache } = this.options
@@ -129,7 +132,7 @@ export class OldSegments {
       segment.isDropped = true
       segment.corruption = undefined
       await segment.patched
-      // The disk gets its space back only when the file is closed.
+      // Disk space is reclaimed only once the file is closed.
       await cache.files.close(segment)
       const { path } = segment
       if (isFull) await shrinkToStub(fs, { path, summary }, evidence)
@@ -138,7 +141,7 @@ export class OldSegments {
     })
   }
 
-  /** Replaces a stub by the verified file of another node. */
+  /** Downloads and verifies the segment from another node, and replaces the stub with it. */
   fetch(summary: SegmentSummary): Promise<void> {
     return this.#change(async replacement => {
       await writeSynced(this.options.fs, replacement, this.pieces(summary))
@@ -149,7 +152,10 @@ export class OldSegments {
     })
   }
 
-  /** Moves a file of the same disk into the place of a stub. Rejects with StorageDamagedError, and leaves it, unless it is that segment. */
+  /**
+   * Replaces a stub with the file at `path`, which must be on the same disk. Rejects with StorageCorruptionError, and leaves that file
+   * where it is, unless it is the expected segment.
+   */
   takeBack(summary: SegmentSummary, path: string): Promise<void> {
     return this.#change(async () => {
       const file = await this.options.fs.open(path, 'write')
@@ -158,12 +164,12 @@ export class OldSegments {
     })
   }
 
-  /** From now on the events begin at this token. The files stay until `removeBefore`. */
+  /** Marks the events before this token as deleted. Their files remain until `removeBefore` is called. */
   deleteBefore(token: number): void {
     this.list.deleteBefore(token)
   }
 
-  /** Removes the files that end at or before the token. A durable checkpoint must say that their events are deleted. */
+  /** Removes the files that end at or before the token. The deletion of their events must be recorded in a durable checkpoint. */
   removeBefore(token: number): Promise<void> {
     return this.#change(async () => {
       const { fs, cache } = this.options
@@ -181,7 +187,7 @@ export class OldSegments {
     })
   }
 
-  /** Resolves when no file is being changed. */
+  /** Resolves once no file is being changed. */
   async idle(): Promise<void> {
     await this.#mutex.idle()
   }
@@ -200,7 +206,7 @@ export class OldSegments {
     await verifySegment(fs, path, summary)
     const segment = this.#require(summary)
     await replaceEventFile(fs, { from: path, path: segment.path }, { kind: 'successor' })
-    // Another node may give up its copy as soon as this one counts as stored.
+    // Another node may offload its replica as soon as this one is reported as stored.
     await fs.syncDirectory(directory)
     segment.isDropped = false
     segment.fileChanges++
@@ -219,7 +225,7 @@ export class OldSegments {
     const segment = this.#find(summary)
     if (segment !== undefined) return segment
     throw new Error(
-      `Event segment ${summary.segment} in ${this.options.directory} was replaced or deleted meanwhile`
+      `Event segment ${summary.segment} in ${this.options.directory} has been replaced or deleted`
     )
   }
 

@@ -9,15 +9,16 @@ export interface PartialRepairOptions {
   readonly path: string
   readonly expected: SegmentSummary
   readonly corruption: Corruption
-  /** Any source will do, because none is trusted. */
+  /** Any source is acceptable, because all data is verified. */
   readonly sources: readonly RecordSource[]
-  /** Runs each write. It throws to end the work. */
+  /** Wraps each write. It may throw to abort the repair. */
   readonly change: (write: () => Promise<void>) => Promise<void>
 }
 
 /**
- * For a file that cannot be repaired as a whole: overwrites, and fsyncs, each corrupt record whose events the sources have. The record's
- * own header proves them, so records without a valid one stay as they are. A crash leaves the file no worse than it was.
+ * Repairs individual records of a file that cannot be repaired as a whole. Overwrites and fsyncs each corrupt record whose events the
+ * sources can supply. The events are verified against the record's own header, so records without a valid header are left unchanged. A
+ * crash leaves the file no worse than before.
  */
 export async function repairRecords(fs: FileSystem, options: PartialRepairOptions): Promise<void> {
   const { path, expected, corruption, sources, change } = options
@@ -39,7 +40,7 @@ export async function repairRecords(fs: FileSystem, options: PartialRepairOption
   }
 }
 
-/** Undefined unless the record and its copies have all its events between them. */
+/** Merges the record with its copies from the sources. Returns undefined if some event is corrupt in all of them. */
 async function completed(own: Buffer, header: RecordHeader, sources: readonly RecordSource[]) {
   const copies = [own]
   for (const source of sources) {
@@ -59,7 +60,7 @@ async function overwrite(
 ): Promise<void> {
   const file = await fs.open(path, 'write')
   try {
-    // Another version of the segment, or a stub, may have taken the file's place.
+    // The file may have been replaced by another version of the segment, or by a stub.
     const head = await readUnverified(file, position, RECORD_HEADER_BYTES)
     if (!head.equals(record.subarray(0, RECORD_HEADER_BYTES))) return
     await file.write([record], position)

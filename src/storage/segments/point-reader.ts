@@ -6,28 +6,28 @@ import type { Segment } from './segment.js'
 import type { SegmentBlock } from './segment-block.js'
 import { damaged } from './segment-damage.js'
 
-/** Events that are at most this far apart are read together. */
+/** Events that are at most this far apart are fetched in a single read. */
 const GAP_BYTES_MAX = 16 * 1024
-/** The length of a frame is known only after it was read, so this many bytes are read of the last frame in a span. */
+/** How much to read of the last frame in a span, whose length is unknown until it has been read. */
 const GUESS_BYTES = 4 * 1024
 const SPAN_BYTES_MAX = 256 * 1024
-/** Limits for the blocking reads of one call: their number (2–3 µs each from the page cache) and their bytes together. */
+/** Limits on the synchronous reads of one call: their number (2–3 µs each from the page cache) and their total size. */
 const SPANS_NOW_MAX = 32
 const BYTES_NOW_MAX = 512 * 1024
 
-/** Events that one read covers. */
+/** A byte range that is fetched in one read. */
 interface Span {
   readonly start: number
   end: number
-  /** Indexes into the results. */
+  /** The range of result indexes that it covers; `to` is exclusive. */
   readonly from: number
   to: number
 }
 
 /**
- * Reads single events by position, for aggregates. A read from the page cache costs 2–3 µs with a blocking call and 25 µs through the
- * thread pool. So segments that this process wrote or scanned are read with blocking calls. Older ones may be on a slow disk, so they are
- * read through the pool, unless the same events were just read.
+ * Reads individual events by position, for loading aggregates. A read from the page cache takes 2–3 µs synchronously and 25 µs through the
+ * thread pool, so segments that this process has written or scanned are read synchronously. Older segments may be on a slow disk, so they
+ * are read through the pool unless the same events have just been read.
  */
 export class PointReader {
   constructor(
@@ -35,7 +35,7 @@ export class PointReader {
     private readonly tail: EventTail
   ) {}
 
-  /** The first of these events, as far as they fit into `bytesMax`; that may be none. */
+  /** Returns the events at these ascending positions, or as many of the leading ones as fit in `bytesMax`, which may be none. */
   eventsAt(
     segment: Segment,
     positions: readonly number[],
@@ -48,7 +48,7 @@ export class PointReader {
       : leading(found, bytesMax)
   }
 
-  /** The result has holes where events were not read because of `bytesMax`. */
+  /** The result is sparse where events were skipped because of `bytesMax`. */
   #find(
     segment: Segment,
     positions: readonly number[],
@@ -56,7 +56,7 @@ export class PointReader {
     wereJustRead: boolean
   ): Buffer[] | Promise<Buffer[]> {
     const events = new Array<Buffer>(positions.length)
-    // Events before `limit` are in the file. Later ones may not be there yet, and are taken from the tail.
+    // Events before `limit` are in the file. Later ones may not be written yet, so they come from the tail.
     const limit = this.tail.firstPosition(segment) ?? segment.dataLength
     const inFile = this.#takeFromTail(segment, limit, positions, events)
     if (inFile === 0) return events
@@ -67,7 +67,7 @@ export class PointReader {
     return isInPageCache && isSmall(spans) && reading.now(spans) ? events : reading.inPool(spans)
   }
 
-  /** Takes the events that are in the tail. Returns how many of the positions lie before it. */
+  /** Fills in the events that are in the tail. Returns the number of positions that precede the tail. */
   #takeFromTail(segment: Segment, limit: number, positions: readonly number[], events: Buffer[]): number {
     let i = positions.length
     while (i > 0 && positions[i - 1]! >= limit) {
@@ -78,7 +78,7 @@ export class PointReader {
     return i
   }
 
-  /** Takes events from cached blocks, and joins the others into spans. */
+  /** Fills in the events that are in cached blocks, and coalesces the others into spans. */
   #plan(segment: Segment, limit: number, positions: readonly number[], events: Buffer[]): Span[] {
     const spans: Span[] = []
     for (let i = 0; i < positions.length; i++) {
@@ -116,11 +116,11 @@ class SpanReading {
     private readonly limit: number,
     private readonly positions: readonly number[],
     private readonly events: Buffer[],
-    /** How much more than was guessed may still be read. */
+    /** How many bytes may still be read beyond the guessed sizes. */
     private spareBytes: number
   ) {}
 
-  /** False when the file is not open yet, or an event is too large for a blocking read. */
+  /** Reads the spans synchronously. Returns false if the file is not open yet or an event is too large for that. */
   now(spans: readonly Span[]): boolean {
     for (const span of spans) {
       const bytes = Buffer.allocUnsafe(span.end - span.start)
@@ -149,7 +149,7 @@ class SpanReading {
     this.#take(span, whole)
   }
 
-  /** Takes the events of a span. If the last one is longer than was guessed, returns a buffer to read the whole span again. */
+  /** Extracts the events of a span. If the last one is longer than guessed, returns a larger buffer for rereading the span. */
   #take(span: Span, bytes: Buffer): Buffer | undefined {
     for (let i = span.from; i < span.to; i++) {
       const position = this.positions[i]!
@@ -176,7 +176,7 @@ function firstSpans(spans: Span[], bytesMax: number): Span[] {
   return over < 0 ? spans : spans.slice(0, over)
 }
 
-/** The events before the first hole, as far as they fit. */
+/** Returns the leading events that fit in `bytesMax`, stopping at the first missing element. */
 export function leading(events: Buffer[], bytesMax: number): Buffer[] {
   let bytes = 0
   for (let i = 0; i < events.length; i++) {
@@ -206,6 +206,6 @@ function eventIn(bytes: Buffer, offset: number): Buffer | undefined {
 function refuse(segment: Segment, position: number): never {
   throw damaged(
     { path: segment.path, position },
-    'the index has an event here, but there is no event with a valid checksum'
+    'the index points to this position, but there is no event with a valid checksum'
   )
 }

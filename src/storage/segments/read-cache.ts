@@ -3,13 +3,13 @@ import { CacheBudget } from '../cache-budget.js'
 import { ReadFiles } from './read-files.js'
 
 export interface ReadCacheOptions {
-  /** Bytes that stay in memory. Default 32 MiB. */
+  /** Maximum size of the cached blocks and indexes. Default: 32 MiB. */
   readonly bytesMax?: number
-  /** Bytes of the newest events of all contexts together. Default: no bound. */
+  /** Maximum total size of the in-memory tails of all contexts. Default: unlimited. */
   readonly tailsBytesMax?: number
-  /** Segment files open for reading. Default 128. */
+  /** Maximum number of segment files open for reading. Default: 128. */
   readonly openFilesMax?: number
-  /** Reads in the thread pool at once. Default 8. */
+  /** Maximum number of concurrent reads in the thread pool. Default: 8. */
   readonly readsMax?: number
 }
 
@@ -19,7 +19,7 @@ export interface Cacheable {
 
 interface Entry {
   readonly value: Cacheable
-  /** Read ahead, and not used by any reader yet. */
+  /** Whether the entry was prefetched and has not been used yet. */
   ahead: boolean
 }
 
@@ -33,10 +33,10 @@ export interface ReadCacheStats {
   readonly waitingReads: number
 }
 
-/** Number of cache keys for one segment: part 0 is its block index, part n + 1 its block n. */
+/** Number of cache keys per segment. Item 0 is its block index, and item n + 1 is block n. */
 const PARTS_MAX = 2 ** 20
 
-/** Verified blocks and block indexes of all segments of the process. The least recently used ones are removed first. */
+/** A process-wide LRU cache of verified blocks and block indexes. */
 export class ReadCache {
   readonly files: ReadFiles
   /**
@@ -74,12 +74,12 @@ export class ReadCache {
     }
   }
 
-  /** A new id for a segment, unique in this cache. */
+  /** Returns a new id under which a file can cache its items. */
   newId(): number {
     return ++this.#lastId
   }
 
-  /** The value of a key always has the same class, which the caller must know. */
+  /** Returns a cached value, or undefined on a miss. The caller must know the type of the value for this key. */
   get<T extends Cacheable>(key: number): T | undefined {
     const entry = this.#entries.get(key)
     if (entry === undefined) return undefined
@@ -94,23 +94,24 @@ export class ReadCache {
     return this.#entries.has(key) || this.#loading.has(key)
   }
 
-  /** Loads what `get` did not find. Callers that ask for it meanwhile share one load. A failure is not remembered. */
+  /** Loads and caches a value after a miss. Concurrent callers share one load. Failures are not cached. */
   load<T extends Cacheable>(key: number, load: () => Promise<T>, slots = this.slots): Promise<T> {
     this.#misses++
     return this.#load(key, () => slots.run(load), false)
   }
 
-  /** Whether a reader may read ahead: only while most read slots are free, and while few of the blocks read ahead are still unused. */
+  /** Whether read-ahead is allowed, which requires that most read slots are free and few prefetched blocks are still unused. */
   get hasRoomAhead(): boolean {
     return this.slots.available > this.slots.permits / 2 && this.#aheadBytes < this.bytesMax / 4
   }
 
   loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, slots = this.slots): void {
     this.#readsAhead++
-    // The reader that needs this part loads it again, and gets the error.
+    // A reader that needs this block will load it again and get the error.
     this.#load(key, () => slots.run(load), true).catch(() => {})
   }
 
+  /** Evicts all items of a file. */
   forget(cacheId: number): void {
     for (const [key, entry] of this.#entries) {
       if (Math.floor(key / PARTS_MAX) === cacheId) this.#drop(key, entry)
@@ -159,6 +160,7 @@ export class ReadCache {
   }
 }
 
+/** Returns the cache key for an item of a file. `cacheId` comes from `ReadCache.newId`, and `item` must be less than 2^20. */
 export function partKey(cacheId: number, part: number): number {
   return cacheId * PARTS_MAX + part
 }

@@ -12,7 +12,7 @@ interface Entry {
   onIdle: (() => void) | undefined
 }
 
-/** The segment files that are open for reading in the whole process. Their number is bounded: the least recently used are closed first. */
+/** A process-wide LRU cache of the segment files that are open for reading. */
 export class ReadFiles {
   readonly #entries = new Map<Segment, Entry>()
 
@@ -27,7 +27,7 @@ export class ReadFiles {
     try {
       const file = entry.file ?? (await entry.opening)
       const count = await file.read(target, position)
-      // Copying an older version over an open file keeps the descriptor valid, and would bring erased content back.
+      // Copying an older version over an open file leaves the descriptor valid, and would bring erased content back.
       if (segment.version > 0) await requireOwnTrailer(segment, file)
       return count
     } finally {
@@ -35,22 +35,22 @@ export class ReadFiles {
     }
   }
 
-  /** Blocking; undefined when the file is not open yet, or needs the check of `read`. */
+  /** Reads synchronously. Returns undefined if the file is not open yet, or needs the trailer check in `read`. */
   readNow(segment: Segment, target: Buffer, position: number): number | undefined {
     if (segment.version > 0) return undefined
     return this.#entries.get(segment)?.file?.readNow(target, position)
   }
 
-  /** Waits for running reads. */
+  /** Closes the file once its in-flight reads have completed. */
   async close(segment: Segment): Promise<void> {
     assert(
       segment.closed || segment.isDropped,
-      'a segment is marked closed or dropped before its file is closed'
+      'a segment must be marked closed or offloaded before its file is closed'
     )
     await this.reopen(segment)
   }
 
-  /** The next read opens the file again. Waits for running reads. */
+  /** Closes the file once its in-flight reads have completed, so that the next read reopens it. */
   async reopen(segment: Segment): Promise<void> {
     const entry = this.#entries.get(segment)
     if (entry === undefined) return
@@ -63,7 +63,7 @@ export class ReadFiles {
     const known = this.#entries.get(segment)
     if (known === undefined) await this.#makeRoom()
     assert(!segment.closed, 'the event segments are closed')
-    assert(!segment.isDropped, 'a stub is never read in place of its segment')
+    assert(!segment.isDropped, 'a stub must not be read as a segment')
     const entry = this.#entries.get(segment) ?? this.#open(segment)
     entry.users++
     this.#entries.delete(segment)
@@ -108,7 +108,7 @@ async function openOwnFile(segment: Segment): Promise<OpenFile> {
   }
 }
 
-/** The events of an older or foreign file have valid checksums, so only the trailer shows that the file was exchanged since the start. */
+/** The events in an outdated or foreign file have valid checksums, so only the trailer reveals that the file was swapped after startup. */
 async function requireOwnTrailer(segment: Segment, file: OpenFile): Promise<void> {
   const expected = segment.sealed && segment.written === segment.fileLength ? summaryOf(segment) : undefined
   if (expected === undefined || segment.corruption !== undefined) return

@@ -3,25 +3,23 @@ import { crc32OfEight, crc32OfFour } from './short-crc32.js'
 import type { TransactionRecord } from './types.js'
 
 /**
- * The header of a record, before its frames: `u8 kind, u8 format, u48 storedAtMs, u32 length of the record, u32 count, u64 firstToken, u64
- * logIndex, u64 logTerm, u32 checksum of the frame headers, u32 checksum of all this`.
+ * Size of the header that precedes a record's frames: `u8 kind, u8 format, u48 storedAtMs, u32 record length, u32 count, u64 firstToken,
+ * u64 logIndex, u64 logTerm, u32 checksum of the frame headers, u32 checksum of the preceding fields`.
  */
 export const RECORD_HEADER_BYTES = 48
 export const RECORD_FORMAT = 1
 
 const RECORD_KIND = 0xe5
-/** Every record begins with these bytes. */
+/** The bytes with which every record starts. */
 export const RECORD_MARK = Buffer.of(RECORD_KIND, RECORD_FORMAT)
 const HEADER_CRC_SEED = 0x52656331
-/**
- * Offset of two checksums, that of the frame headers and that of the record header. The segment's footer has a checksum over all of them.
- */
+/** Offset of the two checksums in a record header. The segment's footer holds a checksum over these fields of all records. */
 export const RECORD_CHECKSUMS_AT = 40
 const CRC_AT = 44
 const TWO_32 = 0x100000000
 
 export interface RecordHeader {
-  /** Bytes of the record, header included. */
+  /** Size of the record in bytes, including the header. */
   readonly length: number
   readonly count: number
   readonly firstToken: number
@@ -31,7 +29,7 @@ export interface RecordHeader {
   readonly framesCrc: number
 }
 
-/** Encodes headers into larger buffers that are never reused, so that a header costs a view instead of an allocation. */
+/** Encodes headers into slabs that are never reused, so that each header costs a view instead of an allocation. */
 export class RecordHeaderEncoder {
   #slab = Buffer.alloc(0)
   #view = new DataView(this.#slab.buffer)
@@ -62,7 +60,7 @@ export class RecordHeaderEncoder {
   }
 }
 
-/** Decodes the header at `offset`, where there must be `RECORD_HEADER_BYTES`. Undefined when it is not a valid header. */
+/** Decodes the header at `offset`, where `RECORD_HEADER_BYTES` must be available. Returns undefined if it is invalid. */
 export function decodeRecordHeader(bytes: Buffer, offset: number): RecordHeader | undefined {
   if (bytes[offset] !== RECORD_KIND || bytes[offset + 1] !== RECORD_FORMAT) return undefined
   if (headerCrc(bytes, offset) !== readU32(bytes, offset + CRC_AT)) return undefined
@@ -77,7 +75,7 @@ export function decodeRecordHeader(bytes: Buffer, offset: number): RecordHeader 
   }
 }
 
-/** The format number of a record header of another format, for the error message. */
+/** Returns the format number of a header with an unsupported format, for error messages, and otherwise undefined. */
 export function foreignFormat(bytes: Buffer, offset: number): number | undefined {
   const format = bytes[offset + 1]
   return bytes[offset] === RECORD_KIND && format !== RECORD_FORMAT ? format : undefined

@@ -6,26 +6,30 @@ import { readHeader } from './segment-block.js'
 import { damaged } from './segment-damage.js'
 import type { TransactionRecord } from './types.js'
 
+/** The byte range of a file that `scanRecords` reads. */
 export interface ScanSource {
   readonly path: string
-  /** Token of the first record that is visited. */
+  /** First token of the first record to visit. */
   readonly firstToken: number
-  /** Where that record begins; 0 when absent. */
+  /** File offset of that record. Default: 0. */
   readonly position?: number
-  /** Bytes of records. */
+  /** File offset at which the records end. */
   readonly length: number
-  /** Fills the target or throws. */
+  /** Fills `target` completely, or throws. */
   read(target: Buffer, position: number): Promise<void>
 }
 
 export interface ScanResult {
   readonly nextToken: number
   readonly records: number
-  /** Over the checksums of all record headers, as in a footer. */
+  /** Checksum over the checksums of all record headers, as stored in a footer. */
   readonly recordsCrc: number
 }
 
-/** `header` holds the record's header at `headerAt`. The buffers stay valid, but each one keeps a large piece of the file in memory. */
+/**
+ * Receives each record, with its encoded header at `headerAt` in `header`. The buffers stay valid, but each pins a large chunk of the file
+ * in memory.
+ */
 export type RecordVisitor = (
   record: TransactionRecord,
   position: number,
@@ -35,11 +39,11 @@ export type RecordVisitor = (
 
 const PIECE_BYTES = 1024 * 1024
 const HEADROOM_BYTES = 64 * 1024
-/** Other work of the event loop gets a turn after this many events or bytes: 5 to 10 ms of work. */
+/** The scan yields to the event loop after this many events or bytes, which is 5 to 10 ms of work. */
 const EVENTS_PER_SLICE = 8192
 const BYTES_PER_SLICE = 4 * 1024 * 1024
 
-/** Verifies and visits every record from `position` on. Throws StorageDamagedError at the first record that is not completely valid. */
+/** Verifies and visits every record from `source.position` onward. Throws StorageCorruptionError at the first invalid record. */
 export async function scanRecords(source: ScanSource, visit: RecordVisitor): Promise<ScanResult> {
   const scan = new RecordScan(source, visit)
   await scan.run()
@@ -52,9 +56,9 @@ class RecordScan implements ScanResult {
   readonly #pieces: PieceReader
   readonly #heads = new ChecksumChain()
   readonly #chain = new ChecksumChain()
-  /** File position of the first byte that was not visited. */
+  /** File offset of the first byte that has not been visited. */
   #position: number
-  /** Bytes that the next record needs, as far as is known. */
+  /** Bytes required for the next record, as far as is known. */
   #needed = RECORD_HEADER_BYTES
   #sliceEvents = 0
   #sliceBytes = 0
@@ -76,7 +80,7 @@ class RecordScan implements ScanResult {
     let bytes: Buffer = Buffer.alloc(0)
     while (this.#position < this.source.length) {
       if (this.#needed > this.source.length - this.#position)
-        this.#refuse(0, 'a record reaches beyond the end')
+        this.#refuse(0, 'a record extends past the end of the data')
       bytes = await this.#pieces.extend(bytes, this.#needed)
       let offset = 0
       for (;;) {
@@ -91,14 +95,14 @@ class RecordScan implements ScanResult {
     }
   }
 
-  /** Visits the record at `offset`; returns its length, or 0 when more bytes are needed. */
+  /** Visits the record at `offset` and returns its length, or returns 0 if more bytes are needed. */
   #visitAt(bytes: Buffer, offset: number): number {
     const available = bytes.length - offset
     this.#needed = RECORD_HEADER_BYTES
     if (available < RECORD_HEADER_BYTES) return 0
     const header = readHeader({ path: this.source.path, position: this.#position }, bytes, offset)
     if (header.firstToken !== this.nextToken) {
-      this.#refuse(offset, `a record begins with token ${header.firstToken} instead of ${this.nextToken}`)
+      this.#refuse(offset, `a record starts with token ${header.firstToken} instead of ${this.nextToken}`)
     }
     this.#needed = header.length
     if (available < header.length) return 0
@@ -135,10 +139,7 @@ class RecordScan implements ScanResult {
       offset += FRAME_HEADER_BYTES + readU32(bytes, offset)
     }
     if (offset === end && this.#heads.value === header.framesCrc) return
-    this.#refuse(
-      recordAt,
-      `the events of the record with token ${header.firstToken} are not those that were written`
-    )
+    this.#refuse(recordAt, `the events of the record with token ${header.firstToken} do not match its header`)
   }
 
   async #giveWay(): Promise<void> {
@@ -152,7 +153,7 @@ class RecordScan implements ScanResult {
   }
 }
 
-/** Reads a file in large pieces, one ahead of the caller. */
+/** Reads a file in large chunks, prefetching one chunk ahead of the caller. */
 class PieceReader {
   #position: number
   #ahead: Promise<Buffer> | undefined
@@ -161,9 +162,9 @@ class PieceReader {
     this.#position = source.position ?? 0
   }
 
-  /** Returns `carry` and the bytes that follow it in the file, at least `bytesMin` together. */
+  /** Returns `carry` followed by the next bytes of the file, at least `bytesMin` in total. */
   async extend(carry: Buffer, bytesMin: number): Promise<Buffer> {
-    // The first piece needs no free bytes. It may be all of a small file, and then stays in memory.
+    // The first chunk needs no headroom. It may be all of a small file, in which case it stays in memory.
     const isFirst = carry.length === 0 && this.#ahead === undefined
     let bytes = isFirst ? await this.#read(bytesMin, 0) : carry
     while (bytes === carry || bytes.length < bytesMin) {
@@ -178,12 +179,12 @@ class PieceReader {
   #readAhead(): void {
     if (this.#position === this.source.length) return
     const ahead = this.#read(PIECE_BYTES)
-    // The next `extend` reports the failure. If there is none, the failure must not end the process as an unhandled rejection.
+    // The next `extend` reports the failure. If there is no such call, it must not crash the process as an unhandled rejection.
     ahead.catch(() => {})
     this.#ahead = ahead
   }
 
-  /** Leaves free bytes before the piece for the rest of the previous one. */
+  /** Leaves headroom in front of the chunk for the remainder of the previous one. */
   async #read(bytesMin: number, headroomBytes = HEADROOM_BYTES): Promise<Buffer> {
     const position = this.#position
     const length = Math.min(Math.max(PIECE_BYTES, bytesMin), this.source.length - position)

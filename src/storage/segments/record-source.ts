@@ -12,7 +12,7 @@ type Extent = Readonly<
   Pick<Segment, 'fs' | 'path' | 'firstToken' | 'nextToken' | 'dataLength' | 'fileLength' | 'version'>
 >
 
-/** The bytes of one file that belong to a token range. */
+/** The byte range of one file that holds part of a token range. */
 export interface FileSlice {
   readonly file: RecordFile
   readonly from: number
@@ -22,12 +22,12 @@ export interface FileSlice {
 const BOUNDARY_DISTANCE_BYTES = 256 * 1024
 const NOTHING = Buffer.alloc(0)
 
-/** Finds records by token in a file that may be corrupt. It needs no footer, and holds no file descriptor. */
+/** Finds records by token in a file that may be corrupt. Needs no footer and keeps no file descriptor open. */
 export class RecordFile {
-  /** Ascending; what earlier searches have passed. */
+  /** Record boundaries found by earlier searches, in ascending order. */
   readonly #boundaries: RecordBoundary[]
 
-  /** The extent of an active segment may grow. */
+  /** For the active segment, `info` is a live object whose lengths may grow. */
   constructor(readonly extent: Extent) {
     this.#boundaries = [{ position: 0, token: extent.firstToken }]
   }
@@ -37,7 +37,7 @@ export class RecordFile {
     return file === undefined ? NOTHING : readUnverified(file, position, length).finally(() => file.close())
   }
 
-  /** Undefined when no record begins with the token, or corruption hides where. */
+  /** Returns the offset of the record that starts with this token, or undefined if there is none or corruption hides it. */
   async positionOf(token: number): Promise<number | undefined> {
     const { dataLength, nextToken } = this.extent
     const from = this.#boundaries.findLast(boundary => boundary.token <= token)!
@@ -52,12 +52,12 @@ export class RecordFile {
   }
 }
 
-/** Serves records from the files of one replica or directory, wherever these begin and end. */
+/** Serves records from the files of one replica or directory, regardless of their segment boundaries. */
 export class LocalRecordSource implements RecordSource {
-  /** `fileOf`: the file that should hold a token. */
+  /** `fileOf` returns the file that should contain a token. */
   constructor(private readonly fileOf: (token: number) => Promise<RecordFile | undefined>) {}
 
-  /** The event files in a directory, as they are at the first read. Stubs and files with other names are ignored. */
+  /** Creates a source for the event files in a directory, which is listed at the first read. Ignores stubs and unrelated files. */
   static inDirectory(
     fs: FileSystem,
     directory: string,
@@ -98,7 +98,7 @@ export class LocalRecordSource implements RecordSource {
     return table.encode()
   }
 
-  /** Where the records with `firstToken` ≤ token < `nextToken` are; undefined unless all of them are here. */
+  /** Locates the records with `firstToken` ≤ token < `nextToken`. Returns undefined unless this source has all of them. */
   async slices(firstToken: number, nextToken: number): Promise<FileSlice[] | undefined> {
     const slices: FileSlice[] = []
     for (let token = firstToken; token < nextToken; ) {
@@ -115,13 +115,13 @@ export class LocalRecordSource implements RecordSource {
   }
 }
 
-/** Yields the frames of the intact events that a local source has, in runs. A record must begin with `from`. */
+/** Yields runs of frames for the intact events of a local source in the token range. `from` must be the first token of a record. */
 export async function* intactEventsOf(
   source: RecordSource,
   [from, to]: TokenRange
 ): AsyncGenerator<{ readonly firstToken: number; readonly count: number; readonly events: Buffer }> {
   const limit = { position: Number.POSITIVE_INFINITY, token: to }
-  // Each round reads one file of the source.
+  // Each iteration reads one file of the source.
   for (let token = from, before = -1; before < token && token < to; ) {
     const first = token
     before = token

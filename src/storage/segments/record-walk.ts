@@ -2,37 +2,37 @@ import { ChecksumChain } from './checksum-chain.js'
 import { FRAME_HEADER_BYTES, frameCount, readU32, verifyFrame } from './event-frames.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES, RECORD_MARK, type RecordHeader } from './record-header.js'
 
-// Unlike `record-scan.ts`, which stops at the first bad byte, these functions find their way past corruption.
+// Unlike `record-scan.ts`, which stops at the first invalid byte, these functions skip over corruption.
 
-/** Reads unverified bytes; fewer than `length` where the data ends. */
+/** Reads unverified bytes. Returns fewer than `length` at the end of the data. */
 export type ReadBytes = (position: number, length: number) => Promise<Buffer>
 
-/** The place at which a record begins. */
+/** The file offset and token at which a record starts. */
 export interface RecordBoundary {
   readonly position: number
   readonly token: number
 }
 
-/** One record, or, without `header`, the bytes up to the next valid record header. */
+/** One record or, if `header` is absent, the corrupt bytes up to the next valid record header. */
 export interface RecordSpan {
   readonly start: RecordBoundary
   readonly end: RecordBoundary
   readonly header?: RecordHeader
 }
 
-/** Consecutive frames of a record that fail their checksums. Offsets count from the beginning of the record. */
+/** Consecutive frames of a record that fail their checksums. Offsets are relative to the start of the record. */
 export interface CorruptFrames {
-  /** Number of frames before them. */
+  /** Index of the first of these frames within the record. */
   readonly index: number
   readonly count: number
   readonly offset: number
   readonly end: number
 }
 
-/** Verifying this much takes about 0.1 ms, which is all that an append may have to wait. */
+/** Verifying this much takes about 0.1 ms, which bounds the delay for a concurrent append. */
 const WINDOW_BYTES = 64 * 1024
 
-/** Serves many small, mostly ascending reads from few large ones. */
+/** A read buffer that serves many small, mostly ascending reads from a few large ones. */
 export class ByteWindow {
   #position = 0
   #bytes: Buffer = Buffer.alloc(0)
@@ -48,7 +48,7 @@ export class ByteWindow {
   }
 }
 
-/** Yields spans that cover everything from `from` to `to`. Verifies headers, but no events. */
+/** Yields spans that cover the whole range from `from` to `to`. Verifies record headers but not events. */
 export async function* walkRecords(
   window: ByteWindow,
   from: RecordBoundary,
@@ -66,7 +66,7 @@ export async function* walkRecords(
   }
 }
 
-/** The header with which the bytes begin, if it is valid and its record begins with this token. */
+/** Decodes the header at the start of the bytes. Returns undefined unless it is valid and its record starts with this token. */
 export function headerOf(bytes: Buffer, token: number): RecordHeader | undefined {
   const header = bytes.length < RECORD_HEADER_BYTES ? undefined : decodeRecordHeader(bytes, 0)
   return header?.firstToken === token ? header : undefined
@@ -74,7 +74,7 @@ export function headerOf(bytes: Buffer, token: number): RecordHeader | undefined
 
 const heads = new ChecksumChain()
 
-/** True if the bytes begin with the whole record of this header, and all its events are those that were written. */
+/** Returns whether the bytes start with the complete record for this header, and all its events match their checksums. */
 export function isIntactRecord(bytes: Buffer, header: RecordHeader): boolean {
   let offset = RECORD_HEADER_BYTES
   heads.reset()
@@ -87,8 +87,8 @@ export function isIntactRecord(bytes: Buffer, header: RecordHeader): boolean {
 }
 
 /**
- * Takes each frame of a record from a copy in which it is intact. Returns the merged record, which has the header of the first copy, and
- * the frames that no copy has. Copies may be too short.
+ * Merges copies of a record, taking each frame from a copy in which it is intact. Returns the merged record, which has the header of the
+ * first copy, and the frames that are corrupt in every copy. Copies may be truncated.
  */
 export function mergeFrames(
   copies: readonly Buffer[],
@@ -110,7 +110,7 @@ export function mergeFrames(
     }
   }
   if (corrupt.length > 0 || isIntactRecord(record, header)) return { record, corrupt }
-  // Valid frames of another record, as after a misdirected write.
+  // The frames are valid but belong to another record, as after a misdirected write.
   return {
     record,
     corrupt: [{ index: 0, count: header.count, offset: RECORD_HEADER_BYTES, end: header.length }]
@@ -118,8 +118,8 @@ export function mergeFrames(
 }
 
 /**
- * Replaces the corrupt frames of a record with those that have the same indexes in another version of it, from before or after a
- * transformation. Returns undefined unless the header proves the result, so content that a transformation has erased does not come back.
+ * Replaces a record's corrupt frames with the corresponding frames from another version of it, from before or after a transformation.
+ * Returns undefined unless the result matches the header, so content that a transformation has erased never comes back.
  */
 export function completeFromVersion(
   { record, corrupt }: ReturnType<typeof mergeFrames>,
@@ -140,7 +140,7 @@ export function completeFromVersion(
   return isIntactRecord(completed, header) ? completed : undefined
 }
 
-/** The length of a corrupt frame may be wrong too. So this looks for a valid frame from which the lengths lead to the end of the record. */
+/** A corrupt frame's length may be wrong too, so this searches for a valid frame from which the lengths lead to the end of the record. */
 function nextIntactFrame(copies: readonly Buffer[], offset: number, framesLeft: number) {
   const { length } = copies[0]!
   for (let end = offset + FRAME_HEADER_BYTES; end < length && framesLeft > 1; end++) {

@@ -23,78 +23,85 @@ import { encodeFooter } from './segment-footer.js'
 import { decodeShifts, ShiftTableWriter, Side, shifted } from './shift-table.js'
 import { type LostFrames, RECORDS_BYTES_MAX, type RecordSource, type SegmentSummary } from './types.js'
 
-/** The segment to assemble. Fields that are known are checked. It gets no footer if `fileLength` equals `dataLength`. */
+/**
+ * The segment to assemble. The result is checked against every field that is present. It gets no footer if `fileLength` equals
+ * `dataLength`.
+ */
 export type WantedSegment = Pick<SegmentSummary, 'segment' | 'nextToken'> & Partial<SegmentSummary>
 
 export interface AssemblyOptions {
   readonly wanted: WantedSegment
-  /** In the order in which they are asked. */
+  /** The sources, in the order in which they are tried. */
   readonly sources: readonly RecordSource[]
-  /** Gets the bytes of the file in order. They are right only if the assembly succeeds. */
+  /** Receives the bytes of the file in order. They are valid only if the assembly succeeds. */
   readonly write: (bytes: Buffer) => Promise<void>
   /**
-   * Gives frames that take the place of events which no source has. Without it, such an event ends the assembly. With it, the records are
-   * proved to be the right ones only if all their headers are left.
+   * Returns placeholder frames for events that no source has. Without it, such an event fails the assembly. With it, the records can be
+   * verified against the segment's checksum only if all their headers survive.
    */
   readonly fill?: ((lost: LostFrames) => Buffer) | undefined
-  /** With `fill`: the events before this token are deleted, so the files of a source may begin here. */
+  /** Used with `fill`. The events before this token are deleted, so a source's files may start here. */
   readonly deletedBefore?: number
-  /** With `fill`: the segments that other members have offloaded. A record must end where each of them does, or nobody could serve it. */
+  /**
+   * Used with `fill`. The segments that other members have offloaded. A record must end where each of them ends, or no node could serve it.
+   */
   readonly stubs?: readonly SegmentSummary[]
 }
 
-/** The sources have intact records, but not those of the wanted segment: one of them has another version, or another history. */
+/** The sources have intact records that do not belong to the expected segment, because one of them has a different version or history. */
 export class ForeignRecordsError extends StorageDamagedError {}
 
 interface Candidate {
   readonly source: RecordSource
-  /** Begin where the wanted record should begin. */
+  /** Bytes read from the position where the next record should start. */
   readonly bytes: Buffer
 }
 
 /**
- * Builds the file of a segment from the records of several sources, each of which may be corrupt, incomplete, or cut into other segments.
- * Every event is verified, and the checksum over all record headers proves that the result is the wanted segment.
+ * Builds a segment file from the records of several sources, each of which may be corrupt, incomplete or segmented differently. Every event
+ * is verified, and the checksum over all record headers proves that the result is the expected segment.
  */
 export class SegmentAssembly {
   #shifts: Buffer | undefined
   #lostEvents = 0
-  /** Over the record headers as they were before any placeholder; undefined once one of them is lost. */
+  /** Checksum over the original record headers, before any placeholders. Undefined once a header is lost. */
   #originalHeaders: ChecksumChain | undefined = new ChecksumChain()
-  /** By token: where the first records of `stubs` are. */
+  /** Maps the first token of each of the `stubs` to its file offset. */
   readonly #stubStarts = new Map<number, number>()
   #last = { logIndex: 0, logTerm: 0, storedAtMs: 0 }
 
   constructor(
-    /** Empty. Afterwards it describes the new file. */
+    /** An empty segment, which describes the new file afterwards. */
     private readonly next: Segment,
     private readonly options: AssemblyOptions
   ) {
     next.index = new BlockIndex(next.firstToken)
   }
 
-  /** Throws a StorageDamagedError when the sources do not have the segment between them. Returns the footer, which was written too. */
+  /** Writes the segment and returns its footer. Throws StorageCorruptionError if the sources together do not have all of it. */
   async run(): Promise<Buffer> {
     const { next } = this
     const { wanted, write, fill } = this.options
     const table = wanted.version ? await this.#shiftTable() : undefined
     while (next.nextToken < wanted.nextToken) await write(await this.#nextRecords())
     const isActive = wanted.dataLength !== undefined && wanted.dataLength === wanted.fileLength
-    // Placeholders alone need no table, because they are where the indexes expect them.
+    // A segment of only placeholders needs no shift table, because they are where the indexes expect them.
     if (wanted.version && table === undefined && this.#lostEvents < wanted.nextToken - wanted.segment)
-      throw new StorageDamagedError('no source has its table of moved events')
+      throw new StorageDamagedError('no source has an intact shift table for this segment')
     next.version = wanted.version ?? 0
     const shifts = next.version > 0 ? [table ?? new ShiftTableWriter().encode()] : []
     const footer = Buffer.concat(isActive ? [] : [...shifts, encodeFooter(next)])
     if (!isActive) next.seal(footer.length)
     const { recordsCrc = next.recordsCrc, fileLength = next.fileLength } = wanted
-    // A member that has accepted the loss earlier has other headers too, so a difference counts only against a named folder.
+    // A member that accepted the loss earlier also has different headers, so a mismatch counts only against an operator-specified
+    // directory.
     const isForeign =
       fill === undefined
         ? recordsCrc !== next.recordsCrc || fileLength !== next.fileLength
         : this.options.sources.some(({ origin }) => origin === 'named') &&
           (this.#originalHeaders?.value ?? recordsCrc) !== recordsCrc
-    if (isForeign) throw new ForeignRecordsError('the sources have other records than this segment had')
+    if (isForeign)
+      throw new ForeignRecordsError('the records in the sources differ from those of this segment')
     await write(footer)
     return footer
   }
@@ -123,7 +130,7 @@ export class SegmentAssembly {
         otherVersions.push(bytes)
         continue
       }
-      // A later source may have another version of the following records, so it only stands in for the corrupt one.
+      // A fallback source may have another version of the following records, so take only the corrupt record from it.
       const length = this.#addIntact(bytes, candidates.length > 0 ? 1 : Number.POSITIVE_INFINITY)
       for (let at = 0; at < length; at += decodeRecordHeader(bytes, at)!.length)
         this.#originalHeaders?.add(bytes, at + RECORD_CHECKSUMS_AT)
@@ -132,11 +139,11 @@ export class SegmentAssembly {
     }
     const records = await this.#merge(candidates, otherVersions)
     if (this.#addIntact(records, Number.POSITIVE_INFINITY) < records.length)
-      throw new ForeignRecordsError('a record ends beyond the segment')
+      throw new ForeignRecordsError('a record extends past the end of the segment')
     return records
   }
 
-  /** Adds the intact records with which the bytes begin, and returns their length. */
+  /** Adds the intact records at the start of the bytes, and returns their total length. */
   #addIntact(bytes: Buffer, recordsMax: number): number {
     const { next } = this
     let offset = 0
@@ -154,7 +161,7 @@ export class SegmentAssembly {
     return offset
   }
 
-  /** No source has the next record intact. */
+  /** Merges the next record from several copies, because no single source has it intact. */
   async #merge(candidates: readonly Candidate[], otherVersions: readonly Buffer[]): Promise<Buffer> {
     const { nextToken: token, dataLength: position } = this.next
     const heads = candidates.map(({ bytes }) => bytes.subarray(0, RECORD_HEADER_BYTES))
@@ -178,7 +185,10 @@ export class SegmentAssembly {
     return corrupt.length === 0 ? record : encodeRecord(header, record.subarray(RECORD_HEADER_BYTES))
   }
 
-  /** No source has the next record header. As few records as possible take the place of everything up to the next valid one. */
+  /**
+   * Used when no source has the next record header. Replaces everything up to the next valid header with as few placeholder records as
+   * possible.
+   */
   async #replaceRecords(candidates: readonly Candidate[]): Promise<Buffer> {
     const { nextToken: token, dataLength: position } = this.next
     const { wanted, fill, deletedBefore = 0 } = this.options
@@ -215,7 +225,7 @@ export class SegmentAssembly {
   async #stubEndsBefore(end: RecordBoundary): Promise<RecordBoundary[]> {
     const { nextToken: token, dataLength: position } = this.next
     const { wanted, stubs = [] } = this.options
-    // Without its table, a rewritten segment is one record in which events are where they were first written.
+    // Without its shift table, a rewritten segment becomes a single record with each event at its original position.
     if (wanted.version && this.#shifts === undefined) return []
     const ends: RecordBoundary[] = []
     const starts = new Map([...this.#stubStarts, [token, position]])
@@ -233,7 +243,7 @@ export class SegmentAssembly {
     return ends
   }
 
-  /** Bytes of the records with `from` ≤ token < `to`; undefined unless the sources have all their headers. */
+  /** Returns the total size of the records with `from` ≤ token < `to`, or undefined unless the sources have all their headers. */
   async #lengthOfRecords(from: number, to: number): Promise<number | undefined> {
     let length = 0
     let token = from
@@ -261,7 +271,7 @@ export class SegmentAssembly {
   }
 }
 
-/** Reads on until the candidate has `length` bytes, or its source has no more. */
+/** Reads more from the candidate's source until there are `length` bytes or the source is exhausted, and returns all of them. */
 export async function extended({ source, bytes }: Candidate, token: number, length: number): Promise<Buffer> {
   const pieces = [bytes]
   for (let offset = bytes.length; offset < length; offset += pieces.at(-1)!.length) {
@@ -271,7 +281,7 @@ export async function extended({ source, bytes }: Candidate, token: number, leng
   return pieces.length === 1 ? bytes : Buffer.concat(pieces)
 }
 
-/** Undoes one flipped bit. A wrong guess would have to match the header's checksum, that of its frames, and that of the segment. */
+/** Corrects a single flipped bit. A wrong guess would have to match the checksums of the header, its frames and the segment. */
 function corrected(head: Buffer, token: number): Buffer | undefined {
   return withOneBitCorrected(head, guess => headerOf(guess, token) !== undefined)
 }

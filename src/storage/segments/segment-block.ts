@@ -4,30 +4,31 @@ import { decodeRecordHeader, foreignFormat, RECORD_HEADER_BYTES, type RecordHead
 import { damaged } from './segment-damage.js'
 import type { EventRun, Hole } from './types.js'
 
+/** The file offset and token range of a block. */
 export interface BlockPlace {
   readonly path: string
   readonly position: number
   readonly firstToken: number
-  /** Frames before the first record header; 0 when the block begins with a header. */
+  /** Number of frames before the first record header, or 0 if the block starts with a header. */
   readonly rest: number
   /** Token after the last event of the block. */
   readonly nextToken: number
 }
 
-/** In place of the offset of an event that is in a hole. */
+/** Sentinel offset for an event in a corrupt region. */
 const CORRUPT = 0xffff_ffff
 
-/** A verified piece of a segment, shared by all its readers. Its bytes never change. */
+/** A verified, immutable block of a segment, shared by all its readers. */
 export class SegmentBlock {
   private constructor(
     readonly place: BlockPlace,
     readonly bytes: Buffer,
-    /** Where each event's frame begins in `bytes`. */
+    /** Offset of each event's frame in `bytes`. */
     private readonly offsets: Uint32Array,
     private readonly holes: readonly Hole[]
   ) {}
 
-  /** Verifies every event, and every record that is completely in the block. Done once for all readers. Skips the known `holes`. */
+  /** Verifies every event, and every record that lies entirely within the block, once for all readers. Skips the known corrupt regions. */
   static verify(place: BlockPlace, bytes: Buffer, holes: readonly Hole[] = []): SegmentBlock {
     const offsets = new Uint32Array(place.nextToken - place.firstToken)
     const walk = new BlockWalk(place, bytes, offsets)
@@ -39,7 +40,7 @@ export class SegmentBlock {
     return this.bytes.length + this.offsets.byteLength
   }
 
-  /** Events from `token` on, which must be in the block: at least one, and as many as both limits allow. */
+  /** Returns as many events as both limits allow, but at least one, starting at `token`, which must be in the block. */
   run(token: number, countMax: number, bytesMax: number, positions?: number[]): EventRun {
     const events: Buffer[] = []
     const end = Math.min(this.offsets.length, token - this.place.firstToken + countMax)
@@ -88,7 +89,7 @@ class BlockWalk {
       else this.#takeFrame()
     }
     if (this.#count !== this.offsets.length)
-      this.#refuse(`there are ${this.#count} events here instead of ${this.offsets.length}`)
+      this.#refuse(`the block has ${this.#count} events instead of ${this.offsets.length}`)
   }
 
   #skip({ nextToken, end, rest }: Hole): void {
@@ -104,7 +105,7 @@ class BlockWalk {
     const header = readHeader(this.place, this.bytes, this.#offset)
     if (header.firstToken !== this.place.firstToken + this.#count) {
       this.#refuse(
-        `a record begins with token ${header.firstToken} instead of ${this.place.firstToken + this.#count}`
+        `a record starts with token ${header.firstToken} instead of ${this.place.firstToken + this.#count}`
       )
     }
     heads.reset()
@@ -127,9 +128,7 @@ class BlockWalk {
 
   #leaveRecord(): void {
     if (this.#header !== undefined && heads.value !== this.#header.framesCrc) {
-      this.#refuse(
-        `the events of the record with token ${this.#header.firstToken} are not those that were written`
-      )
+      this.#refuse(`the events of the record with token ${this.#header.firstToken} do not match its header`)
     }
     this.#header = undefined
   }
@@ -139,7 +138,7 @@ class BlockWalk {
   }
 }
 
-/** The record header at `offset` of `bytes`, which begin at `place.position` of the file. */
+/** Decodes the record header at `offset` in `bytes`, which were read from `location`. Throws StorageCorruptionError if it is invalid. */
 export function readHeader(
   place: { path: string; position: number },
   bytes: Buffer,
@@ -153,6 +152,6 @@ export function readHeader(
     { path: place.path, position: place.position + offset },
     format === undefined
       ? 'there is no valid record header'
-      : `there is no valid record header (it names format ${format}, as a newer version may write)`
+      : `there is no valid record header (it has format ${format}, so a newer version may have written it)`
   )
 }

@@ -6,10 +6,10 @@ export interface DamagePlace {
   readonly position: number
 }
 
-/** Keeps a replica closed until the file is repaired. */
+/** A segment that is needed to open a replica is corrupt. The replica stays closed until the file is repaired. */
 export class UnreadableSegmentError extends StorageDamagedError {
   constructor(
-    /** What the file should hold. */
+    /** The expected content of the file. */
     readonly expected: SegmentSummary,
     cause: StorageDamagedError
   ) {
@@ -17,16 +17,16 @@ export class UnreadableSegmentError extends StorageDamagedError {
   }
 }
 
-/** Says what is wrong, where, and what happens next. */
+/** Creates the error for a corrupt segment file. Its message gives the location, the problem and the remedy. */
 export function damaged(place: DamagePlace, what: string, cause?: unknown): StorageDamagedError {
   return new StorageDamagedError(
-    `Event segment ${place.path} is damaged at byte ${place.position}: ${what}. ` +
-      'A running node repairs its files from other replicas. If none has these events, "myelin status" says how to repair them from a backup',
+    `Event segment ${place.path} is corrupt at byte ${place.position}: ${what}. ` +
+      'A running node repairs its files from other replicas. If no replica has these events, "myelin status" explains how to repair them from a backup',
     cause === undefined ? undefined : { cause }
   )
 }
 
-/** The disk cannot read a sector, or the file system has found it corrupt. */
+/** Returns whether the error, or its cause, reports an unreadable sector (EIO) or corruption detected by the file system (EBADMSG). */
 export function isMediumError(error: unknown): boolean {
   const { code, cause } = (error ?? {}) as { code?: unknown; cause?: unknown }
   return code === 'EIO' || code === 'EBADMSG' || (cause !== undefined && isMediumError(cause))

@@ -5,9 +5,9 @@ import { readU64 } from './record-header.js'
 import type { Segment } from './segment.js'
 
 /**
- * The end of a full segment: the block index, then the trailer `u32 magic, u32 blocks, u32 records, u32 bytes of records,
- * u64 firstToken, u64 nextToken, u32 checksum over the record headers' checksums, u32 checksum of the index, u32 of the trailer`.
- * A rewritten segment has `u8 mark, u24 version` in place of the magic, and its table of shifts before the block index.
+ * Size of the trailer. A sealed segment ends with the block index, followed by the trailer: `u32 magic, u32 blocks, u32 records, u32
+ * dataLength, u64 firstToken, u64 nextToken, u32 checksum over the record headers' checksums, u32 index checksum, u32 trailer checksum`. A
+ * rewritten segment has `u8 marker, u24 version` instead of the magic, and a shift table before the block index.
  */
 export const TRAILER_BYTES = 44
 
@@ -42,7 +42,7 @@ export function encodeFooter(segment: Segment): Buffer {
   return Buffer.concat([index, trailer])
 }
 
-/** The trailer at the end of these bytes, which are the end of a file of `fileLength`; undefined when there is none. */
+/** Decodes the trailer from the last bytes of a file whose size is `fileLength`. Returns undefined if there is no valid trailer. */
 export function decodeTrailer(bytes: Buffer, fileLength: number): SegmentTrailer | undefined {
   const at = bytes.length - TRAILER_BYTES
   if (at < 0) return undefined
@@ -64,13 +64,13 @@ export function decodeTrailer(bytes: Buffer, fileLength: number): SegmentTrailer
   return (version === 0 ? length === fileLength : length < fileLength) ? trailer : undefined
 }
 
-/** An upper bound of the footer's size: every block but the last is at least BLOCK_BYTES long. */
+/** Returns an upper bound on the size of the block index and trailer, given that every block but the last is at least BLOCK_BYTES long. */
 export function footerBytesMax(fileLength: number): number {
   const blocksMax = Math.floor(fileLength / BLOCK_BYTES) + 1
   return Math.min(fileLength, blocksMax * BLOCK_ENTRY_BYTES + TRAILER_BYTES)
 }
 
-/** The block index in these bytes, which end with this trailer; undefined when it does not match its checksum. */
+/** Decodes the block index from bytes that end with this trailer. Returns undefined if it does not match its checksum. */
 export function decodeFooterIndex(bytes: Buffer, trailer: SegmentTrailer): BlockIndex | undefined {
   const end = bytes.length - TRAILER_BYTES
   const start = end - trailer.blocks * BLOCK_ENTRY_BYTES

@@ -5,15 +5,15 @@ import { readUnverified } from './segment-survey.js'
 import type { ManifestEntry, SegmentSummary } from './types.js'
 
 /**
- * Names the transaction of the record with which the bytes begin; undefined if they begin with no valid header. The name is equal on all
- * replicas and in all versions of a segment, and differs in another history.
+ * Returns an id for the transaction whose record starts the bytes, or undefined if the header is invalid. The id is the same on all
+ * replicas and in all versions of a segment, but differs between histories.
  */
 export function transactionIn(bytes: Buffer): string | undefined {
   const header = bytes.length < RECORD_HEADER_BYTES ? undefined : decodeRecordHeader(bytes, 0)
   return header && [header.firstToken, header.logIndex, header.logTerm, header.storedAtMs].join()
 }
 
-/** Undefined if the file is missing, a stub, or corrupt at its beginning. */
+/** Returns the id of the first transaction in a file, or undefined if the file is missing, is a stub, or starts with a corrupt header. */
 export async function firstTransactionOf(fs: FileSystem, path: string): Promise<string | undefined> {
   const file = await openIfExists(fs, path)
   const bytes = await (file && readUnverified(file, 0, RECORD_HEADER_BYTES).finally(() => file.close()))
@@ -21,8 +21,8 @@ export async function firstTransactionOf(fs: FileSystem, path: string): Promise<
 }
 
 /**
- * Tells whether a sealed file is the one that the manifest expects, or a later version of it. A transformation replaces files first and
- * updates the manifest then, so a later version must never be taken for corruption: its repair would bring erased content back.
+ * Returns whether a sealed file is the one that the manifest expects, or a later version of it. A transformation replaces files before it
+ * updates the manifest, so a later version must never be mistaken for corruption: repairing it would bring erased content back.
  */
 export async function matchesManifest(
   fs: FileSystem,

@@ -24,14 +24,14 @@ interface Collaborators extends Pick<EventSource, 'segments' | 'blocks'> {
   readonly reopenWriter: (segment: Segment) => Promise<void>
 }
 
-/** Finds, remembers and repairs corruption in the files of open segments. The caller decides when, and makes one repair at a time. */
+/** Detects, tracks and repairs corruption in open segments. The caller schedules the work, and must run only one repair at a time. */
 export class SegmentIntegrity {
-  /** The records of these segments, for a repair here or elsewhere. A file that is known to be foreign or outdated gives none. */
+  /** Serves the records of these segments for local and remote repairs, except from files that are known to be foreign or outdated. */
   readonly source = new LocalRecordSource(token => this.#fileOf(token))
-  /** Once it is set, a read that meets corruption waits for a repair. */
+  /** Once this is set, a read that hits corruption waits for a repair. */
   repairs: Repairs | undefined
   readonly #files = new WeakMap<Segment, RecordFile>()
-  /** Checks that failed reads have begun. */
+  /** Running checks that were triggered by failed reads. */
   readonly #checks = new Map<Segment, Promise<void>>()
   readonly #corrupt: Set<Segment>
   readonly #running = new Set<Promise<unknown>>()
@@ -44,8 +44,8 @@ export class SegmentIntegrity {
   }
 
   /**
-   * The segments that are known to be corrupt, in order. `ranges` leaves deleted events out, and so may be empty: backups and transfers
-   * still need the whole file.
+   * The segments that are known to be corrupt, in token order. `ranges` excludes deleted events and so may be empty. Such a segment is
+   * still listed, because backups and transfers need the whole file.
    */
   get corrupt(): CorruptSegment[] {
     if (this.#corrupt.size === 0) return []
@@ -69,31 +69,33 @@ export class SegmentIntegrity {
     return this.parts.segments.find(segment)?.corruption !== undefined
   }
 
-  /** Resolves with true when the segment is not known to be corrupt, or once it is repaired. */
+  /** Waits for the segment to be repaired if it is known to be corrupt. Resolves to false if it is still corrupt afterwards. */
   async awaitRepair(segment: number): Promise<boolean> {
     if (this.isCorrupt(segment)) await this.repairs?.wait(segment, this.parts.blocks.closing.signal)
     return !this.isCorrupt(segment)
   }
 
   /**
-   * This replica as a source where the checksum of the segment cannot prove the result. Without its footer, a rewritten segment looks like
-   * any of its older versions, whose content may have been erased.
+   * Returns this replica as a source for a repair that the segment's checksum cannot verify. Returns no source for a rewritten segment that
+   * has lost its footer, because it is indistinguishable from its older versions, which may contain erased content.
    */
   ownSources(firstToken: number): RecordSource[] {
     const { version = 0, corruption } = this.parts.segments.find(firstToken) ?? {}
     return version > 0 && corruption?.identity === 'unproven' ? [] : [this.source]
   }
 
-  /** Reads the whole file of the segment that begins with this token, and records the result. A corrupt stub is written again at once. */
+  /**
+   * Verifies the whole file of the segment that starts with this token, and records the result. A corrupt stub is rewritten immediately.
+   */
   check(firstToken: number, throttle?: Throttle): Promise<void> {
     const segment = this.parts.segments.find(firstToken)
     return segment === undefined ? Promise.resolve() : this.#track(this.#check(segment, throttle))
   }
 
   /**
-   * Restores a corrupt file from its own intact records and those of other sources. When they do not have all its events, it keeps the
-   * records that can be proved, and throws a StorageDamagedError. `summaries` is asked only if neither the manifest nor a footer says
-   * what the file should hold.
+   * Rebuilds a corrupt file from its own intact records and those of other sources. If some events are not available, repairs the records
+   * that it can verify and throws StorageCorruptionError. `summaries` is called only if neither the manifest nor a footer gives the
+   * expected content.
    */
   repair(
     firstToken: number,
@@ -105,24 +107,27 @@ export class SegmentIntegrity {
     return this.#track(this.#repair(segment, [this.source, ...others], summaries))
   }
 
-  /** For a read that has failed: resolves when it is worth repeating, or throws its error. `known` is the corruption that it began with. */
+  /**
+   * Handles a failed read: resolves if the read should be retried, and otherwise rethrows the error. `known` is the corruption that was
+   * known when the read started.
+   */
   async recover(segment: Segment, error: unknown, known: Corruption | undefined): Promise<void> {
     const { repairs } = this
     if (segment.replacement !== undefined || segment.isDropped) return segment.awaitReplacement(error)
     if (!(error instanceof StorageDamagedError)) throw error
-    // A start replays its log before it has repairs. It then stays closed until the file is repaired.
+    // At startup, the log is replayed before `repairs` is set. The replica then stays closed until the file is repaired.
     if (repairs === undefined) {
       const expected = segment.sealed ? summaryOf(segment) : undefined
       throw expected === undefined ? error : new UnreadableSegmentError(expected, error)
     }
     const { fileChanges } = segment
-    // The events of this read may be among the intact ones, or be repaired by now.
+    // The events of this read may be among the intact ones, or may have been repaired by now.
     const isNews = () =>
       segment.corruption !== known ||
       segment.fileChanges !== fileChanges ||
       segment.isDropped ||
       segment.replacement !== undefined
-    // A check that is running may have passed the place already.
+    // A running check may already be past the corrupt position.
     await this.#checks.get(segment)
     if (known === undefined && !isNews()) await this.#checkOnce(segment)
     if (isNews()) return segment.replacement
@@ -130,7 +135,7 @@ export class SegmentIntegrity {
       throw error
   }
 
-  /** Resolves when no check or repair is running. Closing the segments ends them. */
+  /** Resolves once no check or repair is running. Closing the segments aborts them. */
   async idle(): Promise<void> {
     await Promise.allSettled(this.#running)
   }
@@ -166,15 +171,12 @@ export class SegmentIntegrity {
     const file = await openIfExists(this.options.fs, segment.path)
     const bytes = await (file && readUnverified(file, 0, STUB_BYTES + 1).finally(() => file.close()))
     const stub = bytes && decodeStub(bytes)
-    // A longer file may hold events, so only a start decides about it.
+    // A longer file may contain events, so leave it to recovery at the next startup.
     if ((stub && sameSegment(stub, summary)) || (bytes?.length ?? 0) > STUB_BYTES) return
     await old.withoutChanges(async () => {
       if (segment.closed || !segment.isDropped) return
       await versions.adopt(summary, join(this.options.directory, REPLACEMENT_FILE))
-      this.options.log.warn(
-        { file: segment.path },
-        'the stub of an event segment was damaged, and is repaired'
-      )
+      this.options.log.warn({ file: segment.path }, 'repaired the corrupt stub of an event segment')
     })
   }
 
@@ -185,7 +187,7 @@ export class SegmentIntegrity {
     else this.#corrupt.add(segment)
     cache.forget(segment.cacheId)
     this.repairs?.changed()
-    // The descriptor may belong to a file that was removed or replaced.
+    // The descriptor may refer to a file that has been removed or replaced.
     await cache.files.reopen(segment)
   }
 
@@ -216,19 +218,19 @@ export class SegmentIntegrity {
         await this.#mark(segment, undefined)
       } else {
         await rebuildSegment(this.options.fs, rebuilding)
-        // The writer has the file open. Should it be sealed and replaced meanwhile, `SegmentVersions` waits for the patch.
+        // The writer has the file open. If the segment is sealed and replaced in the meantime, `SegmentVersions` waits for the patch.
         await segment.changeInPlace(() =>
           patchFile(this.options.fs, { from: rebuilding.path, path: segment.path }).catch(
             (error: unknown) => {
-              // The failed fsync may have dropped appended records too.
+              // The failed fsync may also have lost appended records.
               throw error instanceof StorageIoError ? this.parts.failWriter(error) : error
             }
           )
         )
         await this.parts.reopenWriter(segment)
-        // If the file had been removed, it lacks what was appended during the patch.
+        // If the file had been removed, it lacks the records that were appended during the patch.
         await this.#check(segment)
-        if (segment.corruption !== undefined) throw new Error('the patched file is corrupt again')
+        if (segment.corruption !== undefined) throw new Error('the file is still corrupt after the repair')
       }
     } catch (error) {
       if (!(error instanceof StorageDamagedError)) throw error
@@ -247,10 +249,10 @@ export class SegmentIntegrity {
     const change = (write: () => Promise<void>) => segment.changeInPlace(write)
     await repairRecords(this.options.fs, { path, expected, corruption, sources, change }).catch(
       (error: unknown) => {
-        // The failed fsync may have dropped appended records too.
+        // The failed fsync may also have lost appended records.
         if (error instanceof StorageIoError && segment.writer !== undefined)
           throw this.parts.failWriter(error)
-        this.options.log.warn({ file: path, error }, 'repaired records could not be written')
+        this.options.log.warn({ file: path, error }, 'failed to write repaired records')
       }
     )
   }

@@ -1,24 +1,24 @@
 import assert from 'node:assert'
 import type { Segment } from './segment.js'
 
-/** A reader has asked for an event that retention has deleted. */
+/** A reader requested an event that retention has deleted. */
 export class EventDeletedError extends Error {
   constructor(token: number, firstToken: number) {
-    super(`Retention has deleted event ${token}: read again, from event ${firstToken} on`)
+    super(`Retention has deleted event ${token}: restart the read from event ${firstToken}`)
   }
 }
 
-/** The segments of a context in order: full ones, then the active one. There is always an active one. */
+/** The segments of a context in token order: the sealed ones, followed by the active one, which always exists. */
 export class SegmentList {
   readonly #segments: Segment[]
-  /** How often a segment was replaced by a newer version. */
+  /** Number of times that a segment has been replaced by a newer version. */
   replacements = 0
 
   constructor(
     segments: readonly Segment[],
     private deletedBefore = 0
   ) {
-    assert(segments.length > 0, 'there is an active segment')
+    assert(segments.length > 0, 'there must be an active segment')
     this.#segments = [...segments]
   }
 
@@ -38,9 +38,9 @@ export class SegmentList {
     this.deletedBefore = token
   }
 
-  /** Takes out the full segments that end at or before the token. */
+  /** Removes and returns the sealed segments that end at or before the token. */
   takeBefore(token: number): Segment[] {
-    assert(token <= this.firstToken, 'only deleted events lose their files')
+    assert(token <= this.firstToken, 'only the files of deleted events can be removed')
     return this.#segments.splice(
       0,
       this.#segments.findIndex(({ sealed, nextToken }) => !sealed || nextToken > token)
@@ -48,17 +48,17 @@ export class SegmentList {
   }
 
   push(segment: Segment): void {
-    assert(segment.firstToken === this.active.nextToken, 'segments follow each other')
+    assert(segment.firstToken === this.active.nextToken, 'segments must be contiguous')
     this.#segments.push(segment)
   }
 
   replace(old: Segment, next: Segment): void {
-    assert(old.sealed && this.#segments.includes(old), 'a full segment of the list is replaced')
+    assert(old.sealed && this.#segments.includes(old), 'only a sealed segment in the list can be replaced')
     this.#segments[this.#segments.indexOf(old)] = next
     this.replacements++
   }
 
-  /** The segment in which this token is or would be. Throws EventDeletedError when that segment is gone. */
+  /** Returns the segment that contains this token, or would contain it. Throws EventDeletedError if that segment has been removed. */
   ofToken(token: number): Segment {
     if (token < this.deletedBefore && token < this.#segments[0]!.firstToken)
       throw new EventDeletedError(token, this.firstToken)
@@ -72,7 +72,7 @@ export class SegmentList {
     return this.#segments[low]!
   }
 
-  /** The segment that begins with this token. */
+  /** Returns the segment that starts with this token, if there is one. */
   find(firstToken: number): Segment | undefined {
     const segment = this.ofToken(Math.max(firstToken, this.#segments[0]!.firstToken))
     return segment.firstToken === firstToken ? segment : undefined

@@ -4,28 +4,32 @@ import { readU32 } from './event-frames.js'
 import { readU64 } from './record-header.js'
 
 /**
- * A part ends before the first record that begins at least this many bytes after the beginning of the part. So a start reads little more
- * than this of the active segment. Indexes are stored by part, so this value must never change for existing data.
+ * Target extent size. An extent ends before the first record that starts at least this many bytes after the start of the extent, so
+ * recovery reads little more than this of the active segment. Indexes are stored per extent, so this value must never change for existing
+ * data.
  */
 export const PART_BYTES = 16 * 1024 * 1024
 
-/** A complete part of a segment's records, and the totals of the segment at its end. */
+/** A complete extent: about 16 MiB of consecutive records in a segment, whose indexes are stored as a unit. */
 export interface SegmentPart {
   readonly segment: number
   readonly firstToken: number
   readonly nextToken: number
-  /** Totals of the segment up to the end of this part: bytes, records, checksum over their headers' checksums. */
+  /** Running totals of the segment at the end of this extent: bytes, records, and the checksum over the record headers' checksums. */
   readonly length: number
   readonly records: number
   readonly recordsCrc: number
-  /** Entries of the block index for the blocks that begin in this part. */
+  /** Block index entries for the blocks that start in this extent. */
   readonly blocks: Buffer
 }
 
 const PART_CRC_SEED = 0x50617274
 const HEAD_BYTES = 40
 
-/** `u64 segment, u64 firstToken, u64 nextToken, u32 length, u32 records, u32 recordsCrc, u32 checksum of all else`, then the blocks. */
+/**
+ * Encodes an extent as `u64 segment, u64 firstToken, u64 nextToken, u32 length, u32 records, u32 recordsCrc, u32 checksum of all other
+ * bytes`, followed by the block index entries.
+ */
 export function encodePart(part: SegmentPart): Buffer {
   const head = Buffer.allocUnsafe(HEAD_BYTES)
   head.writeBigUInt64BE(BigInt(part.segment), 0)
@@ -38,7 +42,7 @@ export function encodePart(part: SegmentPart): Buffer {
   return Buffer.concat([head, part.blocks])
 }
 
-/** Undefined when the bytes are not what `encodePart` made. */
+/** Decodes the output of `encodeExtent`. Returns undefined if the bytes are corrupt. */
 export function decodePart(bytes: Buffer): SegmentPart | undefined {
   if (bytes.length < HEAD_BYTES || (bytes.length - HEAD_BYTES) % BLOCK_ENTRY_BYTES !== 0) return undefined
   const blocks = bytes.subarray(HEAD_BYTES)
@@ -58,7 +62,7 @@ export function isSamePart(a: SegmentPart, b: SegmentPart | undefined): boolean 
   return b !== undefined && encodePart(a).equals(encodePart(b))
 }
 
-/** How many of these parts follow each other without a gap, from the beginning of the segment on. */
+/** Returns the number of leading extents that are contiguous from the start of the segment. */
 export function countFollowing(parts: readonly SegmentPart[], segment: number): number {
   let count = 0
   let token = segment

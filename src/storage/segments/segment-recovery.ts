@@ -28,11 +28,11 @@ export interface SegmentFilesOptions {
   readonly suffix: string
   readonly cache: ReadCache
   readonly log: Logger
-  /** Only for tests, which have less data. Must be the same for all data of a context. */
+  /** Overrides `EXTENT_BYTES` in tests. Must never change for a context that has data. */
   readonly partBytes?: number
-  /** The events before this token are deleted, as the checkpoint says. */
+  /** The token before which all events are deleted, according to the checkpoint. */
   readonly deletedBefore?: number
-  /** What the full segments should hold, in order. While a file is being exchanged, its segment has two entries. */
+  /** The expected content of the sealed segments, in token order. A segment has two entries while its file is being replaced. */
   readonly manifest?: readonly ManifestEntry[]
   readonly quarantineFile?: QuarantineFile
 }
@@ -50,7 +50,7 @@ export function newSegment(options: SegmentFilesOptions, firstToken: number): Se
   return segment
 }
 
-/** Opens the files in the state of the checkpoint. Cuts what lies above it, but only when the rest is valid. */
+/** Opens the segment files as of a checkpoint. Discards the data beyond the checkpoint, but only after validating the rest. */
 export class SegmentRecovery {
   readonly #checkpoint: SegmentCheckpoint
   readonly #manifest = new Map<number, readonly ManifestEntry[]>()
@@ -58,7 +58,7 @@ export class SegmentRecovery {
   constructor(
     private readonly options: SegmentFilesOptions,
     checkpoint: SegmentCheckpoint | undefined,
-    /** Complete parts of the active segment that need not be read, unless they reach beyond `tailAt`. */
+    /** Complete extents of the active segment, which do not need to be read unless they extend beyond `tailAt`. */
     private readonly known: { readonly parts: readonly SegmentPart[]; readonly tailAt: number },
     private readonly visit: TransactionVisitor
   ) {
@@ -67,7 +67,7 @@ export class SegmentRecovery {
       this.#manifest.set(entry.segment, [...(this.#manifest.get(entry.segment) ?? []), entry])
   }
 
-  /** Full segments in order, then the active one. */
+  /** Returns the sealed segments in token order, followed by the active one. */
   async run(): Promise<Segment[]> {
     const found = await this.#list()
     if (found.length === 0) await this.options.fs.createDirectory(this.options.directory)
@@ -104,14 +104,17 @@ export class SegmentRecovery {
     return tokens.filter(token => token !== undefined).sort((a, b) => a - b)
   }
 
-  /** Also those whose file is missing. A file that begins within a segment of the manifest is not of this replica, and is left alone. */
+  /**
+   * Includes segments whose file is missing. A file that starts inside a segment in the manifest belongs to another replica, and is left
+   * alone.
+   */
   #sealedTokens(found: readonly number[]): number[] {
     const { manifest = [], log, directory } = this.options
     const unlisted = found.filter(token => {
       if (this.#manifest.has(token)) return false
       const isStray = manifest.some(({ segment, nextToken }) => segment < token && token < nextToken)
       if (isStray)
-        log.warn({ directory, segment: token }, 'an event file does not belong here, and is ignored')
+        log.warn({ directory, segment: token }, 'ignoring an event file that does not belong to this replica')
       return !isStray
     })
     return [...this.#manifest.keys(), ...unlisted]
@@ -131,7 +134,7 @@ export class SegmentRecovery {
     return segments
   }
 
-  /** Corruption makes reads of that segment fail, but not the start: the rest of the context can be served. */
+  /** Corruption makes reads of this segment fail, but does not prevent startup, because the rest of the context can still be served. */
   async #inspect(firstToken: number, nextSegment: number): Promise<Segment> {
     const segment = newSegment(this.options, firstToken)
     segment.index = undefined
@@ -155,14 +158,14 @@ export class SegmentRecovery {
       return segment
     }
     if (expected.segment !== firstToken || expected.nextToken !== nextSegment) {
-      const what = `it holds the events ${expected.segment} to ${expected.nextToken - 1}, the next segment begins with ${nextSegment}`
+      const what = `it contains events ${expected.segment} to ${expected.nextToken - 1}, but the next segment starts with ${nextSegment}`
       throw damaged(
         { path: segment.path, position: expected.dataLength },
         `${what}; a file is missing or misnamed`
       )
     }
     segment.adopt(expected)
-    // A stub holds nothing that the manifest lacks, so the next scrub writes a corrupt one again.
+    // A stub contains nothing that the manifest lacks, so the next scrub rewrites a corrupt one.
     segment.isDropped = isAccepted ? isStub : size === STUB_BYTES
     if (isAccepted || segment.isDropped) return segment
     segment.corruption =
@@ -191,7 +194,7 @@ export class SegmentRecovery {
     const { segment: firstToken, length, nextToken, recordsCrc } = this.#checkpoint
     const segment = newSegment(this.options, firstToken)
     if (length > 0) await this.#scanActive(segment)
-    // The checksum covers the whole segment, so it also detects known parts that were not read and do not belong to this file.
+    // The checksum covers the whole segment, so it also detects skipped extents that do not belong to this file.
     const isOther =
       (recordsCrc !== undefined && recordsCrc !== segment.chain.value) ||
       !this.known.parts.every((part, i) => isSamePart(part, segment.parts[i]))
@@ -199,8 +202,8 @@ export class SegmentRecovery {
     await segment.writer?.close()
     const what =
       segment.nextToken === nextToken
-        ? 'its checkpointed part holds other records than the checkpoint says'
-        : `its checkpointed part ends before token ${segment.nextToken}, the checkpoint says ${nextToken}`
+        ? 'its records do not match the checkpoint'
+        : `its checkpointed records end before token ${segment.nextToken}, but the checkpoint expects ${nextToken}`
     throw damaged({ path: segment.path, position: length }, what)
   }
 
@@ -212,7 +215,7 @@ export class SegmentRecovery {
       if (size < length) {
         throw damaged(
           { path: segment.path, position: size },
-          `the file ends here, the checkpoint says ${length} bytes`
+          `the file is truncated; the checkpoint expects ${length} bytes`
         )
       }
       await this.#visitAll(segment, file)
@@ -234,11 +237,11 @@ export class SegmentRecovery {
           : error
       })
       if (count < target.length)
-        throw damaged({ path: segment.path, position: position + count }, 'the file ends here')
+        throw damaged({ path: segment.path, position: position + count }, 'the file is truncated')
     }
     const { parts, tailAt } = this.known
     if (countFollowing(parts, segment.firstToken) < parts.length)
-      throw damaged({ path: segment.path, position: 0 }, 'its parts do not follow each other')
+      throw damaged({ path: segment.path, position: 0 }, 'its extents are not contiguous')
     segment.resume(parts.filter(part => part.length <= tailAt))
     segment.recentFrom = segment.dataLength
     segment.written = length
@@ -254,18 +257,18 @@ export class SegmentRecovery {
     try {
       return await fs.open(path, 'write')
     } catch (error) {
-      throw (await fs.exists(path)) ? error : damaged({ path, position: 0 }, 'the file is not there')
+      throw (await fs.exists(path)) ? error : damaged({ path, position: 0 }, 'the file is missing')
     }
   }
 
-  /** Removes files above the checkpoint, and an active file without any checkpointed record: the journal still has their records. */
+  /** Removes the files beyond the checkpoint, and an active file with no checkpointed records. The journal still has their records. */
   async #removeAbove(found: readonly number[]): Promise<void> {
     const { fs, directory, suffix, log } = this.options
     const { segment, length } = this.#checkpoint
     for (const token of found) {
       if (token < segment || (token === segment && length > 0)) continue
       const file = join(directory, segmentFileName(token, suffix))
-      log.debug({ file }, 'event segment above the checkpoint removed')
+      log.debug({ file }, 'removing an event segment beyond the checkpoint')
       await unlinkEventFile(fs, file, { kind: 'journaled', checkpoint: this.#checkpoint })
     }
   }

@@ -10,8 +10,8 @@ interface SegmentDirectory {
 }
 
 /**
- * Deletes the segments in a directory, and the directory if it holds no other files. Durable when it resolves: if a power cut brought files
- * back, the next context in this directory would take them for its own.
+ * Deletes all segments in a directory, and the directory itself if nothing else is in it. The deletion is durable: if a power failure
+ * brought files back, the next context to use this directory would mistake them for its own.
  */
 export async function removeSegments(
   { fs, directory, suffix }: SegmentDirectory,

@@ -9,19 +9,19 @@ import { readUnverified } from './segment-survey.js'
 import type { QuarantineFile, SegmentSummary } from './types.js'
 
 export interface RebuildOptions extends Omit<AssemblyOptions, 'write'> {
-  /** Where the new file is written, on the disk of the segments. A file that is there is removed. */
+  /** Path of the new file, which must be on the same disk as the segments. An existing file is removed. */
   readonly path: string
-  /** Called before each write. It throws to end the work. */
+  /** Called before each write. It may throw to abort the rebuild. */
   readonly check?: () => void
 }
 
-/** A larger fsync would delay those of the journal. */
+/** A larger fsync would delay the journal's fsyncs. */
 const FSYNC_BYTES = 1024 * 1024
 const PATCH_BYTES = 64 * 1024
 
 /**
- * Assembles a segment in a new file, fsyncs it, and reads it back. A source with another version of the records spoils the result only if
- * it is asked before one with the right version, so each source gets a turn as the first.
+ * Assembles a segment in a new file, fsyncs it, and verifies it by reading it back. A source with another version of the records spoils the
+ * result only if it is tried before one with the right version, so the assembly is retried with each source in first position.
  */
 export async function rebuildSegment(fs: FileSystem, options: RebuildOptions): Promise<SegmentSummary> {
   const { wanted, fill, path } = options
@@ -41,8 +41,8 @@ export async function rebuildSegment(fs: FileSystem, options: RebuildOptions): P
 }
 
 /**
- * Makes the file at `path` begin with the bytes of the verified file `from`, and fsyncs it. It writes only where they differ and never
- * truncates, so records may be appended meanwhile, and a crash leaves the file no worse than it was.
+ * Overwrites the start of the file at `path` with the verified file `from`, and fsyncs it. Writes only the ranges that differ and never
+ * truncates, so records can be appended concurrently, and a crash leaves the file no worse than before.
  */
 export async function patchFile(
   fs: FileSystem,
@@ -75,8 +75,8 @@ interface Disk {
 }
 
 /**
- * Repairs a file while the segments are closed. `rebuild` writes the new content to the path that it is given, and its result is returned
- * once that is in place. Of an active segment, what lies beyond the checkpoint stays.
+ * Repairs a file while the segments are not open. `rebuild` must write the new content to the path that it receives; its result is returned
+ * once that content is installed. For the active segment, data beyond the checkpoint is preserved.
  */
 export async function repairClosedFile<T>(
   disk: Disk,
@@ -100,8 +100,8 @@ export async function repairClosedFile<T>(
 }
 
 /**
- * A file that begins with another transaction than its successor `from` may be the last copy of the events of another context or cluster.
- * An older version of the segment is not kept, because it may hold erased content.
+ * Quarantines the file at `path` if it starts with a different transaction than its replacement `from`, because it may be the last copy of
+ * another context's or cluster's events. An older version of the same segment is not preserved, because it may contain erased content.
  */
 export async function quarantineIfForeign(
   { fs, quarantineFile }: Disk,
@@ -109,7 +109,8 @@ export async function quarantineIfForeign(
 ): Promise<void> {
   const found = await firstTransactionOf(fs, path)
   if (found === undefined || found === (await firstTransactionOf(fs, from))) return
-  if (quarantineFile === undefined) throw new Error(`${path} holds other events, and is not overwritten`)
+  if (quarantineFile === undefined)
+    throw new Error(`Refusing to overwrite ${path}, because it contains different events`)
   await quarantineFile(path)
 }
 

@@ -16,11 +16,14 @@ import { ShiftReader } from './shift-reader.js'
 import { ShiftTableWriter, Side, shifted } from './shift-table.js'
 
 export interface RewriteOptions {
-  /** Of the new file; above that of the old one. */
+  /** Version of the new file, which must be greater than that of the old one. */
   readonly version: number
-  /** Where the new file is written: a path that does not exist, on the disk of the segments. */
+  /** Path of the new file. It must not exist, and must be on the same disk as the segments. */
   readonly path: string
-  /** New events by token, at least all with `from` ≤ token < `to`. Asked for one range after the other. It throws to end the work. */
+  /**
+   * Returns the replacement events by token, including at least all with `from` ≤ token < `to`. Called for consecutive ranges. It may throw
+   * to abort the rewrite.
+   */
   replacements(from: number, to: number): Promise<ReadonlyMap<number, Buffer>>
 }
 
@@ -30,14 +33,14 @@ interface ReadRecord {
   readonly position: number
 }
 
-/** An append may wait for one piece in each of its turns of the event loop, so pieces are small. */
+/** Small, because a concurrent append may have to wait for one chunk in each tick of the event loop that it needs. */
 const PIECE_BYTES = 64 * 1024
-/** A sync of more at once would delay the syncs of the journal. */
+/** A larger fsync would delay the journal's fsyncs. */
 const SYNC_BYTES = 1024 * 1024
 
 /**
- * Writes the next version of a full segment: the same records, with some events replaced. Equal input gives equal files. Other events keep
- * their checksums without being verified: a damaged one stays recognisable, and does not keep the rest from being changed.
+ * Writes the next version of a sealed segment: the same records, with some events replaced. The output is deterministic. Unchanged events
+ * keep their checksums and are not verified, so a corrupt event remains detectable and does not block the rewrite.
  */
 export class SegmentRewrite {
   readonly #shifts = new ShiftTableWriter()
@@ -47,11 +50,11 @@ export class SegmentRewrite {
   constructor(
     private readonly blocks: BlockReader,
     private readonly old: Segment,
-    /** Empty. Afterwards it describes the new file. */
+    /** An empty segment, which describes the new file afterwards. */
     private readonly next: Segment
   ) {}
 
-  /** The file is synced when this resolves. */
+  /** Writes and fsyncs the new file. */
   async write(options: RewriteOptions): Promise<void> {
     const { next } = this
     this.#oldShifts = await new ShiftReader(this.blocks, this.old).all()
@@ -90,7 +93,7 @@ export class SegmentRewrite {
     let neededBytes = RECORD_HEADER_BYTES
     for (let position = 0; position < dataLength; ) {
       if (neededBytes > dataLength - position)
-        throw damaged({ path, position }, 'a record reaches beyond the end')
+        throw damaged({ path, position }, 'a record extends past the end of the data')
       const bytes = Buffer.allocUnsafe(Math.min(Math.max(PIECE_BYTES, neededBytes), dataLength - position))
       await this.blocks.readFully(this.old, bytes, position)
       const records: ReadRecord[] = []
@@ -112,13 +115,13 @@ export class SegmentRewrite {
       throw damaged({ path, position: dataLength }, 'its footer does not match its records')
   }
 
-  /** Returns header and frames of the new record. */
+  /** Returns the header and the frames of the new record. */
   #rewrite({ header, frames, position }: ReadRecord, replacements: ReadonlyMap<number, Buffer>): Buffer[] {
     const { firstToken, count, logIndex, logTerm, storedAtMs } = header
     if (framesCrcOf(frames) !== header.framesCrc)
       throw damaged(
         { path: this.old.path, position },
-        `the events of the record with token ${firstToken} are not those that were written`
+        `the events of the record with token ${firstToken} do not match its header`
       )
     const pieces: Buffer[] = []
     let keptFrom = 0

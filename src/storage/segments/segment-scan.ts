@@ -7,7 +7,10 @@ import { ShiftReader } from './shift-reader.js'
 import { Side, shifted } from './shift-table.js'
 import type { TransactionVisitor } from './types.js'
 
-/** Reads a full segment record by record, without the cache, and compares the result with the footer. */
+/**
+ * Visits each record of a sealed segment, bypassing the cache. Throws StorageCorruptionError if a record is invalid or the footer does not
+ * match.
+ */
 export async function scanSealed(
   segment: Segment,
   blocks: BlockReader,

@@ -7,28 +7,31 @@ import { TRAILER_BYTES } from './segment-footer.js'
 import type { SegmentSummary } from './types.js'
 
 /**
- * A stub stands in the place of a dropped segment, under the same name: `"dropped\n", u64 firstToken, u64 nextToken, u32 bytes of records,
- * u32 bytes of the file, u32 checksum over the record headers' checksums, u32 version, u32 checksum of the stub`. No segment is this short.
+ * Size of a stub, the file that replaces an offloaded segment under the same name: `"dropped\n", u64 firstToken, u64 nextToken,
+ * u32 dataLength, u32 fileLength, u32 checksum over the record headers' checksums, u32 version, u32 stub checksum`. No segment is this short.
  */
 export const STUB_BYTES = TRAILER_BYTES
 const MARK = 'dropped\n'
 const CRC_AT = 40
 
-/** Creates or replaces the file, and syncs it. */
+/** Writes and fsyncs the stub for a segment, replacing any existing file. */
 export async function writeStub(fs: FileSystem, path: string, summary: SegmentSummary): Promise<void> {
   await writeSynced(fs, path, [encodeStub(summary)])
 }
 
 /**
- * Turns the file of a segment into its stub, on a disk without room for another file. A start looks only at the end of a file, so the stub
- * takes the place of the trailer first.
+ * Converts a segment file into its stub in place, for a disk that has no space for another file. Recovery reads only the end of a file, so
+ * the stub overwrites the trailer first.
  */
 export async function shrinkToStub(
   fs: FileSystem,
   { path, summary }: { readonly path: string; readonly summary: SegmentSummary },
   evidence: Evidence
 ): Promise<void> {
-  assert(permits(evidence, { kind: 'truncate', path, length: STUB_BYTES }), 'checked before the first write')
+  assert(
+    permits(evidence, { kind: 'truncate', path, length: STUB_BYTES }),
+    'the evidence must permit truncation before the file is overwritten'
+  )
   const file = await fs.open(path, 'write')
   try {
     for (const position of [summary.fileLength - STUB_BYTES, 0]) {
@@ -54,7 +57,7 @@ function encodeStub(summary: SegmentSummary): Buffer {
   return stub
 }
 
-/** Tells whether a file is a stub, and so holds no events. */
+/** Returns whether a file is a stub, and therefore contains no events. */
 export async function isStubFile(fs: FileSystem, path: string): Promise<boolean> {
   const file = await fs.open(path, 'read')
   try {
@@ -67,7 +70,7 @@ export async function isStubFile(fs: FileSystem, path: string): Promise<boolean>
   }
 }
 
-/** Undefined unless these bytes, the end of a file, are a stub. */
+/** Decodes a stub from the last bytes of a file. Returns undefined if they are not a valid stub. */
 export function decodeStub(bytes: Buffer): SegmentSummary | undefined {
   if (
     bytes.length !== STUB_BYTES ||
@@ -86,7 +89,7 @@ export function decodeStub(bytes: Buffer): SegmentSummary | undefined {
   }
 }
 
-/** Creates or replaces a file. Each piece is synced, because one sync of a whole segment would delay the syncs of the journal. */
+/** Creates or replaces a file. Fsyncs after each chunk, because one fsync of a whole segment would delay the journal's fsyncs. */
 export async function writeSynced(
   fs: FileSystem,
   path: string,

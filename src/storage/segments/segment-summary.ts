@@ -6,7 +6,7 @@ import { decodeFooterIndex, decodeTrailer } from './segment-footer.js'
 import { decodeShifts } from './shift-table.js'
 import type { SegmentSummary } from './types.js'
 
-/** Undefined when the footer of a full segment is damaged, because then the right content is unknown. */
+/** Returns the summary of a segment, or undefined if its expected content is unknown because its footer is corrupt. */
 export function summaryOf(segment: Segment): SegmentSummary | undefined {
   const { firstToken, nextToken, dataLength, fileLength, recordsCrc, version } = segment
   if (recordsCrc === undefined) return undefined
@@ -32,11 +32,14 @@ export function sameSegment(a: SegmentSummary, b: SegmentSummary): boolean {
 }
 
 export interface SegmentCheck extends SegmentSummary {
-  /** Awaited before each piece of the records is read, to slow the check down. */
+  /** Awaited before each chunk of records is read, to throttle the verification. */
   readonly beforeRead?: () => Promise<void>
 }
 
-/** Reads a whole file and verifies every event, every record and the footer. Throws when it is not the expected segment. */
+/**
+ * Reads a whole file and verifies every event, every record and the footer. Throws StorageCorruptionError unless it is the expected
+ * segment.
+ */
 export async function verifySegment(
   fs: FileSystem,
   path: string,
@@ -52,7 +55,7 @@ export async function verifySegment(
     const isWhole = found.nextToken === expected.nextToken && found.recordsCrc === expected.recordsCrc
     const hasFooter = size === expected.dataLength || (await footerFits(file, expected))
     if (!isWhole || !hasFooter)
-      throw damaged({ path, position: expected.dataLength }, 'it is not the segment that was announced')
+      throw damaged({ path, position: expected.dataLength }, 'it is not the expected segment')
   } finally {
     await file.close()
   }
@@ -64,7 +67,7 @@ async function footerFits(file: OpenFile, expected: SegmentSummary): Promise<boo
   return isFooterOf(bytes, expected)
 }
 
-/** True if these bytes, all that follow the records, are the intact footer of the segment. */
+/** Returns whether these bytes, which are everything after the records, are the intact footer of the expected segment. */
 export function isFooterOf(bytes: Buffer, expected: SegmentSummary): boolean {
   const trailer = decodeTrailer(bytes, expected.fileLength)
   return (
@@ -75,7 +78,7 @@ export function isFooterOf(bytes: Buffer, expected: SegmentSummary): boolean {
   )
 }
 
-/** What a file says about itself. `bytes` are its end. Undefined when it has no valid trailer. */
+/** Returns the summary stored in a file's trailer, or undefined if there is no valid trailer. `bytes` are the last bytes of the file. */
 export function summaryInTrailer(bytes: Buffer, fileLength: number): SegmentSummary | undefined {
   const trailer = decodeTrailer(bytes, fileLength)
   if (trailer === undefined) return undefined
@@ -96,10 +99,11 @@ export function scanFile(
   return scanRecords({ path: file.path, firstToken: segment, length: dataLength, read }, visit)
 }
 
+/** Returns a read function that fills its target completely, or throws StorageCorruptionError if the file is too short. */
 export function reader(file: OpenFile): (target: Buffer, position: number) => Promise<void> {
   return async (target, position) => {
     const count = await file.read(target, position)
     if (count < target.length)
-      throw damaged({ path: file.path, position: position + count }, 'the file ends here')
+      throw damaged({ path: file.path, position: position + count }, 'the file is truncated')
   }
 }

@@ -7,18 +7,20 @@ import { TRAILER_BYTES } from './segment-footer.js'
 import { isFooterOf, sameSegment, summaryInTrailer } from './segment-summary.js'
 import type { Corruption, Hole, SegmentSummary } from './types.js'
 
+/** The `Corruption.reason` for a segment whose file does not exist. */
 export const MISSING_FILE = 'the file is missing'
+/** The `Corruption.reason` for an intact file that is not the expected segment. */
 export const FOREIGN_FILE = 'the file is an older version, or belongs to another segment'
 
-/** Closing the segments waits for one pause, so a large record is announced in pieces. */
+/** Closing the segments has to wait for the current throttle delay, so a large record is reported to the throttle in chunks. */
 const THROTTLE_BYTES = 64 * 1024
 
-/** Awaited before bytes are read, with their number. It throttles the work, or throws to end it. */
+/** Awaited before each read, with the number of bytes to be read. It delays the work, or throws to abort it. */
 export type Throttle = (bytes: number) => Promise<void>
 
 /**
- * Reads a whole file and returns what is wrong with it; undefined when it is the expected segment, and intact. Of an active segment
- * (`fileLength` equals `dataLength`), it ignores later bytes.
+ * Reads a whole file and returns its corruption, or undefined if it is the expected segment and intact. For an active segment (`fileLength`
+ * equals `dataLength`), bytes beyond `dataLength` are ignored.
  */
 export async function surveySegment(
   fs: FileSystem,
@@ -40,6 +42,7 @@ export async function surveySegment(
   }
 }
 
+/** Returns a `Corruption` that covers every event of a segment. */
 export function whollyCorrupt(
   { segment, nextToken }: Pick<SegmentSummary, 'segment' | 'nextToken'>,
   identity: Corruption['identity'],
@@ -48,7 +51,7 @@ export function whollyCorrupt(
   return { reason, identity, ranges: [[segment, nextToken]], holes: [] }
 }
 
-/** Bytes that the disk cannot read come as zeros, which match no checksum. */
+/** Reads bytes without verifying them. After a medium error it returns zeros, which match no checksum. */
 export async function readUnverified(file: OpenFile, position: number, length: number): Promise<Buffer> {
   const bytes = Buffer.allocUnsafe(length)
   try {
@@ -71,21 +74,21 @@ async function survey(read: ReadBytes, size: number, expected: SegmentSummary) {
   const hasFooter =
     !isSealed ||
     (size === fileLength && isFooterOf(await read(dataLength, fileLength - dataLength), expected))
-  const reason = size < fileLength ? `the file has ${size} of ${fileLength} bytes` : undefined
+  const reason = size < fileLength ? `the file has only ${size} of ${fileLength} bytes` : undefined
   if (!hasFooter) {
     const identity = named !== undefined || recordsCrc !== undefined ? 'proven' : 'unproven'
     return whollyCorrupt(expected, identity, reason ?? 'its footer does not match its checksum')
   }
   if (holes.length === 0) return undefined
   return {
-    reason: reason ?? `the bytes from ${holes[0]!.position} on do not match their checksum`,
+    reason: reason ?? `there is a checksum mismatch at byte ${holes[0]!.position}`,
     identity: 'proven',
     ranges: holes.map(({ firstToken, nextToken }) => [firstToken, nextToken] as const),
     holes
   } satisfies Corruption
 }
 
-/** `recordsCrc` is undefined unless all record headers are valid. */
+/** Returns the corrupt regions of a file. `recordsCrc` is undefined unless all record headers are valid. */
 async function findHoles(window: ByteWindow, { segment, nextToken, dataLength }: SegmentSummary) {
   const holes: Hole[] = []
   const add = (hole: Hole) => {

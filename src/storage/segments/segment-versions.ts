@@ -10,8 +10,9 @@ import { writeStub } from './segment-stub.js'
 import type { Corrections, SegmentSummary, TransactionVisitor } from './types.js'
 
 /**
- * What transformations do with full, synced segments. A new version takes the place of the old one durably, and completely or not at all.
- * Tokens and positions stay valid, and running reads go on. The caller makes one change at a time, and keeps retention off the files.
+ * Replaces sealed, fsynced segments with new versions, for transformations and repairs. Each replacement is atomic and durable. Tokens and
+ * positions stay valid, and in-flight reads continue. The caller must make one change at a time, and must keep retention from touching the
+ * files.
  */
 export class SegmentVersions {
   constructor(
@@ -20,25 +21,25 @@ export class SegmentVersions {
     private readonly onCorruptReplaced: () => void
   ) {}
 
-  /** From now on, cursors and reads by position give the corrected events. */
+  /** Makes cursors and point reads return corrected events from now on. */
   correctWith(corrections: Corrections): void {
     this.source.corrections = corrections
   }
 
-  /** Writes the next version of a segment to another file. The returned function puts it in place of the old one. */
+  /** Writes the next version of a segment to a separate file. Returns a function that installs it over the old version. */
   async rewrite(segment: number, options: RewriteOptions): Promise<() => Promise<void>> {
     const old = this.source.segments.ofToken(segment)
-    assert(old.sealed && old.writer === undefined, 'only a full, synced segment is rewritten')
+    assert(old.sealed && old.writer === undefined, 'only a sealed, fsynced segment can be rewritten')
     const next = newSegment(this.options, segment)
     await new SegmentRewrite(this.source.blocks, old, next).write(options)
     return () => this.#replace(old, next, options.path)
   }
 
-  /** Assembles a full segment from the records of several sources, in another file. `replace` puts that in place of the present one. */
+  /** Assembles a sealed segment from the records of several sources, in a separate file. `replace` installs it over the current file. */
   async rebuild(options: RebuildOptions): Promise<{ summary: SegmentSummary; replace: () => Promise<void> }> {
     const old = this.source.segments.ofToken(options.wanted.segment)
-    assert(old.sealed && old.writer === undefined, 'only a full, synced segment is rebuilt')
-    assert(old.nextToken === options.wanted.nextToken, 'a rebuilt segment has the same tokens')
+    assert(old.sealed && old.writer === undefined, 'only a sealed, fsynced segment can be rebuilt')
+    assert(old.nextToken === options.wanted.nextToken, 'a rebuilt segment must cover the same tokens')
     const summary = await rebuildSegment(this.options.fs, {
       ...options,
       check: () => this.source.blocks.closing.signal.throwIfAborted()
@@ -52,15 +53,18 @@ export class SegmentVersions {
     return { summary, replace }
   }
 
-  /** Lets a dropped segment stand for the version that another node has written. The new stub is first written to `path`. */
+  /** Updates the stub of an offloaded segment to a version that another node has written. The new stub is first written to `path`. */
   async adopt(summary: SegmentSummary, path: string): Promise<void> {
     const old = this.source.segments.ofToken(summary.segment)
-    assert(old.isDropped && old.nextToken === summary.nextToken, 'only a stub gives way to a stub')
+    assert(
+      old.isDropped && old.nextToken === summary.nextToken,
+      'only a stub for the same tokens can be replaced by a stub'
+    )
     await writeStub(this.options.fs, path, summary)
     await this.#replace(old, this.#stubOf(summary), path)
   }
 
-  /** Reads and verifies a file that other nodes have, record by record. It need not be the one that the stub here stands for. */
+  /** Reads and verifies a segment from other nodes, and visits each record. It may be a different version than the local stub describes. */
   async scanElsewhere(summary: SegmentSummary, visit: TransactionVisitor): Promise<void> {
     const stub = this.#stubOf(summary)
     await scanSealed(stub, this.source.blocks, visit).finally(() => this.options.cache.forget(stub.cacheId))
@@ -74,7 +78,7 @@ export class SegmentVersions {
   }
 
   async #replace(old: Segment, next: Segment, path: string): Promise<void> {
-    if (old.closed) throw new Error(`${old.path} was replaced or deleted meanwhile`)
+    if (old.closed) throw new Error(`${old.path} has been replaced or deleted`)
     next.written = next.fileLength
     next.index = undefined
     next.recentFrom = Number.POSITIVE_INFINITY
@@ -83,7 +87,7 @@ export class SegmentVersions {
     await this.options.fs.syncDirectory(this.options.directory)
   }
 
-  /** The old segment is closed first, so that it never reads the new file. */
+  /** Closes the old segment first, so that it never reads from the new file. */
   async #exchange(old: Segment, next: Segment, path: string): Promise<void> {
     const { fs, cache } = this.options
     old.closed = true

@@ -16,28 +16,28 @@ interface View {
 interface ViewedFiles {
   readonly fs: FileSystem
   readonly source: LocalRecordSource
-  /** Changes whenever a file gets other records. */
+  /** Returns a number that changes whenever a file is replaced. */
   generation(): number
-  /** Fills the target. Rejects if the file is not the one that it was. */
+  /** Fills `target`. Rejects if the file has been replaced. */
   read(file: RecordFile, target: Buffer, position: number): Promise<void>
   readonly closing?: AbortSignal
 }
 
-const CHANGED = 'its files have changed meanwhile'
-/** A view holds its footer in memory: 24 KiB for 256 MiB of records, plus the table of shifts. */
+const CHANGED = 'its files have changed in the meantime'
+/** Each view holds its footer in memory: 24 KiB per 256 MiB of records, plus the shift table. */
 const VIEWS_MAX = 64
 
 /**
- * Presents records of this node as the file of a member whose segments begin and end elsewhere. Records are equal on all replicas, so
- * only the footer has to be computed. That reads and verifies the range once.
+ * Presents local records as a virtual segment file, for a member whose segment boundaries differ from this node's. Records are identical on
+ * all replicas, so only the footer has to be computed, which requires reading and verifying the range once.
  */
 export class SegmentViews {
-  /** The least recently used first. */
+  /** Ordered from least to most recently used. */
   readonly #views = new Map<string, Promise<View>>()
 
   private constructor(private readonly files: ViewedFiles) {}
 
-  /** For the files of a running replica. */
+  /** Creates views over the files of a running replica. */
   static of(segments: SegmentList, blocks: BlockReader, source: LocalRecordSource): SegmentViews {
     return new SegmentViews({
       fs: segments.active.fs,
@@ -52,7 +52,7 @@ export class SegmentViews {
     })
   }
 
-  /** For the event files that are in a directory at the first read. */
+  /** Creates views over the event files in a directory, which is listed at the first read. */
   static inDirectory(fs: FileSystem, directory: string, suffixes: readonly string[]): SegmentViews {
     return new SegmentViews({
       fs,
@@ -64,19 +64,19 @@ export class SegmentViews {
     })
   }
 
-  /** The file that these tokens would make now. Rejects unless this replica has all of them intact. */
+  /** Returns the summary of a segment that covers exactly these tokens. Rejects unless this replica has all of them intact. */
   async describe(segment: number, nextToken: number): Promise<SegmentSummary> {
     const slices = (await this.files.source.slices(segment, nextToken)) ?? []
     const version = Math.max(0, ...slices.map(({ file }) => file.extent.version))
     return (await this.#view({ segment, nextToken, version })).summary
   }
 
-  /** Reads the records from disk. Rejects unless they are intact, and make exactly this segment. */
+  /** Reads the records from disk. Rejects unless they are intact and form exactly this segment. */
   async verify(summary: SegmentSummary): Promise<void> {
     await this.#build(summary)
   }
 
-  /** Unverified bytes of the file. Rejects unless the records of this replica make exactly this segment. */
+  /** Returns unverified bytes of the virtual file. Rejects unless this replica's records form exactly this segment. */
   async read(summary: SegmentSummary, position: number, length: number): Promise<Buffer> {
     const { slices, footer } = await this.#view(summary)
     const bytes = Buffer.allocUnsafe(length)
@@ -108,8 +108,8 @@ export class SegmentViews {
     if (slices === undefined) throw new Error('it does not have the segment')
     const next = new Segment(this.files.fs, '', '', wanted.segment, 0)
     const write = async () => this.files.closing?.throwIfAborted()
-    // The same records may have a lower version here, because a transformation changed only their neighbours in the other layout.
-    // The checksum of the records proves that they are the right ones, and the table comes from the same files.
+    // The same records may have a lower version here, if a transformation changed only their neighbors in the other layout. The records'
+    // checksum proves that they are the right ones, and the shift table comes from the same files.
     const source: RecordSource = {
       records: (...range) => this.files.source.records(...range),
       shifts: range => this.files.source.shifts({ ...range, version: 0 })

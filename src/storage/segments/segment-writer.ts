@@ -3,15 +3,16 @@ import type { FileSystem, OpenFile } from '../file-system.js'
 import { StorageFullError, StorageIoError } from '../log-storage.js'
 import type { Segment } from './segment.js'
 
-/** Records are gathered into one write until it has this many bytes. */
+/** Records are coalesced into one write until it reaches this size. */
 const WRITE_BYTES_MAX = 4 * 1024 * 1024
-/** Up to this size, a blocking copy into the page cache is cheaper than a trip through the thread pool. */
+/** Up to this size, a synchronous copy into the page cache is cheaper than a trip through the thread pool. */
 const WRITE_NOW_BYTES_MAX = 64 * 1024
 /**
- * A sync starts after this many written bytes. If a checkpoint had to sync everything at once, the disk would delay the journal's syncs.
+ * A background fsync starts after this many bytes, like RocksDB's `bytes_per_sync`. If a checkpoint had to fsync everything at once, it
+ * would delay the journal's fsyncs.
  */
 export const SYNC_AHEAD_BYTES = 8 * 1024 * 1024
-/** Buffers smaller than this on average are first copied into one: that costs less than passing each one to the kernel. */
+/** Buffers that average less than this are concatenated first, which is cheaper than passing each one to the kernel. */
 const GATHER_BYTES_MIN = 4096
 
 interface PendingWrite {
@@ -22,12 +23,12 @@ interface PendingWrite {
 }
 
 /**
- * Writes the appended records in order. Data that a full disk has refused stays queued and is written again at the same place. Any other
- * error is final: after a failed fsync the kernel may have dropped the data, and the next fsync would succeed all the same.
+ * Writes appended records in order. If the disk is full, the data stays queued and is rewritten at the same offset. Any other error is
+ * permanent: after a failed fsync the kernel may have dropped the data, and the next fsync would still succeed.
  */
 export class SegmentWriter {
   #queue: PendingWrite[] = []
-  /** The write to which new records are added; never one that is already running. */
+  /** The write to which new records are added. It is never one that is already in flight. */
   #collecting: PendingWrite | undefined
   #writing: Promise<void> | undefined
   #next: Promise<void> | undefined
@@ -50,12 +51,12 @@ export class SegmentWriter {
     return this.#unwrittenBytes
   }
 
-  /** Set after the first I/O error. Every later flush and sync rejects with it. */
+  /** The first I/O error. Every later flush and fsync rejects with it. */
   get failure(): StorageIoError | undefined {
     return this.#failure
   }
 
-  /** Makes an error final, also one that another descriptor of these files has met. Returns `failure`. */
+  /** Permanently fails the writer and returns `failure`. Also used for errors seen through another descriptor of the same files. */
   fail(error: unknown): StorageIoError {
     if (this.#failure !== undefined) return this.#failure
     this.#failure =
@@ -66,7 +67,7 @@ export class SegmentWriter {
     return this.#failure
   }
 
-  /** Queues a record, as its header and its events, or a footer. */
+  /** Queues a record (its header and its events) or a footer. */
   add(segment: Segment, position: number, bytes: Buffer, more?: Buffer): void {
     const piece = this.#pieceFor(segment, position)
     piece.buffers.push(bytes)
@@ -76,7 +77,7 @@ export class SegmentWriter {
     this.#unwrittenBytes += length
   }
 
-  /** Writes all that was added before the call. Calls during a write share the one that follows it. */
+  /** Writes everything that was queued before the call. Calls made during a write share the next write. */
   flush(): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure)
     if (this.#writing === undefined) return this.#queue.length === 0 ? DONE : this.#start()
@@ -90,20 +91,20 @@ export class SegmentWriter {
     return this.#next
   }
 
-  /** Flushes, then makes durable all that is written. One at a time. */
+  /** Flushes, then fsyncs everything that has been written. Calls are serialized. */
   sync(): Promise<void> {
     return this.#syncMutex.run(() => this.#sync())
   }
 
-  /** Resolves when no write or sync is running any more, even if they failed. */
+  /** Resolves once no write or fsync is in flight, whether or not they succeeded. */
   async idle(): Promise<void> {
     await Promise.allSettled([this.#syncMutex.idle(), this.#writing, this.#next])
   }
 
-  /** Goes on writing to the file that has the segment's name now. Its own may have been removed or replaced from outside. */
+  /** Switches to the file that is now at the segment's path, because the open one may have been removed or replaced externally. */
   async reopen(segment: Segment): Promise<void> {
     const file = await this.fs.open(segment.path, 'write')
-    // In turn with the fsyncs, which close the file of a full segment.
+    // Serialized with the fsyncs, which close the files of sealed segments.
     await this.#syncMutex.run(async () => {
       const old = segment.writer
       if (old === undefined) return file.close()
@@ -148,7 +149,7 @@ export class SegmentWriter {
     this.#syncAhead()
   }
 
-  /** Ignores a failure, because the next flush or sync meets it again. */
+  /** Ignores failures, because the next flush or fsync reports them. */
   #syncAhead(): void {
     if (this.#bytesSinceSyncAhead < SYNC_AHEAD_BYTES || this.#syncs > 0) return
     this.#bytesSinceSyncAhead = 0
@@ -159,7 +160,7 @@ export class SegmentWriter {
     const file = piece.segment.writer ?? (await this.#create(piece.segment))
     const small = piece.bytes < piece.buffers.length * GATHER_BYTES_MIN
     const buffers = small ? [Buffer.concat(piece.buffers, piece.bytes)] : piece.buffers
-    // While a sync is running, a blocking write might have to wait for it.
+    // A synchronous write could block on a running fsync.
     if (piece.bytes <= WRITE_NOW_BYTES_MAX && this.#syncs === 0) file.writeNow(buffers, piece.position)
     else await file.write(buffers, piece.position)
   }
@@ -181,7 +182,7 @@ export class SegmentWriter {
     } finally {
       this.#syncs--
     }
-    // An fsync through another descriptor may have consumed the error meanwhile.
+    // An fsync through another descriptor may have consumed the error in the meantime.
     if (this.#failure !== undefined) throw this.#failure
   }
 
@@ -205,8 +206,8 @@ const DONE = Promise.resolve()
 
 function diskFull(piece: PendingWrite, cause: unknown): StorageFullError {
   return new StorageFullError(
-    `No room to write ${piece.bytes} bytes to ${piece.segment.path}. Nothing is lost, the write is repeated: ` +
-      'free space on this disk or enlarge it',
+    `Not enough disk space to write ${piece.bytes} bytes to ${piece.segment.path}. No data is lost and the write will be retried: ` +
+      'free up space on this disk or enlarge it',
     { cause }
   )
 }

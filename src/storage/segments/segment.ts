@@ -8,61 +8,64 @@ import { PART_BYTES, type SegmentPart } from './segment-part.js'
 import type { Corruption, SegmentSummary, TransactionRecord } from './types.js'
 
 const NAME_DIGITS = 20
-/** So many reads of a dropped segment are repeated after damage. Later ones fail, but still pass the turn to the next member. */
+/**
+ * Maximum number of reads of an offloaded segment that are retried after corrupt data. Later ones fail, but still rotate to the next
+ * member.
+ */
 const DAMAGE_RETRIES_MAX = 16
-/** A stub or a fetched segment has this name until it is complete. */
+/** Temporary name of a stub or a fetched segment until it is complete. */
 export const REPLACEMENT_FILE = 'segment.replacement'
-/** A repaired segment has this name until it is verified. */
+/** Temporary name of a repaired segment until it is verified. */
 export const REPAIR_FILE = 'segment.repair'
-/** Written and removed to see whether a volume that has failed works again. */
+/** Written and removed to test whether a failed volume has recovered. */
 export const PROBE_FILE = 'write.probe'
 export const TEMPORARY_FILES: readonly string[] = [REPLACEMENT_FILE, REPAIR_FILE, PROBE_FILE]
 
-/** The state of one segment and its file. */
+/** The in-memory state of one segment and its file. */
 export class Segment {
   readonly path: string
-  /** Bytes of records. */
+  /** Total size of the records. */
   dataLength = 0
-  /** Bytes of the whole file once everything is written: records and, when sealed, the footer. */
+  /** Size of the file once everything is written: the records and, if the segment is sealed, the footer. */
   fileLength = 0
   nextToken: number
   records = 0
   sealed = false
-  /** The file is a stub, and the bytes are read from another node. */
+  /** Whether the local file is a stub, so that reads go to another node. */
   isDropped = false
-  /** `DroppedRead.firstCopy` of the next read, and of the one that was answered last. */
+  /** `OffloadedRead.firstReplica` for the next read, and for the last one that completed. */
   nextCopy = 0
   lastCopy = 0
   #damagedReads = 0
-  /** When its first record was stored; undefined until somebody has asked. */
+  /** Timestamp of the first record, loaded on demand. */
   begunAtMs: number | undefined
-  /** Above 0 when the file was rewritten, and has a table of shifts. */
+  /** Greater than 0 if the file has been rewritten, in which case it has a shift table. */
   version = 0
-  /** Set when a newer version takes the place of this one. Resolves when the list of segments has it. */
+  /** Set when a newer version is replacing this one. Resolves once the new version is in the segment list. */
   replacement: Promise<void> | undefined
   /** Set while the file is known to be corrupt. */
   corruption: Corruption | undefined
-  /** Rises when the file is patched, or takes the place of its stub. A check that began before is out of date. */
+  /** Incremented when the file is patched or replaces its stub, which invalidates any running check. */
   fileChanges = 0
-  /** Resolves when the last patch is over. */
+  /** Resolves when the latest patch has finished. */
   patched: Promise<unknown> | undefined
-  /** Where blocks begin; undefined when this is read from the synced footer. */
+  /** The block index, or undefined if it must be loaded from the fsynced footer. */
   index: BlockIndex | undefined
-  /** This process wrote or scanned the file from this byte on, so the page cache probably has that part. */
+  /** File offset from which this process has written or scanned the file, so that the data is probably in the page cache. */
   recentFrom = Number.POSITIVE_INFINITY
-  /** Nothing may be read any more. */
+  /** Whether reads are no longer allowed. */
   closed = false
-  /** Open for writing, until it is sealed and synced. */
+  /** The file handle for writing, which stays open until the segment is sealed and fsynced. */
   writer: OpenFile | undefined
-  /** Bytes that are in the file. */
+  /** Number of bytes that have been written to the file. */
   written = 0
   readonly chain = new ChecksumChain()
-  /** From the footer of a segment that was full when the process started; undefined when that footer is damaged. */
+  /** The records' checksum from the footer, for a segment that was already sealed at startup. Undefined if that footer is corrupt. */
   footerCrc: number | undefined
-  /** First token of the current part. The next record belongs to it, unless it begins a new part. */
+  /** First token of the current extent. The next record belongs to it, unless that record starts a new extent. */
   part: number
   partBytes = PART_BYTES
-  /** Complete parts in order; empty when the segment is full. */
+  /** The complete extents, in order. Empty once the segment is sealed. */
   parts: SegmentPart[] = []
 
   constructor(
@@ -70,7 +73,7 @@ export class Segment {
     directory: string,
     suffix: string,
     readonly firstToken: number,
-    /** Names this segment in the read cache; unique in the process. */
+    /** Identifies this segment in the read cache. */
     readonly cacheId: number
   ) {
     this.path = join(directory, segmentFileName(firstToken, suffix))
@@ -78,7 +81,7 @@ export class Segment {
     this.part = firstToken
   }
 
-  /** Continues after these parts, the first ones of the segment, without reading their records. */
+  /** Restores the state at the end of these leading extents, without reading their records. */
   resume(parts: readonly SegmentPart[]): void {
     const last = parts.at(-1)
     if (last === undefined) return
@@ -92,7 +95,7 @@ export class Segment {
     this.parts = [...parts]
   }
 
-  /** Adds a record at the end. `header` holds its encoded header at `headerAt`. */
+  /** Accounts for an appended record, whose encoded header is at `headerAt` in `header`. */
   add(record: TransactionRecord, header: Buffer, headerAt: number): void {
     if (this.dataLength - (this.parts.at(-1)?.length ?? 0) >= this.partBytes) this.#endPart()
     this.index!.addRecord(this.dataLength, record)
@@ -103,7 +106,7 @@ export class Segment {
     this.records++
   }
 
-  /** Takes the facts of a full segment that is on disk. */
+  /** Initializes the state from the summary of a sealed segment on disk. */
   adopt({ nextToken, dataLength, fileLength, recordsCrc, version = 0 }: SegmentSummary): void {
     this.nextToken = nextToken
     this.dataLength = dataLength
@@ -113,29 +116,30 @@ export class Segment {
     this.written = fileLength
   }
 
-  /** Runs a patch of the file, unless the file is not this segment's any more. */
+  /** Runs an in-place patch of the file. Throws if the segment has been closed or offloaded. */
   async changeInPlace(patch: () => Promise<void>): Promise<void> {
-    if (this.closed || this.isDropped) throw new Error(`${this.path} was replaced during its repair`)
+    if (this.closed || this.isDropped)
+      throw new Error(`${this.path} was replaced while it was being repaired`)
     const patching = patch()
     this.patched = patching.catch(() => {})
     await patching
     this.fileChanges++
   }
 
-  /** No more records follow. */
+  /** Marks the segment as sealed, so that no more records can be added. */
   seal(footerBytes: number): void {
     this.sealed = true
     this.parts = []
     this.fileLength = this.dataLength + footerBytes
   }
 
-  /** For a read that has failed: resolves when it can begin again with a newer version or another copy, or throws its error. */
+  /** Handles a failed read: resolves if it can be retried on a newer version or another replica, and otherwise rethrows the error. */
   async awaitReplacement(error: unknown): Promise<void> {
     if (this.replacement === undefined && !this.avoidDamagedCopy(error)) throw error
     await this.replacement
   }
 
-  /** If a member has given damaged bytes, the next one is asked first from now on. True: the read is worth repeating at once. */
+  /** Rotates to the next member if the last one returned corrupt data. Returns whether the read should be retried immediately. */
   avoidDamagedCopy(error: unknown): boolean {
     if (!this.isDropped || !(error instanceof StorageDamagedError)) return false
     this.nextCopy = this.lastCopy + 1
@@ -156,12 +160,12 @@ export class Segment {
     this.part = this.nextToken
   }
 
-  /** Undefined when the footer is damaged. */
+  /** The checksum over all record headers, or undefined if the footer is corrupt. */
   get recordsCrc(): number | undefined {
     return this.records > 0 || !this.sealed ? this.chain.value : this.footerCrc
   }
 
-  /** All events below this token are in complete blocks that are fully written to the file. */
+  /** The token below which all events are in complete blocks that have been fully written to the file. */
   get readableToken(): number {
     if (this.sealed && this.written >= this.dataLength) return this.nextToken
     const block = this.index!.blockOfPosition(this.written)
@@ -173,7 +177,7 @@ export function segmentFileName(firstToken: number, suffix: string): string {
   return String(firstToken).padStart(NAME_DIGITS, '0') + suffix
 }
 
-/** First token in a file's name; undefined for files that are not segments. */
+/** Returns the first token encoded in a file name, or undefined if it is not the name of a segment. */
 export function parseSegmentFileName(name: string, suffix: string): number | undefined {
   if (!name.endsWith(suffix) || name.length !== NAME_DIGITS + suffix.length) return undefined
   const token = Number(name.slice(0, NAME_DIGITS))

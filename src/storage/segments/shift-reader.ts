@@ -14,7 +14,7 @@ import {
   verifiedContent
 } from './shift-table.js'
 
-/** Numbers in the read cache, above those of the blocks of the largest segment. */
+/** Item numbers in the read cache, chosen to be above the block numbers of the largest possible segment. */
 const CachePart = { count: 0x8000, directory: 0x8001, firstPage: 0x8002 } as const
 
 /** Reads the shift table of a segment. */
@@ -24,7 +24,7 @@ export class ShiftReader {
     private readonly segment: Segment
   ) {}
 
-  /** Translates positions from one side to the other. It loads only the pages that they need, through the cache. */
+  /** Translates positions between their original and current values. Loads only the pages that it needs, through the cache. */
   async translate(positions: readonly number[], from: Side): Promise<readonly number[]> {
     if (this.segment.version === 0) return positions
     const shifts = (await this.#read(CachePart.count, COUNT_RANGE)).readUInt32BE()
@@ -40,7 +40,7 @@ export class ShiftReader {
     return translated
   }
 
-  /** All shifts, for a walk through the whole segment; undefined when it was never rewritten. */
+  /** Returns all shifts, for scanning the whole segment, or undefined if the segment has never been rewritten. */
   async all(): Promise<Buffer | undefined> {
     const { version, fileLength, dataLength } = this.segment
     if (version === 0) return undefined
@@ -62,9 +62,6 @@ export class ShiftReader {
     await this.blocks.readFully(this.segment, bytes, position)
     const content = decode(bytes)
     if (content !== undefined) return content
-    throw damaged(
-      { path: this.segment.path, position },
-      'its table of moved events does not match its checksum'
-    )
+    throw damaged({ path: this.segment.path, position }, 'its shift table does not match its checksum')
   }
 }

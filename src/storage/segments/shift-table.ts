@@ -3,9 +3,10 @@ import { withOneBitCorrected } from './bit-correction.js'
 import { readU32 } from './event-frames.js'
 
 /**
- * Indexes name an event by the position at which it was first written. A rewritten segment says in this table where its bytes are now, so
- * that no index has to change. A shift is `u32 original position, u32 current position`, and holds up to the next one. The table follows the
- * records: `u32 number of shifts`, a directory with the first shift of each page, then the pages. Each of these ends with a checksum.
+ * Indexes refer to an event by the position at which it was first written. The shift table of a rewritten segment maps those positions to
+ * the current ones, so that no index has to change. A shift is `u32 original position, u32 current position`, and applies up to the next
+ * shift. The table follows the records: `u32 number of shifts`, a directory with the first shift of each page, then the pages. Each of
+ * these sections ends with a checksum.
  */
 const SHIFTS_PER_PAGE = 512
 const SHIFT_BYTES = 8
@@ -13,11 +14,11 @@ const CRC_BYTES = 4
 const CRC_SEED = 0x53686674
 const PAGE_BYTES = SHIFTS_PER_PAGE * SHIFT_BYTES + CRC_BYTES
 
-/** The two positions of a shift, as offsets in it. */
+/** Selects one of the two positions in a shift, by its byte offset. */
 export const Side = { original: 0, current: 4 } as const
 export type Side = (typeof Side)[keyof typeof Side]
 
-/** Bytes within the table, with their checksum. */
+/** The byte range of one section of the shift table, including its checksum. */
 export interface TableRange {
   readonly offset: number
   readonly bytes: number
@@ -35,7 +36,7 @@ export function pageRange(shifts: number, page: number): TableRange {
   return { offset: offset + bytes + page * PAGE_BYTES, bytes: count * SHIFT_BYTES + CRC_BYTES }
 }
 
-/** The content of a range; undefined when it does not match its checksum. */
+/** Verifies a section of the table and returns its content, or undefined if it does not match its checksum. */
 export function verifiedContent(bytes: Buffer): Buffer | undefined {
   const end = bytes.length - CRC_BYTES
   const content = bytes.subarray(0, end)
@@ -43,8 +44,8 @@ export function verifiedContent(bytes: Buffer): Buffer | undefined {
 }
 
 /**
- * Like `verifiedContent`, but undoes one flipped bit in a page or less, which takes up to 50 ms. The table cannot be derived from the records,
- * and is so small that all replicas may be corrupt in the same page.
+ * Like `verifySection`, but corrects a single flipped bit in a section of at most one page, which takes up to 50 ms. The table cannot be
+ * derived from the records, and is so small that all replicas may be corrupt in the same page.
  */
 export function correctedContent(bytes: Buffer): Buffer | undefined {
   const content = verifiedContent(bytes)
@@ -52,7 +53,7 @@ export function correctedContent(bytes: Buffer): Buffer | undefined {
   return withOneBitCorrected(bytes, guess => verifiedContent(guess) !== undefined)?.subarray(0, -CRC_BYTES)
 }
 
-/** All shifts of the table with which these bytes begin; undefined when it is damaged. */
+/** Returns all shifts of the table at the start of these bytes, or undefined if the table is corrupt. */
 export function decodeShifts(table: Buffer, contentOf = verifiedContent): Buffer | undefined {
   const read = ({ offset, bytes }: TableRange) => contentOf(table.subarray(offset, offset + bytes))
   const shifts = read(COUNT_RANGE)?.readUInt32BE()
@@ -62,7 +63,7 @@ export function decodeShifts(table: Buffer, contentOf = verifiedContent): Buffer
   return pages.every(page => page !== undefined) ? Buffer.concat(pages) : undefined
 }
 
-/** The number of the last of these shifts that begins at or before the position. */
+/** Returns the index of the last shift that starts at or before the position. */
 export function findShift(shifts: Buffer, position: number, side: Side): number {
   let low = 0
   let high = shifts.length / SHIFT_BYTES
@@ -74,7 +75,7 @@ export function findShift(shifts: Buffer, position: number, side: Side): number 
   return low
 }
 
-/** The position on the other side. Without shifts nothing has moved. */
+/** Translates a position from the side `from` to the other side. Without shifts, the position is unchanged. */
 export function shifted(shifts: Buffer | undefined, position: number, from: Side): number {
   if (shifts === undefined) return position
   const at = findShift(shifts, position, from) * SHIFT_BYTES
@@ -82,12 +83,12 @@ export function shifted(shifts: Buffer | undefined, position: number, from: Side
 }
 
 export class ShiftTableWriter {
-  /** The first shift is from 0 to 0. */
+  /** The first shift maps 0 to 0. */
   readonly #pages = [Buffer.alloc(SHIFTS_PER_PAGE * SHIFT_BYTES)]
   #shifts = 1
   #distance = 0
 
-  /** Notes where a byte has moved. Positions ascend. */
+  /** Records that the byte at `original` is now at `current`. Positions must be added in ascending order. */
   add(original: number, current: number): void {
     if (current - original === this.#distance) return
     this.#distance = current - original
@@ -97,7 +98,7 @@ export class ShiftTableWriter {
     this.#pages.at(-1)!.writeUInt32BE(current, at + Side.current)
   }
 
-  /** Notes the shifts of another table for its bytes from `from` to `to`, which are at `position` here. */
+  /** Adds another table's shifts for its byte range `from` to `to`, which starts at `position` in the new file. */
   addSlice(shifts: Buffer, from: number, to: number, position: number): void {
     const original = position - this.#distance - (shifts.length > 0 ? shifted(shifts, from, Side.current) : 0)
     for (let at = 0; at < shifts.length; at += SHIFT_BYTES) {

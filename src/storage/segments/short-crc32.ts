@@ -1,10 +1,10 @@
 /**
- * CRC-32 (IEEE, as `zlib.crc32`) of a few bytes. A native call and the view that it needs cost 80–150 ns for any length. For the short
- * headers of records and frames, tables for eight bytes at a time are ten times faster.
+ * Lookup tables for the CRC-32 (IEEE, as in `zlib.crc32`) of a few bytes. A native call and the view that it needs cost 80–150 ns
+ * regardless of length. For the short headers of records and frames, slicing-by-8 in JavaScript is ten times faster.
  */
 const TABLES = makeTables()
 
-/** Continues with the eight bytes at `offset`. */
+/** Updates a CRC-32 with the eight bytes at `offset`. */
 export function crc32OfEight(crc: number, bytes: Uint8Array, offset: number): number {
   const state = ~crc
   return ~(
@@ -19,7 +19,7 @@ export function crc32OfEight(crc: number, bytes: Uint8Array, offset: number): nu
   )
 }
 
-/** Continues with the four bytes at `offset`. */
+/** Updates a CRC-32 with the four bytes at `offset`. */
 export function crc32OfFour(crc: number, bytes: Uint8Array, offset: number): number {
   const state = ~crc
   return ~(

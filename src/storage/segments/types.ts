@@ -1,127 +1,133 @@
 /**
- * One committed and accepted transaction as a segment holds it. `events` is a run of frames, each
- * `u32 length, u32 crc32(bytes, EVENT_CRC_SEED), bytes`, in the bytes that the client sent; the event's token is
- * `firstToken` plus its place in the run. All numbers big-endian.
+ * A committed and accepted transaction, as stored in a segment. `events` is a sequence of frames, each `u32 length, u32 crc32(bytes,
+ * EVENT_CRC_SEED), bytes` (big-endian), where the bytes are exactly those that the client sent. An event's token is `firstToken` plus its
+ * index in the sequence.
  */
 export interface TransactionRecord {
   readonly logIndex: number
   readonly logTerm: number
   readonly firstToken: number
   readonly count: number
-  /** Milliseconds since the epoch; set by the leader, in the log entry. */
+  /** Milliseconds since the epoch, assigned by the leader in the log entry. */
   readonly storedAtMs: number
   readonly events: Buffer
 }
 
-/** Where a record is: `position` is the byte of the file at which the record was first written. */
+/** The location of a record. `position` is the file offset at which the record was originally written. */
 export interface RecordLocation {
   /** First token of the segment, which also names its file. */
   readonly segment: number
-  /** First token of the part of the segment to which the record belongs (`segment-part.ts`). */
+  /** First token of the extent that contains the record. */
   readonly part: number
   readonly position: number
-  /** In a rewritten segment: where the frame that begins so many bytes into the record was first written. */
+  /** For a rewritten segment, returns the original position of the frame at this offset within the record. */
   readonly positionOf?: (offset: number) => number
 }
 
 export type TransactionVisitor = (record: TransactionRecord, at: RecordLocation) => void
 
 /**
- * The position in a context's segments that a checkpoint stores. Everything below it is synced; a start takes everything above it from the
- * journal.
+ * The end of a context's segments, as stored in a checkpoint. Everything below it is fsynced, and recovery replays everything above it from
+ * the journal.
  */
 export interface SegmentCheckpoint {
   /** First token of the active segment. */
   readonly segment: number
   /** Length of the active segment in bytes. */
   readonly length: number
-  /** Token that the next event gets. */
+  /** Token that the next appended event will get. */
   readonly nextToken: number
-  /** Checksum over the active segment's records up to here. */
+  /** Checksum over the active segment's records up to this position. */
   readonly recordsCrc?: number
 }
 
-/** Identifies the content of a segment by the checksums in its record headers. Equal on every replica. */
+/**
+ * Identifies the content of a segment by the checksums in its record headers. It is the same on every replica, and is stored and sent to
+ * peers as JSON.
+ */
 export interface SegmentSummary {
   /** First token of the segment. */
   readonly segment: number
   readonly nextToken: number
-  /** Bytes of records. */
+  /** Total size of the records, in bytes. */
   readonly dataLength: number
-  /** Bytes of the file: more than `dataLength` when the segment is full and has its footer. */
+  /** File size in bytes. Greater than `dataLength` if the segment is sealed and has its footer. */
   readonly fileLength: number
   readonly recordsCrc: number
-  /** Rises each time that events of the segment are replaced; absent: they never were. */
+  /** Increases each time events in the segment are replaced. Absent if the segment has never been rewritten. */
   readonly version?: number
 }
 
-/** What a sealed file should hold. */
+/** The expected content of a sealed segment file. */
 export interface ManifestEntry extends SegmentSummary {
-  /** Tells a later version of the segment from the file of another context. Absent if the file could not be read when it was listed. */
+  /**
+   * Id of the first transaction, which distinguishes a later version of the segment from another context's file. Absent if the file could
+   * not be read when the entry was created.
+   */
   readonly firstTransaction?: string | undefined
 }
 
-/** A full segment, to which nothing is appended any more. */
+/** A segment to which nothing more is appended. */
 export interface SealedSegment {
   readonly segment: number
   readonly lastToken: number
-  /** Bytes of the whole file, its footer included. */
+  /** File size in bytes, including the footer. */
   readonly length: number
 }
 
-/** Events in token order without a gap; views into larger buffers, not to be kept for long. */
+/** Events with consecutive tokens. They are views into larger buffers, so do not retain them for long. */
 export interface EventRun {
   readonly firstToken: number
   readonly events: readonly Buffer[]
 }
 
-/** Asks for bytes of the file of a segment that this node has dropped. */
+/** A request for bytes of a segment that this node has offloaded. */
 export interface DroppedRead {
   readonly summary: SegmentSummary
   readonly position: number
   readonly target: Buffer
-  /** Which of the other members is asked first, counted in a circle. Rises when one has given damaged bytes. */
+  /** Round-robin index of the member to try first. It advances when a member returns corrupt data. */
   readonly firstCopy: number
-  /** Aborted when the segments are closed, or a newer version replaces this one. */
+  /** Aborted when the segments are closed or a newer version replaces this one. */
   readonly signal: Pick<AbortSignal, 'throwIfAborted'>
 }
 
-/** Fills the target from another node, or rejects. */
+/** Fills the request's `target` from another node, or rejects. */
 export type ReadDropped = (read: DroppedRead) => Promise<void>
 
-/** New content of events that readers must get already, although the files still have the old one. */
+/** Replacement content for events that readers must already see, although the files have not been rewritten yet. */
 export interface Corrections {
-  /** False when no event with `from` ≤ token < `to` needs a correction. */
+  /** Returns false if no event with `from` ≤ token < `to` needs a correction. */
   covers(from: number, to: number): boolean
-  /** The first events of the run as they should be, at least one. */
+  /** Returns the leading events of the run, at least one, with corrections applied. */
   correct(run: EventRun): Promise<Buffer[]>
 }
 
 /** The tokens with `from` ≤ token < `to`. */
 export type TokenRange = readonly [from: number, to: number]
 
-/** Consecutive events of a file that cannot be verified. */
+/** Consecutive events in a file that fail verification. */
 export interface Hole {
   readonly firstToken: number
   readonly nextToken: number
-  /** First byte of the file that belongs to it, and the first one after it. */
+  /** Byte range of the region in the file; `end` is exclusive. */
   readonly position: number
   readonly end: number
-  /** Frames between `end` and the next record header. */
+  /** Number of frames between `end` and the next record header. */
   readonly rest: number
 }
 
-/** What is wrong with the file of a segment. */
+/** Describes the corruption in a segment file. */
 export interface Corruption {
   readonly reason: string
   /**
-   * Whether the file is the expected segment. Valid checksums of events do not show that, because an older version has them too. Unless it
-   * is `proven`, clients get no event from the file. A `foreign` file is not even used for repairs.
+   * Whether the file is the expected segment. Valid event checksums do not prove that, because an older version has them too. Clients get
+   * no events from the file unless this is `proven`, and a `foreign` file is not even used for repairs.
    */
   readonly identity: 'proven' | 'unproven' | 'foreign'
-  /** The events that a stream cannot get from this file. */
+  /** The events that cannot be read from this file. */
   readonly ranges: readonly TokenRange[]
-  /** The places that readers skip to get the other events; empty when the whole file is affected. */
+  /** The regions that readers skip to reach the intact events. Empty if the whole file is affected. */
   readonly holes: readonly Hole[]
 }
 
@@ -130,45 +136,46 @@ export interface CorruptSegment extends Pick<Corruption, 'reason' | 'ranges'> {
   readonly path: string
 }
 
-/** Whoever repairs the segments of a context. */
+/** The component that repairs the segments of a context. */
 export interface Repairs {
-  /** Corruption was found, or is gone. */
+  /** Called when corruption has been found or resolved. */
   changed(): void
-  /** Resolves with true once the segment is repaired, and with false if that fails, takes too long, or the segments are `closing`. */
+  /** Waits for a segment to be repaired. Resolves to false if the repair fails or times out, or if `closing` is aborted. */
   wait(segment: number, closing: AbortSignal): Promise<boolean>
 }
 
-/** The most that one call of `RecordSource.records` asks for. */
+/** Maximum `length` for one call to `RecordSource.records`. */
 export const RECORDS_BYTES_MAX = 256 * 1024
 
 /**
- * Records by token, whatever segments hold them. Nothing that it returns is verified. Where it has nothing, or cannot be reached, it returns
- * no bytes.
+ * Provides raw records by token, regardless of segment boundaries. Nothing that it returns is verified. It returns an empty buffer if it
+ * lacks the data or is unreachable.
  */
 export interface RecordSource {
   /**
-   * Set if its files belong to no replica, and so may hold another history or erased content. A `spare` one is asked only if a checksum
-   * proves the result. One that an operator has `named` is always asked, and refused where a checksum disproves it.
+   * Set if the files do not belong to a replica, and so may contain a different history or erased content. A `spare` source is used only if
+   * a checksum can verify the result. A `named` source, which an operator has specified, is always tried, and is rejected if a checksum
+   * contradicts it.
    */
   readonly origin?: 'spare' | 'named' | undefined
-  /** At most `length` bytes, from `offset` bytes after the beginning of the record whose first event has this token. */
+  /** Returns at most `length` bytes, starting `offset` bytes into the record whose first event has this token. */
   records(token: number, offset: number, length: number): Promise<Buffer>
-  /** The encoded table of shifts that a rewritten segment with these bounds has. */
+  /** Returns the encoded shift table for a rewritten segment with this token range. */
   shifts(wanted: Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'>): Promise<Buffer>
 }
 
-/** Consecutive events that no source has. The frames that take their place must be as many, and should be as long together. */
+/** Consecutive events that no source has. Their placeholders must have the same number of frames, and should have the same total length. */
 export interface LostFrames {
   readonly firstToken: number
   readonly count: number
-  /** Where they are in the file, and their bytes with those of their frame headers. */
+  /** Byte range of the events in the file, including their frame headers. */
   readonly position: number
   readonly length: number
-  /** Of their record, or of the one before it if that is lost too; 0 when there is none. */
+  /** Timestamp of their record, or of the previous record if that is lost too. It is 0 if there is none. */
   readonly storedAtMs: number
-  /** Translates a position that an index holds. */
+  /** Translates an original position, as stored in an index, to the current one. */
   readonly currentPositionOf: (original: number) => number
 }
 
-/** Moves a file that is not of this replica out of its directory, and keeps it. */
+/** Moves a file that does not belong to this replica into quarantine. */
 export type QuarantineFile = (path: string) => Promise<void>

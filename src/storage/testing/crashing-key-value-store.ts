@@ -4,15 +4,17 @@ import type { SeededRandom } from './seeded-random.js'
 
 type Change = readonly [key: Buffer, value: Buffer | undefined]
 
-/** A store that loses, at a crash, some or all of the batches that were written after the last synced one. */
+/** An in-memory store that simulates crashes, in which it may lose any of the batches written after the last fsynced one. */
 export class CrashingKeyValueStore implements KeyValueStore {
-  readonly info = { engine: 'memory that crashes', persistent: true }
+  readonly info = { engine: 'in-memory with simulated crashes', persistent: true }
   #current = new MemoryKeyValueStore()
   #history: Change[][] = []
   #synced = 0
   #crashes = 0
 
-  /** The store for one run of a simulated process. Its timers may outlive the next crash, but what they write then is lost. */
+  /**
+   * Returns a handle for one run of a simulated process. Its timers may outlive the next crash, but anything they write after it is lost.
+   */
   attach(): KeyValueStore {
     const crashes = this.#crashes
     return {
@@ -38,14 +40,14 @@ export class CrashingKeyValueStore implements KeyValueStore {
     this.#synced = this.#history.length
   }
 
-  /** Every value on the disk, including overwritten and deleted ones that no compaction has removed yet. */
+  /** Every value on the simulated disk, including overwritten and deleted ones that have not been compacted away. */
   get storedValues(): Buffer[] {
     return this.#history.flatMap(changes =>
       changes.flatMap(([, value]) => (value === undefined ? [] : [value]))
     )
   }
 
-  /** A closed store with everything that was written to this one. */
+  /** Returns a closed store that contains everything written to this one. */
   copy(): CrashingKeyValueStore {
     const copy = new CrashingKeyValueStore()
     copy.#history = [...this.#history]
@@ -53,7 +55,7 @@ export class CrashingKeyValueStore implements KeyValueStore {
     return copy
   }
 
-  /** Batches are lost from the end only; call `open` afterwards. */
+  /** Simulates a crash that loses a random suffix of the batches that were not fsynced. Call `open` afterwards. */
   crash(random: SeededRandom): void {
     this.#crashes++
     const survivors = this.#synced + random.below(this.#history.length - this.#synced + 1)

@@ -4,6 +4,7 @@ import { FileNotFoundError, StorageFullError } from '../log-storage.js'
 import { FaultyFile } from './faulty-file.js'
 import { SeededRandom } from './seeded-random.js'
 
+/** A file system operation into which a fault can be injected. */
 export type Operation =
   | 'open'
   | 'read'
@@ -15,7 +16,7 @@ export type Operation =
   | 'remove'
   | 'syncDirectory'
 
-/** The simulated process has crashed before this operation. */
+/** Thrown by any operation after the simulated process has crashed. */
 export class CrashedError extends Error {
   override readonly name = 'CrashedError'
 }
@@ -25,11 +26,11 @@ type DirectoryChange =
   | { readonly kind: 'rename'; readonly from: string; readonly to: string }
   | { readonly kind: 'remove'; readonly path: string }
 
-/** An operation has removed or overwritten the bytes `from` up to `to` of a file. */
+/** Reports that an operation has removed or overwritten the byte range `from` to `to` (exclusive) of a file. */
 export interface Destruction {
   readonly operation: 'remove' | 'rename' | 'truncate' | 'write'
   readonly path: string
-  /** The whole file before the operation. */
+  /** The content of the whole file before the operation. */
   readonly content: Buffer
   readonly from: number
   readonly to: number
@@ -37,13 +38,13 @@ export interface Destruction {
 
 export interface FaultyFileSystemOptions {
   readonly seed: number
-  /** Disk space for the contents of all files; unlimited when absent. */
+  /** Capacity of the disk. Default: unlimited. */
   readonly spaceBytes?: number
 }
 
 /**
- * A disk in memory that can lose power: unsynced data is dropped, torn or reordered, and files whose directory was not synced may be
- * missing. It can also refuse operations, become full, and damage stored data.
+ * An in-memory file system for fault injection. In a simulated power failure, writes that were not fsynced are lost, torn or reordered, and
+ * files whose directory was not fsynced may disappear. It can also fail operations, run out of space and corrupt stored data.
  */
 export class FaultyFileSystem implements FileSystem {
   readonly #random: SeededRandom
@@ -56,7 +57,7 @@ export class FaultyFileSystem implements FileSystem {
   #stopAt = Number.POSITIVE_INFINITY
   #fault: ((operation: Operation, path: string) => Error | undefined) | undefined
   spaceBytes: number
-  /** Called right after each operation that has destroyed bytes other than zeros. */
+  /** Called immediately after each operation that destroys non-zero bytes. */
   onDestruction: ((destruction: Destruction) => void) | undefined
 
   constructor(options: FaultyFileSystemOptions) {
@@ -64,7 +65,7 @@ export class FaultyFileSystem implements FileSystem {
     this.spaceBytes = options.spaceBytes ?? Number.MAX_SAFE_INTEGER
   }
 
-  /** Number of operations so far that change the disk. */
+  /** Number of operations so far that have modified the disk. */
   get operations(): number {
     return this.#operations
   }
@@ -73,26 +74,26 @@ export class FaultyFileSystem implements FileSystem {
     return [...this.#files.keys()].sort()
   }
 
-  /** All files by path, as a reader finds them. */
+  /** All files by path, as currently visible to a reader. */
   get files(): ReadonlyMap<string, FaultyFile> {
     return this.#files
   }
 
-  /** The process crashes at the n-th operation from now: this one and all later ones fail. */
+  /** Crashes the process at the `count`-th modifying operation from now. That operation and all later ones fail. */
   stopAfter(count: number): void {
     this.#stopAt = this.#operations + count
   }
 
-  /** `fault` is called before every operation. If it returns an error, the operation fails with it. */
+  /** Installs a hook that is called before every operation. If it returns an error, the operation fails with that error. */
   injectFault(fault: ((operation: Operation, path: string) => Error | undefined) | undefined): void {
     this.#fault = fault
   }
 
-  /** The disk as one process sees it: after a crash, that process can't change or open files any more. */
+  /** Returns a handle for one run of a simulated process. After a crash, the handle can no longer open or modify files. */
   attach(): FileSystem {
     const life = this.#life
     const alive = (path: string) => {
-      if (life !== this.#life) throw new CrashedError(`${path} was used by a process that is gone`)
+      if (life !== this.#life) throw new CrashedError(`${path} was accessed by a crashed process`)
     }
     return {
       open: async (path, mode) => {
@@ -127,7 +128,9 @@ export class FaultyFileSystem implements FileSystem {
     }
   }
 
-  /** The process ends, and the machine keeps running: unsynced changes stay visible, and a later power cut can still lose them. */
+  /**
+   * Simulates a process exit without a reboot. Changes that were not fsynced stay visible, but a later power failure can still lose them.
+   */
   endProcess(): void {
     this.#life++
     this.#dead = false
@@ -135,7 +138,7 @@ export class FaultyFileSystem implements FileSystem {
     this.#fault = undefined
   }
 
-  /** Power cut and reboot: files that were open can't be used any more, and a random part of the unsynced changes is lost. */
+  /** Simulates a power failure and reboot. Open files become unusable, and a random subset of the changes that were not fsynced is lost. */
   crash(): void {
     this.endProcess()
     const surviving = this.#random.below(this.#unsynced.length + 1)
@@ -165,7 +168,7 @@ export class FaultyFileSystem implements FileSystem {
     this.#existing(path).damage(content => void content.fill(0, offset, offset + length))
   }
 
-  /** A write that went to the wrong place. */
+  /** Simulates a misdirected write, by copying `length` bytes from offset `from` to offset `to`. */
   misdirect(path: string, { from, to, length }: { from: number; to: number; length: number }): void {
     this.#existing(path).damage(content => void content.copy(content, to, from, from + length))
   }
@@ -177,7 +180,7 @@ export class FaultyFileSystem implements FileSystem {
   async open(path: string, mode: 'read' | 'write' | 'create'): Promise<OpenFile> {
     this.#step('open', path)
     if (mode !== 'create') return this.#handle(path, this.#existing(path))
-    if (this.#files.has(path)) throw new Error(`Can not open ${path}: it exists`)
+    if (this.#files.has(path)) throw new Error(`Cannot open ${path}: it already exists`)
     const file = new FaultyFile()
     this.#change({ kind: 'create', path, file })
     return this.#handle(path, file)
@@ -209,7 +212,7 @@ export class FaultyFileSystem implements FileSystem {
 
   async link(from: string, to: string): Promise<void> {
     this.#step('link', to)
-    if (this.#files.has(to)) throw new Error(`Can not create ${to}: it exists`)
+    if (this.#files.has(to)) throw new Error(`Cannot create ${to}: it already exists`)
     this.#change({ kind: 'create', path: to, file: this.#existing(from) })
   }
 
@@ -217,11 +220,11 @@ export class FaultyFileSystem implements FileSystem {
     this.#step('remove', path)
     const report = this.#watch('remove', path)
     if (this.#files.has(path)) this.#change({ kind: 'remove', path })
-    else if (await this.isDirectory(path)) throw new Error(`Can not remove ${path}: it is a directory`)
+    else if (await this.isDirectory(path)) throw new Error(`Cannot remove ${path}: it is a directory`)
     report?.()
   }
 
-  /** Directories exist only as parts of file paths here, so there is nothing to remove. */
+  /** Directories exist only as path prefixes in this model, so there is nothing to remove. */
   async removeIfEmpty(directory: string): Promise<void> {
     this.#step('remove', directory)
   }
@@ -252,7 +255,7 @@ export class FaultyFileSystem implements FileSystem {
   #handle(path: string, file: FaultyFile): OpenFile {
     const life = this.#life
     const step = (operation: Operation) => {
-      if (life !== this.#life) throw new CrashedError(`${path} was open before the crash`)
+      if (life !== this.#life) throw new CrashedError(`${path} was opened before the crash`)
       this.#step(operation, path)
     }
     const write = (buffers: readonly Buffer[], position: number) => {
@@ -260,7 +263,7 @@ export class FaultyFileSystem implements FileSystem {
       const bytes = Buffer.concat(buffers)
       const growth = Math.max(0, position + bytes.length - file.size)
       if (this.spaceBytes < Number.MAX_SAFE_INTEGER && this.#usedBytes() + growth > this.spaceBytes)
-        throw new StorageFullError(`The disk of ${path} is full: free some space`)
+        throw new StorageFullError(`The disk that holds ${path} is full: free up some space`)
       const report = this.#watch('write', path, file, position, position + bytes.length)
       file.write(bytes, position)
       report?.()
@@ -302,12 +305,12 @@ export class FaultyFileSystem implements FileSystem {
   #step(operation: Operation, path: string): void {
     if (operation !== 'read' && operation !== 'open') this.#operations++
     if (this.#operations >= this.#stopAt) this.#dead = true
-    if (this.#dead) throw new CrashedError(`${operation} of ${path} after the crash`)
+    if (this.#dead) throw new CrashedError(`cannot ${operation} ${path} after the crash`)
     const fault = this.#fault?.(operation, path)
     if (fault !== undefined) throw fault
   }
 
-  /** Call this before an operation, and the result after it. Undefined: there is nothing to report. */
+  /** Call this before an operation, and call the returned function after it. Returns undefined if there is nothing to report. */
   #watch(
     operation: Destruction['operation'],
     path: string,

@@ -1,6 +1,6 @@
 import type { SeededRandom } from './seeded-random.js'
 
-/** The unit in which a disk writes. */
+/** The unit in which the simulated disk writes. */
 const SECTOR_BYTES = 512
 const TORN_SECTOR_SHARE = 0.1
 
@@ -9,12 +9,12 @@ interface PendingWrite {
   readonly bytes: Buffer
 }
 
-/** A file that remembers each unsynced change. */
+/** An in-memory file that tracks the changes made since its last fsync. */
 export class FaultyFile {
-  /** Rises with every change of the content, synced or not. */
+  /** Incremented on every change and every fsync. */
   version = 0
   #content = new Content()
-  /** Content as of the last sync. */
+  /** The content as of the last fsync. */
   #durable = new Content()
   #pending: (PendingWrite | { readonly length: number })[] = []
 
@@ -22,12 +22,12 @@ export class FaultyFile {
     return this.content.length
   }
 
-  /** What a reader gets. The view is valid until the next change. */
+  /** The content that a reader sees. The view is valid until the next change. */
   get content(): Buffer {
     return this.#content.bytes
   }
 
-  /** What the last sync has left on the disk. The view is valid until the next change. */
+  /** The content as of the last fsync. The view is valid until the next change. */
   get syncedContent(): Buffer {
     return this.#durable.bytes
   }
@@ -58,16 +58,16 @@ export class FaultyFile {
   }
 
   /**
-   * A failed sync: the changes are not on disk, but their pages count as clean from now on. So the next sync succeeds, although these
-   * changes are lost at the next crash.
+   * Simulates a failed fsync: the changes are not on disk, but their pages are marked clean. The next fsync therefore succeeds, although
+   * the changes are lost in the next crash.
    */
   failSync(): void {
     this.#pending = []
   }
 
   /**
-   * After a power cut each sector of each unsynced write may be on disk or not, in any order. Sometimes a sector is torn at a byte, because
-   * no disk promises to write whole sectors.
+   * Simulates a power failure. Each sector of each pending write may or may not reach the disk, in any order. Sometimes a sector is torn at
+   * an arbitrary byte, because disks do not guarantee atomic sector writes.
    */
   crash(random: SeededRandom): void {
     const survival = [0, 0.5, 1][random.below(3)]!
@@ -87,7 +87,7 @@ export class FaultyFile {
     this.#settle(content.bytes)
   }
 
-  /** Damages the file: changes the bytes on disk without a write. */
+  /** Corrupts the file by changing its bytes on disk without a write. */
   damage(change: (content: Buffer) => void): void {
     change(this.content)
     this.#settle(this.content)
@@ -101,10 +101,10 @@ export class FaultyFile {
   }
 }
 
-/** Bytes that grow in place, so that an append does not copy the file. */
+/** A growable buffer, so that an append does not copy the file. */
 class Content {
   bytes: Buffer
-  /** Zero beyond `bytes`. */
+  /** Zero-filled beyond `bytes`. */
   #memory: Buffer
 
   constructor(initial: Buffer = Buffer.alloc(0)) {

@@ -6,7 +6,7 @@ import { testValues } from './key-value-store/values.js'
 
 export type { StoreUnderTest, SuiteTest } from './key-value-store/fixture.js'
 
-/** Tests what every KeyValueStore promises. A new engine must pass before it may hold data. */
+/** Runs the conformance suite for `KeyValueStore`. A new engine must pass it before it is trusted with data. */
 export function testKeyValueStore(t: SuiteTest, create: () => Promise<StoreUnderTest>): void {
   testValues(t, create)
   testBatches(t, create)

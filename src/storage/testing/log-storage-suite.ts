@@ -11,14 +11,15 @@ import {
 } from './log-storage/fixture.js'
 import { testRaftWrites } from './log-storage/raft-writes.js'
 
+/** An unopened log for the conformance suite. */
 export interface LogUnderTest {
   readonly log: LogStorage
-  /** The same data after a close, as the next start finds it; absent when the log keeps no data. */
+  /** Returns a new log over the same data, as after a restart. Omit it for logs that are not persistent. */
   reopen?(): LogStorage
   remove(): Promise<void>
 }
 
-/** Tests what every LogStorage promises. A claim is checked on the open log and, if the log keeps its data, again after a restart. */
+/** Runs the conformance suite for `LogStorage`. Most checks run on the open log and, if the log is persistent, again after a restart. */
 export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>): void {
   const withLog = (claim: string, body: (t: SuiteTest, log: LogStorage) => Promise<void>) =>
     t.test(claim, async t => {
@@ -58,7 +59,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   })
 
   alsoAfterRestart(
-    'a batch of many groups is there, each with its own entries and hard state',
+    'a batch for many groups stores the entries and hard state of each',
     log =>
       log.append(
         run(1, 50).map(({ index }) => part(index, run(1, index), { term: index, vote: 3, commit: index - 1 }))
@@ -72,7 +73,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    'the newest hard state counts, also without entries, and for a group that has none yet',
+    'the newest hard state wins, even without entries and for a group with an empty log',
     async log => {
       await log.append([part(1, run(1, 2))])
       await log.append([
@@ -89,7 +90,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    'entries replace what is there from their first index on',
+    'appended entries replace the log from their first index onward',
     async log => {
       await log.append([part(1, run(1, 10))])
       await log.append([part(1, run(11, 12))])
@@ -107,7 +108,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    'batches for one group that wait together all count, in their order',
+    'concurrent batches for one group are all applied, in order',
     log =>
       Promise.all([1, 2, 3, 4].map(i => log.append([part(1, [entry(i)], { term: i, vote: 1, commit: 0 })]))),
     async (t, log) => {
@@ -117,7 +118,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    'what a checkpoint contains is gone, its term is still known, and the rest is there',
+    'a checkpoint drops the entries that it covers, and preserves its term and the later entries',
     async log => {
       await log.append([part(1, [...run(1, 5), ...run(6, 9, 2)])])
       log.dropPrefix(1, { index: 6, term: 2 })
@@ -136,7 +137,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    'a log that a checkpoint contains wholly goes on behind it',
+    'a log that is entirely covered by a checkpoint continues after it',
     async log => {
       await log.append([part(1, run(1, 5))])
       log.dropPrefix(1, { index: 5, term: 1 })
@@ -150,7 +151,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    'a suffix that is replaced below a later checkpoint does not come back',
+    'a suffix that was replaced below a later checkpoint does not reappear',
     async log => {
       await log.append([part(1, run(1, 11))])
       await log.append([part(1, run(6, 7, 2))])
@@ -166,7 +167,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    "a group that begins with another node's checkpoint has its log behind it",
+    "a group that starts from another node's checkpoint continues its log after it",
     async log => {
       log.dropPrefix(7, { index: 1000, term: 3 })
       await log.append([part(7, run(1001, 1003, 3))])
@@ -180,7 +181,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    'entries behind a checkpoint of a newer term are overruled',
+    'entries that follow a checkpoint with a newer term are discarded',
     async log => {
       await log.append([part(1, run(1, 10, 2))])
       log.dropPrefix(1, { index: 7, term: 3 })
@@ -192,7 +193,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
     new Map([[1, { index: 7, term: 3 }]])
   )
 
-  withLog('a read gives at least one entry and otherwise no more bytes than asked', async (t, log) => {
+  withLog('a read respects the byte limit but returns at least one entry', async (t, log) => {
     await log.append([part(1, run(1, 3, 1, 100))])
     await log.append([part(1, run(4, 6, 1, 100))])
     const indexes = async (from: number, to: number, bytesMax: number) =>
@@ -205,7 +206,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
     t.same(await indexes(7, 9, ALL_BYTES), [])
   })
 
-  withLog('batches resolve in the order of the calls', async (t, log) => {
+  withLog('batches resolve in call order', async (t, log) => {
     const order: number[] = []
     const calls = run(1, 200).map(({ index }) =>
       log.append([part(index % 7, [entry(Math.floor((index + 6) / 7))])]).then(() => order.push(index))
@@ -218,7 +219,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
     t.equal(order.length, 200)
   })
 
-  withLog('entries that leave a gap are refused, and nothing of their batch is kept', async (t, log) => {
+  withLog('a batch that would leave a gap is rejected entirely', async (t, log) => {
     await log.append([part(1, run(1, 2))])
     await t.rejects(log.append([part(1, [entry(4)])]))
     t.equal(log.lastIndex(1), 2)
@@ -244,7 +245,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   alsoAfterRestart(
-    'a removed group can begin again, with an empty log',
+    'a removed group can be recreated with an empty log',
     async log => {
       await log.append([part(1, run(1, 3)), part(2, run(1, 2))])
       const late = log.append([part(1, [entry(4)])])
@@ -262,7 +263,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
 
   testRaftWrites(alsoAfterRestart)
 
-  withLog('after a close nothing is taken any more', async (t, log) => {
+  withLog('a closed log rejects appends', async (t, log) => {
     await log.append([part(1, run(1, 2))])
     await log.close()
     await t.rejects(log.append([part(1, [entry(3)])]))

@@ -62,7 +62,8 @@ t.test('three nodes under load give no wrong answer and heal, whatever bits flip
     reads++
   }
   // An election on a busy machine may fail a call. Corruption may not.
-  const tolerate = (error: Error) => void (/damaged/.test(error.message) && faults.push(error.message))
+  const tolerate = (error: Error) =>
+    void (/damaged|corrupt/.test(error.message) && faults.push(error.message))
   const load = clients.flatMap((client, writer) => [
     (async () => {
       for (let n = 0; !isOver; n++) {

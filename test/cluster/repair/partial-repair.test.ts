@@ -115,5 +115,5 @@ t.test('a read names the byte that the scrub names', async t => {
   await whileDown(tiered, ['a'], () => flip(fs, 12))
   await scrub(tiered, 'a')
   const [position] = /\d+/.exec(repair().status.corrupt[0]!.reason)!
-  await t.rejects(streamOf(tiered.store('a')), new RegExp(`damaged at byte ${position}:`))
+  await t.rejects(streamOf(tiered.store('a')), new RegExp(`corrupt at byte ${position}:`))
 })

@@ -61,7 +61,7 @@ t.test('a segment stays while the copy of any SECONDARY is damaged', async t => 
   tiered.nodes.node('t').cluster.repair.stop()
   tiered.nodes.node('t').disk.fs.flipBit('/events/orders/00000000000000000010.events', 30_000, 1)
   await tiered.admin.updateContext(CONTEXT, DELETING_AT_ONCE)
-  await tiered.untilProblem('a', /SECONDARY t .*damaged/)
+  await tiered.untilProblem('a', /SECONDARY t .*corrupt/)
   t.same(
     [tiered.files('a'), tiered.files('s')],
     ['-EEE', 'EEEE'],

@@ -154,7 +154,7 @@ function startLoad(clients: readonly TransformationClient[], writers: readonly E
   }
   const work = async () => {
     for (let n = 0; !isStopped; n++) {
-      await round(n).catch(error => /damaged/.test(error) && seen.wrongReads.push(String(error)))
+      await round(n).catch(error => /damaged|corrupt/.test(error) && seen.wrongReads.push(String(error)))
       await setTimeout(20)
     }
     return seen

@@ -106,7 +106,7 @@ t.test('a member whose disk is empty is refused, removed, joins as a new member,
   await wipe(cluster, c)
   await cluster.until(() => c.status.role === 'fatal')
   t.match(c.status.failure, REFUSED)
-  t.match(c.status.failure, /it keeps its events, and joins again as a new member/)
+  t.match(c.status.failure, /it keeps its events and rejoins as a new member/)
 
   const removed = a.consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 3 }])
   await cluster.advance(1000)

@@ -154,7 +154,7 @@ t.test('a member that lost its journal, or the end of it, does not start', async
   const fresh = await TestCluster.start({ roles: ['PRIMARY'] })
   await t.rejects(fresh.a.consensus.start(7, new Recorder(), position), {
     name: 'StorageDamagedError',
-    message: /the journal was lost.*join it again|the journal was lost.*join again/
+    message: /the journal was lost.*rejoin/
   })
   await fresh.a.log.append([{ group: 8, entries: [], hardState: { term: 5, vote: 1, commit: 9 } }])
   const { membership } = position

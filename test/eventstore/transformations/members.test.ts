@@ -227,7 +227,7 @@ t.test('a damaged table of shifts fails reads and transfers', async t => {
   for (const bit of [0, 1]) diskOf(leader).flipBit(diskOf(leader).paths[0]!, first!.dataLength + 35, bit)
   await t.rejects(wrongTokens(leader.store, events), {
     code: 'AXONIQ-9000',
-    message: /table of moved events/
+    message: /its shift table does not match/
   })
   await t.rejects(move(leader, await open()), /is damaged, and is not sent to a peer/)
 })

@@ -40,13 +40,13 @@ async function foreignLock(): Promise<string> {
   return JSON.stringify({ ...(await thisProcess()), place: 'elsewhere boot container' })
 }
 
-/** Start time of a process from /proc, see proc(5). Empty where /proc does not exist. */
+/** Returns the start time of a process (see proc(5)), or an empty string if there is no /proc. */
 async function startOf(pid: number): Promise<string> {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')
   return stat.split(' ')[21] ?? ''
 }
 
-/** Starts another process, which runs until the test ends it. */
+/** Starts another process, which runs until the test stops it. */
 async function otherProcess(): Promise<{ pid: number; end: () => Promise<void> }> {
   const child = spawn(process.execPath, ['-e', 'setTimeout(() => {}, 60_000); console.log("up")'])
   await new Promise(resolve => child.stdout.once('data', resolve))
@@ -62,7 +62,7 @@ async function otherProcess(): Promise<{ pid: number; end: () => Promise<void> }
 
 async function until(condition: () => boolean): Promise<void> {
   for (const endMs = Date.now() + 10_000; !condition(); ) {
-    if (Date.now() > endMs) throw new Error('waited too long')
+    if (Date.now() > endMs) throw new Error('timed out')
     await new Promise(resolve => setTimeout(resolve, 5))
   }
 }
@@ -77,40 +77,43 @@ t.test('the lock file exists while the lock is held, and no other file remains',
   t.same([lost, warnings], [[], []])
 })
 
-t.test('a lock that finds no space names the disk and the remedy', async t => {
+t.test('taking the lock on a full disk fails with an error that names the disk and the remedy', async t => {
   const lock = lockOf(t.testdir()).lock
   const full = Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' })
   t.intercept(LockFile.prototype, 'take', { value: () => Promise.reject(full) })
-  await t.rejects(lock.take(), { message: /^The disk of .* is full: free some space$/ })
+  await t.rejects(lock.take(), { message: /^The disk that holds .* is full: free up some space$/ })
 })
 
-t.test('a second server is refused with a reason, in this process and in another one', async t => {
-  const directory = t.testdir()
-  const first = lockOf(directory).lock
-  await first.take()
-  await t.rejects(lockOf(directory).lock.take(), {
-    message: new RegExp(
-      `^Process ${process.pid} uses ${escapeRegExp(directory)} already .*Stop it, or give this node`
+t.test(
+  'a second server is rejected with a clear error, whether the holder is this process or another one',
+  async t => {
+    const directory = t.testdir()
+    const first = lockOf(directory).lock
+    await first.take()
+    await t.rejects(lockOf(directory).lock.take(), {
+      message: new RegExp(
+        `^Process ${process.pid} is already using ${escapeRegExp(directory)} .*Stop it, or give this node`
+      )
+    })
+    await first.release()
+
+    const other = await otherProcess()
+    t.teardown(other.end)
+    writeFileSync(
+      join(directory, 'lock'),
+      JSON.stringify({ ...(await thisProcess()), pid: other.pid, started: await startOf(other.pid) })
     )
-  })
-  await first.release()
+    await t.rejects(lockOf(directory).lock.take(), {
+      message: new RegExp(`Process ${other.pid} is already using `)
+    })
+  }
+)
 
-  const other = await otherProcess()
-  t.teardown(other.end)
-  writeFileSync(
-    join(directory, 'lock'),
-    JSON.stringify({ ...(await thisProcess()), pid: other.pid, started: await startOf(other.pid) })
-  )
-  await t.rejects(lockOf(directory).lock.take(), {
-    message: new RegExp(`Process ${other.pid} uses `)
-  })
-})
-
-t.test('the lock of a process that has ended is taken over at once', async t => {
+t.test('the lock of a dead process is taken over immediately', async t => {
   const other = await otherProcess()
   await other.end()
   const own = await thisProcess()
-  // A process that has ended, our own pid with another start time, an invalid pid, and the format of earlier releases.
+  // A dead process, our own pid with a different start time, an invalid pid, and the format of earlier releases.
   const stale = [
     { ...own, pid: other.pid },
     { ...own, started: '1' },
@@ -128,7 +131,7 @@ t.test('the lock of a process that has ended is taken over at once', async t => 
 })
 
 t.test(
-  'a lock whose pid now belongs to a process with another start time is taken over',
+  'a lock whose pid has been reused by another process is taken over',
   { skip: process.platform !== 'linux' && 'start times are known on Linux only' },
   async t => {
     const other = await otherProcess()
@@ -142,7 +145,7 @@ t.test(
   }
 )
 
-t.test('when many find the lock of a process that has ended, only one gets it', async t => {
+t.test('when several processes race for a stale lock, only one acquires it', async t => {
   const stale = JSON.stringify({ ...(await thisProcess()), started: '1' })
   for (let round = 0; round < 30; round++) {
     const directory = t.testdir({ lock: stale })
@@ -154,26 +157,29 @@ t.test('when many find the lock of a process that has ended, only one gets it', 
   }
 })
 
-t.test('a lock from another machine is respected while its content or its time is renewed', async t => {
-  const foreign = await foreignLock()
-  const renewals = [
-    (path: string) => utimesSync(path, new Date(), new Date()),
-    // In place, as servers do: a read would find a file that `writeFileSync` has just emptied.
-    (path: string, count: number) => {
-      const file = openSync(path, 'r+')
-      writeSync(file, foreign.replace('{', `{"renewals":${1000 + count},`), 0)
-      closeSync(file)
+t.test(
+  'a lock from another machine is respected while its content or modification time keeps changing',
+  async t => {
+    const foreign = await foreignLock()
+    const renewals = [
+      (path: string) => utimesSync(path, new Date(), new Date()),
+      // Write in place, as servers do. Otherwise a reader could see a file that `writeFileSync` has just truncated.
+      (path: string, count: number) => {
+        const file = openSync(path, 'r+')
+        writeSync(file, foreign.replace('{', `{"renewals":${1000 + count},`), 0)
+        closeSync(file)
+      }
+    ]
+    for (const renew of renewals) {
+      const directory = t.testdir({ lock: foreign })
+      let count = 0
+      const renewing = setInterval(() => renew(join(directory, 'lock'), count++), 5)
+      t.teardown(() => clearInterval(renewing))
+      await t.rejects(lockOf(directory, 50).lock.take(), { message: /^Process \d+ on elsewhere uses/ })
+      clearInterval(renewing)
     }
-  ]
-  for (const renew of renewals) {
-    const directory = t.testdir({ lock: foreign })
-    let count = 0
-    const renewing = setInterval(() => renew(join(directory, 'lock'), count++), 5)
-    t.teardown(() => clearInterval(renewing))
-    await t.rejects(lockOf(directory, 50).lock.take(), { message: /^Process \d+ on elsewhere uses/ })
-    clearInterval(renewing)
   }
-})
+)
 
 t.test('a lock that is not renewed is taken over after a wait, which is logged', async t => {
   // The last two are files that a crash or a power failure may leave.
@@ -182,13 +188,16 @@ t.test('a lock that is not renewed is taken over after a wait, which is logged',
     const { lock, warnings } = lockOf(directory)
     await lock.take()
     t.equal(warnings.length, 1)
-    t.match(warnings[0], /may still run: .*"holder":"(Process \d+ on elsewhere|Another process)","waitMs":45/)
+    t.match(
+      warnings[0],
+      /may still be running; .*"holder":"(Process \d+ on elsewhere|Another process)","waitMs":45/
+    )
     await lock.release()
     t.same(readdirSync(directory), [])
   }
 })
 
-t.test('a lock that is released while another server waits is free', async t => {
+t.test('a server that is waiting acquires the lock once it is released', async t => {
   const directory = t.testdir({ lock: await foreignLock() })
   const { lock, warnings } = lockOf(directory, 50)
   const taking = lock.take()
@@ -225,14 +234,14 @@ t.test('a suspended holder learns that it lost the lock before the next holder c
   await next.lock.release()
 })
 
-t.test('a holder that loses its lock is told once, and does not touch the new lock', async t => {
+t.test('a holder that loses its lock is notified once, and leaves the new lock alone', async t => {
   const directory = t.testdir()
   const path = join(directory, 'lock')
   const { lock, lost } = lockOf(directory)
   await lock.take()
   writeFileSync(path, 'somebody else')
   await until(() => lost.length > 0)
-  t.match(lost[0]?.message, /not the lock of this process any more/)
+  t.match(lost[0]?.message, /no longer holds the lock/)
   await lock.release()
   t.equal(readFileSync(path, 'utf8'), 'somebody else')
   t.equal(lost.length, 1)
@@ -244,7 +253,7 @@ t.test('a holder that loses its lock is told once, and does not touch the new lo
   await until(() => second.lost.length > 0)
 })
 
-t.test('a lock that can not be renewed causes one warning, and does not end the server', async t => {
+t.test('failing to renew the lock logs one warning and does not stop the server', async t => {
   const directory = unprivilegedDirectory(t)
   const path = join(directory, 'lock')
   const { lock, lost, warnings } = lockOf(directory)
@@ -261,7 +270,7 @@ t.test('a lock that can not be renewed causes one warning, and does not end the 
   await until(() => renewals() > before)
   t.same(lost, [])
   t.equal(warnings.length, 1)
-  t.match(warnings[0], /cannot be renewed/)
+  t.match(warnings[0], /failed to renew the directory lock/)
   await lock.release()
   await lock.release()
 })

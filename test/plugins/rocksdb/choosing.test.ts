@@ -17,7 +17,7 @@ const NODE_20: Runtime = {
   platform: 'linux',
   arch: 'x64',
   libc: 'glibc',
-  processor: 'a processor'
+  processor: 'a CPU'
 }
 const NODE_24: Runtime = { ...NODE_20, nodeVersion: '24.21.0' }
 
@@ -81,7 +81,7 @@ const chosen = async (world: World): Promise<string> => (await choose(world)).in
 
 t.test('one of the installed bindings is chosen', async t => {
   await t.test(
-    'the first binding that works is chosen, and the reasons against the others are reported',
+    'the first working binding is chosen, and the reasons for skipping the others are reported',
     async t => {
       t.equal(await chosen({}), 'rocksdb')
       t.equal(await chosen({ broken: { rocksdb: 'it aborts' } }), 'harperfast')
@@ -102,23 +102,24 @@ t.test('one of the installed bindings is chosen', async t => {
   })
 
   await t.test(
-    'a newer engine of the same family may open the store, but not an older one or another family',
+    'a newer engine of the same family can open the store, but an older one or another family cannot',
     async t => {
       t.equal(await chosen({ marker: markerOf('rocksdb'), broken: { rocksdb: 'it aborts' } }), 'harperfast')
       await t.rejects(choose({ marker: markerOf('harperfast'), missing: ['harperfast'] }), {
         message:
-          /^No storage engine may open \/data\/state, which harperfast 2\.15\.0 wrote, with Node 24.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 11\.13\.2 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) destroys what harperfast/
+          /^No storage engine can open \/data\/state, which was written by harperfast 2\.15\.0, with Node 24.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 11\.13\.2 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) destroys what harperfast/
       })
       await t.rejects(choose({ marker: markerOf('classic-level'), missing: ['classic-level'] }), {
-        message: /destroys what classic-level 3\.0\.0 wrote.*Run a Node version for which classic-level works/
+        message:
+          /would destroy data written by classic-level 3\.0\.0.*run a Node version that classic-level supports/
       })
       await t.rejects(choose({ marker: markerOf('rocksdb'), setting: 'classic-level' }), {
-        message: /destroys/
+        message: /would destroy/
       })
     }
   )
 
-  await t.test('only harperfast opens a directory of the retired binding nxtedition', async t => {
+  await t.test('only harperfast can open a directory written by the retired nxtedition binding', async t => {
     const directory = await temporaryDirectory(t)
     const written = { binding: 'nxtedition', bindingVersion: '12.2.12', engineVersion: '9.7.4' } as const
     const fs = new NodeFileSystem()
@@ -126,11 +127,11 @@ t.test('one of the installed bindings is chosen', async t => {
     const marker = (await readMarker(fs, directory))!
     t.equal(await chosen({ marker }), 'harperfast')
     await t.rejects(choose({ marker, missing: ['harperfast'] }), {
-      message: /which nxtedition 12\.2\.12 wrote.*with Node 22\.18 or later it opens/
+      message: /written by nxtedition 12\.2\.12.*on Node 22\.18 or later it can open/
     })
   })
 
-  await t.test('an older release of the same binding is refused', async t => {
+  await t.test('an older release of the same binding is rejected', async t => {
     const older = installed('harperfast', { version: '2.14.0', engineVersion: '11.12.0' })
     await t.rejects(choose({ marker: markerOf('harperfast'), found: [older] }), {
       message: /@harperfast\/rocksdb-js 2\.14\.0 \(RocksDB 11\.12\.0\) is older than/
@@ -138,7 +139,7 @@ t.test('one of the installed bindings is chosen', async t => {
   })
 
   await t.test(
-    'if the version of the engine is unknown, only the same binding in the same or a newer release is used',
+    'if the engine version is unknown, only the same or a newer release of the same binding is used',
     async t => {
       const stripped = { engineVersion: undefined }
       const marker = markerOf('rocksdb', stripped)
@@ -146,26 +147,30 @@ t.test('one of the installed bindings is chosen', async t => {
       t.equal(await chosen(world), 'rocksdb')
       await t.rejects(choose({ ...world, broken: { rocksdb: 'it aborts' } }), {
         message:
-          /it is not known whether @harperfast\/rocksdb-js 2\.15\.0 \(RocksDB\) can read what rocksdb 5\.2\.1 wrote/
+          /@harperfast\/rocksdb-js 2\.15\.0 \(RocksDB\) may not be able to read data written by rocksdb 5\.2\.1/
       })
     }
   )
 
-  await t.test('a configured binding is used, or refused with a reason, but never replaced', async t => {
-    t.equal(await chosen({ setting: 'classic-level' }), 'classic-level')
-    await t.rejects(choose({ setting: 'rocksdb', broken: { rocksdb: 'it aborts' } }), {
-      message:
-        'myelin.storage.engine=rocksdb does not work with Node 24.21.0 on linux-x64 (glibc) (rocksdb: it aborts). Set myelin.storage.engine=auto, or run a Node version that it supports'
-    })
-    await t.rejects(choose({ setting: 'harperfast', missing: ['harperfast'] }), {
-      message: /is not installed/
-    })
-    await t.rejects(choose({ setting: 'lmdb' }), {
-      message: 'myelin.storage.engine=lmdb is not known: set auto, rocksdb, harperfast, classic-level'
-    })
-  })
+  await t.test(
+    'a configured binding is either used or rejected with a reason, but never substituted',
+    async t => {
+      t.equal(await chosen({ setting: 'classic-level' }), 'classic-level')
+      await t.rejects(choose({ setting: 'rocksdb', broken: { rocksdb: 'it aborts' } }), {
+        message:
+          'myelin.storage.engine=rocksdb does not work with Node 24.21.0 on linux-x64 (glibc) (rocksdb: it aborts). Set myelin.storage.engine=auto, or run a Node version that this engine supports'
+      })
+      await t.rejects(choose({ setting: 'harperfast', missing: ['harperfast'] }), {
+        message: /is not installed/
+      })
+      await t.rejects(choose({ setting: 'lmdb' }), {
+        message:
+          'myelin.storage.engine=lmdb is not a known engine: use one of auto, rocksdb, harperfast, classic-level'
+      })
+    }
+  )
 
-  await t.test('when no binding works, the error has each reason and what to install', async t => {
+  await t.test('when no binding works, the error lists each reason and what to install', async t => {
     await t.rejects(choose({ missing: ['rocksdb', 'harperfast', 'classic-level'] }), {
       message:
         /^No storage engine works with Node 24.*Install one of the packages rocksdb, @harperfast\/rocksdb-js, classic-level$/
@@ -188,7 +193,7 @@ t.test('bindings are verified before use', async t => {
   }
 
   await t.test(
-    'the prebuilt binding of rocksdb is accepted on Node 20 and refused on 22 and later, without a trial',
+    'the prebuilt rocksdb binary is accepted on Node 20 and rejected on 22 and later, without a probe',
     async t => {
       t.strictSame(await verify('rocksdb', NODE_20), [true, 0])
       for (const nodeVersion of ['22.1.0', '24.21.0', '26.0.0']) {
@@ -197,12 +202,12 @@ t.test('bindings are verified before use', async t => {
     }
   )
 
-  await t.test('harperfast is tried out only on the Node versions that it supports', async t => {
+  await t.test('harperfast is probed only on the Node versions that it supports', async t => {
     t.strictSame(await verify('harperfast', { ...NODE_20, nodeVersion: '22.17.1' }), [false, 0])
     t.strictSame(await verify('harperfast', NODE_24), [true, 1])
   })
 
-  await t.test('all other bindings are tried out', async t => {
+  await t.test('all other bindings are probed', async t => {
     t.strictSame(await verify('rocksdb', NODE_24, { isPrebuilt: false }), [true, 1])
     t.strictSame(await verify('rocksdb', { ...NODE_20, libc: 'musl' }), [true, 1])
     t.strictSame(await verify('rocksdb', { ...NODE_20, arch: 'arm64' }), [true, 1])
@@ -211,12 +216,12 @@ t.test('bindings are verified before use', async t => {
   })
 })
 
-t.test('results of trials are remembered', async t => {
+t.test('probe results are cached', async t => {
   const file = join(await temporaryDirectory(t), 'deep', 'bindings.json')
   const works: Verdict = { works: true, isFinal: true }
-  const crashes: Verdict = { works: false, why: 'it ended a trial process with SIGILL', isFinal: true }
+  const crashes: Verdict = { works: false, why: 'it crashed the probe with SIGILL', isFinal: true }
 
-  await t.test('a result is valid for the same Node, processor and package only', async t => {
+  await t.test('a result applies only to the same Node version, CPU and package', async t => {
     const cache = new VerdictCache(file, NODE_24)
     await cache.remember(installed('harperfast'), works)
     await cache.remember(installed('rocksdb'), crashes)
@@ -235,13 +240,13 @@ t.test('results of trials are remembered', async t => {
     }
   })
 
-  await t.test('a result that may change is not remembered', async t => {
+  await t.test('a result that may change is not cached', async t => {
     const cache = new VerdictCache(file, NODE_20)
     await cache.remember(installed('harperfast'), { works: false, why: 'no space left', isFinal: false })
     t.equal(await cache.find(installed('harperfast')), undefined)
   })
 
-  await t.test('the number of remembered results is limited', async t => {
+  await t.test('the number of cached results is limited', async t => {
     for (let i = 0; i < 40; i++) {
       await new VerdictCache(file, { ...NODE_20, nodeVersion: `20.0.${i}` }).remember(
         installed('rocksdb'),
@@ -251,7 +256,7 @@ t.test('results of trials are remembered', async t => {
     t.equal(Object.keys(JSON.parse(await readFile(file, 'utf8')) as object).length, 32)
   })
 
-  await t.test('an unreadable file counts as empty', async t => {
+  await t.test('an unreadable cache file is treated as empty', async t => {
     for (const text of ['{', 'null', '7']) {
       await writeFile(file, text)
       const cache = new VerdictCache(file, NODE_20)
@@ -261,7 +266,7 @@ t.test('results of trials are remembered', async t => {
     }
   })
 
-  await t.test('a file that can not be written only costs another trial', async t => {
+  await t.test('an unwritable cache file merely causes another probe', async t => {
     const inTheWay = join(await temporaryDirectory(t), 'file')
     await writeFile(inTheWay, '')
     const cache = new VerdictCache(join(inTheWay, 'bindings.json'), NODE_20)
@@ -270,12 +275,12 @@ t.test('results of trials are remembered', async t => {
   })
 })
 
-/** The test runner adds options of its own to every child process, so the test of clean options can not run below it. */
+/** The test runner adds its own options to every child process, so the test for clean options cannot run under it. */
 const recorded = Object.keys(process.env).some(name => name.startsWith('_TAPJS_PROCESSINFO'))
-  ? 'not run below the runner: run this file by itself'
+  ? 'cannot run under the test runner: run this file on its own'
   : false
 
-t.test('a binding is tried out in a child process', async t => {
+t.test('a binding is probed in a child process', async t => {
   const directory = await temporaryDirectory(t)
   const libraries = join(directory, 'libraries')
   await mkdir(libraries)
@@ -288,46 +293,49 @@ t.test('a binding is tried out in a child process', async t => {
   await t.test('a library that aborts its process is reported with a final result', async t => {
     t.match(await tryLibrary('process.abort()'), {
       works: false,
-      why: /^it ended a trial process with SIGABRT/,
+      why: /^it crashed the probe with SIGABRT/,
       isFinal: true
     })
   })
 
-  await t.test('a library that does not load is reported with its error and a final result', async t => {
+  await t.test('a library that fails to load is reported with its error and a final result', async t => {
     t.match(await tryLibrary('throw new Error("GLIBC_2.34 not found")'), {
       works: false,
-      why: 'it does not load: GLIBC_2.34 not found',
+      why: 'it failed to load: GLIBC_2.34 not found',
       isFinal: true
     })
   })
 
-  await t.test('a library that fails in use is reported, and may work next time', async t => {
+  await t.test('a library that fails during use is reported with a result that is not final', async t => {
     const source =
       'exports.ClassicLevel = class { async open() { throw new Error("No space left on device") } }'
     t.match(await tryLibrary(source), {
       works: false,
-      why: 'it failed in a trial: No space left on device',
+      why: 'the probe failed: No space left on device',
       isFinal: false
     })
   })
 
-  await t.test('a library that returns wrong data does not work', async t => {
+  await t.test('a library that returns wrong data is reported as not working', async t => {
     const source = `exports.ClassicLevel = class {
       async open() {}
       batch() { return { put() {}, async write() {} } }
       async getMany() { return [undefined] }
     }`
-    t.match(await tryLibrary(source), { works: false, why: /does not give back what it was given/ })
+    t.match(await tryLibrary(source), {
+      works: false,
+      why: /the value read back differs from the value written/
+    })
   })
 
   await t.test(
-    'options for the server do not reach the child process, and no files remain',
+    "the server's options do not reach the child process, and no files are left behind",
     { skip: recorded },
     async t => {
       const before = process.env.NODE_OPTIONS
       process.env.NODE_OPTIONS = '--require=/does/not/exist.js'
       try {
-        t.match(await tryLibrary('throw new Error("reached")'), { why: 'it does not load: reached' })
+        t.match(await tryLibrary('throw new Error("reached")'), { why: 'it failed to load: reached' })
       } finally {
         if (before === undefined) delete process.env.NODE_OPTIONS
         else process.env.NODE_OPTIONS = before

@@ -7,13 +7,13 @@ import { storeIn, temporaryDirectory, whyNot } from './support/state-stores.js'
 
 const ENGINE = 'classic-level'
 const ROWS = { gte: Buffer.from([1]), lt: Buffer.from([2]) }
-/** This many batches fill a write buffer. With the next one the engine begins a new log. */
+/** This many batches fill a memtable, so the next one makes the engine start a new log file. */
 const BATCHES = 8
 const BATCH_BYTES = 1024 * 1024
 
 await testEngine(t, ENGINE)
 
-t.test('a synced batch also makes earlier batches durable, even those in an older log', async t => {
+t.test('an fsynced batch also makes earlier batches durable, even those in an older log file', async t => {
   const reason = await whyNot(t, ENGINE)
   if (reason !== undefined) return t.pass(reason, { skip: reason })
   const directory = await temporaryDirectory(t)
@@ -38,7 +38,7 @@ t.test('a synced batch also makes earlier batches durable, even those in an olde
   )
 })
 
-/** Copies the store as after a power cut: LevelDB syncs tables and its newest log, but the content of older logs may be lost. */
+/** Copies the store as a power failure would leave it: LevelDB fsyncs tables and its newest log, but older logs may be lost. */
 async function afterPowerCut(t: Test, directory: string): Promise<string> {
   const survivor = await temporaryDirectory(t)
   cpSync(directory, survivor, { recursive: true })

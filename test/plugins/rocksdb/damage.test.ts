@@ -22,16 +22,16 @@ for (const { name } of BINDINGS.filter(({ name }) => name === (process.argv[2] ?
   t.test(name, async t => {
     const reason = await whyNot(t, name)
     if (reason !== undefined) return t.pass(reason, { skip: reason })
-    await t.test('the chain of checkpoints finds damage in the log that the engine misses', t =>
+    await t.test('the checkpoint chain detects corruption in the write-ahead log that the engine misses', t =>
       testDamagedLog(t, name)
     )
-    await t.test('a damaged table never returns a wrong value', t => testDamagedTable(t, name))
+    await t.test('a corrupt table never returns a wrong value', t => testDamagedTable(t, name))
   })
 }
 
 /**
- * An engine with a damaged log may lose synced batches without an error. The chain of checkpoints either reports that, or the store has
- * exactly the content of the checkpoint that the chain names.
+ * An engine with a corrupt write-ahead log may silently lose fsynced batches. Either the checkpoint chain reports that, or the store has
+ * exactly the content of the chain's newest checkpoint.
  */
 async function testDamagedLog(t: Test, engine: BindingName): Promise<void> {
   const original = await temporaryDirectory(t)
@@ -43,19 +43,22 @@ async function testDamagedLog(t: Test, engine: BindingName): Promise<void> {
     t.comment(`${engine}, ${what}: ${inWords(findings)}`)
     t.ok(
       findings !== undefined && findings.wrongValues === 0,
-      'the child ends normally, without a wrong value'
+      'the child exits normally and reads no wrong value'
     )
     if (findings?.openFailure !== undefined) continue
-    t.ok(findings!.rows < BATCHES, 'the store opens without an error, and confirmed batches are missing')
+    t.ok(
+      findings!.rows < BATCHES,
+      'the store opens without an error, although acknowledged batches are missing'
+    )
     if (typeof findings!.checkpoint === 'number') {
       t.strictSame([findings!.isBeginning, findings!.rows], [true, findings!.checkpoint])
     } else {
-      t.match(findings!.checkpoint, /is damaged/)
+      t.match(findings!.checkpoint, /is corrupt/)
     }
   }
 }
 
-/** `rocksdb` 5 iterates without verifying blocks, but with assertions. It may abort the process, but returns no wrong value. */
+/** `rocksdb` 5 does not verify blocks while iterating, but has assertions. It may abort the process, but never returns a wrong value. */
 async function testDamagedTable(t: Test, engine: BindingName): Promise<void> {
   const original = await temporaryDirectory(t)
   t.equal((await child('write-tables', original, engine)).code, 0)
@@ -69,7 +72,7 @@ async function testDamagedTable(t: Test, engine: BindingName): Promise<void> {
         t.strictSame([engine, signal], ['rocksdb', 'SIGABRT'])
       } else {
         t.equal(findings.wrongValues, 0)
-        t.ok(findings.damageReports > 0, 'the damage is reported')
+        t.ok(findings.damageReports > 0, 'the corruption is reported')
       }
     }
   }
@@ -120,7 +123,7 @@ function child(command: string, directory: string, engine: string): Promise<Outc
 }
 
 function inWords(findings: Findings | undefined): string {
-  if (findings === undefined) return 'it ended without an answer'
+  if (findings === undefined) return 'exited without a result'
   if (findings.openFailure !== undefined) return findings.openFailure
   const { rows, isBeginning, checkpoint, damageReports } = findings
   return `opens; ${rows} rows${isBeginning ? '' : ' with a hole'}; ${damageReports} reports; chain: ${checkpoint}`

@@ -4,7 +4,7 @@ import { openValue, sealValue } from '../../../plugins/rocksdb/value-seal.js'
 import { StorageBusyError, StorageDamagedError, StoreClosedError } from '../../../src/storage/index.js'
 import { fixture, MIB, put, ROWS } from './support/engine-store-fixture.js'
 
-t.test('a value that is truncated, changed or under the wrong key is rejected', async t => {
+t.test('a value that is truncated, modified or stored under the wrong key is rejected', async t => {
   const [key, value] = [Buffer.from('key'), Buffer.from('value')]
   const sealed = sealValue(key, value)
   t.ok(openValue(key, sealed)?.equals(value))
@@ -18,30 +18,27 @@ t.test('a value that is truncated, changed or under the wrong key is rejected', 
   }
 })
 
-t.test(
-  'a value that does not match its checksum is reported with place and remedy, by get and by iterate',
-  async t => {
-    const { store, memory } = fixture(t)
-    await store.open()
-    await put(store, 'row')
-    const batch = memory.batch()
-    batch.put(Buffer.from('row'), Buffer.from('xABCD'))
-    await batch.write({ sync: true })
-    const words = {
-      message: /\/data\/state is damaged: the value of key 726f77 does not fit.*Restore the directory/
-    }
-    await t.rejects(store.get(Buffer.from('row')), words)
-    await t.rejects(async () => {
-      for await (const _entry of store.iterate(ROWS));
-    }, StorageDamagedError)
-    t.equal(store.openIterations, 0)
+t.test('get and iterate report a checksum mismatch with its location and a remedy', async t => {
+  const { store, memory } = fixture(t)
+  await store.open()
+  await put(store, 'row')
+  const batch = memory.batch()
+  batch.put(Buffer.from('row'), Buffer.from('xABCD'))
+  await batch.write({ sync: true })
+  const words = {
+    message: /\/data\/state is corrupt: the value of key 726f77 does not match.*Restore the directory/
   }
-)
+  await t.rejects(store.get(Buffer.from('row')), words)
+  await t.rejects(async () => {
+    for await (const _entry of store.iterate(ROWS));
+  }, StorageDamagedError)
+  t.equal(store.openIterations, 0)
+})
 
-t.test('an empty key, or one over the size limit, is refused', async t => {
+t.test('an empty or oversized key is rejected', async t => {
   const { store } = fixture(t)
   await store.open()
-  const words = { message: /A key of the key-value store has at least one byte/ }
+  const words = { message: /A key in the key-value store must not be empty/ }
   await t.rejects(store.get(Buffer.alloc(0)), words)
   await t.rejects(store.getMany([Buffer.from('a'), Buffer.alloc(0)]), words)
   const batch = store.batch()
@@ -50,7 +47,7 @@ t.test('an empty key, or one over the size limit, is refused', async t => {
   t.equal(batch.length, 0)
 })
 
-t.test('a batch is refused when too many others wait', async t => {
+t.test('a batch is rejected when the write queue is full', async t => {
   const { store, engines } = fixture(t, { waitingWritesMax: 2 })
   await store.open()
   let release = (): void => {}
@@ -64,28 +61,28 @@ t.test('a batch is refused when too many others wait', async t => {
   await put(store, 'c')
 })
 
-t.test('an iteration is refused when too many others are open', async t => {
+t.test('an iterator is rejected when too many are open', async t => {
   const { store } = fixture(t, { iterationsMax: 2 })
   await store.open()
   const open = [store.iterate(ROWS), store.iterate(ROWS)]
-  t.throws(() => store.iterate(ROWS), { message: /has 2 iterations open.*read each iteration to its end/ })
+  t.throws(() => store.iterate(ROWS), { message: /limit of 2 open iterators: read each iterator to the end/ })
   for (const iteration of open) for await (const _entry of iteration);
   for await (const _entry of store.iterate(ROWS));
   t.equal(store.openIterations, 0)
 })
 
-t.test('a batch over the size limit is refused with a reason', async t => {
+t.test('an oversized batch is rejected with a clear error', async t => {
   const { store } = fixture(t, { batchBytesMax: 100 })
   await store.open()
   const batch = store.batch()
   batch.put(Buffer.from('a'), Buffer.alloc(90))
   t.throws(() => batch.put(Buffer.from('b'), Buffer.alloc(10)), {
-    message: /at most 100 bytes: write more, smaller/
+    message: /must not exceed 100 bytes: split it into smaller batches/
   })
   await batch.write({ sync: true })
 })
 
-t.test('a batch with a checkpoint may have hundreds of megabytes', async t => {
+t.test('a checkpoint batch can be hundreds of megabytes in size', async t => {
   const { store } = fixture(t)
   await store.open()
   const batch = store.batch()
@@ -95,7 +92,7 @@ t.test('a batch with a checkpoint may have hundreds of megabytes', async t => {
   batch.discard()
 })
 
-t.test('the first page of an iteration is small, and later pages are limited', async t => {
+t.test("an iterator's first page is small, and later pages are bounded", async t => {
   const { store, engines } = fixture(t)
   await store.open()
   const batch = store.batch()
@@ -106,7 +103,7 @@ t.test('the first page of an iteration is small, and later pages are limited', a
   t.strictSame([count, engines[0]!.entriesAsked], [1200, [16, 512, 512, 512, 512]])
 })
 
-t.test('closing waits for batches and closes iterations before the engine', async t => {
+t.test('closing waits for batches and closes iterators before the engine', async t => {
   const { store, engines } = fixture(t)
   await store.open()
   let release = (): void => {}
@@ -123,7 +120,7 @@ t.test('closing waits for batches and closes iterations before the engine', asyn
   t.strictSame([engines[0]!.isClosed, engines[0]!.openIterators, engines[0]!.writes], [true, 0, 2])
 })
 
-t.test('an error of the engine while closing is reported, and the store is closed anyway', async t => {
+t.test('an engine error during close is reported, and the store is closed anyway', async t => {
   const { store, engines } = fixture(t)
   await store.open()
   engines[0]!.closeError = new Error('IO error: odd')
@@ -152,7 +149,7 @@ t.test('a store that failed to open can be opened later', async t => {
   await put(store, 'a')
 })
 
-t.test('errors of engines are translated, and name the directory', async t => {
+t.test('engine errors are translated and name the directory', async t => {
   const { store, engines } = fixture(t)
   await store.open()
   const cases: [Error, object][] = [
@@ -160,11 +157,11 @@ t.test('errors of engines are translated, and name the directory', async t => {
     [Object.assign(new Error('odd'), { code: 'LEVEL_CORRUPTION' }), { name: 'StorageDamagedError' }],
     [
       new Error('Database is not open', { cause: Object.assign(new Error('x'), { code: 'LEVEL_LOCKED' }) }),
-      { message: /used by another process/ }
+      { message: /in use by another process/ }
     ],
     [
       new Error('IO error: While lock file: /data/state/LOCK: Resource temporarily unavailable'),
-      { message: /used by another process/ }
+      { message: /in use by another process/ }
     ],
     [
       Object.assign(new Error('IO error: /a/lock/5.ldb: No space left on device'), {
@@ -181,7 +178,7 @@ t.test('errors of engines are translated, and name the directory', async t => {
   }
 })
 
-t.test('reads, batches and iterations are counted', async t => {
+t.test('reads, batches and iterators are counted', async t => {
   const { store } = fixture(t)
   await store.open()
   await put(store, 'a')

@@ -4,7 +4,7 @@ import { StorageFullError } from '../../../src/storage/index.js'
 import { eventually, fixture, MIB, put, ROWS } from './support/engine-store-fixture.js'
 import { FULL } from './support/fake-engine.js'
 
-t.test('a full disk is reported, and stops changes but not reads', async t => {
+t.test('a full disk is reported, and stops writes but not reads', async t => {
   const { store, engines, disk } = fixture(t)
   await store.open()
   await put(store, 'row')
@@ -13,14 +13,14 @@ t.test('a full disk is reported, and stops changes but not reads', async t => {
   await t.rejects(put(store, 'row2'), StorageFullError)
   await t.rejects(() => put(store, 'row3'), {
     name: 'StorageFullError',
-    message: /\/data\/state is full: free some/
+    message: /\/data\/state is full: free up some/
   })
   t.equal((await store.get(Buffer.from('row')))?.toString(), 'x')
   t.match(await stateStoreHealth(store).check(), { status: 'WARN', details: { error: /is full/ } })
   t.strictSame([store.stats.failedWrites, engines.length], [1, 1])
 })
 
-t.test('after a failed batch, no waiting batch reaches the engine', async t => {
+t.test('after a failed batch, no queued batch reaches the engine', async t => {
   const { store, engines, disk } = fixture(t)
   await store.open()
   disk.freeBytes = 0
@@ -39,7 +39,7 @@ t.test('after a failed batch, no waiting batch reaches the engine', async t => {
   t.equal(engines[0]!.writes, 0)
 })
 
-t.test('when there is space again, the engine is reopened and accepts changes', async t => {
+t.test('once there is space again, the engine is reopened and accepts writes', async t => {
   const { store, engines, disk } = fixture(t)
   await store.open()
   await put(store, 'row')
@@ -55,12 +55,12 @@ t.test('when there is space again, the engine is reopened and accepts changes', 
   await eventually(() => store.writeFailure === undefined)
   await put(store, 'row2')
   t.strictSame([engines.length, engines[0]!.isClosed, store.stats.reopenings], [2, true, 1])
-  await t.rejects(old.write({ sync: true }), { name: 'StorageFullError', message: /begin again/ })
-  await t.rejects(walking.next(), { message: /was opened again after a full disk: begin again/ })
+  await t.rejects(old.write({ sync: true }), { name: 'StorageFullError', message: /retry with a new batch/ })
+  await t.rejects(walking.next(), { message: /was reopened after its disk was full: retry/ })
   t.match(await stateStoreHealth(store).check(), { status: 'UP' })
 })
 
-t.test('calls wait while the engine is reopened', async t => {
+t.test('calls wait while the engine is being reopened', async t => {
   const { store, engines } = fixture(t)
   await store.open()
   await put(store, 'row')
@@ -76,12 +76,12 @@ t.test('calls wait while the engine is reopened', async t => {
   t.strictSame([value?.toString(), seen, engines.length], ['x', ['row'], 2])
 })
 
-t.test('a failed reopening is repeated later, and calls get the reason meanwhile', async t => {
+t.test('a failed reopening is retried later, and calls fail with the reason in the meantime', async t => {
   const { store, engines, disk } = fixture(t)
   await store.open()
   engines[0]!.writeError = new Error(FULL)
   await t.rejects(put(store, 'row'), StorageFullError)
-  disk.openError = new StorageFullError('still no room')
+  disk.openError = new StorageFullError('still no space')
   t.throws(() => store.batch(), StorageFullError)
   await eventually(() => engines[0]!.isClosed && store.info.engine === 'not open')
   await t.rejects(store.get(Buffer.from('row')))

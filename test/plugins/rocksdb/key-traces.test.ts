@@ -13,7 +13,7 @@ async function keysOf(iteration: AsyncIterable<readonly [Buffer, Buffer]>): Prom
 const turn = () => new Promise(resolve => setImmediate(resolve))
 
 t.test(
-  'the engine is reopened when the open iterations have ended, and later calls keep their order',
+  'eraseKeyTraces reopens the engine once all iterators are closed, and later calls keep their order',
   async t => {
     const { store, engines } = fixture(t, { drainMs: 600_000 })
     await store.open()
@@ -24,12 +24,12 @@ t.test(
     const before = store.iterate(ROWS)
     const unread = store.iterate(ROWS)[Symbol.asyncIterator]()
     const writing = put(store, 'row-2')
-    t.equal(String(await store.get(Buffer.from('row-1'))), 'x', 'single reads go on')
+    t.equal(String(await store.get(Buffer.from('row-1'))), 'x', 'point reads continue')
     t.equal(engines.length, 1)
     t.same(await keysOf(open), ['row-1'])
     t.ok(await erasing)
     await writing
-    t.same(await keysOf(before), ['row-1'], 'an iteration shows the data as of its call')
+    t.same(await keysOf(before), ['row-1'], 'an iterator sees a snapshot from the time of the call')
     t.same(await keysOf(store.iterate(ROWS)), ['row-1', 'row-2'])
     await unread.return!()
     t.equal(store.openIterations, 0)
@@ -43,29 +43,32 @@ t.test(
   }
 )
 
-t.test('a long iteration, an open batch or a nearly full disk postpones it, and no call fails', async t => {
-  const { store, engines, disk } = fixture(t, { drainMs: 1 })
-  await store.open()
-  const open = store.iterate(ROWS)
-  const erasing = store.eraseKeyTraces()
-  await turn()
-  const writing = put(store, 'row-1')
-  t.notOk(await erasing)
-  await writing
-  t.same(await keysOf(open), [])
-  const batch = store.batch()
-  t.notOk(await store.eraseKeyTraces())
-  batch.discard()
-  disk.freeBytes = MIB
-  t.notOk(await store.eraseKeyTraces())
-  t.equal(engines.length, 1)
-  disk.freeBytes = 1024 * MIB
-  t.ok(await store.eraseKeyTraces())
-  t.same(await keysOf(store.iterate(ROWS)), ['row-1'])
-})
+t.test(
+  'a long-lived iterator, an open batch or a nearly full disk postpones eraseKeyTraces, and no call fails',
+  async t => {
+    const { store, engines, disk } = fixture(t, { drainMs: 1 })
+    await store.open()
+    const open = store.iterate(ROWS)
+    const erasing = store.eraseKeyTraces()
+    await turn()
+    const writing = put(store, 'row-1')
+    t.notOk(await erasing)
+    await writing
+    t.same(await keysOf(open), [])
+    const batch = store.batch()
+    t.notOk(await store.eraseKeyTraces())
+    batch.discard()
+    disk.freeBytes = MIB
+    t.notOk(await store.eraseKeyTraces())
+    t.equal(engines.length, 1)
+    disk.freeBytes = 1024 * MIB
+    t.ok(await store.eraseKeyTraces())
+    t.same(await keysOf(store.iterate(ROWS)), ['row-1'])
+  }
+)
 
 t.test(
-  'if the disk fills up while the engine is closed, the store recovers as after a failed write',
+  'if the disk fills up while the engine is closed, the store recovers as it does after a failed write',
   async t => {
     const { store, disk } = fixture(t)
     await store.open()
@@ -79,7 +82,7 @@ t.test(
   }
 )
 
-t.test('a compaction postpones it, because all calls would have to wait for its end', async t => {
+t.test('a compaction postpones eraseKeyTraces, because all calls would have to wait for it', async t => {
   const { store, engines } = fixture(t, { drainMs: 600_000 })
   await store.open()
   const slow = new Gate()
@@ -89,7 +92,7 @@ t.test('a compaction postpones it, because all calls would have to wait for its 
   await turn()
   const compacting = store.compact(ROWS)
   await keysOf(open)
-  t.notOk(await erasing, 'also one that begins while the iterations drain')
+  t.notOk(await erasing, 'so does a compaction that starts while the iterators drain')
   t.notOk(await store.eraseKeyTraces())
   await put(store, 'row-1')
   slow.open()
@@ -97,7 +100,7 @@ t.test('a compaction postpones it, because all calls would have to wait for its 
   t.ok(await store.eraseKeyTraces())
 })
 
-t.test('an engine that does not open at once gets ten attempts', async t => {
+t.test('reopening the engine is attempted up to ten times', async t => {
   const { store, disk } = fixture(t)
   await store.open()
   const error = new Error('Too many open files')

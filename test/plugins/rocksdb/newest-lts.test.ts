@@ -23,7 +23,7 @@ if (skip !== false) t.comment(skip)
 const hasHarperfast = findInstalled(bindingNamed('harperfast')!) !== undefined
 const skipHarperfast = skip || (!hasHarperfast && 'SKIPPED: run npm ci with Node 22.18 or later')
 
-t.test('the other Node has version 22 or later', { skip }, async t => {
+t.test('the newer Node is version 22 or later', { skip }, async t => {
   const { stdout } = await promisify(execFile)(node!, ['--version'], { env: cleanEnvironment() })
   t.comment(`runs with ${stdout.trim()}`)
   t.ok(Number(/^v(\d+)/.exec(stdout)?.[1]) >= 22)
@@ -37,7 +37,7 @@ for (const name of ['harperfast', 'classic-level', 'rocksdb', 'choosing', 'openi
   })
 }
 
-t.test('on the newer Node, auto finds a working binding without a crash', { skip }, async t => {
+t.test('on the newer Node, auto selects a working binding without crashing', { skip }, async t => {
   const directory = await temporaryDirectory(t)
   for (const start of ['first', 'second']) {
     const { code, signal, output } = await run([openChild, directory, 'auto'])
@@ -46,20 +46,20 @@ t.test('on the newer Node, auto finds a working binding without a crash', { skip
   }
 })
 
-t.test('on the newer Node, a configured binding that does not work is refused', { skip }, async t => {
+t.test('on the newer Node, a configured binding that does not work is rejected', { skip }, async t => {
   const { code, output } = await run([openChild, await temporaryDirectory(t), 'rocksdb'])
   t.equal(code, 1)
   t.match(output, /^refused: myelin\.storage\.engine=rocksdb does not work with Node 2\d/)
 })
 
-t.test('harperfast passes the tests with damaged files', { skip: skipHarperfast }, async t => {
+t.test('harperfast passes the corruption tests', { skip: skipHarperfast }, async t => {
   const { code, output } = await run([join(here, 'damage.test.js'), 'harperfast'])
   t.equal(code, 0)
   t.match(output, /harperfast, a zeroed page at/)
 })
 
 t.test(
-  'harperfast reads the tables and the log of a killed rocksdb, with no way back',
+  'harperfast reads the tables and the log of a killed rocksdb process, and the upgrade is irreversible',
   { skip: skipHarperfast },
   async t => {
     const reason = await whyNot(t, 'rocksdb')
@@ -82,7 +82,7 @@ t.test('the server starts on the newer Node, and keeps its state', { skip }, asy
   const first = await ServerProcess.start({ node: node! })
   t.teardown(() => first.remove())
   t.equal(await first.stop(), 0)
-  t.notMatch(first.output, /aborts the process/, 'the log has no reasons against other engines')
+  t.notMatch(first.output, /aborts the process/, 'the log does not mention why other engines were skipped')
   const second = await ServerProcess.start({ node: node!, directory: first.directory, standalone: false })
   const contexts = (await (await fetch(`${second.url}/v1/public/context`)).json()) as { context: string }[]
   t.same(contexts.map(({ context }) => context).sort(), ['_admin', 'default'])
@@ -109,7 +109,7 @@ function run(args: readonly string[], executable = node!): Promise<Outcome> {
   })
 }
 
-/** Removes the options of the test runner, because its loaders are for the Node version that runs the test. */
+/** Removes the test runner's options, because its loaders are specific to the Node version that runs the test. */
 function cleanEnvironment(): NodeJS.ProcessEnv {
   return { ...process.env, NODE_OPTIONS: '', TAP_CHILD_ID: '' }
 }

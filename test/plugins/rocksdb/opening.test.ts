@@ -17,7 +17,7 @@ async function put(store: KeyValueStore, key: string): Promise<void> {
   await batch.write({ sync: true })
 }
 
-/** A closed store with the key `a`. */
+/** Creates a closed store that contains the key `a`, and returns its directory. */
 async function filledDirectory(t: Test): Promise<string> {
   const directory = join(await temporaryDirectory(t), 'deep', 'state')
   const store = storeIn(directory, ENGINE)
@@ -62,14 +62,14 @@ t.test('a missing directory is created, with a marker that names its engine', { 
   t.strictSame((await readdir(directory)).sort(), ['bindings.json', 'db', 'store.json'])
 })
 
-t.test('engine files without a marker are refused, and not changed', { skip }, async t => {
+t.test('engine files without a marker are rejected and left unchanged', { skip }, async t => {
   const directory = await filledDirectory(t)
   const marker = await readFile(join(directory, 'store.json'))
   await rm(join(directory, 'store.json'))
   const before = await readdir(join(directory, 'db'))
   for (const engine of ['auto', 'rocksdb', ENGINE]) {
     await t.rejects(storeIn(directory, engine).open(), {
-      message: /holds files of a storage engine \(.*\) but no store\.json.*move the files away/
+      message: /contains storage engine files \(.*\) but no store\.json.*move them away/
     })
   }
   t.strictSame(await readdir(join(directory, 'db')), before)
@@ -77,7 +77,7 @@ t.test('engine files without a marker are refused, and not changed', { skip }, a
   t.ok(await hasA(directory))
 })
 
-t.test('engine files directly in the directory are refused, too', { skip }, async t => {
+t.test('engine files directly in the store directory are also rejected', { skip }, async t => {
   const directory = await filledDirectory(t)
   const other = await temporaryDirectory(t)
   await cp(join(directory, 'db'), other, { recursive: true })
@@ -90,7 +90,7 @@ class WithoutDirectorySync extends NodeFileSystem {
   }
 }
 
-t.test('on Windows the store opens without syncing directories', { skip }, async t => {
+t.test('on Windows, the store opens without fsyncing directories', { skip }, async t => {
   const directory = await temporaryDirectory(t)
   const fs = new WithoutDirectorySync()
   const store = stateStore({
@@ -107,12 +107,12 @@ t.test('on Windows the store opens without syncing directories', { skip }, async
   t.ok(await hasA(directory))
 })
 
-t.test('a file system that can not sync directories is refused before an engine is tried', async t => {
+t.test('a file system that cannot fsync directories is rejected before any engine is probed', async t => {
   const directory = await temporaryDirectory(t)
   const fs = new WithoutDirectorySync()
   const store = stateStore({ directory, engine: 'auto', createdBy: 'a test', fs, log: silentLogger })
   await t.rejects(store.open(), {
-    message: /cannot sync directories, which the state store needs: .*axoniq\.axonserver\.controldb-path/
+    message: /cannot fsync directories, which the state store requires: .*axoniq\.axonserver\.controldb-path/
   })
   t.same(await readdir(directory), [])
 })
@@ -127,20 +127,20 @@ t.test('files that no engine writes are ignored', { skip }, async t => {
 })
 
 t.test(
-  'the directory of another engine is refused with a reason before any native code is loaded',
+  "another engine's directory is rejected with a reason before any native code is loaded",
   { skip },
   async t => {
     const directory = await filledDirectory(t)
     await t.rejects(storeIn(directory, 'rocksdb').open(), {
       message:
-        /rocksdb: rocksdb 5\.\d+\.\d+ \(RocksDB 6\.\d+\.\d+\) destroys what classic-level 3\.\d+\.\d+ wrote/
+        /rocksdb: rocksdb 5\.\d+\.\d+ \(RocksDB 6\.\d+\.\d+\) would destroy data written by classic-level 3\.\d+\.\d+/
     })
     t.ok(await hasA(directory))
   }
 )
 
 t.test(
-  'a marker of a newer engine or another format is refused, and so is an unreadable one',
+  'a marker is rejected if it is unreadable, names a newer engine or has an unsupported format',
   { skip },
   async t => {
     const directory = await filledDirectory(t)
@@ -150,7 +150,8 @@ t.test(
     })
     await editMarker(directory, { format: 2 })
     await t.rejects(storeIn(directory, 'auto').open(), {
-      message: /has format 2 of the state store, and this release knows 1: start the release that wrote it/
+      message:
+        /uses state store format 2, but this release supports format 1: start the release that wrote it/
     })
     for (const changes of [
       { format: 1, family: 'lmdb' },
@@ -170,20 +171,24 @@ t.test(
   }
 )
 
-t.test('missing files under a marker are damage, not an empty store', { skip }, async t => {
-  const directory = await filledDirectory(t)
-  await rename(join(directory, 'db'), join(directory, 'elsewhere'))
-  await t.rejects(storeIn(directory, 'auto').open(), StorageDamagedError)
-  await mkdir(join(directory, 'db'))
-  await t.rejects(storeIn(directory, 'auto').open(), {
-    message: /classic-level keeps a store here, but its files are/
-  })
-  await rm(join(directory, 'db'), { recursive: true })
-  await rename(join(directory, 'elsewhere'), join(directory, 'db'))
-  t.ok(await hasA(directory))
-})
+t.test(
+  'a marker without engine files is reported as corruption, not treated as an empty store',
+  { skip },
+  async t => {
+    const directory = await filledDirectory(t)
+    await rename(join(directory, 'db'), join(directory, 'elsewhere'))
+    await t.rejects(storeIn(directory, 'auto').open(), StorageDamagedError)
+    await mkdir(join(directory, 'db'))
+    await t.rejects(storeIn(directory, 'auto').open(), {
+      message: /classic-level created a store here, but its files are/
+    })
+    await rm(join(directory, 'db'), { recursive: true })
+    await rename(join(directory, 'elsewhere'), join(directory, 'db'))
+    t.ok(await hasA(directory))
+  }
+)
 
-t.test('an interrupted first start is completed by the next start', { skip }, async t => {
+t.test('an interrupted first startup is completed by the next one', { skip }, async t => {
   const directory = await filledDirectory(t)
   await rm(join(directory, 'db'), { recursive: true })
   await editMarker(directory, { isInitialized: false })
@@ -195,7 +200,7 @@ t.test('an interrupted first start is completed by the next start', { skip }, as
 })
 
 t.test(
-  'only the first start tries the binding; a configured one that failed before is tried again',
+  'only the first startup probes the binding, but a configured binding that failed is probed again',
   async t => {
     if (skip !== false) return t.pass(skip, { skip })
     const directory = await filledDirectory(t)
@@ -203,8 +208,8 @@ t.test(
     const remembered = JSON.parse(await readFile(file, 'utf8')) as Record<string, object>
     const [key] = Object.keys(remembered)
     t.match(key, /^classic-level 3\.\d+\.\d+ prebuilt; node \d+/)
-    await writeFile(file, JSON.stringify({ [key!]: { works: false, why: 'it was told so' } }))
-    await t.rejects(storeIn(directory, 'auto').open(), { message: /classic-level: it was told so/ })
+    await writeFile(file, JSON.stringify({ [key!]: { works: false, why: 'a cached failure' } }))
+    await t.rejects(storeIn(directory, 'auto').open(), { message: /classic-level: a cached failure/ })
     t.ok(await hasA(directory, ENGINE))
     t.match(JSON.parse(await readFile(file, 'utf8')), { [key!]: { works: true } })
   }

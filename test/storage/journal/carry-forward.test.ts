@@ -9,7 +9,7 @@ const STUCK = 1
 const BUSY = 2
 const FILE_BYTES = 128 * 1024
 const SECRET = 'a secret'
-/** A log that fits into one record, and one that is carried in many pieces. Both have several terms. */
+/** One log that fits in a single record, and one that is carried forward in many chunks. Both span several terms. */
 const SHORT = [...entries(1, 3, 1), ...entries(4, 5, 2)]
 const LONG = [...entries(1, 20, 1, 1000), ...entries(21, 45, 2, 1000), ...entries(46, 50, 4, 1000)]
 
@@ -65,7 +65,7 @@ for (const [name, log] of Object.entries({ short: SHORT, long: LONG })) {
     t.same([again.damage, await stateOf(again.journal)], [[], before])
   })
 
-  t.test(`a power cut at any operation while a ${name} log is carried forward loses nothing`, async t => {
+  t.test(`a power failure at any point while a ${name} log is carried forward loses nothing`, async t => {
     for (let operation = 1, isDone = false; !isDone; operation++) {
       const { fs, journal } = await withStuckLog(log, operation)
       const before = await stateOf(journal)
@@ -75,7 +75,7 @@ for (const [name, log] of Object.entries({ short: SHORT, long: LONG })) {
         .then(erases, () => false)
         .catch(() => false)
       fs.crash()
-      for (const life of ['after the power cut', 'after the next erasure']) {
+      for (const life of ['after the power failure', 'after the next erasure']) {
         const again = await opened(fs)
         const found = [again.damage, await stateOf(again.journal)]
         if (!isDeepStrictEqual(found, [[], before]))
@@ -88,7 +88,7 @@ for (const [name, log] of Object.entries({ short: SHORT, long: LONG })) {
   })
 }
 
-t.test('copies of a large log are at most half of all that is written', async t => {
+t.test('copies of a large log make up at most half of all bytes written', async t => {
   const { fs, journal } = await withStuckLog(entries(1, 1000, 1, 1000))
   await keepBusy(journal, 500)
   const { carriedBytes = 0, fileBytes = 0, writtenBytes } = journal.stats
@@ -96,7 +96,7 @@ t.test('copies of a large log are at most half of all that is written', async t 
   t.ok(fileBytes > 1_000_000 && journalFiles(fs).length < 35, `${fileBytes} bytes in files`)
 })
 
-t.test('nothing is carried while all groups are checkpointed', async t => {
+t.test('nothing is carried forward while all groups are checkpointed', async t => {
   const { journal } = await withStuckLog()
   journal.dropPrefix(STUCK, { index: 5, term: 2 })
   await keepBusy(journal, 100)
@@ -115,7 +115,7 @@ t.test('an erasure waits for the entries of its own group, and also erases their
   const { fs, journal } = await withStuckLog([{ ...entry(1), data: Buffer.from(SECRET) }])
   const isErased = await journal.beginErasure(STUCK)
   await keepBusy(journal, 60)
-  t.ok(journal.stats.carriedBytes, 'the entry was carried forward meanwhile')
+  t.ok(journal.stats.carriedBytes, 'the entry was carried forward in the meantime')
   t.notOk(await erases(isErased))
   await journal.append([part(STUCK, [entry(2)], 1)])
   journal.dropPrefix(STUCK, { index: 1, term: 1 })
@@ -128,7 +128,7 @@ const CHANGES = {
     await journal.append([part(STUCK, [entry(3, 5)], 2)])
     return { log: [...LONG.slice(0, 2), entry(3, 5)], checkpoint: { index: 0, term: 0 } }
   },
-  'a snapshot of another history is installed': async (journal: Journal) => {
+  'a conflicting snapshot is installed': async (journal: Journal) => {
     journal.dropPrefix(STUCK, { index: 3, term: 2 })
     return { log: [], checkpoint: { index: 3, term: 2 } }
   },
@@ -143,7 +143,7 @@ const CHANGES = {
 }
 
 for (const [name, change] of Object.entries(CHANGES)) {
-  t.test(`no entry comes back if, at any moment of the copy, ${name}`, async t => {
+  t.test(`no entry reappears if, at any point during the copy, ${name}`, async t => {
     for (let ticks = 0, isLate = false; !isLate; ticks += 5) {
       const { fs, journal } = await withStuckLog(LONG)
       const isErased = await journal.beginErasure()
@@ -163,7 +163,7 @@ for (const [name, change] of Object.entries(CHANGES)) {
   })
 }
 
-t.test('a snapshot that only the state store knows of still overrules carried entries', async t => {
+t.test('a snapshot recorded only in the state store still invalidates carried entries', async t => {
   const { fs, journal } = await withStuckLog(LONG)
   await erases(await journal.beginErasure())
   await journal.close()
@@ -171,7 +171,7 @@ t.test('a snapshot that only the state store knows of still overrules carried en
   t.same([again.damage, again.journal.lastIndex(STUCK)], [[], 25])
 })
 
-t.test('a lost copy is reported as damage, wherever it is', async t => {
+t.test('a lost copy is reported as corruption, wherever it is', async t => {
   const outcomes = new Set<string>()
   for (let offset = 200; offset < 50_000; offset += 1500) {
     const { fs, journal } = await withStuckLog(LONG)
@@ -186,7 +186,7 @@ t.test('a lost copy is reported as damage, wherever it is', async t => {
   t.same([...outcomes], ['damaged'])
 })
 
-t.test('entries are kept for a state store that is put back later', async t => {
+t.test('entries are retained for a state store that is restored later', async t => {
   const { fs, journal } = await withStuckLog(LONG)
   const checkpoint = { index: 10, term: 1 }
   journal.dropPrefix(STUCK, checkpoint)
@@ -200,7 +200,7 @@ t.test('entries are kept for a state store that is put back later', async t => {
   t.same([again.damage, await allOf(again.journal, STUCK)], [[], LONG.slice(10)])
 })
 
-t.test('on a full disk the old files stay, and the copy goes on when there is space', async t => {
+t.test('on a full disk the old files remain, and copying resumes once there is space', async t => {
   const { fs, journal } = await withStuckLog(LONG)
   const isErased = await journal.beginErasure()
   let writes = 0
@@ -215,7 +215,7 @@ t.test('on a full disk the old files stay, and the copy goes on when there is sp
   t.same(await allOf((await opened(fs)).journal, STUCK), LONG)
 })
 
-t.test('an unreadable entry keeps its file until the next start records the damage', async t => {
+t.test('an unreadable entry pins its file until the next startup records the corruption', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const warnings: unknown[] = []
   const { journal } = await opened(fs, NO_CHECKPOINTS, { ...silentLogger, warn: () => void warnings.push(1) })

@@ -12,7 +12,7 @@ interface GroupModel {
   readonly hardState: HardState | undefined
 }
 
-/** The valid contents of each group: the confirmed batches, with or without the one batch that was not answered. */
+/** The valid contents of each group: the acknowledged batches, with or without the one batch that was in flight. */
 class Model {
   readonly confirmed = new Map<number, GroupModel>()
   readonly unanswered = new Map<number, GroupModel>()
@@ -35,7 +35,7 @@ class Model {
     this.unanswered.clear()
   }
 
-  /** Throws if the journal has any other content. Afterwards the content that was found is the expected one. */
+  /** Throws if the journal has any other content. Otherwise adopts the content that it found as the expected one. */
   async compare(journal: Journal): Promise<void> {
     for (const group of GROUPS) {
       const choices = [this.confirmed.get(group)!, this.unanswered.get(group)].filter(
@@ -62,7 +62,7 @@ class Model {
             hardState
           )
         )
-        throw new Error(`group ${group} holds ${found}, wanted ${wanted.join(' or ')}`)
+        throw new Error(`group ${group} holds ${found}, expected ${wanted.join(' or ')}`)
       }
       this.confirmed.set(group, choice)
     }
@@ -100,7 +100,7 @@ function nextPart(model: Model, group: number, random: SeededRandom): GroupAppen
   return { ...part(group, entries), hardState: { term, vote: 3, commit } }
 }
 
-/** The checkpoint is durable before the journal is told about it. */
+/** The checkpoint is durable before the journal is notified. */
 function checkpoint(journal: Journal, model: Model, group: number, random: SeededRandom): void {
   const { log } = model.confirmed.get(group)!
   const contained = log[log.length - 1 - random.below(3)]
@@ -126,7 +126,7 @@ async function openAndCompare(fs: FaultyFileSystem, model: Model): Promise<Journ
   for (const { group, damage } of await journal.open(model.checkpoints)) {
     if (damage !== undefined) throw new Error(`group ${group}: ${damage}`)
   }
-  // A power cut leaves a torn tail, but nothing that the journal may report as damage.
+  // A power failure leaves a torn write, but nothing that the journal may report as corruption.
   if (errors.length > 0) throw new Error(`logged: ${errors}`)
   return journal
 }
@@ -149,7 +149,7 @@ async function untilPowerIsGone(
 }
 
 t.test(
-  'no confirmed batch is lost by a power cut at any operation of append, file change, recycling and recovery',
+  'no acknowledged batch is lost by a power failure at any point of an append, rollover, recycling or recovery',
   { timeout: 600_000 },
   async t => {
     const seeds = process.env.CI_FULL === '1' ? 100 : 6
@@ -163,7 +163,7 @@ t.test(
           isDone = await untilPowerIsGone(fs, operation, async () =>
             work(await openAndCompare(fs, model), model, random)
           )
-          // The next start crashes during its recovery or soon after, and the start after that must recover from it.
+          // The next startup crashes during or soon after its recovery, and the startup after that must still recover.
           await untilPowerIsGone(fs, 1 + random.below(12), async () => {
             const journal = await openAndCompare(fs, model)
             await model.compare(journal)

@@ -5,11 +5,11 @@ import { allOf, entries, entry, fileName, journalOn, NO_CHECKPOINTS, part } from
 
 interface Written {
   readonly fs: FaultyFileSystem
-  /** The position in the first file at which each write begins, and the end of the last write. */
+  /** The offset in the first file at which each write starts, followed by the end of the last write. */
   readonly writes: readonly number[]
 }
 
-/** Appends each list of parts in its own write. */
+/** Appends each batch in its own write. */
 async function written(...writes: Parameters<Journal['append']>[0][]): Promise<Written> {
   const fs = new FaultyFileSystem({ seed: 1 })
   const journal = journalOn(fs.attach(), { fileBytes: 1024 * 1024 })
@@ -42,14 +42,14 @@ t.test('lost writes stop every group that had a record in them, and no other gro
   )
   fs.zero(fileName(1), writes[1]!, writes[3]! - writes[1]!)
   const damages = await damagesOf(fs)
-  t.match(damages.get(1), /group 1 is damaged: what was written after entry 1 is lost/)
-  t.match(damages.get(2), /group 2 is damaged: entries 1 to 1 are missing/)
+  t.match(damages.get(1), /group 1 is corrupt: everything written after entry 1 is lost/)
+  t.match(damages.get(2), /group 2 is corrupt: entries 1 to 1 are missing/)
   t.ok(damages.has(3))
   t.equal(damages.get(3), undefined)
 })
 
 t.test(
-  'with many groups, those that may have lost a record refuse to work unless a later write shows that they did not',
+  'with many groups, those that may have lost a record are stopped unless a later write proves otherwise',
   async t => {
     const many = entries(1, 40).map(({ index }) => part(index, [entry(1)]))
     const few = [part(50, [entry(1)]), part(51, [entry(1)])]
@@ -64,7 +64,7 @@ t.test(
     const damages = await damagesOf(fs)
     t.match(damages.get(1), /lost/)
     t.match(damages.get(2), /lost/)
-    t.equal(damages.get(3), undefined, 'its next record is linked to its last one')
+    t.equal(damages.get(3), undefined, 'its next record links to its previous one')
     t.match(damages.get(50), /may be lost/)
 
     const { fs: other, writes: at } = await written(
@@ -85,17 +85,17 @@ t.test(
 )
 
 t.test(
-  'a group that lost its hard state refuses to work, even if a checkpoint contains all its entries',
+  'a group that lost its hard state is stopped, even if a checkpoint covers all its entries',
   async t => {
     const { fs, writes } = await written([part(1, [entry(1)])], [part(1, [], 1)], [part(2, [entry(1)])])
     fs.zero(fileName(1), writes[1]!, writes[2]! - writes[1]!)
     const damages = await damagesOf(fs, new Map([[1, { index: 1, term: 1 }]]))
-    t.match(damages.get(1), /what was written after entry 1 is lost/)
+    t.match(damages.get(1), /everything written after entry 1 is lost/)
     t.equal(damages.get(2), undefined)
   }
 )
 
-t.test('damage to records that are contained in checkpoints stops no group', async t => {
+t.test('corruption in records that checkpoints cover stops no group', async t => {
   const { fs, writes } = await written(
     [part(1, entries(1, 5)), part(2, entries(1, 5))],
     [part(1, [entry(6)]), part(2, [entry(6)])],
@@ -120,7 +120,7 @@ t.test('damage to records that are contained in checkpoints stops no group', asy
 })
 
 t.test(
-  'damage is remembered after its file was removed from the journal, and the damaged file is kept for inspection',
+  'corruption is remembered after its file is retired, and the corrupt file is kept for inspection',
   async t => {
     const { fs, writes } = await written(
       [part(2, [entry(1)]), part(1, [entry(1)])],
@@ -160,12 +160,12 @@ t.test(
     t.equal(
       (await damagesOf(fs, new Map([[1, { index: 124, term: 1 }]]))).has(2),
       false,
-      'the damage is forgotten when the group is removed'
+      'the corruption is forgotten when the group is removed'
     )
   }
 )
 
-t.test('writes after the next start do not clear a group that may have lost a record', async t => {
+t.test('writes after a restart do not clear a group that may have lost a record', async t => {
   const many = entries(1, 40).map(({ index }) => part(index, [entry(1)]))
   const { fs, writes } = await written(
     many,
@@ -185,7 +185,7 @@ t.test('writes after the next start do not clear a group that may have lost a re
   t.equal(damages.get(3), undefined)
 })
 
-t.test('a flipped bit in any field of a record in the middle damages only its group', async t => {
+t.test('a bit flip in any field of a record in the middle of the journal affects only its group', async t => {
   const make = () =>
     written([part(1, [entry(1)])], [part(2, [entry(1, 1, 40)])], [part(1, [entry(2)]), part(3, [entry(1)])])
   const { writes } = await make()
@@ -202,20 +202,23 @@ t.test('a flipped bit in any field of a record in the middle damages only its gr
   t.equal(refused, 7 + 17 + 18 + 10 + 11 + 40)
 })
 
-t.test('files that are missing in the middle damage only the groups that had records in them', async t => {
-  const fs = new FaultyFileSystem({ seed: 1 })
-  const journal = journalOn(fs.attach())
-  await journal.open(NO_CHECKPOINTS)
-  await journal.append([part(1, [entry(1)]), part(2, [entry(1)])])
-  for (let i = 1; i <= 40; i++)
-    await journal.append([part(3, [entry(i, 1, 4000)]), ...(i === 12 ? [part(2, [entry(2)])] : [])])
-  await journal.close()
-  await fs.remove(fileName(2))
-  const damages = await damagesOf(fs)
-  t.equal(damages.get(1), undefined)
-  t.match(damages.get(2), /lost.*files between.*are missing/)
-  t.match(damages.get(3), /entries 1 to \d+ are missing/)
-})
+t.test(
+  'missing files in the middle of the journal affect only the groups that had records in them',
+  async t => {
+    const fs = new FaultyFileSystem({ seed: 1 })
+    const journal = journalOn(fs.attach())
+    await journal.open(NO_CHECKPOINTS)
+    await journal.append([part(1, [entry(1)]), part(2, [entry(1)])])
+    for (let i = 1; i <= 40; i++)
+      await journal.append([part(3, [entry(i, 1, 4000)]), ...(i === 12 ? [part(2, [entry(2)])] : [])])
+    await journal.close()
+    await fs.remove(fileName(2))
+    const damages = await damagesOf(fs)
+    t.equal(damages.get(1), undefined)
+    t.match(damages.get(2), /lost.*files between.*are missing/)
+    t.match(damages.get(3), /entries 1 to \d+ are missing/)
+  }
+)
 
 t.test('a state store that is older than the truncated journal is detected', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
@@ -265,14 +268,14 @@ t.test('a state store that is older than the truncated journal is detected', asy
   )
 })
 
-t.test('old records in a recycled file are never read as new ones', async t => {
+t.test('stale records in a recycled file are never read as new ones', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   let journal = journalOn(fs.attach())
   await journal.open(NO_CHECKPOINTS)
   let last = 0
   const sizes = new Set<number>()
   for (let life = 0; life < 30; life++) {
-    // The records have equal lengths, so that old ones begin exactly after the new ones.
+    // The records have equal lengths, so that a stale one starts exactly where the new ones end.
     for (let i = 0; i < 25; i++) {
       await journal.append([part(1, [entry(++last, 1, 3000)])])
       if (i % 5 === 0) journal.dropPrefix(1, { index: last, term: 1 })
@@ -294,7 +297,7 @@ t.test('old records in a recycled file are never read as new ones', async t => {
   await journal.close()
 })
 
-t.test('a journal in another format is refused with an explanation and is not changed', async t => {
+t.test('a journal in an unsupported format is rejected with a clear error and left unchanged', async t => {
   const { fs } = await written([part(1, [entry(1)])])
   const { BlockWriter } = await import('../../../src/storage/journal/block-format.js')
   const { encodeRecord, JournalRecord } = await import('../../../src/storage/journal/record-format.js')

@@ -6,7 +6,7 @@ const SECRET = 'a secret'
 const COUNT = 24
 
 t.test(
-  'an erasure leaves dropped entries in no file, not in spare, recycled or damaged ones either',
+  'an erasure removes dropped entries from every file, including spare, recycled and corrupt ones',
   async t => {
     const fs = new FaultyFileSystem({ seed: 1 })
     const withSecret = () => fs.paths.filter(path => fs.contentOf(path).includes(SECRET))

@@ -8,15 +8,19 @@ async function identityOn(fs: FaultyFileSystem, drawn: number): Promise<number> 
   return journal.identity
 }
 
-t.test('a journal keeps the identity number from its creation', async t => {
+t.test('a journal keeps the identity that it was created with', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   t.equal(await identityOn(fs, 7), 7)
   fs.crash()
   t.equal(await identityOn(fs, 8), 7)
-  t.equal(await identityOn(new FaultyFileSystem({ seed: 1 }), 8), 8, 'another empty disk gets another number')
+  t.equal(
+    await identityOn(new FaultyFileSystem({ seed: 1 }), 8),
+    8,
+    'another empty disk gets a different identity'
+  )
 })
 
-t.test('a journal with records restores a lost or damaged identity number', async t => {
+t.test('a journal with records restores a lost or corrupt identity file', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   for (const [i, lose] of [
     () => fs.flipBit('/log/identity', 2, 1),
@@ -29,11 +33,11 @@ t.test('a journal with records restores a lost or damaged identity number', asyn
     await lose()
     t.equal(await identityOn(fs, 9), 7)
     fs.crash()
-    t.equal(await identityOn(fs, 10), 7, 'the identity file was written again')
+    t.equal(await identityOn(fs, 10), 7, 'the identity file was rewritten')
   }
 })
 
-t.test('an empty journal with a damaged identity file gets a new identity number', async t => {
+t.test('an empty journal with a corrupt identity file gets a new identity', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   await identityOn(fs, 7)
   fs.flipBit('/log/identity', 2, 1)

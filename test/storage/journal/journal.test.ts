@@ -56,7 +56,7 @@ async function indexesOf(journal: Journal, group: number): Promise<number[]> {
   return entries.map(({ index }) => index)
 }
 
-t.test('after a restart, the entries, terms and hard states of many groups are complete', async t => {
+t.test('the entries, terms and hard states of many groups survive a restart', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const first = journalOn(fs).journal
   await first.open(NO_CHECKPOINTS)
@@ -78,7 +78,7 @@ t.test('after a restart, the entries, terms and hard states of many groups are c
   await second.close()
 })
 
-t.test('appended entries replace the existing log from their first index on', async t => {
+t.test('appended entries replace the existing log from their first index onward', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const first = journalOn(fs).journal
   await first.open(NO_CHECKPOINTS)
@@ -107,7 +107,7 @@ t.test('appended entries replace the existing log from their first index on', as
   await second.close()
 })
 
-t.test('a read returns at least one entry, and otherwise no more bytes than requested', async t => {
+t.test('a read respects the byte limit but returns at least one entry', async t => {
   const { journal } = journalOn(new FaultyFileSystem({ seed: 1 }))
   await journal.open(NO_CHECKPOINTS)
   await journal.append([
@@ -129,7 +129,7 @@ t.test('a read returns at least one entry, and otherwise no more bytes than requ
   await journal.close()
 })
 
-t.test('waiting batches share a write and a sync, and are confirmed in order', async t => {
+t.test('queued batches share one write and one fsync, and are acknowledged in order', async t => {
   const { journal } = journalOn(new FaultyFileSystem({ seed: 1 }))
   await journal.open(NO_CHECKPOINTS)
   const order: number[] = []
@@ -141,12 +141,12 @@ t.test('waiting batches share a write and a sync, and are confirmed in order', a
     order,
     Array.from({ length: 500 }, (_, i) => i)
   )
-  t.ok(journal.stats.syncs <= 4, `${journal.stats.syncs} syncs for 500 groups`)
+  t.ok(journal.stats.syncs <= 4, `${journal.stats.syncs} fsyncs for 500 groups`)
   t.equal(journal.stats.queuedBytes, 0)
   await journal.close()
 })
 
-t.test('entries larger than a block or a file are stored completely', async t => {
+t.test('entries larger than a block or a file are stored intact', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const { journal } = journalOn(fs, { fileBytes: 128 * 1024 })
   await journal.open(NO_CHECKPOINTS)
@@ -176,7 +176,7 @@ t.test('files that no group needs are recycled, and an inactive group keeps its 
   }
   await journal.append([append(1, [entry(201)])])
   const files = fs.paths.filter(path => path.endsWith('.journal')).length
-  t.ok(files <= 4, `${files} files for 800 KB of which nothing is needed`)
+  t.ok(files <= 4, `${files} files for 800 KB of obsolete records`)
   await journal.close()
   const again = journalOn(fs, { fileBytes: 64 * 1024 }).journal
   const groups = await again.open(
@@ -209,7 +209,7 @@ t.test('a removed group is still removed after a restart', async t => {
   await again.close()
 })
 
-/** Makes three synced writes. The last record of the file is entry 3 of group 1. */
+/** Makes three fsynced writes. The last record in the file is entry 3 of group 1. */
 async function written(): Promise<FaultyFileSystem> {
   const fs = new FaultyFileSystem({ seed: 1 })
   const { journal } = journalOn(fs)
@@ -221,7 +221,7 @@ async function written(): Promise<FaultyFileSystem> {
 
 const FILE = '/log/0000000001.journal'
 
-t.test('a file that is cut in its last write contains everything that was written before', async t => {
+t.test('a file that is truncated within its last write retains all earlier writes', async t => {
   const { length } = (await written()).contentOf(FILE)
   let whole = 0
   for (let cut = length - 390; cut <= length; cut++) {
@@ -231,14 +231,14 @@ t.test('a file that is cut in its last write contains everything that was writte
     const groups = await journal.open(NO_CHECKPOINTS)
     const indexes = await indexesOf(journal, 1)
     if (groups[0]?.damage !== undefined || indexes.length < 2)
-      t.fail(`cut at ${cut}: ${groups[0]?.damage}, ${indexes}`)
+      t.fail(`truncated at ${cut}: ${groups[0]?.damage}, ${indexes}`)
     if (indexes.length === 3) whole++
     await journal.close()
   }
   t.ok(whole >= 1 && whole < 10, 'only the complete file has all three entries')
 })
 
-t.test('a flipped bit removes the last write, and is reported as damage anywhere before it', async t => {
+t.test('a bit flip discards the last write, and is reported as corruption anywhere before it', async t => {
   const { length } = (await written()).contentOf(FILE)
   let heads = 0
   for (let offset = 0; offset < length; offset += 3) {
@@ -249,16 +249,16 @@ t.test('a flipped bit removes the last write, and is reported as damage anywhere
     const indexes = group === undefined || group.damage !== undefined ? [] : await indexesOf(journal, 1)
     const isRefused = group?.damage !== undefined
     const isCut = indexes.length === 2
-    // Damage in the header of a write loses no record, because the next record is linked to the previous one.
+    // Corruption in the manifest of a write loses no entries, because the next record links to the previous one.
     const isWhole = indexes.length === 3
     if (isWhole) heads++
-    if (!isRefused && !isCut && !isWhole) t.fail(`offset ${offset}: ${indexes} without a word`)
+    if (!isRefused && !isCut && !isWhole) t.fail(`offset ${offset}: ${indexes} with no error reported`)
     await journal.close()
   }
   t.ok(heads > 0 && heads < length / 3 / 5, `${heads} positions were harmless`)
 })
 
-t.test('damage in the middle stops only the groups whose records are lost', async t => {
+t.test('corruption in the middle of the journal stops only the groups whose records are lost', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const { journal } = journalOn(fs)
   await journal.open(NO_CHECKPOINTS)
@@ -270,13 +270,13 @@ t.test('damage in the middle stops only the groups whose records are lost', asyn
   fs.zero(FILE, 50_000, 4096)
   const { journal: again } = journalOn(fs)
   const damaged = new Map((await again.open(NO_CHECKPOINTS)).map(({ group, damage }) => [group, damage]))
-  t.match(damaged.get(2), /group 2 is damaged.*Restore/s)
+  t.match(damaged.get(2), /group 2 is corrupt.*Restore/s)
   t.same([damaged.get(1), damaged.get(3)], [undefined, undefined])
   t.same(await indexesOf(again, 1), [1, 2])
   await again.close()
 })
 
-t.test('damage to records that are contained in the checkpoints of all groups has no effect', async t => {
+t.test('corruption in records that the checkpoints of all groups cover has no effect', async t => {
   const fs = await written()
   fs.zero(FILE, 0, 350)
   const { journal } = journalOn(fs)
@@ -286,7 +286,7 @@ t.test('damage to records that are contained in the checkpoints of all groups ha
   await journal.close()
 })
 
-t.test('missing entries above the checkpoint are reported as damage', async t => {
+t.test('missing entries above the checkpoint are reported as corruption', async t => {
   const fs = await written()
   fs.zero(FILE, 0, 350)
   const { journal } = journalOn(fs)
@@ -295,7 +295,7 @@ t.test('missing entries above the checkpoint are reported as damage', async t =>
   await journal.close()
 })
 
-t.test('after a failed sync no append is confirmed, and the owner is told once', async t => {
+t.test('after a failed fsync no append is acknowledged, and the owner is notified once', async t => {
   const quickSync = { limitMs: 1, now: () => 0, afterSends: () => Promise.resolve() }
   const cases: [operation: 'sync' | 'write', options: Partial<JournalOptions>][] = [
     ['sync', {}],
@@ -318,7 +318,7 @@ t.test('after a failed sync no append is confirmed, and the owner is told once',
   }
 })
 
-t.test('on a full disk, appends can still use the space that was reserved for them', async t => {
+t.test('on a full disk, appends can still use the reserved space', async t => {
   const fs = new FaultyFileSystem({ seed: 1, spaceBytes: 400_000 })
   const { journal } = journalOn(fs, { fileBytes: 100_000, reserveBytes: 50_000 })
   await journal.open(NO_CHECKPOINTS)
@@ -326,7 +326,7 @@ t.test('on a full disk, appends can still use the space that was reserved for th
   for (; journal.refusal() === undefined; stored++) {
     await journal.append([append(1, [entry(stored + 1, 1, 10_000)])])
   }
-  t.match(journal.refusal(), { name: 'StorageFullError', message: /free some space/ })
+  t.match(journal.refusal(), { name: 'StorageFullError', message: /free up some space/ })
   for (let i = 0; i < 3; i++) await journal.append([append(1, [entry(++stored, 1, 10_000)])])
   await t.rejects(journal.append([append(1, [entry(stored + 1, 1, 40_000)])]), StorageFullError)
   fs.spaceBytes = 10_000_000
@@ -338,18 +338,18 @@ t.test('on a full disk, appends can still use the space that was reserved for th
   await journal.close()
 })
 
-t.test('after a start on an almost full disk, small writes use the remaining space', async t => {
+t.test('after starting on a nearly full disk, small writes use the remaining space', async t => {
   const fs = new FaultyFileSystem({ seed: 1, spaceBytes: 30_000 })
   const { journal } = journalOn(fs, { fileBytes: 100_000, reserveBytes: 50_000 })
   await journal.open(NO_CHECKPOINTS)
-  t.match(journal.refusal(), { name: 'StorageFullError' }, 'nothing new should begin')
+  t.match(journal.refusal(), { name: 'StorageFullError' }, 'no new work should start')
   await journal.append([append(1, [entry(1)])])
   t.same(await indexesOf(journal, 1), [1])
   await t.rejects(journal.append([append(1, [entry(2, 1, 40_000)])]), StorageFullError)
   await journal.close()
 })
 
-t.test('a full disk refuses appends, loses no data, and works again when there is space', async t => {
+t.test('a full disk rejects appends without losing data, and appends resume once there is space', async t => {
   const fs = new FaultyFileSystem({ seed: 1, spaceBytes: 400_000 })
   const { journal, fatal } = journalOn(fs, { fileBytes: 100_000, reserveBytes: 50_000 })
   await journal.open(NO_CHECKPOINTS)
@@ -382,21 +382,21 @@ t.test('a full disk refuses appends, loses no data, and works again when there i
   await again.close()
 })
 
-t.test('a batch that exceeds the limit of the queue is refused completely', async t => {
+t.test('a batch that exceeds the queue limit is rejected entirely', async t => {
   const { journal } = journalOn(new FaultyFileSystem({ seed: 1 }), { queueBytesMax: 10_000 })
   await journal.open(NO_CHECKPOINTS)
   const results = await Promise.allSettled(
     Array.from({ length: 30 }, (_, i) => journal.append([append(i, [entry(1, 1, 1000)])]))
   )
   const refused = results.filter(result => result.status === 'rejected')
-  t.ok(refused.length > 15, `${refused.length} of 30 refused`)
+  t.ok(refused.length > 15, `${refused.length} of 30 rejected`)
   t.match(refused[0], { reason: { name: 'StorageBusyError' } })
   t.equal(journal.stats.queuedBytes, 0)
   await journal.close()
 })
 
 t.test(
-  'after a power cut at any operation, confirmed batches are complete and in order, and others complete or absent',
+  'after a power failure at any point, acknowledged batches are intact and in order, and others are intact or absent',
   { timeout: 300_000 },
   async t => {
     const seeds = process.env.CI_FULL === '1' ? 3000 : 300
@@ -427,7 +427,7 @@ t.test(
           if (damage !== undefined) return t.fail(`seed ${seed}: ${damage}`)
           if (lastIndex < confirmed[group]! || lastIndex > sent[group]!) {
             return t.fail(
-              `seed ${seed}: group ${group} has ${lastIndex}, confirmed ${confirmed[group]}, sent ${sent[group]}`
+              `seed ${seed}: group ${group} has ${lastIndex}, acknowledged ${confirmed[group]}, sent ${sent[group]}`
             )
           }
           const indexes = await indexesOf(journal, group)

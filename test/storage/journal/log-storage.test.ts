@@ -6,13 +6,13 @@ import { MemoryLogStorage, NodeFileSystem } from '../../../src/storage/index.js'
 import { FaultyFileSystem, type SuiteTest, testLogStorage } from '../../../src/storage/testing.js'
 import { journalOn } from './fixture.js'
 
-t.test('the log in memory keeps the contract of log storage', async t => {
+t.test('MemoryLogStorage satisfies the LogStorage contract', async t => {
   testLogStorage(t as SuiteTest & Test, async () => ({ log: new MemoryLogStorage(), remove: async () => {} }))
 })
 
 for (const tailBytesMax of [0, 1024 * 1024]) {
   t.test(
-    `the journal keeps the contract of log storage on a simulated disk, with ${tailBytesMax} bytes of cached entries`,
+    `the journal satisfies the LogStorage contract on a simulated disk, with ${tailBytesMax} bytes of cached entries`,
     async t => {
       testLogStorage(t as SuiteTest & Test, async () => {
         const fs = new FaultyFileSystem({ seed: 1 })
@@ -23,7 +23,7 @@ for (const tailBytesMax of [0, 1024 * 1024]) {
   )
 }
 
-t.test('the journal keeps the contract of log storage on a real disk', async t => {
+t.test('the journal satisfies the LogStorage contract on a real disk', async t => {
   testLogStorage(t as SuiteTest & Test, async () => {
     const directory = await mkdtemp(join(tmpdir(), 'myelin-journal-'))
     const open = () => journalOn(new NodeFileSystem(), { directory: join(directory, 'log'), tailBytesMax: 0 })

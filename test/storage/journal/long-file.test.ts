@@ -5,7 +5,7 @@ import { allOf, entries, fileName, journalOn, NO_CHECKPOINTS, part } from './fix
 const MIB = 1024 * 1024
 const OPTIONS = { fileBytes: 4 * MIB }
 
-/** At the start, only the beginning of a file is read first. This file is longer. */
+/** Writes a file that is longer than the first read of recovery. */
 async function written(end: 'closed' | 'killed'): Promise<FaultyFileSystem> {
   const fs = new FaultyFileSystem({ seed: 1 })
   const journal = journalOn(fs.attach(), OPTIONS)
@@ -18,7 +18,7 @@ async function written(end: 'closed' | 'killed'): Promise<FaultyFileSystem> {
 }
 
 for (const end of ['closed', 'killed'] as const) {
-  t.test(`a long file of a journal that was ${end} is read completely`, async t => {
+  t.test(`recovery reads all of a long file after the journal was ${end}`, async t => {
     const fs = await written(end)
     const journal = journalOn(fs.attach(), OPTIONS)
     await journal.open(NO_CHECKPOINTS)
@@ -26,12 +26,12 @@ for (const end of ['closed', 'killed'] as const) {
     await journal.close()
   })
 
-  t.test(`damage far from the beginning of a journal file is found after the journal was ${end}`, async t => {
+  t.test(`recovery detects corruption deep in a long file after the journal was ${end}`, async t => {
     const fs = await written(end)
     fs.flipBit(fileName(1), 2 * MIB, 3)
     const journal = journalOn(fs.attach(), OPTIONS)
     const [group] = await journal.open(NO_CHECKPOINTS)
-    t.match(group?.damage, /is damaged/)
+    t.match(group?.damage, /is corrupt/)
     await journal.close()
   })
 }

@@ -10,7 +10,7 @@ import { TailRing } from '../../../src/storage/journal/tail-ring.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { allOf, entries, entry, fileName, journalOn, NO_CHECKPOINTS, part } from './fixture.js'
 
-t.test('a run list finds the same runs as a simple list after any cuts at both ends', async t => {
+t.test('a run list matches a plain array after arbitrary truncations at both ends', async t => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant('push' as const), count: fc.integer({ min: 1, max: 5 }) }),
     fc.record({ kind: fc.constant('dropFrom' as const), back: fc.nat(12) }),
@@ -63,7 +63,7 @@ t.test('the ring buffer returns the newest writes exactly as they were written t
       let position = 0
       for (const length of lengths) {
         const record = Buffer.alloc(length, written.length & 0xff)
-        // Sometimes the disk refuses a write that has its place in the ring already. The next write takes this place.
+        // Sometimes the disk rejects a write that already has its space in the ring. The next write reuses that space.
         for (const isRefused of length % 5 === 0 ? [true, false] : [false]) {
           const writer = new BlockWriter(1, position, ring.reserve(encodedBytesMax(length)))
           const { end } = writer.record(isRefused ? Buffer.alloc(length, 0xee) : record)
@@ -81,7 +81,7 @@ t.test('the ring buffer returns the newest writes exactly as they were written t
   t.equal(new TailRing(2000).reserve(3000).length, 3000, 'a large write gets its own buffer')
 })
 
-t.test('the newest entries are read from memory, older ones from the disk', async t => {
+t.test('the newest entries are read from memory, and older ones from disk', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const journal = journalOn(fs.attach(), { fileBytes: 1024 * 1024, tailBytesMax: 10_000 })
   await journal.open(NO_CHECKPOINTS)
@@ -98,7 +98,7 @@ t.test('the newest entries are read from memory, older ones from the disk', asyn
   await journal.close()
 })
 
-t.test('an entry that was damaged on the disk is refused when it is read', async t => {
+t.test('reading an entry that is corrupt on disk fails', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const journal = journalOn(fs.attach(), { tailBytesMax: 0 })
   await journal.open(NO_CHECKPOINTS)
@@ -106,12 +106,12 @@ t.test('an entry that was damaged on the disk is refused when it is read', async
   fs.flipBit(fileName(1), 500, 3)
   await t.rejects(allOf(journal, 1), {
     name: 'StorageDamagedError',
-    message: /group 1 is damaged.*0000000001/
+    message: /group 1 is corrupt.*0000000001/
   })
   await journal.close()
 })
 
-t.test('closing a journal whose groups all have checkpoints leaves one file with an end mark', async t => {
+t.test('closing a fully checkpointed journal leaves one file with an end marker', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const journal = journalOn(fs.attach(), { fileBytes: 1024 * 1024 })
   await journal.open(NO_CHECKPOINTS)
@@ -131,10 +131,10 @@ t.test('closing a journal whose groups all have checkpoints leaves one file with
   const reader = new BlockReader(2, bytes)
   let found = reader.read(0)
   while (found.kind === 'record') found = reader.read(found.end)
-  t.equal(found.kind, 'endOfFile', 'the next start need not search for later records')
+  t.equal(found.kind, 'endOfFile', 'the next startup does not have to search for later records')
 })
 
-t.test('a search finds the next record after a position, wherever it begins in a block', t => {
+t.test('a search finds the next record after a position, wherever it starts in a block', t => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 17, max: 9000 }), { minLength: 1, maxLength: 30 }), lengths => {
       const serial = 7
@@ -151,7 +151,7 @@ t.test('a search finds the next record after a position, wherever it begins in a
   t.end()
 })
 
-t.test('a file is not recycled while it is read', async t => {
+t.test('a file is not recycled while it is being read', async t => {
   const disk = new FaultyFileSystem({ seed: 1 })
   const gate: { open?: () => void } = {}
   const slow = new Promise<void>(resolve => {
@@ -193,7 +193,7 @@ t.test('a file is not recycled while it is read', async t => {
 })
 
 t.test(
-  'an idle start writes only the reserve, and the next file is prepared before it is needed',
+  'an idle startup writes only the reserve, and the next file is preallocated before it is needed',
   async t => {
     const fs = new FaultyFileSystem({ seed: 1 })
     const journal = journalOn(fs.attach(), { fileBytes: 4 * 1024 * 1024, reserveBytes: 1000 })
@@ -203,16 +203,16 @@ t.test(
     t.ok(fs.paths.some(path => path.startsWith('/log/spare.')))
     for (let i = 41; i <= 60; i++) await journal.append([part(1, [entry(i, 1, 20_000)])])
     await journal.close()
-    t.equal(fs.contentOf(fileName(2)).length, 4 * 1024 * 1024, 'the second file was prepared in advance')
+    t.equal(fs.contentOf(fileName(2)).length, 4 * 1024 * 1024, 'the second file was preallocated')
     const operations = fs.operations
     const again = journalOn(fs.attach(), { fileBytes: 4 * 1024 * 1024, reserveBytes: 1000 })
     await again.open(NO_CHECKPOINTS)
-    t.ok(fs.operations - operations <= 2, 'the reserve is not written again')
+    t.ok(fs.operations - operations <= 2, 'the reserve is not rewritten')
     await again.close()
   }
 )
 
-t.test('an append that needs a new file is refused on a full disk, and no data is lost', async t => {
+t.test('an append that needs a new file is rejected on a full disk, and no data is lost', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const fatal: unknown[] = []
   const journal = journalOn(fs.attach(), { reserveBytes: 10_000, onFatal: error => void fatal.push(error) })
@@ -245,7 +245,7 @@ t.test('an append that needs a new file is refused on a full disk, and no data i
   await again.close()
 })
 
-t.test('an append that was refused on a full disk does not reappear after a power cut', async t => {
+t.test('an append that was rejected on a full disk does not reappear after a power failure', async t => {
   for (let seed = 1; seed <= 40; seed++) {
     const disk = new FaultyFileSystem({ seed })
     let isFull = false
@@ -267,7 +267,7 @@ t.test('an append that was refused on a full disk does not reappear after a powe
     await journal.append([part(1, [entry(1, 1, 5000)])])
     const { length } = disk.contentOf(fileName(1))
     isFull = true
-    // The first half of the bytes contains the whole part of group 1.
+    // The first half of the bytes contains the entire record of group 1.
     await rejects(
       journal.append([part(1, [entry(2, 1, 500)]), part(2, [entry(1, 1, 5000)])]),
       StorageFullError
@@ -281,26 +281,29 @@ t.test('an append that was refused on a full disk does not reappear after a powe
   }
 })
 
-t.test('a file that was not prepared grows in large steps, so that few syncs store a new length', async t => {
-  const fs = new FaultyFileSystem({ seed: 1 })
-  const journal = journalOn(fs.attach(), { fileBytes: 1024 * 1024, fillBytes: 10_000 })
-  await journal.open(NO_CHECKPOINTS)
-  const lengths = new Set<number>()
-  for (let i = 1; i <= 200; i++) {
-    await journal.append([part(1, [entry(i, 1, 200)])])
-    lengths.add(fs.contentOf(fileName(1)).length)
+t.test(
+  'a file that was not preallocated grows in large steps, so that few fsyncs persist a new length',
+  async t => {
+    const fs = new FaultyFileSystem({ seed: 1 })
+    const journal = journalOn(fs.attach(), { fileBytes: 1024 * 1024, fillBytes: 10_000 })
+    await journal.open(NO_CHECKPOINTS)
+    const lengths = new Set<number>()
+    for (let i = 1; i <= 200; i++) {
+      await journal.append([part(1, [entry(i, 1, 200)])])
+      lengths.add(fs.contentOf(fileName(1)).length)
+    }
+    t.ok(lengths.size <= 8, `${lengths.size} lengths`)
+    fs.spaceBytes = fs.contentOf(fileName(1)).length
+    for (let i = 201; i <= 205; i++) await journal.append([part(1, [entry(i, 1, 200)])])
+    fs.crash()
+    const again = journalOn(fs.attach())
+    fs.spaceBytes = 1e9
+    t.match(await again.open(NO_CHECKPOINTS), [{ lastIndex: 205, damage: undefined }])
+    await again.close()
   }
-  t.ok(lengths.size <= 8, `${lengths.size} lengths`)
-  fs.spaceBytes = fs.contentOf(fileName(1)).length
-  for (let i = 201; i <= 205; i++) await journal.append([part(1, [entry(i, 1, 200)])])
-  fs.crash()
-  const again = journalOn(fs.attach())
-  fs.spaceBytes = 1e9
-  t.match(await again.open(NO_CHECKPOINTS), [{ lastIndex: 205, damage: undefined }])
-  await again.close()
-})
+)
 
-t.test('a failed sync of a directory stops the journal', async t => {
+t.test('a failed directory fsync stops the journal', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const fatal: unknown[] = []
   const journal = journalOn(fs.attach(), { onFatal: error => void fatal.push(error) })
@@ -312,7 +315,7 @@ t.test('a failed sync of a directory stops the journal', async t => {
   t.equal(fatal.length, 1)
 })
 
-t.test('a batch of 500 groups needs one sync', async t => {
+t.test('a batch for 500 groups needs only one fsync', async t => {
   const journal = journalOn(new FaultyFileSystem({ seed: 1 }).attach(), { fileBytes: 1024 * 1024 })
   await journal.open(NO_CHECKPOINTS)
   await journal.append(entries(1, 500).map(({ index }) => part(index, [entry(1)])))

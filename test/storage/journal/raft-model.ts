@@ -2,7 +2,7 @@ import type { GroupAppend, HardState, Journal, LogCheckpoint, LogEntry } from '.
 import type { SeededRandom } from '../../../src/storage/testing.js'
 import { allOf, entry } from './fixture.js'
 
-/** The content of a group's log after one of the parts that were sent. */
+/** The content of a group's log after one of the submitted appends. */
 interface GroupState {
   readonly entries: readonly LogEntry[]
   readonly hardState: HardState
@@ -13,7 +13,7 @@ const NOTHING: GroupState = { entries: [], hardState: { term: 0, vote: 0, commit
 /** The log of one group as Raft writes it: terms, votes, appends, overwritten suffixes, checkpoints and installed snapshots. */
 export class RaftGroupModel {
   checkpoint: LogCheckpoint = { index: 0, term: 0 }
-  /** States that the disk may contain, oldest first: the newest confirmed state and those that are not confirmed yet. */
+  /** The states that the disk may contain, oldest first: the newest acknowledged state, then the unacknowledged ones. */
   #states: GroupState[] = [NOTHING]
   #confirmed = 0
   #dropped = 0
@@ -27,7 +27,7 @@ export class RaftGroupModel {
     return this.#states.at(-1)!
   }
 
-  /** The newest confirmed state. */
+  /** The newest acknowledged state. */
   get confirmed(): GroupState {
     return this.#states[this.#confirmed]!
   }
@@ -36,7 +36,7 @@ export class RaftGroupModel {
     return lastOf(this.newest, this.checkpoint)
   }
 
-  /** The next part, and a function to call when it is confirmed. */
+  /** Returns the next append, and a function to call once it is acknowledged. */
   next(): { part: GroupAppend; confirm: () => void } {
     const next = this.#nextState()
     this.#states.push(next.state)
@@ -49,12 +49,12 @@ export class RaftGroupModel {
     }
   }
 
-  /** Removes a part that was refused, and all later ones. */
+  /** Rolls back a rejected append and all later ones. */
   takeBack(): void {
     this.#states.length = this.#confirmed + 1
   }
 
-  /** Takes a checkpoint of the entries that are committed and confirmed. */
+  /** Takes a checkpoint of the entries that are both committed and acknowledged. */
   takeCheckpoint(): LogCheckpoint | undefined {
     const { entries, hardState } = this.confirmed
     const contained = entries.filter(({ index }) => index <= hardState.commit)
@@ -64,7 +64,9 @@ export class RaftGroupModel {
     return this.checkpoint
   }
 
-  /** Replaces the whole log by a snapshot of the leader. Later entries are of another history (Raft §5.4.2, figure 8) and go too. */
+  /**
+   * Replaces the whole log with a snapshot from the leader. Later entries conflict with it (Raft §5.4.2, Figure 8) and are discarded too.
+   */
   installSnapshot(): LogCheckpoint {
     const { entries } = this.confirmed
     const hardState = this.#current()
@@ -77,7 +79,7 @@ export class RaftGroupModel {
     return this.checkpoint
   }
 
-  /** Returns undefined if the journal has one of the possible states, which then becomes the confirmed state. */
+  /** Describes how the journal differs from the model. Returns undefined if it is in one of the possible states, and adopts that state. */
   async differenceOf(journal: Journal): Promise<string | undefined> {
     const found = placeOf(await allOf(journal, this.group))
     const hardState = journal.hardState(this.group) ?? NOTHING.hardState
@@ -92,10 +94,10 @@ export class RaftGroupModel {
     const wanted = this.#states
       .slice(this.#confirmed)
       .map(state => describe(this.#above(state), state.hardState))
-    return `group ${this.group} holds ${describe(await allOf(journal, this.group), hardState)}, wanted ${wanted.join(' or ')}`
+    return `group ${this.group} holds ${describe(await allOf(journal, this.group), hardState)}, expected ${wanted.join(' or ')}`
   }
 
-  /** Chooses the next change as Raft could. */
+  /** Picks a next change that Raft could make. */
   #nextState(): { state: GroupState; written: LogEntry[] } {
     const { entries } = this.newest
     const hardState = this.#current()
@@ -129,7 +131,7 @@ export class RaftGroupModel {
     return { state, written }
   }
 
-  /** A node that installed a snapshot knows its term, and that its entries are committed. */
+  /** Returns the current hard state. A node that has installed a snapshot knows its term, and that its entries are committed. */
   #current(): HardState {
     const { term, vote, commit } = this.newest.hardState
     const isNewTerm = this.checkpoint.term > term
@@ -144,7 +146,7 @@ export class RaftGroupModel {
     return low + this.random.below(Math.max(0, high - low) + 1)
   }
 
-  /** A term that the entry at this index can have in the winning log: not its own, and not less than that of the checkpoint. */
+  /** Returns a different term that the winning log could have at this index, which is at least the checkpoint's term. */
   #otherTerm(index: number, term: number): number {
     const before =
       this.confirmed.entries.find(entry => entry.index === index - 1)?.term ?? this.checkpoint.term

@@ -90,7 +90,7 @@ async function statesAfter(batches: readonly Batch[]): Promise<Map<number, strin
 }
 
 t.test(
-  'when a write of many groups is torn at any byte, each group has all of its part or nothing, and continues',
+  'when a write for many groups is torn at any byte, each group gets all of its record or none, and continues',
   async t => {
     const before = await statesAfter(HISTORY)
     const after = await statesAfter([...HISTORY, CHANGES])
@@ -100,7 +100,7 @@ t.test(
     for (let cut = start; cut <= end; cut++) {
       for (const isTorn of [true, false]) {
         const fs = await copy()
-        // After the cut there are either old bytes of a recycled file or zeroes.
+        // After the tear, the file has either stale bytes from recycling or zeros.
         if (isTorn) await scribble(fs, cut, end - cut)
         else fs.zero(FILE, cut, end - cut)
         const { states, damages } = await found(fs)
@@ -109,13 +109,13 @@ t.test(
           [before.get(group), after.get(group)].includes(states.get(group))
         )
         if (damages.size > 0 || !isEachOneOfBoth) {
-          return t.fail(`cut at ${cut}: ${JSON.stringify([...states, ...damages])}`)
+          return t.fail(`torn at ${cut}: ${JSON.stringify([...states, ...damages])}`)
         }
         wholeCounts.add(changed.length)
-        if (!(await goesOn(fs))) return t.fail(`cut at ${cut}: later writes are missing`)
+        if (!(await goesOn(fs))) return t.fail(`torn at ${cut}: later writes are missing`)
       }
     }
-    t.same([...wholeCounts], [0, 1, 2, 3, 4, 5], 'the write contains one group after the other')
+    t.same([...wholeCounts], [0, 1, 2, 3, 4, 5], 'the write stores the groups one after another')
   }
 )
 
@@ -126,7 +126,7 @@ async function scribble(fs: FaultyFileSystem, position: number, length: number):
   await file.sync()
 }
 
-/** Writes once more to every existing group, and checks that the next start finds these writes. */
+/** Appends to every existing group again, and checks that these writes survive a restart. */
 async function goesOn(fs: FaultyFileSystem): Promise<boolean> {
   const journal = journalOn(fs.attach())
   const groups = await journal.open(CHECKPOINTS)
@@ -142,24 +142,27 @@ async function goesOn(fs: FaultyFileSystem): Promise<boolean> {
   return damages.size === 0 && groups.every(({ group }, i) => states.get(group) === wanted[i])
 }
 
-t.test('a flipped bit in the last write leaves each group as it was before or after it', async t => {
-  const before = await statesAfter(HISTORY)
-  const after = await statesAfter([...HISTORY, CHANGES])
-  const { copy, writes } = await imageOf([...HISTORY, CHANGES])
-  for (let offset = writes[2]!; offset < writes[3]!; offset++) {
-    const fs = await copy()
-    fs.flipBit(FILE, offset, offset % 8)
-    const { states, damages } = await found(fs)
-    for (let group = 1; group <= 6; group++) {
-      const isOneOfBoth = [before.get(group), after.get(group)].includes(states.get(group))
-      if (damages.size > 0 || !isOneOfBoth) return t.fail(`offset ${offset}: ${[...states, ...damages]}`)
+t.test(
+  'a bit flip in the last write leaves each group in its state from before or after that write',
+  async t => {
+    const before = await statesAfter(HISTORY)
+    const after = await statesAfter([...HISTORY, CHANGES])
+    const { copy, writes } = await imageOf([...HISTORY, CHANGES])
+    for (let offset = writes[2]!; offset < writes[3]!; offset++) {
+      const fs = await copy()
+      fs.flipBit(FILE, offset, offset % 8)
+      const { states, damages } = await found(fs)
+      for (let group = 1; group <= 6; group++) {
+        const isOneOfBoth = [before.get(group), after.get(group)].includes(states.get(group))
+        if (damages.size > 0 || !isOneOfBoth) return t.fail(`offset ${offset}: ${[...states, ...damages]}`)
+      }
     }
+    t.pass()
   }
-  t.pass()
-})
+)
 
 t.test(
-  'a flipped bit in a vote, a term, an overwritten suffix or a truncation in the middle stops only that group',
+  'a bit flip in an earlier vote, term, overwritten suffix or truncation stops only the affected group',
   async t => {
     const after = await statesAfter([...HISTORY, CHANGES, LATER])
     const { copy, writes } = await imageOf([...HISTORY, CHANGES, LATER])
@@ -172,7 +175,7 @@ t.test(
       for (const group of damages.keys()) stopped.set(group, (stopped.get(group) ?? 0) + 1)
       for (const [group, state] of states) {
         if (state !== after.get(group))
-          return t.fail(`offset ${offset}: group ${group} has ${state} and reports no damage`)
+          return t.fail(`offset ${offset}: group ${group} has ${state} and reports no corruption`)
       }
     }
     const bytes = (data: readonly number[]) =>
@@ -187,7 +190,7 @@ t.test(
   }
 )
 
-/** Writes Raft traffic of five groups with a few checkpoints. Returns the position and the groups of each write. */
+/** Writes Raft traffic for five groups, with a few checkpoints. Returns the offset and the groups of each write. */
 async function traffic(seed: number) {
   const random = new SeededRandom(seed)
   const fs = new FaultyFileSystem({ seed })
@@ -217,7 +220,7 @@ function letGo(journal: Journal, model: RaftGroupModel): void {
 }
 
 t.test(
-  'after damage between checkpoint and commit, every group is unchanged or reported as damaged',
+  'after corruption between checkpoint and commit, every group is either unchanged or reported as corrupt',
   { timeout: 300_000 },
   async t => {
     const seeds = process.env.CI_FULL === '1' ? 5000 : 400
@@ -225,7 +228,7 @@ t.test(
     let living = 0
     for (let seed = 1; seed <= seeds; seed++) {
       const { fs, random, writes, states, checkpoints } = await traffic(seed)
-      // Damages whole writes or any range of bytes, but not the last write, where damage looks like a torn write.
+      // Corrupt whole writes or any byte range, except in the last write, where corruption looks like a torn write.
       const first = random.below(writes.length - 1)
       const last = first + random.below(Math.min(3, writes.length - 1 - first))
       const from = writes[first]!.position + (random.chance(0.5) ? 0 : random.below(60))
@@ -247,14 +250,14 @@ t.test(
         const state = await stateOf(journal, group)
         if (groups.has(group) && state !== wanted) {
           return t.fail(
-            `seed ${seed}: group ${group} has ${state} instead of ${wanted}, and reports no damage`
+            `seed ${seed}: group ${group} has ${state} instead of ${wanted}, and reports no corruption`
           )
         }
         const isUnknown = !groups.has(group) && !wanted.endsWith(' undefined')
-        if (isUnknown) return t.fail(`seed ${seed}: group ${group} is missing, and no damage is reported`)
+        if (isUnknown) return t.fail(`seed ${seed}: group ${group} is missing, and no corruption is reported`)
       }
       await journal.close()
     }
-    t.ok(damaged > seeds / 2 && living > seeds, `${damaged} damaged, ${living} living`)
+    t.ok(damaged > seeds / 2 && living > seeds, `${damaged} corrupt, ${living} intact`)
   }
 )

@@ -16,7 +16,7 @@ const ERRORS = {
 const FAILING: readonly Operation[] = ['write', 'sync', 'open', 'rename', 'truncate', 'syncDirectory']
 
 t.test(
-  'after EIO or ENOSPC at any operation the node stops or refuses, and a power cut loses no acknowledged write',
+  'after EIO or ENOSPC at any point the node stops or rejects writes, and a power failure loses no acknowledged write',
   { timeout: 300_000 },
   async t => {
     const outcomes = new Map<string, number>()
@@ -31,14 +31,14 @@ t.test(
       }
     }
     t.ok((outcomes.get('EIO write: stopped') ?? 0) >= 10, 'a failed write stops the node')
-    t.ok((outcomes.get('EIO sync: stopped') ?? 0) >= 10, 'a failed sync stops the node')
+    t.ok((outcomes.get('EIO sync: stopped') ?? 0) >= 10, 'a failed fsync stops the node')
     t.ok(
       (outcomes.get('ENOSPC sync: stopped') ?? 0) >= 10,
-      'a sync that fails with a full disk also stops the node'
+      'an fsync that fails with ENOSPC also stops the node'
     )
     t.equal(outcomes.get('ENOSPC write: stopped') ?? 0, 0, 'a write to a full disk never stops the node')
-    t.ok((outcomes.get('ENOSPC write: refused') ?? 0) >= 5, 'a write to a full disk is refused')
-    t.equal(outcomes.get('EIO sync: refused') ?? 0, 0, 'a failed sync is never tried again')
+    t.ok((outcomes.get('ENOSPC write: refused') ?? 0) >= 5, 'a write to a full disk is rejected')
+    t.equal(outcomes.get('EIO sync: refused') ?? 0, 0, 'a failed fsync is never retried')
   }
 )
 
@@ -48,7 +48,7 @@ interface Failure {
   readonly makeError: () => Error
 }
 
-/** Runs traffic in which one operation fails, and all later ones until the journal has answered. Then the power fails. */
+/** Runs traffic in which one operation fails, as do all later ones until the append is settled. Then simulates a power failure. */
 async function failAt({ failing, nth, makeError }: Failure): Promise<'stopped' | 'refused' | 'unharmed'> {
   const random = new SeededRandom(nth)
   const fs = new FaultyFileSystem({ seed: nth })
@@ -74,7 +74,7 @@ async function failAt({ failing, nth, makeError }: Failure): Promise<'stopped' |
     for (const model of models) if (random.chance(0.2)) letGo(journal, model)
   }
   const told = fatal.length
-  if (told > 1) throw new Error(`told ${told} times`)
+  if (told > 1) throw new Error(`notified ${told} times`)
   fs.crash()
   const again = journalOn(fs.attach())
   const checkpoints = new Map(models.map(({ group, checkpoint }) => [group, checkpoint] as const))

@@ -33,7 +33,7 @@ class World {
     for (const { group, damage } of await journal.open(this.checkpoints)) {
       if (damage !== undefined) throw new Error(`group ${group}: ${damage}`)
     }
-    if (errors.length > 0) throw new Error(`a power cut was reported as damage: ${errors}`)
+    if (errors.length > 0) throw new Error(`a power failure was reported as corruption: ${errors}`)
     for (const model of this.models) {
       const difference = await model.differenceOf(journal)
       if (difference !== undefined) throw new Error(difference)
@@ -41,7 +41,7 @@ class World {
     return journal
   }
 
-  /** Writes batches of several groups, up to three at a time, with checkpoints and installed snapshots between them. */
+  /** Writes batches for several groups, up to three at a time, with checkpoints and snapshot installations in between. */
   async work(journal: Journal): Promise<void> {
     let inFlight: Promise<void>[] = []
     for (let n = 0; n < WRITES; n++) {
@@ -58,13 +58,13 @@ class World {
       await Promise.all(inFlight)
       inFlight = []
       this.#letGo(journal)
-      // The check starts to carry all logs forward, which goes on during the next writes.
+      // Polling the erasure starts carrying all logs forward, which continues during the next writes.
       if (this.random.chance(0.15)) await (await journal.beginErasure())()
     }
     await Promise.all(inFlight)
   }
 
-  /** The state store has synced the checkpoint before the journal is told about it. */
+  /** The state store has fsynced the checkpoint before the journal is notified. */
   #letGo(journal: Journal): void {
     for (const model of this.models) {
       const dice = this.random.next()
@@ -93,7 +93,7 @@ async function untilPowerIsGone(
 }
 
 t.test(
-  'after a power cut at any operation, each group has its confirmed state or a later one that was being written',
+  'after a power failure at any point, each group has its acknowledged state or a later one that was in flight',
   { timeout: 600_000 },
   async t => {
     const seeds = process.env.CI_FULL === '1' ? 100 : 8
@@ -130,7 +130,7 @@ t.test(
     while (!fs.paths.includes(fileName(2))) await journal.append([part(2, [entry(++last, 1, 6000)])])
     const kept = last
     await journal.append([part(1, [entry(8, 3)]), part(2, [entry(++last)])])
-    // In the log of the leader, entry 7 has term 2 (Raft figure 8), so entry 8 of this log does not follow it.
+    // In the leader's log, entry 7 has term 2 (Raft Figure 8), so entry 8 of this log conflicts with it.
     journal.dropPrefix(1, { index: 7, term: 2 })
     journal.dropPrefix(2, { index: kept, term: 1 })
     await journal.append([part(2, [entry(++last)])])

@@ -6,7 +6,7 @@ const MIB = 1024 * 1024
 const FILE_BYTES = 4 * MIB
 
 for (const freeBytes of [FILE_BYTES - MIB, FILE_BYTES + MIB]) {
-  t.test(`no file is prepared on a disk with only ${freeBytes / MIB} MiB of free space`, async t => {
+  t.test(`no file is preallocated on a disk with only ${freeBytes / MIB} MiB of free space`, async t => {
     const fs = new FaultyFileSystem({ seed: 1, spaceBytes: freeBytes })
     let leastBytes = freeBytes
     fs.injectFault(() => {

@@ -11,7 +11,7 @@ import {
 
 type Change = readonly [key: Buffer, value: Buffer | undefined]
 
-/** Records batches instead of writing them. `settle` writes the batches that a plan contains, in the order of the plan. */
+/** Records batches instead of writing them. `settle` then writes the batches that a plan lists, in that order. */
 class LossyStore implements KeyValueStore {
   readonly info = { engine: 'lossy', persistent: true }
   readonly batches: Change[][] = []
@@ -104,52 +104,58 @@ t.test('the newest checkpoint is found after a restart, and the chain continues 
   t.equal((await openAgain(store))?.number, 6)
 })
 
-t.test('a lost batch is detected, unless only the last ones are lost', async t => {
+t.test('a lost batch is detected, unless only the most recent ones are lost', async t => {
   await t.rejects(openAgain(await storeWith(5, [1, 2, 4, 5])), { message: /checkpoint 3 is missing/ })
   await t.rejects(openAgain(await storeWith(6, [1, 5, 6])), { message: /checkpoints 2 to 4 are missing/ })
   await t.rejects(openAgain(await storeWith(6, [1, 3, 4, 6])), StorageDamagedError)
   await t.rejects(openAgain(await storeWith(5, [2, 3, 4, 5])), {
-    message: /5 checkpoints up to number 5, but there are 4.*Restore its directory/
+    message: /5 checkpoints up to number 5, but found 4.*Restore its directory/
   })
   await t.rejects(openAgain(await storeWith(3, [3])), {
-    message: /3 checkpoints up to number 3, but there are 1/
+    message: /3 checkpoints up to number 3, but found 1/
   })
 })
 
-t.test('any combination of lost batches is detected, unless only the last ones are lost', async t => {
+t.test('any combination of lost batches is detected, unless only the most recent ones are lost', async t => {
   const checkpoints = 7
   for (let mask = 0; mask < 1 << checkpoints; mask++) {
     const plan = upTo(checkpoints).filter(number => mask & (1 << (number - 1)))
     const isBeginning = plan.every((number, i) => number === i + 1)
     const opening = openAgain(await storeWith(checkpoints, plan))
     if (isBeginning) t.equal((await opening)?.number, plan.at(-1))
-    else await t.rejects(opening, StorageDamagedError, `kept ${plan}`)
+    else await t.rejects(opening, StorageDamagedError, `surviving batches: ${plan}`)
   }
 })
 
-t.test('lost batches at the end are not detected by the chain, but by the log after it', async t => {
-  const newest = await openAgain(await storeWith(5, [1, 2, 3]))
-  t.strictSame([newest?.number, newest?.payload.toString()], [3, 'payload 3'])
-})
+t.test(
+  'the chain cannot detect the loss of the most recent batches, which is left to the journal',
+  async t => {
+    const newest = await openAgain(await storeWith(5, [1, 2, 3]))
+    t.strictSame([newest?.number, newest?.payload.toString()], [3, 'payload 3'])
+  }
+)
 
 t.test('a batch applied twice in a row changes nothing', async t => {
   t.equal((await openAgain(await storeWith(3, [1, 2, 2, 3, 3])))?.number, 3)
 })
 
-t.test('an old batch that was applied again, or the last two in the wrong order, are detected', async t => {
+t.test('a replayed old batch is detected, and so is a swap of the last two', async t => {
   await t.rejects(openAgain(await storeWith(4, [1, 2, 3, 4, 2])), {
-    message: /its content is not that of its newest checkpoint, 4/
+    message: /the checkpoint payload does not match the newest checkpoint \(4\)/
   })
   await t.rejects(openAgain(await storeWith(4, [1, 2, 4, 3])), StorageDamagedError)
 })
 
-t.test('a changed record or content is detected', async t => {
+t.test('a modified record or payload is detected', async t => {
   for (const [damage, words] of [
     [
       (key: Buffer) => key[PREFIX.length] === 0 && key.at(-1) === 2,
       /checkpoint 3 does not follow checkpoint 2/
     ],
-    [(key: Buffer) => key[PREFIX.length] === 1, /its content is not that of its newest checkpoint, 4/]
+    [
+      (key: Buffer) => key[PREFIX.length] === 1,
+      /the checkpoint payload does not match the newest checkpoint \(4\)/
+    ]
   ] as const) {
     const store = await storeWith(4, upTo(4))
     const batch = store.batch()
@@ -168,33 +174,36 @@ t.test('a changed record or content is detected', async t => {
   batch.put(Buffer.concat([PREFIX, Buffer.from([0, 0, 0, 0, 0, 0, 0, 0, 1])]), Buffer.from('short'))
   await batch.write({ sync: true })
   await store.settle([2])
-  await t.rejects(openAgain(store), { message: /the record of checkpoint 1 cannot be read/ })
+  await t.rejects(openAgain(store), { message: /the record of checkpoint 1 is malformed/ })
 })
 
-t.test('a content without any record is detected', async t => {
+t.test('a payload without any record is detected', async t => {
   const store = await storeWith(1, upTo(1))
   const batch = store.batch()
   batch.delete(Buffer.concat([PREFIX, Buffer.from([0, 0, 0, 0, 0, 0, 0, 0, 1])]))
   await batch.write({ sync: true })
   await store.settle([2])
-  await t.rejects(openAgain(store), { message: /no record of any/ })
+  await t.rejects(openAgain(store), { message: /payload but no checkpoint record/ })
 })
 
-t.test('a new checkpoint removes old records in its batch, and the others are verified', async t => {
-  const options = { recordsMax: 4 }
-  t.equal((await openAgain(await storeWith(20, upTo(20), options), options))?.number, 20)
-  const records: number[] = []
-  const store = await storeWith(20, upTo(20), options)
-  for await (const [key] of store.iterate({ gte: PREFIX, lt: Buffer.from('chaio') }))
-    records.push(key.at(-1)!)
-  t.strictSame(records, [17, 18, 19, 20, 1])
-  const lost = upTo(20).filter(number => number !== 17)
-  await t.rejects(openAgain(await storeWith(20, lost, options), options), {
-    message: /checkpoints 14 to 17 are missing/
-  })
-})
+t.test(
+  'a new checkpoint removes old records in the same batch, and the remaining ones are verified',
+  async t => {
+    const options = { recordsMax: 4 }
+    t.equal((await openAgain(await storeWith(20, upTo(20), options), options))?.number, 20)
+    const records: number[] = []
+    const store = await storeWith(20, upTo(20), options)
+    for await (const [key] of store.iterate({ gte: PREFIX, lt: Buffer.from('chaio') }))
+      records.push(key.at(-1)!)
+    t.strictSame(records, [17, 18, 19, 20, 1])
+    const lost = upTo(20).filter(number => number !== 17)
+    await t.rejects(openAgain(await storeWith(20, lost, options), options), {
+      message: /checkpoints 14 to 17 are missing/
+    })
+  }
+)
 
-t.test('a new limit on the number of records applies from the next checkpoint on', async t => {
+t.test('a new record limit takes effect at the next checkpoint', async t => {
   const store = await storeWith(10, upTo(10), { recordsMax: 6 })
   for (const [recordsMax, standing] of [
     [2, 2],
@@ -229,10 +238,10 @@ t.test('after a failed batch, the next one gets the same number', async t => {
   t.strictSame([newest?.number, newest?.payload.toString()], [3, 'third'])
 })
 
-t.test('a chain that was not opened refuses new checkpoints', async t => {
+t.test('a chain that has not been opened rejects new checkpoints', async t => {
   t.throws(
     () => new CheckpointChain(PREFIX).append(new LossyStore().batch(), STATE),
-    /opened before it grows/
+    /must be opened before appending/
   )
 })
 

@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { MemoryKeyValueStore } from '../../../src/storage/index.js'
 import { type SuiteTest, testKeyValueStore } from '../../../src/storage/testing.js'
 
-t.test('the store in memory keeps the contract of key-value stores', async t =>
+t.test('MemoryKeyValueStore satisfies the KeyValueStore contract', async t =>
   testKeyValueStore(t as SuiteTest & Test, async () => ({
     store: new MemoryKeyValueStore(),
     refusesMisuse: true,
@@ -12,17 +12,17 @@ t.test('the store in memory keeps the contract of key-value stores', async t =>
   }))
 )
 
-t.test('an empty key or one that exceeds the limit is refused', async t => {
+t.test('an empty or oversized key is rejected', async t => {
   const store = new MemoryKeyValueStore()
   await store.open()
-  await t.rejects(store.get(Buffer.alloc(0)), { message: /at least one byte/ })
+  await t.rejects(store.get(Buffer.alloc(0)), { message: /must not be empty/ })
   const batch = store.batch()
-  t.throws(() => batch.put(Buffer.alloc(0), Buffer.from('x')), { message: /at least one byte/ })
+  t.throws(() => batch.put(Buffer.alloc(0), Buffer.from('x')), { message: /must not be empty/ })
   t.throws(() => batch.delete(Buffer.alloc(128 * 1024 + 1)), { message: /at most 131072 bytes, not 131073/ })
   batch.put(Buffer.alloc(128 * 1024), Buffer.alloc(0))
 })
 
-t.test('the store has the same content as a sorted list after any series of changes', async () => {
+t.test('the store matches a sorted list after any sequence of changes', async () => {
   const bytes = fc.uint8Array({ minLength: 1, maxLength: 3, max: 3 }).map(array => Buffer.from(array))
   const change = fc.tuple(bytes, fc.option(bytes, { nil: undefined }))
   const range = fc.record({ gte: bytes, lt: bytes, reverse: fc.boolean(), limit: fc.nat(8) })

@@ -14,7 +14,7 @@ import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
 import { again, checkpoint, counting, FRAME, fileOf, MIB, newDisk, start } from './stores.js'
 import { DIRECTORY, firstDifference, Model, optionsOn, readFrom } from './transactions.js'
 
-t.test('a record that fits exactly stays in its segment, and one byte more begins a new one', async t => {
+t.test('a record that fits exactly stays in its segment, and one more byte starts a new segment', async t => {
   const recordBytes = RECORD_HEADER_BYTES + FRAME + 100
   for (const [extra, sealed] of [
     [0, 0],
@@ -57,7 +57,7 @@ t.test('a transaction larger than a segment gets its own segment', async t => {
   t.equal(firstDifference(await readFrom(reopened, 0), model.events), -1)
 })
 
-t.test('the content of files depends only on what was appended, not on when it was written', async t => {
+t.test('file contents depend only on what was appended, not on when it was flushed', async t => {
   const contents = []
   for (const flushEvery of [1, 7, 1000]) {
     const disk = newDisk()
@@ -83,7 +83,7 @@ t.test('the content of files depends only on what was appended, not on when it w
   t.same(contents[0], contents[2])
 })
 
-t.test('a start from any checkpoint restores the events up to that checkpoint', async t => {
+t.test('recovery from any checkpoint restores the events up to that checkpoint', async t => {
   const disk = newDisk()
   const model = new Model()
   const segments = await start(disk)
@@ -103,7 +103,7 @@ t.test('a start from any checkpoint restores the events up to that checkpoint', 
   t.equal(disk.paths.length, 0, 'nothing was stored at the first checkpoint')
 })
 
-t.test('a start removes events after the checkpoint and leaves unrelated files alone', async t => {
+t.test('recovery removes events beyond the checkpoint and leaves unrelated files alone', async t => {
   const disk = newDisk()
   const segments = await start(disk)
   const model = new Model()
@@ -124,11 +124,11 @@ t.test('a start removes events after the checkpoint and leaves unrelated files a
   t.ok(await disk.exists(`${DIRECTORY}/notes.txt`))
   await reopened.close()
   const fresh = await start(disk)
-  t.same(disk.paths, [`${DIRECTORY}/notes.txt`], 'without a checkpoint no event was confirmed')
+  t.same(disk.paths, [`${DIRECTORY}/notes.txt`], 'without a checkpoint, no event is known to be durable')
   t.equal(fresh.nextToken, 0)
 })
 
-t.test('a segment that becomes full during a sync is written and synced completely', async t => {
+t.test('a segment that is sealed during an fsync is written and fsynced completely', async t => {
   const disk = newDisk()
   const segments = await start(disk)
   const model = new Model()
@@ -156,7 +156,10 @@ t.test('on a full disk all events stay readable, and a later flush writes them',
   disk.spaceBytes = 8000
   for (let i = 0; i < 30; i++) model.append(segments, [500])
   for (let i = 0; i < 3; i++) {
-    await t.rejects(segments.flush(), { name: 'StorageFullError', message: /No room .+ free space/ })
+    await t.rejects(segments.flush(), {
+      name: 'StorageFullError',
+      message: /Not enough disk space .+ free up space/
+    })
     model.append(segments, [500])
   }
   await t.rejects(segments.sync(segments.checkpointPosition()), StorageFullError)
@@ -170,7 +173,7 @@ t.test('on a full disk all events stay readable, and a later flush writes them',
   t.equal(firstDifference(await readFrom(reopened, 0), model.events), -1)
 })
 
-t.test('after a failed sync every later write fails too', async t => {
+t.test('after a failed fsync, every later write fails too', async t => {
   const disk = newDisk()
   const segments = await start(disk)
   new Model().append(segments, [5])
@@ -183,30 +186,33 @@ t.test('after a failed sync every later write fails too', async t => {
   await segments.close()
 })
 
-t.test('a large amount of data is synced before the checkpoint, which fails if that sync failed', async t => {
-  const disk = newDisk()
-  const segments = await start(disk, { segmentBytesMax: 64 * MIB })
-  const syncs = counting(disk, 'sync')
-  const model = new Model()
-  model.append(segments, [SYNC_AHEAD_BYTES - MIB])
-  await segments.flush()
-  await setImmediate()
-  t.equal(syncs.count, 0)
-  model.append(segments, [MIB])
-  await segments.flush()
-  await setImmediate()
-  t.equal(syncs.count, 1)
-  const failure = new Error('the disk is gone')
-  disk.injectFault(operation => (operation === 'sync' ? failure : undefined))
-  model.append(segments, [SYNC_AHEAD_BYTES])
-  await segments.flush()
-  await setImmediate()
-  disk.injectFault(undefined)
-  await t.rejects(checkpoint(segments), failure)
-  await segments.close()
-})
+t.test(
+  'large amounts of data are fsynced in the background, and a failure there fails the checkpoint',
+  async t => {
+    const disk = newDisk()
+    const segments = await start(disk, { segmentBytesMax: 64 * MIB })
+    const syncs = counting(disk, 'sync')
+    const model = new Model()
+    model.append(segments, [SYNC_AHEAD_BYTES - MIB])
+    await segments.flush()
+    await setImmediate()
+    t.equal(syncs.count, 0)
+    model.append(segments, [MIB])
+    await segments.flush()
+    await setImmediate()
+    t.equal(syncs.count, 1)
+    const failure = new Error('the disk is gone')
+    disk.injectFault(operation => (operation === 'sync' ? failure : undefined))
+    model.append(segments, [SYNC_AHEAD_BYTES])
+    await segments.flush()
+    await setImmediate()
+    disk.injectFault(undefined)
+    await t.rejects(checkpoint(segments), failure)
+    await segments.close()
+  }
+)
 
-t.test('waiting flushes share one write, and a sync writes what is not written yet', async t => {
+t.test('queued flushes share one write, and an fsync flushes unwritten data first', async t => {
   const directory = await mkdtemp(join(tmpdir(), 'segments-'))
   t.teardown(() => rm(directory, { recursive: true }))
   const segments = await EventSegments.open(
@@ -254,22 +260,22 @@ t.test('removing segments deletes all their files and no unrelated ones', async 
   }
 })
 
-t.test('a transaction that exceeds a limit is refused and changes nothing', async t => {
+t.test('a transaction that exceeds a limit is rejected and changes nothing', async t => {
   const segments = await start(newDisk())
   const model = new Model()
   model.append(segments, [10, 20])
   const record = model.transaction([30, 40])
   const before = JSON.stringify([segments.checkpointPosition(), segments.stats])
   t.throws(() => segments.append({ ...record, firstToken: 3 }), /without a gap/)
-  t.throws(() => segments.append({ ...record, count: 1 }), /run of `count` frames/)
-  t.throws(() => segments.append({ ...record, events: record.events.subarray(1) }), /run of `count` frames/)
-  t.throws(() => segments.append({ ...record, count: 0, events: Buffer.alloc(0) }), /run of `count` frames/)
+  t.throws(() => segments.append({ ...record, count: 1 }), /exactly `count` frames/)
+  t.throws(() => segments.append({ ...record, events: record.events.subarray(1) }), /exactly `count` frames/)
+  t.throws(() => segments.append({ ...record, count: 0, events: Buffer.alloc(0) }), /exactly `count` frames/)
   t.equal(JSON.stringify([segments.checkpointPosition(), segments.stats]), before)
   segments.append(record)
   t.equal(firstDifference(await readFrom(segments, 0), model.events), -1)
 })
 
-t.test('a start regularly yields to the event loop', async t => {
+t.test('recovery yields to the event loop regularly', async t => {
   const disk = newDisk()
   const segments = await start(disk, { segmentBytesMax: 64 * MIB })
   let token = 0
@@ -292,5 +298,5 @@ t.test('a start regularly yields to the event loop', async t => {
   await again(disk, at, { segmentBytesMax: 64 * MIB })
   opened = true
   await counted
-  t.ok(turns >= 100_000 / 10_000, `${turns} turns`)
+  t.ok(turns >= 100_000 / 10_000, `${turns} ticks`)
 })

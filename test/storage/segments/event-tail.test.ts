@@ -5,7 +5,7 @@ import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/record-header
 import { FRAME, MIB, newDisk, start } from './stores.js'
 import { eventOf, firstDifference, Model, readFrom } from './transactions.js'
 
-t.test('the tail in memory is bounded, but keeps all events that are not written yet', async t => {
+t.test('the in-memory tail is bounded, but retains all unwritten events', async t => {
   const segments = await start(newDisk(), { segmentBytesMax: 10 * MIB, tailBytesMax: 200_000 })
   const model = new Model()
   for (let i = 0; i < 2000; i++) model.append(segments, [400])
@@ -36,25 +36,22 @@ t.test('events that are read from the tail are views of its buffers, not copies'
   t.same(events[1], eventOf(1, 20))
 })
 
-t.test(
-  'the tails of all contexts are bounded together, and no unwritten event is dropped for that',
-  async t => {
-    const options = {
-      cache: new ReadCache({ tailsBytesMax: 300_000 }),
-      segmentBytesMax: 250_000,
-      tailBytesMax: 200_000
-    }
-    const [idle, busy] = [await start(newDisk(), options), await start(newDisk(), options)]
-    const [model, other] = [new Model(), new Model()]
-    for (let i = 0; i < 500; i++) model.append(idle, [400])
-    await idle.flush()
-    for (let i = 0; i < 100; i++) model.append(idle, [400])
-    for (let i = 0; i < 500; i++) other.append(busy, [400])
-    await busy.flush()
-    t.ok(idle.stats.tailBytes < idle.stats.unwrittenBytes + BLOCK_BYTES + 500)
-    t.ok(busy.stats.tailBytes > 150_000)
-    t.equal(firstDifference(await readFrom(idle, 0), model.events), -1)
-    await Promise.all([idle.close(), busy.close()])
-    t.equal(options.cache.tails.used, 0)
+t.test('the tails of all contexts share one limit, which never evicts unwritten events', async t => {
+  const options = {
+    cache: new ReadCache({ tailsBytesMax: 300_000 }),
+    segmentBytesMax: 250_000,
+    tailBytesMax: 200_000
   }
-)
+  const [idle, busy] = [await start(newDisk(), options), await start(newDisk(), options)]
+  const [model, other] = [new Model(), new Model()]
+  for (let i = 0; i < 500; i++) model.append(idle, [400])
+  await idle.flush()
+  for (let i = 0; i < 100; i++) model.append(idle, [400])
+  for (let i = 0; i < 500; i++) other.append(busy, [400])
+  await busy.flush()
+  t.ok(idle.stats.tailBytes < idle.stats.unwrittenBytes + BLOCK_BYTES + 500)
+  t.ok(busy.stats.tailBytes > 150_000)
+  t.equal(firstDifference(await readFrom(idle, 0), model.events), -1)
+  await Promise.all([idle.close(), busy.close()])
+  t.equal(options.cache.tails.used, 0)
+})

@@ -4,7 +4,7 @@ import { CrashedError, FaultyFileSystem } from '../../../src/storage/testing/fau
 import { again, checkpoint, fileOf, start } from './stores.js'
 import { firstDifference, Model, optionsOn, readFrom } from './transactions.js'
 
-/** Three full segments of two events each, and a reader of their copies. */
+/** Creates three sealed segments of two events each, and a reader that serves remote copies of them. */
 async function filled(seed: number) {
   const disk = new FaultyFileSystem({ seed })
   const model = new Model()
@@ -22,7 +22,7 @@ async function filled(seed: number) {
 const ATTESTED = { kind: 'attested', nodes: ['secondary'], required: 1 } as const
 
 t.test(
-  'after a power cut at any step of dropping, fetching and deleting, the events can be read',
+  'events remain readable after a power failure at any step of offloading, fetching and deleting',
   async t => {
     for (let step = 1, isDone = false; !isDone; step++) {
       const { disk, model, at, full, readDropped } = await filled(step)
@@ -48,7 +48,7 @@ t.test(
   }
 )
 
-t.test('a segment is old from the moment when the next one began', async t => {
+t.test("a segment's age counts from the first record of the next segment", async t => {
   const { disk, model, at } = await filled(1)
   const { old } = await again(disk, at)
   const { storedAtMs } = model.records[4]!
@@ -60,12 +60,12 @@ t.test('a segment is old from the moment when the next one began', async t => {
   t.same(
     [await old.endOfFullAt(0), await old.endOfFullAt(storedAtMs)],
     [0, 4],
-    'a longer retention time also protects segments that are dropped already'
+    'a longer retention time also protects segments that are already offloaded'
   )
 })
 
 t.test(
-  'a drop that is no longer safe changes nothing, and damaged bytes of another node are refused',
+  'an offload that is no longer safe changes nothing, and corrupt data from another node is rejected',
   async t => {
     const { disk, at, full, copies, readDropped } = await filled(1)
     const segments = await again(disk, at, { readDropped })
@@ -77,13 +77,13 @@ t.test(
     await old.verify(full[0]!)
     await old.drop(full[0]!, ATTESTED, () => true)
     copies.get(0)![100]! ^= 1
-    await t.rejects(readFrom(segments, 0), /damaged/)
-    await t.rejects(old.fetch(full[0]!), /damaged/)
+    await t.rejects(readFrom(segments, 0), /is corrupt/)
+    await t.rejects(old.fetch(full[0]!), /is corrupt/)
     t.equal(old.has(full[0]!), false)
   }
 )
 
-t.test('a segment is dropped on a disk without a free byte', async t => {
+t.test('a segment can be offloaded from a completely full disk', async t => {
   const { disk, model, at, full, readDropped } = await filled(1)
   const { old } = await again(disk, at, { readDropped })
   disk.spaceBytes = disk.paths.reduce((sum, path) => sum + disk.contentOf(path).length, 0)

@@ -13,7 +13,7 @@ interface Memory {
   checkpoint: SegmentCheckpoint | undefined
 }
 
-/** Appends, flushes and takes checkpoints as an owner does, until all is done or the process crashes. */
+/** Appends, flushes and takes checkpoints as the event store does, until it finishes or the process crashes. */
 async function work(fs: FileSystem, memory: Memory, random: SeededRandom): Promise<void> {
   const segments = await EventSegments.open(optionsOn(fs), memory.checkpoint, () => {})
   for (let i = 0; i < TRANSACTIONS; i++) {
@@ -47,7 +47,7 @@ async function check(
   const expected = model.records.filter(record => record.firstToken >= (checkpoint?.segment ?? 0))
   const isSame =
     visited.length === expected.length && visited.every((record, i) => isSameRecord(record, expected[i]!))
-  if (!isSame) t.fail(`${label}: other records were visited than were appended`)
+  if (!isSame) t.fail(`${label}: the visited records differ from the appended ones`)
   if (segments.nextToken !== model.events.length) t.fail(`${label}: the next token is ${segments.nextToken}`)
   const difference = firstDifference(await readFrom(segments, 0), model.events)
   if (difference >= 0) t.fail(`${label}: event ${difference} is not what was appended`)
@@ -55,32 +55,29 @@ async function check(
   await segments.close()
 }
 
-t.test(
-  'after a power cut at any operation, all events below the checkpoint are complete and correct',
-  async t => {
-    let crashes = 0
-    for (let seed = 1; seed <= 8; seed++) {
-      for (let at = 1; ; at++) {
-        const disk = new FaultyFileSystem({ seed: seed * 1000 + at })
-        const memory: Memory = { model: new Model(), checkpoint: undefined }
-        disk.stopAfter(at)
-        const finished = await work(disk.attach(), memory, new SeededRandom(seed)).then(
-          () => true,
-          error => {
-            if (!(((error as Error).cause ?? error) instanceof CrashedError)) throw error
-            return false
-          }
-        )
-        if (finished) break
-        crashes++
-        const label = `seed ${seed}, operation ${at}`
-        disk.crash()
-        await check(t, disk.attach(), memory, label)
-        await work(disk.attach(), memory, new SeededRandom(seed + 77))
-        disk.crash()
-        await check(t, disk.attach(), memory, `${label}, second restart`)
-      }
+t.test('after a power failure at any point, all events below the checkpoint are intact', async t => {
+  let crashes = 0
+  for (let seed = 1; seed <= 8; seed++) {
+    for (let at = 1; ; at++) {
+      const disk = new FaultyFileSystem({ seed: seed * 1000 + at })
+      const memory: Memory = { model: new Model(), checkpoint: undefined }
+      disk.stopAfter(at)
+      const finished = await work(disk.attach(), memory, new SeededRandom(seed)).then(
+        () => true,
+        error => {
+          if (!(((error as Error).cause ?? error) instanceof CrashedError)) throw error
+          return false
+        }
+      )
+      if (finished) break
+      crashes++
+      const label = `seed ${seed}, operation ${at}`
+      disk.crash()
+      await check(t, disk.attach(), memory, label)
+      await work(disk.attach(), memory, new SeededRandom(seed + 77))
+      disk.crash()
+      await check(t, disk.attach(), memory, `${label}, second restart`)
     }
-    t.ok(crashes > 100, `${crashes} crashes`)
   }
-)
+  t.ok(crashes > 100, `${crashes} crashes`)
+})

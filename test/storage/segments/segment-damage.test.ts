@@ -6,56 +6,59 @@ import type { SegmentCheckpoint } from '../../../src/storage/segments/types.js'
 import { again, checkpoint, contentOf, FRAME, fileOf, framePositions, MIB, newDisk, start } from './stores.js'
 import { firstDifference, Model, readFrom } from './transactions.js'
 
-t.test('damage below the checkpoint is refused with an explanation, and files stay unchanged', async t => {
-  const disk = newDisk()
-  const segments = await start(disk, { segmentBytesMax: MIB })
-  const model = new Model()
-  for (let i = 0; i < 4; i++) model.append(segments, [30, 0, 600])
-  const at = await checkpoint(segments)
-  await segments.close()
-  const path = fileOf(0)
-  const refused = async (label: string) => {
-    const before = disk.contentOf(path)
-    const error: unknown = await again(disk, at).then(
-      () => undefined,
-      error => error
-    )
-    if (!(error instanceof StorageDamagedError)) t.fail(`${label}: ${error}`)
-    else if (!/00000000000000000000\.events is damaged at byte \d+: .+ backup/.test(error.message))
-      t.fail(error.message)
-    if (!disk.contentOf(path).equals(before)) t.fail(`${label}: the file was changed`)
+t.test(
+  'corruption below the checkpoint fails recovery with a clear error, and the files stay unchanged',
+  async t => {
+    const disk = newDisk()
+    const segments = await start(disk, { segmentBytesMax: MIB })
+    const model = new Model()
+    for (let i = 0; i < 4; i++) model.append(segments, [30, 0, 600])
+    const at = await checkpoint(segments)
+    await segments.close()
+    const path = fileOf(0)
+    const refused = async (label: string) => {
+      const before = disk.contentOf(path)
+      const error: unknown = await again(disk, at).then(
+        () => undefined,
+        error => error
+      )
+      if (!(error instanceof StorageDamagedError)) t.fail(`${label}: ${error}`)
+      else if (!/00000000000000000000\.events is corrupt at byte \d+: .+ backup/.test(error.message))
+        t.fail(error.message)
+      if (!disk.contentOf(path).equals(before)) t.fail(`${label}: the file was changed`)
+    }
+    for (let offset = 0; offset < at.length; offset += 3) {
+      disk.flipBit(path, offset, offset % 8)
+      await refused(`bit at byte ${offset}`)
+      disk.flipBit(path, offset, offset % 8)
+    }
+    const whole = disk.contentOf(path)
+    for (let offset = 0; offset < at.length; offset += 97) {
+      const length = Math.min(512, at.length - offset)
+      disk.zero(path, offset, length)
+      await refused(`zeros at byte ${offset}`)
+      const file = await disk.open(path, 'write')
+      await file.write([whole], 0)
+      await file.truncate(offset)
+      await refused(`a file of ${offset} bytes`)
+      await file.write([whole], 0)
+    }
+    const other = { ...at, nextToken: at.nextToken + 1 }
+    await t.rejects(again(disk, other), {
+      name: 'StorageDamagedError',
+      message: /ends before token 12, but the checkpoint expects 13/
+    })
+    await t.rejects(again(disk, { ...at, recordsCrc: at.recordsCrc! ^ 1 }), {
+      name: 'StorageDamagedError',
+      message: /its records do not match the checkpoint/
+    })
+    await disk.remove(path)
+    await t.rejects(again(disk, at), { name: 'StorageDamagedError', message: /the file is missing/ })
   }
-  for (let offset = 0; offset < at.length; offset += 3) {
-    disk.flipBit(path, offset, offset % 8)
-    await refused(`bit at byte ${offset}`)
-    disk.flipBit(path, offset, offset % 8)
-  }
-  const whole = disk.contentOf(path)
-  for (let offset = 0; offset < at.length; offset += 97) {
-    const length = Math.min(512, at.length - offset)
-    disk.zero(path, offset, length)
-    await refused(`zeroes at byte ${offset}`)
-    const file = await disk.open(path, 'write')
-    await file.write([whole], 0)
-    await file.truncate(offset)
-    await refused(`a file of ${offset} bytes`)
-    await file.write([whole], 0)
-  }
-  const other = { ...at, nextToken: at.nextToken + 1 }
-  await t.rejects(again(disk, other), {
-    name: 'StorageDamagedError',
-    message: /ends before token 12, the checkpoint says 13/
-  })
-  await t.rejects(again(disk, { ...at, recordsCrc: at.recordsCrc! ^ 1 }), {
-    name: 'StorageDamagedError',
-    message: /holds other records than the checkpoint says/
-  })
-  await disk.remove(path)
-  await t.rejects(again(disk, at), { name: 'StorageDamagedError', message: /the file is not there/ })
-})
+)
 
 t.test(
-  'damage in a full segment fails its readers, never returns wrong data, and does not affect other segments',
+  'corruption in a sealed segment fails its readers, never returns wrong data, and does not affect other segments',
   async t => {
     const disk = newDisk()
     const segments = await start(disk)
@@ -73,7 +76,7 @@ t.test(
     for (let offset = 0; offset < second.length; offset++) {
       disk.flipBit(path, offset, offset % 8)
       const damagedStore = await again(disk, at)
-      const words = { name: 'StorageDamagedError', message: new RegExp(`${path} is damaged`) }
+      const words = { name: 'StorageDamagedError', message: new RegExp(`${path} is corrupt`) }
       const reading = readFrom(damagedStore, second.segment)
       if (await isDamage(reading, words.message)) {
         if (offset < dataEnd || offset >= second.length - TRAILER_BYTES) {
@@ -104,7 +107,7 @@ t.test(
     }
     await disk.remove(path)
     const words = { name: 'StorageDamagedError', message: /a file is missing or misnamed/ }
-    await t.rejects(again(disk, at), words, 'a missing file is reported at the start')
+    await t.rejects(again(disk, at), words, 'a missing file is reported at startup')
   }
 )
 
@@ -128,13 +131,13 @@ t.test('events that were swapped within their transaction are detected', async t
     const frames = model.records[0]!.events
     const swapped = [frames.subarray(708, 1416), frames.subarray(0, 708)]
     await file.write(swapped, RECORD_HEADER_BYTES)
-    if (!sealed) await t.rejects(again(disk, at), /are not those that were written/)
+    if (!sealed) await t.rejects(again(disk, at), /do not match its header/)
     else {
       const reopened = await again(disk, at)
-      await t.rejects(readFrom(reopened, 0), /are not those that were written/)
+      await t.rejects(readFrom(reopened, 0), /do not match its header/)
       await t.rejects(
         reopened.scan(0, () => {}),
-        /are not those that were written/
+        /do not match its header/
       )
     }
   }
@@ -159,7 +162,7 @@ t.test('a valid record from another history is detected, because it does not mat
   await t.rejects(scanning, { name: 'StorageDamagedError', message: /its footer does not match its records/ })
 })
 
-t.test('a position that is not the beginning of an event is refused', async t => {
+t.test('reading at a position where no event starts fails', async t => {
   const segments = await start(newDisk(), { segmentBytesMax: MIB })
   const model = new Model()
   for (let i = 0; i < 500; i++) model.append(segments, [700])
@@ -175,13 +178,16 @@ t.test('a position that is not the beginning of an event is refused', async t =>
   }
 })
 
-t.test('the error for a segment in another format says that a newer version may have written it', async t => {
-  const disk = newDisk()
-  const segments = await start(disk)
-  new Model().append(segments, [5])
-  const at = await checkpoint(segments)
-  await segments.close()
-  const file = await disk.open(fileOf(0), 'write')
-  await file.write([Buffer.from([9])], 1)
-  await t.rejects(again(disk, at), /names format 9, as a newer version may write/)
-})
+t.test(
+  'the error for an unsupported record format says that a newer version may have written it',
+  async t => {
+    const disk = newDisk()
+    const segments = await start(disk)
+    new Model().append(segments, [5])
+    const at = await checkpoint(segments)
+    await segments.close()
+    const file = await disk.open(fileOf(0), 'write')
+    await file.write([Buffer.from([9])], 1)
+    await t.rejects(again(disk, at), /has format 9, so a newer version may have written it/)
+  }
+)

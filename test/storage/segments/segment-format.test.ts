@@ -29,7 +29,7 @@ function holds(t: { pass(message: string): unknown }, ...check: Parameters<typeo
 
 const u32 = fc.integer({ min: 0, max: 0xffffffff })
 
-t.test('the checksum of a few bytes is the one that zlib computes', async t => {
+t.test('the short CRC-32 matches zlib', async t => {
   holds(
     t,
     fc.property(fc.uint8Array({ minLength: 12, maxLength: 12 }), u32, (array, seed) => {
@@ -41,7 +41,7 @@ t.test('the checksum of a few bytes is the one that zlib computes', async t => {
   )
 })
 
-t.test('events are read from frames as they were written', async t => {
+t.test('events round-trip through frames', async t => {
   holds(
     t,
     fc.property(fc.array(bytes(300), { maxLength: 40 }), events => {
@@ -54,14 +54,14 @@ t.test('events are read from frames as they were written', async t => {
   )
 })
 
-t.test('frames that end in the middle of a frame have no count', async t => {
+t.test('a buffer that ends in the middle of a frame has no frame count', async t => {
   const frames = encodeEventFrames([Buffer.from('one'), Buffer.from('two')])
   for (let length = 1; length < frames.length; length++) {
     t.equal(frameCount(frames.subarray(0, length)), length === 11 ? 1 : undefined)
   }
 })
 
-t.test('any flipped bit in a frame is detected, and a page of zeroes is never valid', async t => {
+t.test('any bit flip in a frame is detected, and a zeroed page is never valid', async t => {
   for (const size of [0, 1, 450]) {
     const frames = encodeEventFrames([Buffer.alloc(size, 5)])
     t.ok(verifyFrame(frames, 0))
@@ -80,7 +80,7 @@ t.test('any flipped bit in a frame is detected, and a page of zeroes is never va
   )
 })
 
-t.test('a record header is read with all the numbers that were written', async t => {
+t.test('all fields of a record header round-trip', async t => {
   const encoder = new RecordHeaderEncoder()
   const u53 = fc.maxSafeNat()
   holds(
@@ -111,7 +111,7 @@ t.test('a record header is read with all the numbers that were written', async t
   )
 })
 
-t.test('any flipped bit in a record header is detected', async t => {
+t.test('any bit flip in a record header is detected', async t => {
   const header = Buffer.from(new RecordHeaderEncoder().encode(new Model().transaction([10, 20]), 77))
   for (let bit = 0; bit < header.length * 8; bit++) {
     header[bit >> 3]! ^= 1 << (bit & 7)
@@ -160,7 +160,7 @@ t.test('the block index finds the block of an event by token and by position', a
   )
 })
 
-t.test('only file names of twenty digits and the suffix are segments', async t => {
+t.test('only file names with twenty digits and the suffix are recognized as segments', async t => {
   t.equal(segmentFileName(42, '.events'), '00000000000000000042.events')
   t.equal(parseSegmentFileName('00000000000000000042.events', '.events'), 42)
   for (const name of [

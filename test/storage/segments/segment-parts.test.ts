@@ -16,7 +16,7 @@ interface Stopped {
   readonly parts: readonly SegmentPart[]
 }
 
-/** Writes about 800 KB into the active segment, which is a little more than sixteen parts. */
+/** Writes about 800 KB to the active segment, which is a little more than sixteen extents. */
 async function stopped(): Promise<Stopped> {
   const disk = newDisk()
   const segments = await start(disk, SIZES)
@@ -28,9 +28,9 @@ async function stopped(): Promise<Stopped> {
   return { disk, model, at, parts }
 }
 
-t.test('a start reads only the data after the known parts, with the same result', async t => {
+t.test('recovery skips the known extents and produces the same result', async t => {
   const { disk, model, at, parts } = await stopped()
-  t.ok(parts.length > 10, `${parts.length} parts`)
+  t.ok(parts.length > 10, `${parts.length} extents`)
   const whole = counting(disk, 'read')
   await (await again(disk, at, SIZES)).close()
   const reads = counting(disk, 'read')
@@ -55,17 +55,17 @@ t.test('a start reads only the data after the known parts, with the same result'
   await checkpoint(segments)
   await checkpoint(unbroken)
   t.equal(segments.sealed().length, 1)
-  t.ok(disk.contentOf(fileOf(0)).equals(other.contentOf(fileOf(0))), 'the full file has the same content')
+  t.ok(disk.contentOf(fileOf(0)).equals(other.contentOf(fileOf(0))), 'the sealed file has the same content')
   const places: RecordLocation[] = []
   await segments.scan(0, (_, location) => places.push(location))
   t.same(
     places,
     model.locations.filter(({ segment }) => segment === 0),
-    'a scan finds the same parts'
+    'a scan finds the same extents'
   )
 })
 
-t.test('a part with a flipped bit is refused', async t => {
+t.test('an extent with a flipped bit is rejected', async t => {
   const { parts } = await stopped()
   const bytes = encodePart(parts[3]!)
   t.same(decodePart(bytes), parts[3])
@@ -78,7 +78,7 @@ t.test('a part with a flipped bit is refused', async t => {
     if (decodePart(bytes.subarray(0, length)) !== undefined) t.fail(`torn at ${length}`)
 })
 
-t.test('parts that do not match the file are refused, and the file is not changed', async t => {
+t.test('extents that do not match the file are rejected, and the file is left unchanged', async t => {
   const { disk, at, parts } = await stopped()
   const before = disk.contentOf(fileOf(0))
   const changed = (place: number, change: Partial<SegmentPart>) =>

@@ -12,7 +12,7 @@ import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
 import { again, checkpoint, contentOf, counting, framePositions, MIB, newDisk, start } from './stores.js'
 import { firstDifference, isSameRecord, Model, optionsOn, readFrom } from './transactions.js'
 
-t.test('cursors, positions and scans return the appended events, before and after a restart', async t => {
+t.test('cursors, point reads and scans return the appended events, before and after a restart', async t => {
   const size = fc.oneof(
     { weight: 20, arbitrary: fc.nat(400) },
     { weight: 1, arbitrary: fc.integer({ min: 50_000, max: 300_000 }) }
@@ -83,7 +83,7 @@ t.test('cursors, positions and scans return the appended events, before and afte
   t.pass('holds for all samples')
 })
 
-t.test('cursors read all events in order during appends, new segments, flushes and checkpoints', async t => {
+t.test('cursors read all events in order during appends, rollovers, flushes and checkpoints', async t => {
   const directory = await mkdtemp(join(tmpdir(), 'segments-'))
   t.teardown(() => rm(directory, { recursive: true }))
   const cache = new ReadCache({ bytesMax: 600_000 })
@@ -133,7 +133,7 @@ t.test('cursors read all events in order during appends, new segments, flushes a
   await segments.close()
 })
 
-t.test('a cursor reads from memory or the cache if possible, and otherwise from the disk', async t => {
+t.test('a cursor reads from the tail or the cache if possible, and otherwise from disk', async t => {
   const disk = newDisk()
   const segments = await start(disk, { segmentBytesMax: 10 * MIB, tailBytesMax: 100_000 })
   const model = new Model()
@@ -149,7 +149,7 @@ t.test('a cursor reads from memory or the cache if possible, and otherwise from 
   t.same((await cached).events, model.events.slice(3, 8))
 })
 
-t.test('a cursor beyond the end waits, and one before the first event begins with that event', async t => {
+t.test('a cursor beyond the end waits, and one before the first event starts at that event', async t => {
   const disk = newDisk()
   const segments = await start(disk)
   const model = new Model()
@@ -162,11 +162,11 @@ t.test('a cursor beyond the end waits, and one before the first event begins wit
   t.same(await segments.cursor(0).next(8, 0), { firstToken: 0, events: model.events.slice(0, 1) })
   early.close()
   model.append(segments, [10])
-  t.same((await early.next(1, 1)).events, [], 'a closed cursor gives nothing')
+  t.same((await early.next(1, 1)).events, [], 'a closed cursor returns nothing')
   t.throws(() => segments.cursor(0).next(0, 1), /at least one event/)
 })
 
-t.test('a cursor that is closed during a read returns nothing, and reads one run at a time', async t => {
+t.test('a cursor rejects overlapping reads, and returns nothing if it is closed during a read', async t => {
   const disk = newDisk()
   const segments = await start(disk, { segmentBytesMax: 1000, tailBytesMax: 0 })
   const model = new Model()
@@ -175,7 +175,7 @@ t.test('a cursor that is closed during a read returns nothing, and reads one run
   const cursor = segments.cursor(0)
   const reading = cursor.next(1, 1)
   t.ok(reading instanceof Promise)
-  t.throws(() => cursor.next(1, 1), /one run at a time/)
+  t.throws(() => cursor.next(1, 1), /cursor reads must not overlap/)
   cursor.close()
   t.same((await reading).events, [])
 })
@@ -215,7 +215,7 @@ t.test('a thousand cursors share reads, open files and memory', async t => {
   t.equal(cache.stats.openFiles, 0)
 })
 
-t.test('a sequential reader seldom waits, because the next blocks are read ahead', async t => {
+t.test('a sequential reader rarely waits, because the next blocks are prefetched', async t => {
   const disk = newDisk()
   const limits = { segmentBytesMax: 4 * MIB, tailBytesMax: 0 }
   const segments = await start(disk, limits)
@@ -233,11 +233,11 @@ t.test('a sequential reader seldom waits, because the next blocks are read ahead
     if ((await next).events.length === 0) break
     await setImmediate()
   }
-  t.ok(waits <= 6, `${waits} waits for ${cache.stats.readsAhead} blocks read ahead`)
+  t.ok(waits <= 6, `${waits} waits for ${cache.stats.readsAhead} prefetched blocks`)
   t.ok(cache.stats.readsAhead > 30)
 })
 
-t.test('near events are read together, distant ones separately, and long ones completely', async t => {
+t.test('nearby events are read together, distant ones separately, and long ones in full', async t => {
   const disk = newDisk()
   const model = new Model()
   const limits = { segmentBytesMax: 4 * MIB, tailBytesMax: 0 }
@@ -278,7 +278,7 @@ t.test('near events are read together, distant ones separately, and long ones co
   t.equal(await readsOf([1000, 5999]), 1, 'one event from the file and one from the tail')
   t.notOk(
     reopened.eventsAt(0, [positions[1000]!], 0, 1) instanceof Promise,
-    'the part that was scanned at the start is in the page cache'
+    'the data that was scanned at startup is in the page cache'
   )
   const many = positions.slice(1000, 2500).filter((_, i) => i % 40 === 0)
   t.ok(

@@ -13,7 +13,7 @@ interface Replica {
   segments: EventSegments
 }
 
-/** Replicas with the same records, in segments of these sizes. */
+/** Creates replicas with the same records, one for each segment size. */
 async function replicasOf(model: Model, ...sizes: number[]): Promise<Replica[]> {
   const replicas: Replica[] = []
   for (const segmentBytesMax of sizes) {
@@ -32,7 +32,7 @@ function modelOf(transactions: number, sizesOf: () => number[]): Model {
   return model
 }
 
-/** Closes the segments, does something to their files, and opens them with the manifest from before. */
+/** Closes the segments, lets the callback modify their files, and reopens them with the previous manifest. */
 async function restart(replica: Replica, meanwhile: () => unknown = () => {}): Promise<void> {
   const manifest = replica.segments.summaries().slice(0, -1)
   const at = await checkpoint(replica.segments)
@@ -82,25 +82,28 @@ function hasFiles(replica: Replica, expected: Map<string, Buffer>): boolean {
   )
 }
 
-t.test('a flip of any byte of a rewritten segment is found, and repaired from another layout', async t => {
-  const [own, other] = await replicasOf(
-    modelOf(8, () => [20, 0, 30]),
-    300,
-    500
-  )
-  for (const replica of [own!, other!]) await transform(replica, 1)
-  const before = filesOf(own!)
-  const path = fileOf(own!.segments.sealed()[1]!.segment)
-  for (let offset = 0; offset < before.get(path)!.length; offset++) {
-    own!.disk.flipBit(path, offset, offset % 8)
-    if ((await scrub(own!)).length !== 1) t.fail(`byte ${offset} is not found`)
-    await repair(own!, other!)
-    if (!hasFiles(own!, before) || (await scrub(own!)).length > 0) t.fail(`byte ${offset} is not repaired`)
+t.test(
+  'corruption of any byte of a rewritten segment is detected, and repaired from a replica with a different layout',
+  async t => {
+    const [own, other] = await replicasOf(
+      modelOf(8, () => [20, 0, 30]),
+      300,
+      500
+    )
+    for (const replica of [own!, other!]) await transform(replica, 1)
+    const before = filesOf(own!)
+    const path = fileOf(own!.segments.sealed()[1]!.segment)
+    for (let offset = 0; offset < before.get(path)!.length; offset++) {
+      own!.disk.flipBit(path, offset, offset % 8)
+      if ((await scrub(own!)).length !== 1) t.fail(`byte ${offset} is not detected`)
+      await repair(own!, other!)
+      if (!hasFiles(own!, before) || (await scrub(own!)).length > 0) t.fail(`byte ${offset} is not repaired`)
+    }
+    t.ok(before.get(path)!.length > 300)
   }
-  t.ok(before.get(path)!.length > 300)
-})
+)
 
-t.test('replicas that are all corrupt in different events restore each other byte for byte', async t => {
+t.test('replicas that each have different corrupt events repair each other byte for byte', async t => {
   let repairs = 0
   for (let seed = 1; seed <= SEEDS; seed++) {
     const random = new SeededRandom(seed)
@@ -114,7 +117,7 @@ t.test('replicas that are all corrupt in different events restore each other byt
     )
     const before = replicas.map(filesOf)
     for (let flips = 0; flips < 12; flips++) {
-      // Events repeat their bytes, so only their place tells them apart.
+      // Events repeat their bytes, so only their position distinguishes them.
       const record = model.records[random.below(40)]!
       const offset = random.below(48 + record.events.length)
       const spared = record.logIndex % 3
@@ -130,7 +133,7 @@ t.test('replicas that are all corrupt in different events restore each other byt
     for (const [i, replica] of replicas.entries()) {
       repairs += (await scrub(replica)).length
       await repair(replica, ...replicas.filter(other => other !== replica))
-      if (!hasFiles(replica, before[i]!)) t.fail(`seed ${seed}: replica ${i} has other files`)
+      if (!hasFiles(replica, before[i]!)) t.fail(`seed ${seed}: replica ${i} has different files`)
       if (firstDifference(await readFrom(replica.segments, 0), model.events) >= 0)
         t.fail(`seed ${seed}: reads`)
     }
@@ -138,22 +141,19 @@ t.test('replicas that are all corrupt in different events restore each other byt
   t.ok(repairs > 5 * SEEDS, `${repairs} files were repaired`)
 })
 
-t.test(
-  'the events of one transaction are merged from replicas that each have another one corrupt',
-  async t => {
-    const model = modelOf(3, () => [100, 100, 100])
-    const replicas = await replicasOf(model, 400, 400, 400)
-    const before = filesOf(replicas[0]!)
-    // Each replica keeps one event. The first flip of each is in a length, and the header is left on one replica only.
-    for (const [i, { disk }] of replicas.entries()) {
-      disk.flipBit(fileOf(0), 48 + 108 * ((i + 1) % 3) + 3, 4)
-      disk.flipBit(fileOf(0), 48 + 108 * ((i + 2) % 3) + 50, 0)
-      if (i < 2) disk.zero(fileOf(0), 0, 48)
-    }
-    await repair(replicas[0]!, replicas[1]!, replicas[2]!)
-    t.ok(hasFiles(replicas[0]!, before))
+t.test('a transaction is merged from replicas that each have different events of it corrupt', async t => {
+  const model = modelOf(3, () => [100, 100, 100])
+  const replicas = await replicasOf(model, 400, 400, 400)
+  const before = filesOf(replicas[0]!)
+  // Each replica keeps one event intact. Its first flip is in a length field, and only one replica keeps the header.
+  for (const [i, { disk }] of replicas.entries()) {
+    disk.flipBit(fileOf(0), 48 + 108 * ((i + 1) % 3) + 3, 4)
+    disk.flipBit(fileOf(0), 48 + 108 * ((i + 2) % 3) + 50, 0)
+    if (i < 2) disk.zero(fileOf(0), 0, 48)
   }
-)
+  await repair(replicas[0]!, replicas[1]!, replicas[2]!)
+  t.ok(hasFiles(replicas[0]!, before))
+})
 
 t.test('a replica that has missed a transformation supplies the events that it left unchanged', async t => {
   const model = modelOf(2, () => [3, 100, 100])
@@ -169,7 +169,7 @@ t.test('a replica that has missed a transformation supplies the events that it l
 })
 
 t.test(
-  'without another replica, a footer, one bit of a header and one of the table of shifts are restored',
+  'a footer, and a single bit in a header or the shift table, are repaired without another replica',
   async t => {
     const [own] = await replicasOf(
       modelOf(6, () => [100, 100]),
@@ -188,32 +188,35 @@ t.test(
   }
 )
 
-t.test('without an intact copy, exactly the corrupt events are unreadable, and the file stays', async t => {
-  const model = modelOf(600, () => [100, 100, 100, 100])
-  const [own] = await replicasOf(model, 1 << 20)
-  own!.segments.seal()
-  await restart(own!)
-  const frameAt = (token: number) => 48 * (1 + Math.floor(token / 4)) + 108 * token
-  own!.disk.flipBit(fileOf(0), frameAt(5) + 2, 7)
-  own!.disk.zero(fileOf(0), frameAt(1090) + 20, frameAt(1101) - frameAt(1090))
-  const before = filesOf(own!)
-  await t.rejects(repair(own!), /no source has an intact copy of event 5/)
-  t.ok(hasFiles(own!, before))
-  t.same(own!.segments.integrity.corrupt[0]!.ranges, [
-    [5, 6],
-    [1090, 1104]
-  ])
-  const unreadable: number[] = []
-  for (const [token, event] of model.events.entries()) {
-    const run = await Promise.resolve(own!.segments.cursor(token).next(1, 1000)).catch(() => undefined)
-    if (run === undefined) unreadable.push(token)
-    else if (!run.events[0]!.equals(event)) t.fail(`event ${token} is wrong`)
+t.test(
+  'without an intact copy, only the corrupt events are unreadable, and the file is preserved',
+  async t => {
+    const model = modelOf(600, () => [100, 100, 100, 100])
+    const [own] = await replicasOf(model, 1 << 20)
+    own!.segments.seal()
+    await restart(own!)
+    const frameAt = (token: number) => 48 * (1 + Math.floor(token / 4)) + 108 * token
+    own!.disk.flipBit(fileOf(0), frameAt(5) + 2, 7)
+    own!.disk.zero(fileOf(0), frameAt(1090) + 20, frameAt(1101) - frameAt(1090))
+    const before = filesOf(own!)
+    await t.rejects(repair(own!), /no source has an intact copy of event 5/)
+    t.ok(hasFiles(own!, before))
+    t.same(own!.segments.integrity.corrupt[0]!.ranges, [
+      [5, 6],
+      [1090, 1104]
+    ])
+    const unreadable: number[] = []
+    for (const [token, event] of model.events.entries()) {
+      const run = await Promise.resolve(own!.segments.cursor(token).next(1, 1000)).catch(() => undefined)
+      if (run === undefined) unreadable.push(token)
+      else if (!run.events[0]!.equals(event)) t.fail(`event ${token} is wrong`)
+    }
+    t.same(unreadable, [5, ...Array.from({ length: 14 }, (_, i) => 1090 + i)])
   }
-  t.same(unreadable, [5, ...Array.from({ length: 14 }, (_, i) => 1090 + i)])
-})
+)
 
 t.test(
-  'a missing, truncated or outdated file does not stop a start, is not read, and is repaired',
+  'a missing, truncated or outdated file does not prevent startup, is not read, and is repaired',
   async t => {
     const faults: Record<string, (disk: FaultyFileSystem, old: Buffer) => Promise<void>> = {
       missing: disk => disk.remove(fileOf(0)),
@@ -277,7 +280,7 @@ t.test('a sector that the disk cannot read counts as corruption', async t => {
   t.ok(hasFiles(own!, before))
 })
 
-t.test('a power cut at any step of a repair leaves a file that the next repair restores', async t => {
+t.test('a power failure at any step of a repair leaves a file that the next repair restores', async t => {
   const model = modelOf(9, () => [100, 100])
   for (let steps = 0, isDone = false; !isDone; steps++) {
     const [own, other] = await replicasOf(model, 1200, 700)
@@ -300,7 +303,7 @@ t.test('a power cut at any step of a repair leaves a file that the next repair r
   }
 })
 
-t.test('a replica presents its records as the files of another layout', async t => {
+t.test('a replica can present its records as the files of a different layout', async t => {
   const [own, other] = await replicasOf(
     modelOf(30, () => [100, 7, 250]),
     1000,
@@ -326,7 +329,10 @@ t.test('a replica presents its records as the files of another layout', async t 
     }
   }
   const [first] = own!.segments.summaries()
-  await t.rejects(other!.segments.views.read({ ...first!, recordsCrc: 1 }, 0, 10), /other records/)
+  await t.rejects(
+    other!.segments.views.read({ ...first!, recordsCrc: 1 }, 0, 10),
+    /records in the sources differ/
+  )
 })
 
 t.test('appends go to the repaired file after the active one was removed', async t => {
@@ -343,7 +349,7 @@ t.test('appends go to the repaired file after the active one was removed', async
 })
 
 t.test(
-  'without a manifest, a file that has lost its footer is repaired as another replica describes it',
+  "without a manifest, a file that has lost its footer is repaired from another replica's summary",
   async t => {
     const [own, other] = await replicasOf(
       modelOf(9, () => [100, 100]),

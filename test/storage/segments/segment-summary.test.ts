@@ -3,7 +3,7 @@ import { sameSegment, verifySegment } from '../../../src/storage/segments/segmen
 import { again, checkpoint, fileOf, newDisk, start } from './stores.js'
 import { Model } from './transactions.js'
 
-t.test('the summary of a segment detects any change of its file, including the footer', async t => {
+t.test('verifying against a summary detects any change to the file, including its footer', async t => {
   const disk = newDisk()
   const segments = await start(disk)
   const model = new Model()
@@ -35,7 +35,7 @@ t.test('the summary of a segment detects any change of its file, including the f
   await segments.close()
 })
 
-t.test('summaries of segments are the same after a restart, unless a footer is damaged', async t => {
+t.test('segment summaries are the same after a restart, unless a footer is corrupt', async t => {
   const disk = newDisk()
   const segments = await start(disk)
   const model = new Model()

@@ -36,7 +36,7 @@ export function fileOf(segment: number): string {
   return `${DIRECTORY}/${String(segment).padStart(20, '0')}.events`
 }
 
-/** Counts the operations of one kind from this call on. */
+/** Counts the operations of one kind from now on. */
 export function counting(disk: FaultyFileSystem, kind: Operation): { count: number } {
   const counter = { count: 0 }
   disk.injectFault(operation => {
@@ -46,7 +46,7 @@ export function counting(disk: FaultyFileSystem, kind: Operation): { count: numb
   return counter
 }
 
-/** The positions of the events in a record. */
+/** Returns the positions of the events in a record. */
 export function framePositions(model: Model, record: number): number[] {
   const { events, count } = model.records[record]!
   const positions: number[] = []
@@ -61,7 +61,7 @@ export function framePositions(model: Model, record: number): number[] {
   return positions
 }
 
-/** All events of one segment, with their positions. */
+/** Returns all events of one segment, with their positions. */
 export function contentOf(model: Model, segment: number): { positions: number[]; events: Buffer[] } {
   const positions: number[] = []
   const events: Buffer[] = []

@@ -90,7 +90,7 @@ export async function readFrom(
   return events
 }
 
-/** The index of the first event that differs, or of the first missing one; −1 if there is none. */
+/** Returns the index of the first event that differs or is missing, or -1 if there is none. */
 export function firstDifference(actual: readonly Buffer[], expected: readonly Buffer[]): number {
   const length = Math.max(actual.length, expected.length)
   for (let i = 0; i < length; i++) {

@@ -12,7 +12,7 @@ import {
 
 export function testBatches(t: SuiteTest, create: CreateStore): void {
   claim(t, create, [
-    'a batch shows nothing before it is written and everything after',
+    'a batch is invisible until it is written, and fully visible afterwards',
     async (t, store) => {
       await putMany(store, ['old'])
       const batch = store.batch()
@@ -26,7 +26,7 @@ export function testBatches(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'no reader sees half a batch',
+    'a reader never sees a partially applied batch',
     async (t, store) => {
       for (let round = 0; round < 20; round++) {
         const batch = store.batch()
@@ -41,7 +41,7 @@ export function testBatches(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'of several changes of one key in a batch the last counts',
+    'the last change to a key within a batch wins',
     async (t, store) => {
       const batch = store.batch()
       batch.put(key('twice'), key('1'))
@@ -71,7 +71,7 @@ export function testBatches(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'a batch is written once, and discarding it afterwards is harmless',
+    'a batch can be written only once, and discarding it afterwards is harmless',
     async (t, store, { refusesMisuse }) => {
       const batch = store.batch()
       batch.put(key('once'), key('1'))
@@ -86,12 +86,12 @@ export function testBatches(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'an empty batch may be written',
+    'an empty batch can be written',
     async (_t, store) => store.batch().write({ sync: true })
   ])
 
   claim(t, create, [
-    'a batch of 100,000 keys is built in steps and written at once',
+    'a batch of 100,000 keys can be built incrementally and is written atomically',
     async (t, store) => {
       const batch = store.batch()
       for (let i = 0; i < 100_000; i++) {

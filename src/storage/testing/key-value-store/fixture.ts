@@ -1,6 +1,6 @@
 import type { KeyRange, KeyValueBatch, KeyValueStore } from '../../key-value-store.js'
 
-/** The part of tap that the suite needs, so that any runner with these methods can run it. */
+/** The subset of tap that the suites need. Any test runner with these methods can run them. */
 export interface SuiteTest {
   test(name: string, body: (t: SuiteTest) => Promise<void>): unknown
   equal(actual: unknown, expected: unknown, message?: string): unknown
@@ -8,14 +8,14 @@ export interface SuiteTest {
   rejects(promise: Promise<unknown>, expected?: unknown, message?: string): Promise<unknown>
 }
 
-/** A store that is not open yet, and the properties in which stores may differ. */
+/** An unopened store, with its optional capabilities. */
 export interface StoreUnderTest {
   readonly store: KeyValueStore
-  /** Another store over the same data; absent for engines that keep nothing. */
+  /** Returns another store over the same data. Omit it for engines that are not persistent. */
   reopen?(): KeyValueStore
-  /** While the store is open, another store over the same data is refused. */
+  /** Whether opening a second store over the same data fails while this one is open. */
   readonly isExclusive?: boolean
-  /** Refuses a batch that is used twice, ends iterations when it is closed, and returns buffers that it does not share. */
+  /** Whether the store rejects the reuse of a batch, fails open iterators when it is closed, and returns buffers that it does not share. */
   readonly refusesMisuse?: boolean
   remove(): Promise<void>
 }
@@ -24,7 +24,7 @@ export type CreateStore = () => Promise<StoreUnderTest>
 
 type Body = (t: SuiteTest, store: KeyValueStore, underTest: StoreUnderTest) => Promise<void>
 
-/** Tests one claim, with an open store of its own. */
+/** Defines a test that runs against a newly opened store. */
 export function claim(
   t: SuiteTest,
   create: CreateStore,
@@ -42,7 +42,7 @@ export function claim(
   })
 }
 
-/** A synchronous throw counts as a rejection. */
+/** Runs the operation, converting a synchronous throw into a rejection. */
 export async function rejected(operation: () => unknown): Promise<unknown> {
   return operation()
 }
@@ -51,7 +51,7 @@ export function key(text: string): Buffer {
   return Buffer.from(text, 'latin1')
 }
 
-/** The range of the keys that begin with `prefix`, a word of ASCII. */
+/** Returns the range of keys that start with the ASCII string `prefix`. */
 export function beginning(prefix: string): KeyRange {
   return { gte: key(prefix), lt: key(`${prefix}\xff`) }
 }
@@ -60,7 +60,7 @@ export async function put(store: KeyValueStore, name: string, value: string): Pr
   await write(store, batch => batch.put(key(name), key(value)))
 }
 
-/** Gives each name the value `value of <name>`. */
+/** Stores the value `value of <name>` under each name. */
 export async function putMany(store: KeyValueStore, names: readonly string[]): Promise<void> {
   await write(store, batch => {
     for (const name of names) batch.put(key(name), key(`value of ${name}`))

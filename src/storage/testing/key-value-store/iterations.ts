@@ -15,7 +15,7 @@ const ALL = { gte: key('a'), lt: key('z') }
 
 export function testIterations(t: SuiteTest, create: CreateStore): void {
   claim(t, create, [
-    'the lower bound belongs to a range, the upper does not; reverse and limit work alone and together',
+    'a range includes its lower bound and excludes its upper bound; reverse and limit work separately and together',
     async (t, store) => {
       await putMany(store, LETTERS)
       t.same(await keysOf(store, { gte: key('b'), lt: key('d') }), ['b', 'ba', 'c'])
@@ -30,7 +30,7 @@ export function testIterations(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'an empty range, an inverted one and a limit of zero give nothing',
+    'an empty range, an inverted range and a limit of zero yield nothing',
     async (t, store) => {
       await putMany(store, LETTERS)
       t.same(await keysOf(store, { gte: key('b'), lt: key('b') }), [])
@@ -42,7 +42,7 @@ export function testIterations(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'keys are ordered by their unsigned bytes, shorter before longer',
+    'keys are ordered by unsigned bytes, with a prefix before its extensions',
     async (t, store) => {
       const names = [[0], [0, 0], [0, 255], [1], [127], [127, 128], [128], [128, 0], [255], [255, 255]]
       const keys = names.map(bytes => Buffer.from([0x40, ...bytes]))
@@ -64,7 +64,7 @@ export function testIterations(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'an iteration shows the moment of its call, whatever is written before and while it runs',
+    'an iterator sees a snapshot from the time of the call, regardless of later writes',
     async (t, store) => {
       await putMany(store, ['v1', 'v2', 'v3'])
       const view = store.iterate(beginning('v'))
@@ -84,7 +84,7 @@ export function testIterations(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'a loop may end early, and throw, any number of times',
+    'breaking or throwing out of a loop does not leak iterators',
     async (t, store) => {
       await putMany(
         store,
@@ -101,7 +101,7 @@ export function testIterations(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'several iterations run side by side',
+    'several iterators can run concurrently',
     async (t, store) => {
       await putMany(
         store,

@@ -15,7 +15,7 @@ const NOT_OPEN = { message: /not open/ }
 
 export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
   claim(t, create, [
-    'closing twice is harmless, and a closed store opens again with what it held',
+    'closing twice is harmless, and a reopened store still has its data',
     async (t, store) => {
       await put(store, 'a', '1')
       await Promise.all([store.close(), store.close()])
@@ -26,7 +26,7 @@ export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'every call on a closed store is refused in words',
+    'a closed store rejects every call with a clear error',
     async (t, store) => {
       const batch = store.batch()
       batch.put(key('late'), key('1'))
@@ -46,7 +46,7 @@ export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'closing while an iteration runs ends it in words',
+    'closing the store fails an open iterator with a clear error',
     async (t, store, { refusesMisuse }) => {
       if (refusesMisuse !== true) return
       await putMany(
@@ -63,7 +63,7 @@ export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'closing waits for calls under way',
+    'closing waits for in-flight calls',
     async (t, store) => {
       await putMany(store, ['a', 'b'])
       const batch = store.batch()
@@ -83,7 +83,7 @@ export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'what was written is there for another store over the same data',
+    'written data is visible to another store over the same data',
     async (t, store, { reopen }) => {
       if (reopen === undefined) return
       await putMany(store, ['a', 'b'])
@@ -96,11 +96,11 @@ export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'another store over the same data is refused in words while the first is open',
+    'opening a second store over the same data fails with a clear error while the first is open',
     async (t, store, { reopen, isExclusive }) => {
       if (reopen === undefined || isExclusive !== true) return
       const second = reopen()
-      await t.rejects(second.open(), { message: /used by another process/ })
+      await t.rejects(second.open(), { message: /in use by another process/ })
       await second.close()
       await put(store, 'a', '1')
       t.equal(await read(store, 'a'), '1')

@@ -13,7 +13,7 @@ import {
 
 export function testValues(t: SuiteTest, create: CreateStore): void {
   claim(t, create, [
-    'a value comes back as it was put, a miss is undefined, and an empty value is not a miss',
+    'get returns the stored value, undefined for a missing key, and an empty buffer for an empty value',
     async (t, store) => {
       await put(store, 'a', 'one')
       await put(store, 'empty', '')
@@ -24,7 +24,7 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'a value of 1 MiB of any bytes comes back whole',
+    'a 1 MiB binary value is returned intact',
     async (t, store) => {
       const large = Buffer.alloc(1024 * 1024, Buffer.from([0, 255, 1, 254, 127, 128]))
       const batch = store.batch()
@@ -35,7 +35,7 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'the longest keys can be read, bound a range, and be deleted',
+    'keys of the maximum length can be read, used as range bounds, and deleted',
     async (t, store) => {
       const [a, b] = ['a'.padStart(KEY_BYTES_MAX, 'k'), 'b'.padStart(KEY_BYTES_MAX, 'k')]
       await put(store, a, 'one')
@@ -52,7 +52,7 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'getMany answers in the order of the keys, with misses between, for none and for thousands',
+    'getMany returns values in the order of the keys, including misses, for zero keys and for thousands',
     async (t, store) => {
       const names = Array.from({ length: 3000 }, (_, i) => `many${i}`)
       await putMany(store, names)
@@ -71,7 +71,7 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'buffers are copied: changing one afterwards changes nothing in the store',
+    'buffers are copied, so modifying one afterwards does not affect the store',
     async (t, store, { refusesMisuse }) => {
       const [name, value] = [key('copied'), key('before')]
       const batch = store.batch()
@@ -88,7 +88,7 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
   ])
 
   claim(t, create, [
-    'a range with data is larger than one without, and compacting keeps the data',
+    'a range with data is estimated to be larger than an empty one, and compaction preserves the data',
     async (t, store) => {
       const noise = Buffer.alloc(4096)
       for (let i = 0; i < noise.length; i++) noise[i] = Math.imul(i + 1, 2654435761) >>> 24

@@ -20,12 +20,13 @@ export function part(
   return { group, entries, hardState }
 }
 
+/** Returns `index@term` for each entry in a group's log. */
 export async function placesOf(log: LogStorage, group: number): Promise<string[]> {
   const entries = await log.entries(group, log.firstIndex(group), log.lastIndex(group), ALL_BYTES)
   return entries.map(({ index, term }) => `${index}@${term}`)
 }
 
-/** Tests a claim on the open log and, if the log keeps its data, again after a restart with these checkpoints. */
+/** Defines a test whose check runs on the open log and, if the log is persistent, again after a restart with these checkpoints. */
 export type AlsoAfterRestart = (
   claim: string,
   write: (log: LogStorage) => Promise<unknown>,

@@ -1,10 +1,10 @@
 import type { LogStorage } from '../../log-storage.js'
 import { ALL_BYTES, type AlsoAfterRestart, entry, part, placesOf, run } from './fixture.js'
 
-/** Tests what Raft relies on when entries are overruled, checkpoints are taken and snapshots are installed. */
+/** Tests the behavior that Raft relies on when entries conflict, checkpoints are taken and snapshots are installed. */
 export function testRaftWrites(alsoAfterRestart: AlsoAfterRestart): void {
   alsoAfterRestart(
-    'batches that wait together may overrule each other, and the last one counts, with its hard state',
+    'concurrent batches can overwrite each other, and the last one wins along with its hard state',
     log =>
       Promise.all([
         log.append([part(1, run(1, 7))]),
@@ -20,7 +20,7 @@ export function testRaftWrites(alsoAfterRestart: AlsoAfterRestart): void {
   )
 
   alsoAfterRestart(
-    'a log may be overruled from its first entry on, and again',
+    'a log can be overwritten from its first entry repeatedly',
     async log => {
       await log.append([part(1, run(1, 3))])
       await log.append([part(1, run(1, 1, 2))])
@@ -33,7 +33,7 @@ export function testRaftWrites(alsoAfterRestart: AlsoAfterRestart): void {
   )
 
   alsoAfterRestart(
-    'terms are known wherever runs were cut, and reads keep to their bytes across the cuts',
+    'terms and byte limits remain correct across truncated runs',
     async log => {
       await log.append([part(1, [...run(1, 3, 1, 100), ...run(4, 6, 2, 100)])])
       await log.append([part(1, [...run(5, 5, 3, 100), ...run(6, 8, 4, 100)])])
@@ -53,12 +53,12 @@ export function testRaftWrites(alsoAfterRestart: AlsoAfterRestart): void {
   )
 
   alsoAfterRestart(
-    'the suffix behind a checkpoint is overruled like any other, and an entry of the checkpoint stays what it was',
+    'entries after a checkpoint can be overwritten, but entries that it covers cannot',
     async log => {
       await log.append([part(1, run(1, 8))])
       log.dropPrefix(1, { index: 5, term: 1 })
       await log.append([part(1, run(6, 6, 2), { term: 2, vote: 0, commit: 5 })])
-      // A delayed copy of an append that begins below the checkpoint.
+      // A delayed duplicate of an append that starts below the checkpoint.
       await log.append([part(1, [...run(4, 5), entry(6, 2), entry(7, 2)], { term: 2, vote: 0, commit: 5 })])
     },
     async (t, log) => {
@@ -72,7 +72,7 @@ export function testRaftWrites(alsoAfterRestart: AlsoAfterRestart): void {
 
   const installed = new Map([[1, { index: 7, term: 2 }]])
   alsoAfterRestart(
-    'an installed snapshot overrules what follows another entry at its place, whatever its term (Raft figure 8)',
+    'installing a snapshot discards the entries after a conflicting entry, regardless of their term (Raft Figure 8)',
     async log => {
       await log.append([part(1, [...run(1, 5), ...run(6, 7, 3)], { term: 3, vote: 1, commit: 5 })])
       await log.append([part(1, run(8, 9, 3), { term: 3, vote: 1, commit: 5 })])
@@ -83,7 +83,7 @@ export function testRaftWrites(alsoAfterRestart: AlsoAfterRestart): void {
   )
 
   alsoAfterRestart(
-    'and what is written behind the installed snapshot is its continuation',
+    'entries appended after an installed snapshot continue from it',
     async log => {
       await log.append([part(1, [...run(1, 5), ...run(6, 7, 3)], { term: 3, vote: 1, commit: 5 })])
       await log.append([part(1, run(8, 12, 3), { term: 3, vote: 1, commit: 5 })])
@@ -99,7 +99,7 @@ export function testRaftWrites(alsoAfterRestart: AlsoAfterRestart): void {
   )
 
   alsoAfterRestart(
-    'a snapshot ahead of the log leaves nothing of it',
+    'a snapshot beyond the end of the log discards the whole log',
     async log => {
       await log.append([part(1, run(1, 9, 3), { term: 3, vote: 1, commit: 2 })])
       log.dropPrefix(1, { index: 20, term: 4 })

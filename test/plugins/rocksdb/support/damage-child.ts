@@ -5,16 +5,16 @@ import { storeIn } from './state-stores.js'
 /** Path of this script, for `node <damageChild> write-batches|write-logs|write-tables|read <directory> <engine>`. */
 export const damageChild = fileURLToPath(import.meta.url)
 
-/** What a child found in a store that was damaged. */
+/** What the child process found in a corrupted store. */
 export interface Findings {
-  /** The error, when the store could not be opened. */
+  /** The error message if the store could not be opened. */
   openFailure?: string
   rows: number
-  /** Whether the rows are 0, 1, 2 ... without a hole. */
+  /** Whether the rows are 0, 1, 2, ... without a gap. */
   isBeginning: boolean
   wrongValues: number
   damageReports: number
-  /** Number of the newest checkpoint, or the error of the chain. */
+  /** Number of the newest checkpoint, or the error reported by the checkpoint chain. */
   checkpoint?: number | string
 }
 
@@ -34,7 +34,7 @@ async function run(): Promise<void> {
   if (command === 'read') process.stdout.write(JSON.stringify(await readEverything(store)))
 }
 
-/** Writes synced batches with one row and one checkpoint each, then kills the process. */
+/** Writes fsynced batches with one row and one checkpoint each, then kills the process. */
 async function writeBatches(store: KeyValueStore): Promise<void> {
   await store.open()
   const chain = new CheckpointChain(CHAIN_PREFIX)
@@ -49,7 +49,7 @@ async function writeBatches(store: KeyValueStore): Promise<void> {
   process.kill(process.pid, 'SIGKILL')
 }
 
-/** Writes more than a write buffer holds, syncs only the last batch, then kills the process. */
+/** Writes more than a memtable holds, fsyncs only the last batch, then kills the process. */
 async function writeLogs(store: KeyValueStore): Promise<void> {
   await store.open()
   for (let row = 0; row <= 9; row++) {
@@ -67,7 +67,7 @@ async function writeTables(store: KeyValueStore): Promise<void> {
   await batch.write({ sync: true })
   await store.compact({ gte: Buffer.from([0]), lt: Buffer.from([255]) })
   await store.close()
-  // Opening the store again moves the rest of the log into a table, also in engines that can not do that on request.
+  // Reopening flushes the rest of the log to a table, even in engines that cannot flush on request.
   await store.open()
   await store.close()
 }
@@ -119,9 +119,9 @@ async function openChain(store: KeyValueStore, findings: Findings): Promise<void
   }
 }
 
-/** Damage must be reported as `StorageDamagedError` with a remedy. Any other error ends the child. */
+/** Corruption must be reported as a `StorageCorruptionError` with a remedy. Any other error crashes the child. */
 function wordsOf(error: unknown): string {
-  if (error instanceof StorageDamagedError && /is damaged: .*from a backup/s.test(error.message))
+  if (error instanceof StorageDamagedError && /is corrupt: .*from a backup/s.test(error.message))
     return error.message
   throw error
 }
@@ -132,7 +132,7 @@ function keyOf(row: number): Buffer {
   return key
 }
 
-/** Data that can not be compressed, so that blocks keep their size. */
+/** Returns incompressible data, so that blocks keep their size. */
 function noiseOf(row: number): Buffer {
   const value = Buffer.alloc(100)
   for (let i = 0; i < value.length; i++) value[i] = Math.imul(row * 100 + i, 2654435761) >>> 24

@@ -7,7 +7,7 @@ import { FakeEngine } from './fake-engine.js'
 export const MIB = 1024 * 1024
 export const ROWS = { gte: Buffer.from('row'), lt: Buffer.from('rox') }
 
-/** A store with fake engines. Each opening creates a new engine over the same memory. */
+/** A store with fake engines. Each time it is opened, it creates a new engine over the same data. */
 export interface Fixture {
   readonly store: EngineStore
   readonly memory: MemoryKeyValueStore
@@ -47,7 +47,7 @@ export async function put(store: KeyValueStore, key: string, value = 'x'): Promi
 export async function eventually(condition: () => boolean): Promise<void> {
   const deadline = Date.now() + 5000
   while (!condition()) {
-    if (Date.now() > deadline) throw new Error('it never came true')
+    if (Date.now() > deadline) throw new Error('timed out waiting for the condition')
     await new Promise(resolve => setImmediate(resolve))
   }
 }

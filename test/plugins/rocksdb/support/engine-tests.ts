@@ -6,7 +6,7 @@ import type { EngineStore } from '../../../../plugins/rocksdb/engine-store.js'
 import { type SuiteTest, testKeyValueStore } from '../../../../src/storage/testing.js'
 import { storeIn, temporaryDirectory, whyNot } from './state-stores.js'
 
-/** Copied to each store of the suite, so that the binding is tried only once. */
+/** Copied into each store of the suite, so that the binding is probed only once. */
 const VERDICTS = 'bindings.json'
 
 /** Runs all tests of a binding. A process may use only one binding, because two RocksDB libraries crash it. */
@@ -17,7 +17,7 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
     t.pass(reason, { skip: reason })
     return
   }
-  t.test('the binding passes the tests for every key-value store', async t => {
+  t.test('the binding satisfies the KeyValueStore contract', async t => {
     const parent = await temporaryDirectory(t)
     const first = storeIn(join(parent, '0'), name)
     await first.open()
@@ -36,7 +36,7 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
       }
     })
   })
-  t.test('after eraseKeyTraces, a deleted and compacted key is in no file of the engine', async t => {
+  t.test('after eraseKeyTraces, no engine file contains a deleted and compacted key', async t => {
     const directory = await temporaryDirectory(t)
     const store = storeIn(directory, name)
     await store.open()
@@ -55,7 +55,7 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
     }
     t.match((await filesWithSecrets()).join(), /MANIFEST/, 'a compaction is not enough')
     t.ok(await store.eraseKeyTraces())
-    // LevelDB also records where its next compaction begins.
+    // LevelDB also records the key at which its next compaction starts.
     if (name !== 'classic-level') t.same(await filesWithSecrets(), [])
     await store.close()
   })

@@ -1,20 +1,20 @@
 import type { Engine, EngineBatch, EngineIterator, Entry } from '../../../../plugins/rocksdb/engine.js'
 import type { KeyRange, MemoryKeyValueStore } from '../../../../src/storage/index.js'
 
-/** The error of an engine on a full disk. */
+/** The error message of an engine on a full disk. */
 export const FULL =
   'IO error: No space left on device: While appending to file: /data/000004.log: No space left on device'
 
-/** An engine in memory that fails or waits when a test wants it. The memory remains after a close, as a directory would. */
+/** An in-memory engine that fails or blocks on demand. Its data survives a close, as a directory would. */
 export class FakeEngine implements Engine {
   isClosed = false
   writes = 0
   openIterators = 0
   entriesAsked: number[] = []
-  /** Thrown by the next writes. */
+  /** If set, writes throw this error. */
   writeError: Error | undefined
   closeError: Error | undefined
-  /** Writes wait for it. */
+  /** If set, writes wait for this promise. */
   gate: Promise<void> | undefined
 
   constructor(readonly memory: MemoryKeyValueStore) {}
@@ -25,7 +25,7 @@ export class FakeEngine implements Engine {
 
   async close(): Promise<void> {
     this.isClosed = true
-    if (this.openIterators > 0) throw new Error('closed under an iterator')
+    if (this.openIterators > 0) throw new Error('closed while an iterator was open')
     if (this.closeError !== undefined) throw this.closeError
   }
 
@@ -82,6 +82,7 @@ export class FakeEngine implements Engine {
   }
 
   #assertOpen(): void {
-    if (this.isClosed) throw new Error('a call on a closed engine: a native one would end the process here')
+    if (this.isClosed)
+      throw new Error('called after close, which would crash the process with a native engine')
   }
 }

@@ -7,7 +7,7 @@ export const openChild = fileURLToPath(import.meta.url)
 const ROWS = 1000
 const [, script, directory = '', engine = '', command] = process.argv
 
-/** Opens a store and prints the result. Runs in a child process, because some engines end the process. */
+/** Opens a store and prints the result. Runs in a child process, because some engines abort the process. */
 async function run(): Promise<void> {
   const store = storeIn(directory, engine)
   try {

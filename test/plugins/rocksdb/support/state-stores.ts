@@ -22,7 +22,7 @@ export function storeIn(directory: string, engine: string, log: Logger = silentL
   return stateStore({ directory, engine, createdBy: 'a test', fs: new NodeFileSystem(), log })
 }
 
-/** Why a binding does not work here, for tests that are skipped then; undefined when it works. */
+/** Returns the reason to skip a binding's tests on this machine, or undefined if the binding works. */
 export async function whyNot(t: Test, name: BindingName): Promise<string | undefined> {
   const installed = findInstalled(bindingNamed(name)!)
   if (installed === undefined) return `${name} is not installed`
