@@ -4,7 +4,7 @@ import type { MethodTable } from './method-table.js'
 import { StreamExchange } from './stream-exchange.js'
 import { UnaryExchange } from './unary-exchange.js'
 
-/** Passes the calls of a transport to the methods of the services. The result is false if no service has the path. */
+/** Creates the function that dispatches a transport's calls to service methods. That function returns false for an unknown path. */
 export function callService(methods: MethodTable, options: ExchangeOptions) {
   return (path: string, call: TransportCall): boolean => {
     const served = methods.paths.get(path)

@@ -5,16 +5,16 @@ interface Caller {
   isKnown: boolean
 }
 
-/** What access control knows about each connection, by its `peer`: the address and port of the client. */
+/** The authentication state of each client connection, keyed by `peer`: the client's address and port. */
 export class Callers {
   readonly #byPeer = new Map<string, Caller>()
 
-  /** `onKnown` runs once for each connection, when its first call has passed access control. */
+  /** `onAuthenticated` runs once per connection, when its first call passes access control. */
   constructor(private readonly onKnown: (peer: string) => void) {}
 
   /**
-   * False: another connection has the same `peer`, because it goes to another address of this machine. The new one must be closed,
-   * or one of them would act under the certificate of the other.
+   * Registers a connection. Returns false if another connection, made to a different local address, has the same `peer`. The new connection
+   * must then be closed, or one of the two would act under the other's certificate.
    */
   add(peer: string, socket: Socket, certificate: string | undefined): boolean {
     if (this.#byPeer.has(peer)) return false
@@ -23,7 +23,7 @@ export class Callers {
     return true
   }
 
-  /** The application that the client certificate names. */
+  /** Returns the application named in the connection's client certificate. */
   certificateOf(peer: string): string | undefined {
     return this.#byPeer.get(peer)?.certificate
   }

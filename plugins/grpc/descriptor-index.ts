@@ -1,6 +1,6 @@
 import { type FileDescriptor, fileDescriptors } from '../../src/wire/generated/descriptors.js'
 
-/** The descriptors of `proto/`, by file name and by the names that a file defines. */
+/** The file descriptors of `proto/`, indexed by file name and by the symbols that each file defines. */
 export class DescriptorIndex {
   readonly #byName = new Map<string, FileDescriptor>()
   readonly #bySymbol = new Map<string, FileDescriptor>()
@@ -12,7 +12,7 @@ export class DescriptorIndex {
     }
   }
 
-  /** The file and all that it imports, serialised, the file itself first. */
+  /** Returns the serialized descriptors of a file and its transitive imports, starting with the file itself. */
   withImports(file: FileDescriptor): Buffer[] {
     const found = new Set<FileDescriptor>([file])
     for (const { dependencies } of found) {
@@ -28,7 +28,7 @@ export class DescriptorIndex {
     return this.#byName.get(name)
   }
 
-  /** The file that defines a service, method, message or enum. */
+  /** Returns the file that defines a service, method, message or enum. */
   defining(symbol: string): FileDescriptor | undefined {
     return this.#bySymbol.get(symbol)
   }

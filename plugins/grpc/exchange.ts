@@ -24,28 +24,28 @@ import type { MethodCounters } from './method-counters.js'
 export interface ExchangeOptions {
   readonly log: Logger
   readonly gate?: ContextGate | undefined
-  /** Absent: access control is off, and every caller may do everything. */
+  /** Undefined if access control is disabled, in which case every call is allowed. */
   readonly access?: AccessGate | undefined
   readonly callers: Callers
-  /** Limits the calls of methods that need no token. */
+  /** Limits the memory of calls to methods that require no token. */
   readonly openCalls: SharedBytes
   readonly messageBytesMax: number
   readonly streamBufferBytes: number
 }
 
-/** The largest message to a method that needs no token, also after it is decompressed. */
+/** Maximum message size, before and after decompression, for a method that requires no token. */
 const OPEN_MESSAGE_BYTES_MAX = 12 * 1024
-/** What such a call is counted as, with its headers and its message. */
+/** The memory charged for each such call, covering its headers and its message. */
 const OPEN_CALL_BYTES = 16 * 1024
 
 export type ExchangeSubject = Pick<GrpcMethod, 'path' | 'kind' | 'anyContext' | 'place' | 'operation'>
 
-/** One call, from headers to trailers. It ends once: either we send a status, or the caller goes away. */
+/** One call from headers to trailers. It ends exactly once: either the server sends a status or the call is aborted. */
 export abstract class Exchange implements ServerCall, CallListener {
   readonly path: string
   readonly context: string
   rights: CallRights
-  /** The service has paused the call. */
+  /** Whether the service has paused the call. */
   protected isPaused = false
   #over = false
   #gone = false
@@ -77,12 +77,12 @@ export abstract class Exchange implements ServerCall, CallListener {
     return this.#gone || (!this.#over && this.call.isGone)
   }
 
-  /** The call has ended, by us or by the caller. */
+  /** Whether either side has ended the call. */
   protected get over(): boolean {
     return this.#over
   }
 
-  /** Checks caller and context before any message is read, and then gives the call to the service. */
+  /** Authorizes the caller and checks the context before any message is read, then hands the call to the service. */
   open(): void {
     if (this.subject.operation === 'OPEN' && !this.#admitAnybody()) return
     try {
@@ -104,7 +104,7 @@ export abstract class Exchange implements ServerCall, CallListener {
     if (!(error instanceof ServerError || error instanceof MalformedMessageError)) {
       this.options.log.error(
         { err: error, path: this.path, context: this.context },
-        'A call failed unexpectedly'
+        'call failed unexpectedly'
       )
     }
     const { status, description, errorCode } = statusOf(error)
@@ -114,9 +114,9 @@ export abstract class Exchange implements ServerCall, CallListener {
   abstract onMessage(message: Buffer): void
   abstract onEnd(): void
   abstract onDrain(): void
-  /** The call has passed all checks; its messages follow. */
+  /** Called when the call has passed all checks, before its messages are delivered. */
   protected abstract onAdmitted(): void
-  /** Tells the service, once, that the caller gets no more answers. True: the service goes on, and will end the call later. */
+  /** Notifies the service, once, that the call was aborted. Returns true if the service keeps working and will end the call later. */
   protected abstract release(): boolean
 
   onFault(fault: CallFault): void {
@@ -142,14 +142,14 @@ export abstract class Exchange implements ServerCall, CallListener {
     this.call.finish(status, description, errorCode)
   }
 
-  /** Ends the call for a reason that does not come from the service, and then tells the service. */
+  /** Ends the call for a reason that did not originate in the service, then notifies the service. */
   protected abort(end: () => void): void {
     if (this.#over) return
     end()
     this.guarded(() => this.release())
   }
 
-  /** Runs the service's code. An error that it throws ends only this call. */
+  /** Runs service code, so that an exception fails only this call. */
   protected guarded(run: () => void): void {
     try {
       run()
@@ -158,7 +158,7 @@ export abstract class Exchange implements ServerCall, CallListener {
     }
   }
 
-  /** From now on, the call goes on if its caller loses the right to it. */
+  /** Lets the call continue even if the caller's authorization is revoked from now on. */
   protected unwatchRights(): void {
     this.#unwatch?.()
     this.#unwatch = undefined
@@ -167,7 +167,10 @@ export abstract class Exchange implements ServerCall, CallListener {
   #admitAnybody(): boolean {
     const { openCalls } = this.options
     if (!openCalls.take(this.peer, OPEN_CALL_BYTES)) {
-      this.finish(GrpcStatus.RESOURCE_EXHAUSTED, 'Too many calls without a token are open; end some of them')
+      this.finish(
+        GrpcStatus.RESOURCE_EXHAUSTED,
+        'Too many unauthenticated calls are open; close some and retry'
+      )
       return false
     }
     this.#letGo = () => openCalls.give(this.peer, OPEN_CALL_BYTES)
@@ -175,7 +178,7 @@ export abstract class Exchange implements ServerCall, CallListener {
     return true
   }
 
-  /** Undefined: access control is off, or the method is open to everyone. */
+  /** Authenticates the caller. Returns undefined if access control is disabled or the method is open to everyone. */
   #identify(): Identity | Promise<Identity> | undefined {
     const { access, callers } = this.options
     if (access === undefined || this.subject.operation === 'OPEN') return undefined
@@ -188,7 +191,7 @@ export abstract class Exchange implements ServerCall, CallListener {
     })
   }
 
-  /** Flow control holds the messages back while an authenticator is asked. */
+  /** Pauses the call during asynchronous authentication, so that flow control holds back its messages. */
   #admitLater(identified: Promise<Identity>): void {
     this.call.pause(true)
     identified

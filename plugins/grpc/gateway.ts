@@ -29,20 +29,20 @@ export interface GatewayOptions extends Omit<GrpcServerOptions, 'services' | 'ga
   readonly clock: Clock
 }
 
-/** What other plugins contribute to the port. */
+/** What other plugins contribute to the gRPC port. */
 export interface GatewayParts {
   readonly services: readonly GrpcService[]
   readonly checks: readonly HealthCheck[]
   readonly gate: ContextGate | undefined
   readonly access?: AccessGate | undefined
-  /** Absent: there are no other nodes, and every call is served here. */
+  /** Undefined on a node without a cluster, which serves every call itself. */
   readonly forwarding?: Forwarding | undefined
 }
 
-/** The least time for callers to receive their last answers, even if the services have used up the drain timeout. */
+/** Minimum time for clients to receive their last responses, even if the services have used up the drain timeout. */
 const CLOSING_MS = 500
 
-/** The gRPC port of a node: the services of all plugins, health and reflection. */
+/** The gRPC port of a node. It serves the services of all plugins, plus health checking and reflection. */
 export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
   #server: GrpcServer | undefined
   #services: readonly GrpcService[] = []
@@ -86,19 +86,19 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     if (method === undefined)
       throw new ServerError(
         'AXONIQ-1500',
-        `This node does not serve ${path}. Add its plugin to myelin.plugins`
+        `This node does not serve ${path}. Add the plugin that provides it to myelin.plugins`
       )
     const { rights, context } = caller
     if (!rights.may(method.anyContext ? undefined : context, method.operation))
       throw new ServerError(
         'AXONIQ-1001',
-        `${rights.identity.name} needs the right ${method.operation} in context ${context}`
+        `${rights.identity.name} is not authorized for ${method.operation} in context ${context}`
       )
     const { messageBytesMax } = this.options
     if (requests.some(({ length }) => length > messageBytesMax))
       throw new ServerError(
         'AXONIQ-2001',
-        `A message may have at most ${messageBytesMax} bytes (axoniq.axonserver.max-message-size)`
+        `The message exceeds the maximum of ${messageBytesMax} bytes (axoniq.axonserver.max-message-size)`
       )
     const refusal = refusalOf(method, context, this.#gate)
     if (refusal !== undefined) throw refusal
@@ -110,7 +110,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     if (this.#server === undefined) return
     const endMs = clock.monotonicMs() + drainMs
     this.#health?.setServing(false)
-    // Clients that another node has just redirected to this one can still connect, and are redirected again.
+    // Keep accepting connections for now, so that clients that another node has just redirected here can be redirected again.
     await this.#tellServices(service => service.leave?.(drainMs))
     this.#server.connections.stopAccepting()
     await this.#tellServices(service => service.drain?.())
@@ -119,7 +119,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     log.info('Axon Server Gateway stopped')
   }
 
-  /** If a service fails or takes too long, the other services and the node stop all the same. */
+  /** Runs a shutdown step on every service. A service that fails or times out does not keep the others or the node from stopping. */
   async #tellServices(step: (service: GrpcService) => void | Promise<void>): Promise<void> {
     const { clock, drainMs, log } = this.options
     const limits = { clock, timeoutMs: drainMs + CLOSING_MS }
@@ -127,12 +127,9 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
       const method = service.methods[0]?.path
       try {
         if ((await withTimeout(limits, () => step(service))) !== TIMED_OUT) return
-        log.warn({ method }, 'a service did not finish its work in time, the stop goes on without it')
+        log.warn({ method }, 'service did not finish its work in time; continuing shutdown')
       } catch (error) {
-        log.error(
-          { method, error },
-          'a service failed while it finished its work, the stop goes on without it'
-        )
+        log.error({ method, error }, 'service failed while finishing its work; continuing shutdown')
       }
     }
     await Promise.all(this.#services.map(tell))
@@ -144,10 +141,12 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
   }
 }
 
-/** Throws for a method without `operation`, so that no method is left unprotected by mistake. */
+/** Throws if a method declares no `operation`, so that none is left unprotected by mistake. */
 function refuseUndeclared({ path, operation }: GrpcMethod): void {
   if (operation === undefined)
-    throw new Error(`The gRPC method ${path} does not say what its caller must be allowed to do (operation)`)
+    throw new Error(
+      `The gRPC method ${path} must declare the operation that its callers need to be authorized for`
+    )
 }
 
 export const GatewayToken = token<Gateway>('grpc/Gateway@1')

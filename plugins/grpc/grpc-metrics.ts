@@ -7,18 +7,23 @@ type Figure = Pick<Measurement, 'name' | 'kind' | 'description' | 'unit'> & {
 }
 
 const FIGURES: readonly Figure[] = [
-  { name: 'grpc.server.calls', kind: 'counter', description: 'Calls begun', read: of => of.calls },
-  { name: 'grpc.server.calls.active', kind: 'gauge', description: 'Calls under way', read: of => of.active },
+  { name: 'grpc.server.calls', kind: 'counter', description: 'Calls started', read: of => of.calls },
+  {
+    name: 'grpc.server.calls.active',
+    kind: 'gauge',
+    description: 'Calls in progress',
+    read: of => of.active
+  },
   {
     name: 'grpc.server.errors',
     kind: 'counter',
-    description: 'Calls ended with an error',
+    description: 'Calls that ended with an error status',
     read: of => of.errors
   },
   {
     name: 'grpc.server.cancelled',
     kind: 'counter',
-    description: 'Calls that the caller cancelled, or whose connection broke',
+    description: 'Calls cancelled by the client or by a lost connection',
     read: of => of.cancelled
   },
   {
@@ -49,7 +54,7 @@ const FIGURES: readonly Figure[] = [
   }
 ]
 
-/** Metrics of each method that has been called, and of the connections. */
+/** Returns the metrics of the connections and of every method that has been called at least once. */
 export function grpcMetrics(server: GrpcServer): MetricsSource {
   return {
     *measurements() {
@@ -63,19 +68,19 @@ export function grpcMetrics(server: GrpcServer): MetricsSource {
         name: 'grpc.server.awaited',
         kind: 'gauge',
         unit: 'bytes',
-        description: 'Bytes of unfinished messages',
+        description: 'Bytes buffered for incomplete messages',
         value: server.awaited.bytes
       }
       yield { name: 'grpc.server.connections', kind: 'gauge', description: 'Open connections', value: open }
       yield {
         name: 'grpc.server.connections.refused',
         kind: 'counter',
-        description: 'Connections refused because myelin.grpc.max-connections was reached',
+        description: 'Connections rejected because myelin.grpc.max-connections was reached',
         value: dropped
       }
       yield gauge(
         'grpc.server.anonymous.memory',
-        'Memory reserved for calls that need no token',
+        'Memory reserved for calls that require no token',
         server.openCalls.usedBytes,
         {},
         'bytes'

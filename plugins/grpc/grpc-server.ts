@@ -16,14 +16,14 @@ export interface GrpcServerOptions {
   readonly transport: TransportName
   readonly port: number
   readonly host?: string | undefined
-  /** Undefined: no TLS. */
+  /** TLS configuration, or undefined for plaintext. */
   readonly tls?: PortTls | undefined
   readonly services: readonly GrpcService[]
   readonly gate?: ContextGate | undefined
   readonly clock?: Clock
   readonly access?: AccessGate | undefined
   readonly log: Logger
-  /** 0: never ping. */
+  /** Idle time before a keepalive ping. 0 disables keepalive. */
   readonly keepAliveMs: number
   readonly keepAliveTimeoutMs: number
   readonly messageBytesMax: number
@@ -34,19 +34,19 @@ export interface GrpcServerOptions {
   readonly sessionCheckMs?: number
 }
 
-/** The most bytes of unfinished messages of all calls together. */
+/** Maximum total size of the incomplete messages of all calls. */
 const AWAITED_BYTES_MAX = 256 * 1024 * 1024
 const OPEN_CALLS_BYTES_MAX = 32 * 1024 * 1024
-/** See TransportOptions. */
+/** Default for `TransportOptions.sessionCheckMs`. */
 const SESSION_CHECK_MS = 20_000
 
-/** Serves methods over gRPC, with one of two transports. */
+/** Serves methods over gRPC, using one of the two transports. */
 export class GrpcServer {
   readonly methods: MethodTable
   readonly connections: Connections
   readonly awaited: AwaitedBytes
   readonly transport: Transport
-  /** Memory of the calls of methods that need no token. */
+  /** The memory quota for calls to methods that require no token. */
   readonly openCalls = new SharedBytes(OPEN_CALLS_BYTES_MAX)
   readonly #callers = new Callers(peer => this.connections.trust(peer))
 
@@ -80,7 +80,7 @@ export class GrpcServer {
     })
   }
 
-  /** 0 before the start. */
+  /** The bound port, or 0 until the server has started. */
   get port(): number {
     return this.connections.port
   }
@@ -100,7 +100,7 @@ export class GrpcServer {
     this.transport.accept(socket)
   }
 
-  /** Waits at most `drainMs` for the calls under way, then closes the remaining connections. */
+  /** Waits up to `drainMs` for in-flight calls, then closes the remaining connections. */
   async stop(drainMs = this.options.drainMs): Promise<void> {
     this.connections.stopAccepting()
     this.transport.drain(drainMs)

@@ -14,7 +14,7 @@ import { CallFault } from '../../src/wire/http2/index.js'
 import { decodeMessage, encodeMessage, GrpcStatus } from '../../src/wire/index.js'
 
 export interface HealthServiceOptions {
-  /** Full names of the services that are served. */
+  /** Returns whether a service with this fully qualified name is served. */
   readonly isServed: (service: string) => boolean
   readonly checks: readonly HealthCheck[]
   readonly clock: Clock
@@ -25,8 +25,9 @@ const PATH = '/grpc.health.v1.Health'
 const RECHECK_MS = 5000
 
 /**
- * `grpc.health.v1.Health`. All services are SERVING between start and stop. The server as a whole (empty name) is also
- * NOT_SERVING while one of the health checks is down; watchers are told within five seconds. All callers share the checks.
+ * Implements `grpc.health.v1.Health`. Every service is SERVING from startup until shutdown. The server as a whole (the empty service name)
+ * is also NOT_SERVING while any health check is down, and watchers are notified within five seconds. All callers share the same runs of the
+ * health checks.
  */
 export class HealthService implements GrpcService {
   readonly methods = [
@@ -53,7 +54,7 @@ export class HealthService implements GrpcService {
     this.#checksPass = coalesced(options.clock, () => this.#runChecks())
   }
 
-  /** Sends watchers the last status and ends their streams, which would delay the stop. */
+  /** Sends watchers the final status and ends their streams, which would otherwise delay shutdown. */
   drain(): void {
     this.#isStopping = true
     for (const watch of this.#watches) watch.end()
@@ -69,7 +70,7 @@ export class HealthService implements GrpcService {
   async #check(service: string): Promise<Buffer> {
     const status = await this.#statusOf(service)
     if (status !== ServingStatus.SERVICE_UNKNOWN) return encodeMessage(HealthCheckResponse, { status })
-    throw new CallFault(GrpcStatus.NOT_FOUND, `There is no gRPC service "${service}" here`)
+    throw new CallFault(GrpcStatus.NOT_FOUND, `Unknown gRPC service "${service}"`)
   }
 
   #watch(call: StreamCall): StreamListener {
@@ -111,7 +112,7 @@ export class HealthService implements GrpcService {
       const { status } = await check.check()
       return status !== 'DOWN' && status !== 'OUT_OF_SERVICE'
     } catch (error) {
-      this.options.log.warn({ err: error, check: check.name }, 'A health check failed to answer')
+      this.options.log.warn({ err: error, check: check.name }, 'health check threw an error')
       return false
     }
   }
@@ -126,7 +127,7 @@ export class HealthService implements GrpcService {
   }
 }
 
-/** One `Watch` call. It gets the status at first, and then whenever the status has changed. */
+/** One `Watch` call. It receives the current status immediately, and again whenever the status changes. */
 class Watch {
   #told: ServingStatus | undefined
   #asking = false
@@ -138,7 +139,7 @@ class Watch {
     private readonly ask: () => Promise<ServingStatus>
   ) {}
 
-  /** Ends the stream after the current status. */
+  /** Sends the current status, then ends the stream. */
   end(): void {
     this.#isLast = true
     this.refresh()

@@ -32,21 +32,21 @@ import { Gateway, type GatewayOptions, GatewayToken } from './gateway.js'
 import type { TransportName } from './grpc-server.js'
 
 const PREFIX = 'axoniq.axonserver'
-/** Room for fewer clients than this is worth a warning, also if nobody has asked for more. */
+/** Warn if the descriptor limit allows fewer clients than this, even if `myelin.grpc.max-connections` is not set. */
 const CONNECTIONS_EXPECTED = 1000
 
-/** The port for clients. It opens after all services have started, and closes before they stop. */
+/** The gRPC port for clients. It opens after all services have started and closes before they stop. */
 export default definePlugin({
   name: 'grpc',
   version: '1.0.0',
   kernel: '*',
   requires: [Logger, Clock],
   optional: [Tls, AccessGate, ContextGate, ContextPlaces, NodeCalls, ClientMethods],
-  // The services run the interceptors, whose plugins must have started before the first call.
+  // Services run the interceptors, so the plugins that provide them must start before the first call.
   collects: [Interceptor, GrpcService, HealthCheck],
   extends: [MetricsSource],
   provides: [GatewayToken, GrpcEndpoint, LocalCalls],
-  // Above the maximum of `myelin.grpc.drain-timeout`, so that the drain timeout takes effect first.
+  // Longer than the maximum `myelin.grpc.drain-timeout`, so that the drain timeout expires first.
   stopDeadlineMs: 10 * 60_000,
   register: ({ services, settings }) => {
     services.bind(GatewayToken, bound => {
@@ -74,7 +74,7 @@ export default definePlugin({
       access: closedGate(services, settings),
       forwarding: forwardingOf(services, settings)
     })
-    // Other nodes forward appends here until this node has handed over its last leadership, which may be after this port has closed.
+    // Peers forward appends here until this node has transferred its last leadership, which may be after this port has closed.
     services.find(ClientMethods)?.serve(
       served.flatMap(({ methods }) => methods),
       gate,
@@ -104,11 +104,11 @@ function warnOfFewDescriptors(settings: Settings, log: Logger): void {
   if (connections >= (settings.isSet(property) ? settings.number(property) : CONNECTIONS_EXPECTED)) return
   log.warn(
     { connections, openFilesMax: descriptorsMax() },
-    `the limit of open files allows fewer client connections than ${property}. Raise it with ulimit -n, or LimitNOFILE in systemd`
+    `the open file limit allows fewer client connections than ${property}; raise it with ulimit -n, or LimitNOFILE in systemd`
   )
 }
 
-/** Undefined on a node without a cluster. */
+/** Returns undefined on a node without a cluster. */
 function forwardingOf(services: Services, settings: Settings): Forwarding | undefined {
   const places = services.find(ContextPlaces)
   const calls = services.find(NodeCalls)

@@ -9,7 +9,7 @@ import type { CallRights } from '../../src/wire/index.js'
 
 const UNSENT_BYTES_MAX = 64 * 1024
 
-/** One call from inside the node, as its service sees it. */
+/** An in-process call, as its service sees it. */
 export class LocalExchange implements StreamCall, UnaryCall {
   readonly path: string
   readonly context: string
@@ -35,7 +35,7 @@ export class LocalExchange implements StreamCall, UnaryCall {
     this.peer = caller.from
   }
 
-  /** See `LocalCalls.call`. */
+  /** Runs the call and yields its responses. See `LocalCalls.call`. */
   async *run(requests: readonly Buffer[]): AsyncGenerator<Buffer> {
     const { signal } = this.caller
     if (signal.aborted) return
@@ -85,7 +85,7 @@ export class LocalExchange implements StreamCall, UnaryCall {
     this.#listener = { onCancel: listener }
   }
 
-  /** All requests are in memory already, so there is nothing to hold back. */
+  /** Does nothing, because all requests are already in memory. */
   pause(): void {}
 
   resume(): void {}
@@ -107,7 +107,7 @@ export class LocalExchange implements StreamCall, UnaryCall {
       return new Promise(resolve => {
         this.#wake = resolve
       })
-    // Other work gets a turn, also if the service always has more and the caller never waits.
+    // Yield to the event loop, or a service that always has more data and a consumer that never waits would starve it.
     await new Promise(setImmediate)
     this.#isFull = false
     if (!this.#isOver) this.#listener?.onDrain?.()

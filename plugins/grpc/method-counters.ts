@@ -1,10 +1,10 @@
-/** The calls, messages and bytes of one method. */
+/** Call, message and byte counters of one method. */
 export class MethodCounters {
   calls = 0
   active = 0
-  /** Calls that we ended with another status than OK. */
+  /** Calls that the server ended with a status other than OK. */
   errors = 0
-  /** Calls that the caller cancelled, or whose connection broke. */
+  /** Calls cancelled by the client or by a lost connection. */
   cancelled = 0
   messagesReceived = 0
   bytesReceived = 0

@@ -6,7 +6,7 @@ export interface ServedMethod {
   readonly counters: MethodCounters
 }
 
-/** The names that very old clients use for these services. */
+/** Legacy service names that very old clients use. */
 const ALIASES: Readonly<Record<string, string>> = {
   'io.axoniq.axonserver.grpc.command.CommandService': 'io.axoniq.axonhub.grpc.CommandService',
   'io.axoniq.axonserver.grpc.query.QueryService': 'io.axoniq.axonhub.grpc.QueryService',
@@ -14,7 +14,7 @@ const ALIASES: Readonly<Record<string, string>> = {
   'io.axoniq.axonserver.grpc.event.EventStore': 'io.axoniq.axondb.grpc.EventStore'
 }
 
-/** All methods that are served, by path. An alias shares the counters of its method, and calls show the method's own path. */
+/** All served methods, by path. An alias shares the counters of its method, and its calls report the canonical path. */
 export class MethodTable {
   readonly #byPath = new Map<string, ServedMethod>()
   readonly #services = new Set<string>()
@@ -23,17 +23,17 @@ export class MethodTable {
     for (const { methods } of services) for (const method of methods) this.#add(method)
   }
 
-  /** Full names of the services, aliases left out. */
+  /** Fully qualified service names, excluding aliases. */
   get services(): readonly string[] {
     return [...this.#services].sort()
   }
 
-  /** The methods by path, aliases included. */
+  /** The methods by path, including aliases. */
   get paths(): ReadonlyMap<string, ServedMethod> {
     return this.#byPath
   }
 
-  /** Each method once. */
+  /** The distinct methods, without duplicates for aliases. */
   get methods(): readonly ServedMethod[] {
     return [...new Set(this.#byPath.values())]
   }
@@ -41,7 +41,7 @@ export class MethodTable {
   #add(method: GrpcMethod): void {
     const [, service, name] = /^\/([^/]+)\/([^/]+)$/.exec(method.path) ?? []
     if (service === undefined)
-      throw new Error(`"${method.path}" is not a gRPC path; write it as /package.Service/Method`)
+      throw new Error(`"${method.path}" is not a valid gRPC path; use the form /package.Service/Method`)
     if (this.#byPath.has(method.path)) {
       throw new Error(
         `Two plugins serve the gRPC method ${method.path}; remove one of them from myelin.plugins`

@@ -8,7 +8,7 @@ import {
   type StreamMethod
 } from '../../src/wire/grpc/index.js'
 
-/** A method with `contextOf` is checked, forwarded and opened only when its first message has named the context. */
+/** Wraps a method that has `contextOf`, deferring authorization, forwarding and `open` until the first message names the context. */
 export function withNamedContext(method: GrpcMethod, gate: ContextGate | undefined): GrpcMethod {
   if (method.kind === 'unary' || method.contextOf === undefined) return method
   return { ...method, anyContext: true, open: call => new NamedContextStream(method, call, gate) }

@@ -9,7 +9,7 @@ import { DescriptorIndex } from './descriptor-index.js'
 
 type Answer = NonNullable<ServerReflectionResponse['messageResponse']>
 
-/** Server reflection for tools such as grpcurl. Both versions have the same messages under different names. */
+/** Implements server reflection for tools such as grpcurl. v1 and v1alpha have identical messages under different names. */
 export class ReflectionService implements GrpcService {
   readonly methods: readonly GrpcMethod[] = ['grpc.reflection.v1', 'grpc.reflection.v1alpha'].map(name => ({
     kind: 'bidiStream',
@@ -51,14 +51,14 @@ export class ReflectionService implements GrpcService {
           value: { service: this.services().map(name => ({ name })) }
         }
       case 'fileByFilename':
-        return this.#files(this.#descriptors.named(request.value), `There is no file "${request.value}"`)
+        return this.#files(this.#descriptors.named(request.value), `Unknown file "${request.value}"`)
       case 'fileContainingSymbol':
-        return this.#files(this.#descriptors.defining(request.value), `There is no symbol "${request.value}"`)
+        return this.#files(this.#descriptors.defining(request.value), `Unknown symbol "${request.value}"`)
       case 'fileContainingExtension':
       case 'allExtensionNumbersOfType':
-        return failure(GrpcStatus.NOT_FOUND, 'There are no extensions')
+        return failure(GrpcStatus.NOT_FOUND, 'No extensions are defined')
       default:
-        return failure(GrpcStatus.INVALID_ARGUMENT, 'The request does not say what to look up')
+        return failure(GrpcStatus.INVALID_ARGUMENT, 'The request does not specify what to look up')
     }
   }
 

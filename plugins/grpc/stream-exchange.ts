@@ -4,6 +4,7 @@ import { GrpcStatus } from '../../src/wire/index.js'
 import { Exchange, type ExchangeOptions } from './exchange.js'
 import type { MethodCounters } from './method-counters.js'
 
+/** A client-streaming, server-streaming or bidirectional call. */
 export class StreamExchange extends Exchange implements StreamCall {
   readonly #method: StreamMethod
   #listener: StreamListener | undefined
@@ -24,7 +25,7 @@ export class StreamExchange extends Exchange implements StreamCall {
     this.#received++
     if (this.#received > 1 && this.#method.kind === 'serverStream') {
       this.abort(() =>
-        this.finish(GrpcStatus.INTERNAL, 'The method takes one message, and a second one came')
+        this.finish(GrpcStatus.INTERNAL, 'The method expects one request message but received more than one')
       )
       return
     }
@@ -38,7 +39,9 @@ export class StreamExchange extends Exchange implements StreamCall {
   onEnd(): void {
     if (this.over || this.cancelled) return
     if (this.#received === 0 && this.#method.kind === 'serverStream') {
-      this.abort(() => this.finish(GrpcStatus.INTERNAL, 'The method takes one message, and none came'))
+      this.abort(() =>
+        this.finish(GrpcStatus.INTERNAL, 'The method expects one request message but received none')
+      )
     } else this.guarded(() => this.#listener?.onHalfClose())
   }
 
@@ -72,7 +75,7 @@ export class StreamExchange extends Exchange implements StreamCall {
 
   resume(): void {
     this.isPaused = false
-    // Inside `open`, the service has no listener yet for the messages that have waited for an authenticator.
+    // During `open`, the service has no listener yet for the messages that were buffered during authentication.
     if (this.#listener !== undefined) this.call.resume()
     else queueMicrotask(() => this.isPaused || this.call.resume())
   }

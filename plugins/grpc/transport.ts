@@ -2,12 +2,12 @@ import type { Duplex } from 'node:stream'
 import type { Clock, Logger, Measurement } from '../../src/kernel/index.js'
 import type { AwaitedBytes, TransportCall } from '../../src/wire/http2/index.js'
 
-/** Speaks HTTP/2 and gRPC on accepted connections. */
+/** An HTTP/2 and gRPC implementation that serves accepted connections. */
 export interface Transport {
-  /** Connections that we ended because the client did not speak HTTP/2, stopped answering, or exceeded a limit. */
+  /** Number of connections closed because the client did not speak HTTP/2, stopped responding or exceeded a limit. */
   readonly ended: number
   accept(socket: Duplex): void
-  /** Takes no more calls, and ends each connection when its calls have ended, or after `timeoutMs`. */
+  /** Stops accepting calls, and closes each connection once its calls have completed or after `timeoutMs`. */
   drain(timeoutMs: number): void
   /** Releases timers and servers after all connections have closed. */
   destroy(): void
@@ -17,16 +17,16 @@ export interface Transport {
 export interface TransportOptions {
   readonly clock: Clock
   readonly log: Logger
-  /** Serves a call; false: there is no such method. */
+  /** Dispatches a call. Returns false if the method does not exist. */
   readonly serve: (path: string, call: TransportCall) => boolean
-  /** Access control is on, and no call of this connection has passed it yet. */
+  /** Returns whether access control is enabled and no call on the connection has passed it yet. */
   readonly isStranger: (peer: string) => boolean
-  /** 0: never ping. */
+  /** Idle time before a keepalive ping. 0 disables keepalive. */
   readonly keepAliveMs: number
   readonly keepAliveTimeoutMs: number
   readonly messageBytesMax: number
   readonly streamBufferBytes: number
   readonly awaited: AwaitedBytes
-  /** Own transport: the time to begin HTTP/2 if there are no pings. grpc-js: the interval of the checks by SessionWatch. */
+  /** For the built-in transport, the preface timeout when keepalive is disabled. For grpc-js, the `SessionWatchdog` interval. */
   readonly sessionCheckMs: number
 }

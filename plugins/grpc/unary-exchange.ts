@@ -4,11 +4,12 @@ import { GrpcStatus } from '../../src/wire/index.js'
 import { Exchange, type ExchangeOptions } from './exchange.js'
 import type { MethodCounters } from './method-counters.js'
 
+/** A unary call. The request is passed to the service when the client half-closes. */
 export class UnaryExchange extends Exchange implements UnaryCall {
   readonly #method: UnaryMethod
   #request: Buffer | undefined
   #cancelListener: (() => void) | undefined
-  /** The service has the request, and has not answered. */
+  /** Whether the service has received the request and not yet responded. */
   #isAtWork = false
 
   constructor(call: TransportCall, method: UnaryMethod, counters: MethodCounters, options: ExchangeOptions) {
@@ -22,16 +23,17 @@ export class UnaryExchange extends Exchange implements UnaryCall {
     this.counters.messagesReceived++
     this.counters.bytesReceived += message.length
     if (this.#request === undefined) this.#hold(message)
-    else this.finish(GrpcStatus.INTERNAL, 'The method takes one message, and a second one came')
+    else this.finish(GrpcStatus.INTERNAL, 'The method expects one request message but received more than one')
   }
 
   onEnd(): void {
     const request = this.#request
     this.#letGo()
     if (this.over || this.cancelled) return
-    // The request has come while its caller had the right, so the caller learns the outcome.
+    // The caller was authorized when the request arrived, so it gets the result even if its rights are revoked now.
     this.unwatchRights()
-    if (request === undefined) this.finish(GrpcStatus.INTERNAL, 'The method takes one message, and none came')
+    if (request === undefined)
+      this.finish(GrpcStatus.INTERNAL, 'The method expects one request message but received none')
     else this.#handle(request)
   }
 
@@ -68,7 +70,7 @@ export class UnaryExchange extends Exchange implements UnaryCall {
     super.finish(status, description, errorCode)
   }
 
-  /** A handler without a cancel listener goes on until it has an answer. */
+  /** A handler without a cancel listener keeps working until it has a response. */
   protected override release(): boolean {
     this.#letGo()
     const listener = this.#cancelListener
@@ -77,7 +79,7 @@ export class UnaryExchange extends Exchange implements UnaryCall {
     return listener === undefined && this.#isAtWork
   }
 
-  /** Runs the service's code. An error that it throws ends only this call. */
+  /** Runs the handler, so that an exception fails only this call. */
   #handle(request: Buffer): void {
     this.#isAtWork = true
     try {
@@ -87,7 +89,7 @@ export class UnaryExchange extends Exchange implements UnaryCall {
     }
   }
 
-  /** Stores the request until the half-close arrives. */
+  /** Buffers the request until the half-close arrives. */
   #hold(request: Buffer): void {
     const { awaited } = this.call
     this.#request = request

@@ -1,9 +1,9 @@
 import type { PeerAddress } from '../../src/peers/index.js'
 
-/** Addresses from greetings that are remembered. One more removes the oldest. */
+/** Maximum number of addresses learned from handshakes. Beyond that, the oldest is evicted. */
 const GREETED_MAX = 1000
 
-/** Where the other nodes listen: the address that the cluster has for a node, or else the one from its own greeting. */
+/** Maps nodes to addresses, preferring the cluster metadata over the address that a node advertised in its handshake. */
 export class AddressBook {
   #known: ReadonlyMap<string, PeerAddress> = new Map()
   readonly #greeted = new Map<string, PeerAddress>()
@@ -12,7 +12,7 @@ export class AddressBook {
     return this.#known
   }
 
-  /** Returns the nodes that were known before and are not any more. */
+  /** Replaces the cluster's nodes and returns the names of those that were removed. */
   know(nodes: ReadonlyMap<string, PeerAddress>): readonly string[] {
     const gone = [...this.#known.keys()].filter(node => !nodes.has(node))
     this.#known = new Map(nodes)

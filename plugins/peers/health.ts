@@ -1,7 +1,7 @@
 import type { HealthCheck } from '../../src/kernel/index.js'
 import type { PeerNetwork } from './peer-network.js'
 
-/** Component `peers` of /actuator/health: which other nodes are connected. */
+/** Creates the `peers` component of /actuator/health, which reports which other nodes are connected. */
 export function peersHealth(network: PeerNetwork): HealthCheck {
   return {
     name: 'peers',

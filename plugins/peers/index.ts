@@ -23,7 +23,7 @@ const PREFIX = 'axoniq.axonserver'
 const INCARNATION_MAX = 2 ** 47
 const PeerNetworkToken = token<PeerNetwork>('peers/PeerNetwork@1')
 
-/** The port for the other nodes, and the connections to theirs. */
+/** Provides the internal port and the connections to other nodes. */
 export default definePlugin({
   name: 'peers',
   version: '1.0.0',
@@ -50,7 +50,7 @@ export default definePlugin({
   start: async ({ services }) => {
     const network = services.get(PeerNetworkToken)
     const info = services.get(KernelInfo)
-    // Plugins that provide a `NodeService` start after this one, because they need it.
+    // Resolved lazily, because the plugins that provide a `NodeService` depend on this one and start after it.
     network.methods.serveNodes(() =>
       info.phase === 'starting' ? undefined : services.all(NodeService).flatMap(({ methods }) => methods)
     )
@@ -77,8 +77,8 @@ function optionsOf(settings: Settings): Omit<PeerNetworkOptions, 'clock' | 'log'
 }
 
 /**
- * While the token is being changed, by two rolling restarts, the previous token is accepted as well. If access control is on and no token
- * is set, a random one is used, so that no other node can connect.
+ * Returns the accepted internal tokens. During token rotation, which takes two rolling restarts, the previous token is accepted too. If
+ * access control is enabled and no token is set, a random one is used, so that no other node can connect.
  */
 function commonTokens(settings: Settings): string[] {
   if (!settings.boolean(`${PREFIX}.accesscontrol.enabled`)) return []

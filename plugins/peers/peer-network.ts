@@ -28,34 +28,34 @@ import type { ConnectionOptions, TargetAddress } from './sockets/peer-connection
 export interface PeerNetworkOptions {
   /** Name of this node. */
   readonly node: string
-  /** Differs after each start, so that other nodes notice a restart; a safe integer above 0. */
+  /** A positive safe integer that changes on every start, so that peers can detect a restart. */
   readonly incarnation: number
-  /** Host name by which the other nodes reach this one. */
+  /** Host name at which peers reach this node. */
   readonly advertisedHost: string
-  /** Undefined: every address of this machine. */
+  /** Address to bind to. Defaults to all interfaces. */
   readonly host?: string | undefined
-  /** 0: any free port. */
+  /** Port to listen on, or 0 for any free port. */
   readonly port: number
   readonly clock: Clock
   readonly log: Logger
   readonly keepAliveMs?: number
   readonly keepAliveTimeoutMs?: number
   readonly connectTimeoutMs?: number
-  /** A connection for calls ends when the other node sends nothing for this long. */
+  /** A call connection is closed if the peer sends nothing for this long. */
   readonly silentMsMax?: number
-  /** Longest pause between two attempts to connect. */
+  /** Maximum backoff between connection attempts. */
   readonly retryMsMax?: number
-  /** Bytes of Raft messages that may wait for one node. Beyond that, appends are dropped and Raft is told. */
+  /** Maximum bytes of Raft messages queued for one peer. Beyond that, appends are dropped and Raft is notified. */
   readonly queueBytesMax?: number
-  /** Largest size of one message, which may arrive in parts. */
+  /** Maximum size of a message, which may arrive in fragments. */
   readonly messageBytesMax?: number
   readonly callLimits?: Partial<CallLimits>
-  /** The common token of the nodes and, while it is being changed, the previous one. None: access control is off. */
+  /** The internal token and, during rotation, the previous one. Empty if access control is disabled. */
   readonly tokens?: readonly string[]
   readonly openSocket?: ConnectionOptions['openSocket']
-  /** TLS of the port for other nodes; undefined: no TLS. */
+  /** TLS configuration of the internal port, or undefined for plaintext. */
   readonly tls?: PortTls | undefined
-  /** Used in place of the address book. */
+  /** Overrides the address book. */
   readonly addressOf?: (node: string) => TargetAddress | undefined
 }
 
@@ -71,13 +71,13 @@ const DEFAULTS = {
 
 const SWEEP_MS = 60_000
 
-/** All connections between this node and others. Raft messages, state transfers and calls use them, with the same port and greeting. */
+/** All connections between this node and its peers. Raft messages, state transfers and calls share one port and one handshake. */
 export class PeerNetwork implements PeerLink {
   readonly transport: PeerTransport
   readonly calls: PeerCalls
   readonly methods: ServedMethods
-  /** Why other nodes cannot reach this one; undefined: they can. */
-  problem: string | undefined = 'This node does not listen for other nodes yet'
+  /** Why peers cannot reach this node, or undefined if they can. */
+  problem: string | undefined = 'This node is not yet listening on its internal port'
   readonly #options: PeerNetworkOptions & typeof DEFAULTS
   readonly #addresses = new AddressBook()
   readonly #listener: PeerListener
@@ -88,7 +88,7 @@ export class PeerNetwork implements PeerLink {
   readonly #connectionListeners: ((peer: PeerInfo) => void)[] = []
   readonly #connected = new Set<string>()
   readonly #sweeping: Timer
-  /** Nodes that were neither known nor connected at the last sweep. */
+  /** Non-members that were disconnected at the last sweep. */
   #lost: ReadonlySet<string> = new Set()
   #cluster: string | undefined
 
@@ -115,7 +115,7 @@ export class PeerNetwork implements PeerLink {
     this.#sweeping = this.#options.clock.every(SWEEP_MS, () => this.#sweep())
   }
 
-  /** Opens the port for other nodes. If it is in use, this only sets `problem`, because a node without peers does not need the port. */
+  /** Opens the internal port. On failure this only sets `problem`, because a node without peers does not need the port. */
   async listen(): Promise<void> {
     const { log } = this.#options
     try {
@@ -124,7 +124,7 @@ export class PeerNetwork implements PeerLink {
       log.info({ port: this.port }, 'listening for other nodes')
     } catch (error) {
       this.problem = reasonOf(error)
-      log.warn({ reason: this.problem }, 'other nodes cannot reach this one')
+      log.warn({ reason: this.problem }, 'peers cannot reach this node')
     }
   }
 
@@ -198,7 +198,7 @@ export class PeerNetwork implements PeerLink {
     }
   }
 
-  /** Timeouts for calls. They are shorter than those for Raft, because callers wait for answers. */
+  /** Returns the timeouts for call connections, which are shorter than those for Raft because callers are waiting for responses. */
   #patience(): Pick<ConnectionOptions, 'connectTimeoutMs' | 'keepAliveMs' | 'keepAliveTimeoutMs'> {
     const { silentMsMax, connectTimeoutMs } = this.#options
     const keepAliveMs = Math.ceil(silentMsMax / 3)
@@ -209,13 +209,13 @@ export class PeerNetwork implements PeerLink {
     }
   }
 
-  /** Why the node is refused; undefined: it is accepted. */
+  /** Processes a peer's handshake. Returns the reason for rejecting the peer, or undefined to accept it. */
   #greeted(hello: Hello): string | undefined {
     const { node, incarnation, address: own } = this.#identity
     if (hello.node === node)
       return hello.incarnation === incarnation
-        ? `Node ${node} has called itself. If it is to begin the cluster, axoniq.axonserver.autocluster.first must be ${formatAddress(own.host, own.port)}, its own internal address. If not, name another node`
-        : `Two nodes are named ${node}. Give each its own axoniq.axonserver.name.`
+        ? `Node ${node} connected to itself. If it should bootstrap the cluster, set axoniq.axonserver.autocluster.first to its own internal address, ${formatAddress(own.host, own.port)}. Otherwise, specify another node`
+        : `Two nodes are named ${node}. Give each a unique axoniq.axonserver.name.`
     const { address, cluster, target } = hello
     this.#addresses.greeted(hello.node, address)
     const greeting = { node: hello.node, address, cluster, target }
@@ -230,7 +230,7 @@ export class PeerNetwork implements PeerLink {
 
   #refusalOf(node: string, cluster: string | undefined): string | undefined {
     if (cluster === undefined || this.#cluster === undefined || cluster === this.#cluster) return undefined
-    return `Node ${node} belongs to cluster ${cluster}, and node ${this.#identity.node} to cluster ${this.#cluster}`
+    return `Node ${node} belongs to cluster ${cluster}, but node ${this.#identity.node} belongs to cluster ${this.#cluster}`
   }
 
   #forget(node: string): void {
@@ -239,14 +239,14 @@ export class PeerNetwork implements PeerLink {
     this.#update(node)
   }
 
-  /** Stops connecting to nodes that the cluster does not know and that were disconnected at two sweeps in a row. */
+  /** Stops reconnecting to non-members that were disconnected at two consecutive sweeps. */
   #sweep(): void {
     const lost = this.peers().filter(peer => !peer.isConnected && !this.#addresses.known.has(peer.node))
     for (const { node } of lost) if (this.#lost.has(node)) this.#forget(node)
     this.#lost = new Set(lost.map(({ node }) => node))
   }
 
-  /** True if the connections for Raft and for calls are open, as far as this node uses them. */
+  /** Returns whether the Raft and call connections to the node are open, ignoring whichever kind is not in use. */
   #isConnected(node: string): boolean {
     const raft = this.transport.isConnected(node)
     const calls = this.calls.isConnected(node)

@@ -25,12 +25,12 @@ const introduction = `# Errors
 
 <!-- Generated from src/wire/error-codes.ts and src/kernel/kernel-error-table.ts; change those and run npm run fix. -->
 
-Every error that the server sends has a code. Over gRPC, the code is in the trailer \`AxonIQ-ErrorCode\` and in brackets before the text;
-in answers to commands and queries it is in \`error_code\`. Over HTTP, the code is in the body. Client libraries use the gRPC status to
-decide whether to retry. The client can avoid errors marked *caller*; they are logged at INFO.
+Every error that the server returns has a code. Over gRPC, the code is in the \`AxonIQ-ErrorCode\` trailer and in brackets at the start of
+the error message; in command and query responses, it is in \`error_code\`. Over HTTP, the code is in the response body. Client libraries
+use the gRPC status to decide whether to retry. Errors marked *caller* are usually caused by the request rather than by the server.
 
-Handlers put their own codes into their answers, such as AXONIQ-4002, 4004, 4005, 5001 and 5003. The server passes them on unchanged; the
-client library documents their meaning.
+Command and query handlers put their own codes in their responses, such as AXONIQ-4002, 4004, 4005, 5001 and 5003. The server forwards
+these unchanged; see the documentation of the client library for their meaning.
 
 ## Codes that clients see`
 

@@ -1,58 +1,58 @@
 import { token } from '../kernel/index.js'
 import type { ServerError } from '../wire/index.js'
 
-/** Where a node listens for other nodes. */
+/** The address at which a node accepts peer connections. */
 export interface PeerAddress {
   readonly host: string
   readonly port: number
 }
 
-/** A node by its name, or the node that listens at an address. A new node knows an address before it knows a name. */
+/** The target of a call: a node name, or an address. A joining node knows an address before it knows any names. */
 export type PeerTarget = string | AddressTarget
 
 interface AddressTarget extends PeerAddress {
-  /** Greets as a node without a cluster, so that a node of another cluster answers too. Token and certificate are checked as ever. */
+  /** Omits the cluster from the handshake, so that a node of another cluster also responds. Token and certificate are still verified. */
   readonly inAnyCluster?: true
 }
 
 export interface NodeCallRequest {
-  /** `/package.Service/Method`: of a service for clients, or of a `NodeService`. */
+  /** The path of a client-facing method or a `NodeService` method, as `/package.Service/Method`. */
   readonly path: string
-  /** `default`, unless given. */
+  /** Defaults to `default`. */
   readonly context?: string
-  /** `messages`, unless given. Calls with much data use `data`, so that they do not delay the others. */
+  /** Defaults to `messages`. Bulk calls use `data`, so that they do not delay other calls. */
   readonly lane?: 'messages' | 'data'
-  /** The client on whose behalf the node calls, from `encodeCaller`. */
+  /** The client on whose behalf this node is calling, as returned by `encodeCaller`. */
   readonly caller?: string
 }
 
-/** A call to another node, with the shape of the gRPC boundary (`src/wire/grpc/boundary.ts`) seen from the caller. */
+/** A call to another node: the client-side counterpart of `StreamCall`. */
 export interface OutgoingCall {
-  /** Sends one message. False: stop writing until `onDrain`; this message is still sent. */
+  /** Sends one message. Returns false on backpressure: the message is still sent, but wait for `onDrain` before the next. */
   write(message: Buffer): boolean
-  /** Half-closes the call. If the method commits at the half-close, this commits. */
+  /** Half-closes the call, which commits it if the method commits on half-close. */
   end(): void
-  /** Ends the call at once. The listener gets no more events; the service on the other node gets `onCancel`. */
+  /** Cancels the call immediately. The listener receives no more events, and the remote service receives `onCancel`. */
   cancel(): void
-  /** Delivers no messages until `resume`. The other side can send at most one window of bytes meanwhile. */
+  /** Stops delivering messages until `resume`. The peer can send at most one flow-control window in the meantime. */
   pause(): void
   resume(): void
 }
 
-/** Events of a call, in order. The last one is either `onEnd` or `onFail`. None comes before `open` has returned. */
+/** Receives the events of a call in order, ending with either `onEnd` or `onFail`. No event is delivered before `open` returns. */
 export interface NodeCallListener {
   onMessage(message: Buffer): void
-  /** The service has ended the call with status OK. */
+  /** Called when the service has completed the call with status OK. */
   onEnd(): void
   /**
-   * With the code and the message of the service; or AXONIQ-1500 where the connection broke or could not be made. `isCertain` is
-   * true where the request has certainly had no effect, because nothing of it was sent, or no service of the other node was called.
+   * Called with the service's error, or with AXONIQ-1500 if the connection was lost or could not be established. `isUnprocessed` is true if
+   * the request is guaranteed to have had no effect, because none of it was sent or the peer did not invoke a service.
    */
   onFail(error: ServerError, isCertain: boolean): void
   onDrain?(): void
 }
 
-/** Calls from this node to others. */
+/** Opens calls from this node to its peers. */
 export interface NodeCalls {
   open(target: PeerTarget, request: NodeCallRequest, listener: NodeCallListener): OutgoingCall
 }

@@ -1,14 +1,14 @@
 import { token } from '../kernel/index.js'
 import type { PeerAddress } from './node-calls.js'
 
-/** The greeting of another node that has connected to this one. */
+/** What a peer stated about itself in its handshake with this node. */
 export interface Greeting {
   readonly node: string
-  /** Where the caller listens for other nodes. */
+  /** The address at which the peer accepts connections. */
   readonly address: PeerAddress
-  /** Undefined: the caller belongs to no cluster yet. */
+  /** The peer's cluster, or undefined if it has not joined one yet. */
   readonly cluster: string | undefined
-  /** The name by which the caller knows this node. */
+  /** The name by which the peer knows this node. */
   readonly target: string
 }
 
@@ -17,22 +17,22 @@ export interface PeerInfo {
   readonly isConnected: boolean
 }
 
-/** Connections to the other nodes. The cluster names the nodes, and learns which of them are connected. */
+/** Manages the connections to other nodes. The cluster supplies the membership and is notified of connectivity changes. */
 export interface PeerLink {
-  /** Why other nodes can't reach this one, such as a port in use; undefined: they can. A node with peers must not start with a problem. */
+  /** Why peers cannot reach this node, such as a port in use, or undefined if they can. A node with peers must not start if it is set. */
   readonly problem: string | undefined
-  /** The nodes of the cluster, without this one. Connections to them are kept up; those to others are closed. */
+  /** Sets the other nodes of the cluster. Connections to them are maintained, and connections to removed nodes are closed. */
   know(nodes: ReadonlyMap<string, PeerAddress>): void
-  /** Two nodes that name different clusters refuse each other with a message. Undefined: this node belongs to none yet. */
+  /** Sets this node's cluster, or undefined if it has none yet. Nodes of different clusters reject each other's connections. */
   belongTo(cluster: string | undefined): void
-  /** Every node that the cluster has named, or that this node has sent something to. */
+  /** Returns every cluster member, and every other node that this node has sent something to. */
   peers(): readonly PeerInfo[]
   /**
-   * Called for every greeting from another node, also for one that is refused because of its cluster. The port opens before most listeners
-   * exist, so a new listener is first given the latest greeting of a node that counts this one as a member of its cluster.
+   * Registers a listener for every inbound handshake, including those rejected for belonging to another cluster. The port opens before most
+   * listeners exist, so a new listener is first given the latest handshake from a node that considers this node a member of its cluster.
    */
   onGreeting(listener: (greeting: Greeting) => void): void
-  /** Called when a node is connected, or not any more. */
+  /** Registers a listener that is called when a peer connects or disconnects. */
   onConnection(listener: (peer: PeerInfo) => void): void
 }
 

@@ -3,15 +3,15 @@ import type { Clock, Logger } from '../kernel/index.js'
 const CALLERS_MAX = 100
 const QUIET_MS = 10 * 60_000
 
-/** Logs the first of many refusals: a caller that goes on is named again only after ten minutes without a refusal. */
+/** Logs rejected callers without flooding the log. A caller is logged again only after ten minutes without a rejection. */
 export class RefusalLog {
-  /** When each caller was refused last. */
+  /** The time of each caller's latest rejection. */
   readonly #refusedMs = new Map<string, number>()
 
   constructor(
     private readonly log: Logger,
     private readonly clock: Clock,
-    /** The log message: says what is refused. */
+    /** The log message, which states what was rejected. */
     private readonly words: string
   ) {}
 

@@ -9,7 +9,7 @@ import {
   ServerError
 } from '../wire/index.js'
 
-/** Methods for clients. Other nodes call them, too, for their clients. The plugin that serves clients registers them when it is ready. */
+/** Makes the client-facing methods available to peers, which forward their clients' calls. The gRPC plugin registers them once ready. */
 export interface ClientMethods {
   serve(methods: readonly GrpcMethod[], gate?: ContextGate, access?: AccessGate): void
 }
@@ -18,7 +18,7 @@ export const ClientMethods = token<ClientMethods>('peers/ClientMethods@1')
 
 type MethodTable = ReadonlyMap<string, GrpcMethod>
 
-/** Everything that other nodes may call on this one, by path. */
+/** All methods that peers may call on this node, by path. */
 export class ServedMethods implements ClientMethods {
   #nodeMethods: () => readonly GrpcMethod[] | undefined = () => []
   #forNodes: MethodTable | undefined
@@ -28,7 +28,7 @@ export class ServedMethods implements ClientMethods {
 
   constructor(private readonly node: string) {}
 
-  /** Methods that only nodes may call. Undefined: not ready yet; `methods` runs again at the next call. */
+  /** Registers the methods that only nodes may call. While `methods` returns undefined (not ready), it is retried on each call. */
   serveNodes(methods: () => readonly GrpcMethod[] | undefined): void {
     this.#nodeMethods = methods
     this.#forNodes = undefined
@@ -40,7 +40,7 @@ export class ServedMethods implements ClientMethods {
     this.#access = access
   }
 
-  /** Throws a `ServerError` if the method is missing or refused. The call has had no effect then. */
+  /** Returns the method for a call. Throws a `ServerError` if it is unknown or the context is rejected; the call then has no effect. */
   find(path: string, context: string): GrpcMethod {
     this.#forNodes ??= tableOf(this.#nodeMethods())
     const method = this.#forNodes?.get(path) ?? this.#forClients?.get(path)
@@ -50,7 +50,7 @@ export class ServedMethods implements ClientMethods {
     return method
   }
 
-  /** A node that calls a method for nodes in its own name may do everything. All other calls have the rights of a client. */
+  /** Returns the rights for a call: unrestricted if a peer calls a node method on its own behalf, otherwise those of its client. */
   rightsOf(method: GrpcMethod, context: string, caller: string | undefined): CallRights {
     const { path, anyContext, operation = 'AUTHENTICATED' } = method
     if (caller === undefined && this.#forNodes?.has(path)) return ALL_RIGHTS
@@ -59,8 +59,11 @@ export class ServedMethods implements ClientMethods {
 
   #missing(path: string): ServerError {
     if (this.#forNodes === undefined || this.#forClients === undefined)
-      return new ServerError('AXONIQ-1500', `Node ${this.node} does not serve calls yet, or not any more`)
-    const words = `Node ${this.node} does not know ${path}; it may run another version`
+      return new ServerError(
+        'AXONIQ-1500',
+        `Node ${this.node} is not serving calls because it is starting or stopping`
+      )
+    const words = `Node ${this.node} does not implement ${path}; it may be running a different version`
     return new ServerError('AXONIQ-0001', words, { status: GrpcStatus.UNIMPLEMENTED })
   }
 }

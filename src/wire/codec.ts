@@ -8,7 +8,7 @@ export interface Codec<T> {
   decode(input: BinaryReader | Uint8Array, length?: number): T
 }
 
-/** Decodes all of a message. Throws MalformedMessageError and nothing else. */
+/** Decodes a complete protobuf message. Every failure is thrown as a `MalformedMessageError`. */
 export function decodeMessage<T>(codec: Codec<T>, bytes: Uint8Array): T {
   const reader = new BinaryReader(bytes)
   try {

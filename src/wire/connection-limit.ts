@@ -1,21 +1,22 @@
 import type { Server, Socket } from 'node:net'
 
-/** So few strangers are no crowd: they are probes, or clients that are about to show their token. */
+/** Up to this many untrusted connections are never evicted: they are likely health probes or clients about to authenticate. */
 const STRANGERS_SPARED = 8
 
 /**
- * Limits the connections of a port, so that strangers cannot keep others out. When the port is full, a new connection replaces the
- * oldest stranger of the most crowded address. It is refused only if the port is full of trusted connections.
+ * Limits the number of connections on a port so that unauthenticated clients cannot lock others out. When the port is full, a new
+ * connection evicts the oldest untrusted connection of the address that has the most. A new connection is rejected only if the port is full
+ * of trusted connections.
  */
 export class ConnectionLimit {
-  /** Connections that were refused or replaced. */
+  /** Number of connections that were rejected or evicted. */
   dropped = 0
-  /** The address of each open connection. */
+  /** The remote address of each open connection. */
   readonly #open = new Map<Socket, string>()
   readonly #byPeer = new Map<string, Socket>()
-  /** Connections that are not trusted, by address; the oldest first. No set is empty. */
+  /** Untrusted connections by remote address, oldest first. No set is empty. */
   readonly #crowds = new Map<string, Set<Socket>>()
-  /** Updated only when a crowd grows: a search for each new connection would cost too much. */
+  /** The largest of those sets. Updated only when a set grows, because a search on every new connection would be too expensive. */
   #largest = new Set<Socket>()
   #strangers = 0
 
@@ -23,7 +24,7 @@ export class ConnectionLimit {
     private readonly server: Server,
     private connectionsMax: number
   ) {
-    // Connections are counted before their TLS handshake, because a handshake takes memory, too.
+    // Count connections before the TLS handshake, because a handshake also uses memory.
     server.prependListener('connection', (socket: Socket) => this.#add(socket))
     server.on('drop', () => this.dropped++)
     this.#tellServer()
@@ -38,7 +39,7 @@ export class ConnectionLimit {
     this.#tellServer()
   }
 
-  /** The connection from `peer` (address:port) has shown who it is, and is never replaced. */
+  /** Marks the connection from `peer` (address:port) as authenticated, which exempts it from eviction. */
   trust(peer: string): void {
     const socket = this.#byPeer.get(peer)
     if (socket !== undefined) this.#leaveCrowd(socket)
@@ -83,7 +84,7 @@ export class ConnectionLimit {
     this.#tellServer()
   }
 
-  /** The server accepts one connection beyond the limit as long as another one can make room for it. */
+  /** Lets the server accept one connection over the limit as long as another connection can be evicted for it. */
   #tellServer(): void {
     this.server.maxConnections = this.connectionsMax + (this.#strangers > STRANGERS_SPARED ? 1 : 0)
   }

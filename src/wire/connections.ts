@@ -5,27 +5,27 @@ import type { PortTls } from './tls.js'
 
 export interface ConnectionsOptions {
   readonly port: number
-  /** What the port is for, and the property that sets it. The error message names both when the port cannot be opened. */
+  /** What the port is for, and the property that configures it. Both appear in the error if the port cannot be opened. */
   readonly purpose: string
   readonly property: string
-  /** Address to listen on. Undefined: every address of this machine. */
+  /** Address to bind to. Defaults to all interfaces. */
   readonly host?: string | undefined
   readonly connectionsMax: number
-  /** Undefined: no TLS. */
+  /** TLS configuration, or undefined for plaintext. */
   readonly tls?: PortTls | undefined
-  /** TLS handshakes that may be under way at the same time; one more closes the oldest. */
+  /** Maximum number of concurrent TLS handshakes. Beyond that, the oldest is aborted. */
   readonly handshakesMax?: number
-  /** Called for each connection when it can be read; with TLS, after the handshake. */
+  /** Called for each connection once it is readable, which with TLS means after the handshake. */
   readonly onConnection: (socket: Socket) => void
 }
 
-/** TCP keepalive: after this silence the operating system probes the other machine, ten times, once a second. */
+/** Idle time before TCP keepalive starts. The operating system then sends ten probes, one per second. */
 const PROBE_AFTER_MS = 60_000
 
 /** A listening socket and all connections that it has accepted. */
 export class Connections {
   readonly #sockets = new Set<Socket>()
-  /** Connections in the TLS handshake, by the address of the caller; the oldest first. */
+  /** Connections with a TLS handshake in progress, by remote address and port, oldest first. */
   readonly #greeting = new Map<string, Socket>()
   readonly #server: Server
   readonly #limit: ConnectionLimit
@@ -42,7 +42,7 @@ export class Connections {
     this.#limit = new ConnectionLimit(this.#server, options.connectionsMax)
   }
 
-  /** Changes the limit of an open port, for example when the number of known nodes changes. */
+  /** Changes the connection limit while listening, for example when the cluster grows. */
   set connectionsMax(count: number) {
     this.#limit.max = count
   }
@@ -56,16 +56,17 @@ export class Connections {
     return this.#sockets.size
   }
 
-  /** Connections that were refused or replaced because `connectionsMax` was reached. */
+  /** Number of connections that were rejected or evicted because `connectionsMax` was reached. */
   get dropped(): number {
     return this.#limit.dropped
   }
 
-  /** See ConnectionLimit.trust. */
+  /** Exempts the connection from `peer` (address:port) from eviction. See `ConnectionLimit.trust`. */
   trust(peer: string): void {
     this.#limit.trust(peer)
   }
 
+  /** Starts listening. Rejects with an error that tells the operator what to change if the port cannot be opened. */
   listen(): Promise<void> {
     const { port, host } = this.options
     return new Promise((resolve, reject) => {
@@ -79,7 +80,7 @@ export class Connections {
     })
   }
 
-  /** Takes no more connections; those that are open stay. */
+  /** Stops accepting connections. Existing connections stay open. */
   stopAccepting(): void {
     this.#server.close()
   }
@@ -119,12 +120,12 @@ export class Connections {
     if (this.#greeting.size > (this.options.handshakesMax ?? Number.POSITIVE_INFINITY)) oldest?.destroy()
   }
 
-  /** `socket` is the TLS socket around a connection that `#add` already knows. */
+  /** Handles a completed TLS handshake. `socket` wraps a TCP socket that `#add` has already registered. */
   #secured(socket: Socket): void {
     this.#greeting.delete(callerOf(socket))
-    // An `error` event without a listener ends the process (CVE-2025-59465). The users of the connection listen to `close`.
+    // An unhandled `error` event would crash the process (CVE-2025-59465). Consumers of the socket listen for `close` instead.
     socket.on('error', () => {})
-    // `tls.follow` may have refused the certificate of the caller and closed the socket.
+    // `tls.follow` may have rejected the client certificate and closed the socket.
     if (!socket.destroyed) this.options.onConnection(socket)
   }
 }
@@ -139,9 +140,9 @@ function reasonOf(
 ): string {
   switch (code) {
     case 'EADDRINUSE':
-      return `Port ${port} for ${purpose} is taken by another process. Stop that process, or set ${property} to a free port.`
+      return `Port ${port} for ${purpose} is already in use by another process. Stop that process, or set ${property} to a free port.`
     case 'EACCES':
-      return `This user may not open port ${port} for ${purpose}. Set ${property} to a port above 1023.`
+      return `Permission denied to open port ${port} for ${purpose}. Set ${property} to a port above 1023.`
     case 'EADDRNOTAVAIL':
     case 'ENOTFOUND':
       return `Port ${port} for ${purpose} cannot be opened on ${host}. Set its bind-address to an address of this machine.`

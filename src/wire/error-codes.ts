@@ -15,7 +15,7 @@ const TABLE = {
 
 export type ErrorCode = keyof typeof TABLE
 
-/** Every code that may leave the server. Clients map the numbers to exceptions, so a number never changes its meaning. */
+/** Every error code that a client can receive. Clients map codes to exceptions, so the meaning of a code must never change. */
 export const ERROR_CODES: Readonly<Record<ErrorCode, ErrorDescription>> = TABLE
 
 export function isErrorCode(text: string): text is ErrorCode {

@@ -4,20 +4,20 @@ import { Tag, TaggedEvent } from './generated/dcb.js'
 import { Event } from './generated/event.js'
 import { readTypedMap, type TypedValue } from './scan/typed-values.js'
 
-/** event.proto: number of the field `Event.meta_data` */
+/** Field number of `Event.meta_data` in event.proto. */
 const EVENT_META_DATA = 7
 
-/** All that a stored event says, in one shape for events of aggregates and events with tags. */
+/** The decoded content of a stored event, in one shape for both classic and DCB events. */
 export interface EventContent {
   readonly event: Omit<Event, 'metaData' | 'snapshot'>
   metaData(): Map<string, TypedValue>
-  /** Each as `key=value`. */
+  /** The tags, each as `key=value`. */
   readonly tags: readonly string[]
 }
 
 /**
- * Decodes a stored event: an `Event`, the byte 0 and a `TaggedEvent`, or the byte 1 and an `Event`. The last two show `token` as their
- * sequence number. Throws a `MalformedMessageError`.
+ * Decodes a stored event, which is a plain `Event`, a 0 byte followed by a `TaggedEvent`, or a 1 byte followed by an `Event`. The two
+ * prefixed forms report `token` as their sequence number. Throws `MalformedMessageError`.
  */
 export function readEventContent(stored: Buffer, token = 0): EventContent {
   if (stored[0] === 0) return readTagged(stored.subarray(1), token)
@@ -32,7 +32,7 @@ export function readEventContent(stored: Buffer, token = 0): EventContent {
   }
 }
 
-/** An encoded `Tag` as `key=value`. */
+/** Decodes a `Tag` and formats it as `key=value`. */
 export function readTagText(tag: Buffer): string {
   return textOf(decodeMessage(Tag, tag))
 }

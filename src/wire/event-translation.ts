@@ -5,7 +5,7 @@ import { FieldReader } from './scan/field-reader.js'
 import { int64Fields, wrapMessage } from './scan/splice.js'
 import { readTypedMap, type TypedValue } from './scan/typed-values.js'
 
-/** Field numbers of `Event` in event.proto, `SerializedObject`, and `Event` and `TaggedEvent` in dcb.proto. */
+/** Field numbers of `Event` (event.proto), `SerializedObject` (common.proto), and `Event` and `TaggedEvent` (dcb.proto). */
 const Classic = {
   id: 1,
   aggregateId: 2,
@@ -18,22 +18,22 @@ const Classic = {
 const Payload = { type: 1, revision: 2, data: 3 } as const
 const Dcb = { id: 1, timestamp: 2, name: 3, version: 4, payload: 5, metaData: 6 } as const
 const Tagged = { event: 1, tag: 2 } as const
-/** Of a `Tag`, and of an entry of a map. */
+/** Field numbers of a `Tag`, which are also those of a protobuf map entry. */
 const Pair = { key: 1, value: 2 } as const
 const TEXT_VALUE = 1
 const LENGTH_DELIMITED = 2
 
-/** Axon Framework 5 fails on an empty version (AxonFramework#4625). This is its default. */
+/** Axon Framework 5 fails on an empty version (AxonFramework#4625), so its default version is substituted. */
 const DEFAULT_VERSION = Buffer.from('0.0.1')
 const EMPTY: Buffer = Buffer.alloc(0)
 
-/** The aggregate of an event, as UTF-8. */
+/** The type and identifier of an aggregate, as UTF-8 bytes. */
 export interface AggregateName {
   readonly type: Buffer
   readonly id: Buffer
 }
 
-/** Turns an `Event` of event.proto into one of dcb.proto. Values of metadata become text, and those without a value are left out. */
+/** Converts a classic `Event` (event.proto) to a DCB `Event` (dcb.proto). Metadata values become strings; null values are omitted. */
 export function toDcbEvent(event: Buffer): Buffer {
   const payload = embeddedMessage(event, Classic.payload) ?? EMPTY
   const revision = lastValue(payload, Payload.revision)
@@ -49,8 +49,8 @@ export function toDcbEvent(event: Buffer): Buffer {
 }
 
 /**
- * Turns a `TaggedEvent` into an `Event` of event.proto. Its aggregate is the first of its tags in the order of bytes, so that a key that is
- * the name of a class wins over one in lower case. With `aggregate`, it is that one.
+ * Converts a `TaggedEvent` to a classic `Event` (event.proto). Unless `aggregate` is given, the aggregate is taken from the first tag in
+ * byte order, so a capitalized key such as a class name takes precedence over a lowercase one.
  */
 export function toClassicEvent(
   tagged: Buffer,
@@ -77,7 +77,7 @@ export function toClassicEvent(
   ])
 }
 
-/** The fields of an `Event` of event.proto that name its aggregate. Behind an event, they replace those that it has. */
+/** Encodes the aggregate fields of a classic `Event`. Appended to an encoded event, they override its existing values. */
 export function aggregateFields({ type, id }: AggregateName, sequenceNumber: number): Buffer {
   return Buffer.concat([
     wrapMessage(Classic.aggregateId, id),
@@ -86,28 +86,28 @@ export function aggregateFields({ type, id }: AggregateName, sequenceNumber: num
   ])
 }
 
-/** The aggregate of an `Event` of event.proto; undefined when it has none. */
+/** Returns the aggregate of an encoded classic `Event`, or undefined if it has none. */
 export function aggregateOf(event: Buffer): AggregateName | undefined {
   const type = lastValue(event, Classic.type)
   return type.length === 0 ? undefined : { type, id: lastValue(event, Classic.aggregateId) }
 }
 
-/** The type of the payload of an `Event` of event.proto, as UTF-8. */
+/** Returns the payload type of an encoded classic `Event`, as UTF-8 bytes. */
 export function payloadTypeOf(event: Buffer): Buffer {
   return lastValue(embeddedMessage(event, Classic.payload) ?? EMPTY, Payload.type)
 }
 
-/** An encoded `Tag`, or an entry of a map. */
+/** Encodes a `Tag` or a protobuf map entry. */
 export function encodePair(key: Buffer, value: Buffer): Buffer {
   return Buffer.concat([wrapMessage(Pair.key, key), wrapMessage(Pair.value, value)])
 }
 
-/** Whether the key of a tag can be sent as the type of an aggregate, which is a text and not empty. */
+/** Returns whether a tag key can serve as an aggregate type, which must be non-empty, valid UTF-8. */
 export function isAggregateType(key: Buffer): boolean {
   return key.length > 0 && isUtf8(key)
 }
 
-/** The aggregate as which a `TaggedEvent` is shown; undefined when none of its tags is text. */
+/** Returns the aggregate that a `TaggedEvent` is presented under: its first tag in byte order that is valid UTF-8, if there is one. */
 export function firstAggregate(tagged: Buffer): AggregateName | undefined {
   return values(tagged, Tagged.tag)
     .map(tag => ({ type: lastValue(tag, Pair.key), id: lastValue(tag, Pair.value) }))

@@ -1,28 +1,28 @@
 import { readFileSync } from 'node:fs'
 
-/** How the ports share the descriptors that are not kept for files. There can be two HTTP ports. */
+/** Each port's share of the descriptors that are not reserved for files. The HTTP share applies to each of up to two ports. */
 const SHARES = { grpc: 0.7, internal: 0.1, http: 0.1 }
 const RESERVE_WANTED = 4096
-/** The rest of the reserve is for journal, state, reads and outgoing connections. */
+/** Share of the reserve for event files. The rest is for the journal, the state store, reads and outbound connections. */
 const CONTEXTS_SHARE = 0.5
 
 let limitOfProcess: number | undefined
 
-/** How many files and connections this process may have open (`ulimit -n`); Infinity if the system names no limit. */
+/** Returns the file descriptor limit of this process (`ulimit -n`), or Infinity if there is none. */
 export function descriptorsMax(): number {
   limitOfProcess ??= Number(readLimit()) || Number.POSITIVE_INFINITY
   return limitOfProcess
 }
 
 /**
- * The most connections that a port may accept. Even with all ports full, descriptors are left for journal, events, state and
- * outgoing connections: half of a small limit, else 4,096 or an eighth, whichever is more.
+ * Returns the maximum number of connections that a port may accept. Even with all ports full, descriptors remain for the journal, event
+ * files, the state store and outbound connections: half of a small limit, otherwise 4,096 or an eighth, whichever is greater.
  */
 export function affordableConnections(port: keyof typeof SHARES, descriptors = descriptorsMax()): number {
   return Math.floor(forPorts(descriptors) * SHARES[port])
 }
 
-/** The most contexts that can keep their newest event file open while all ports are full. */
+/** Returns the maximum number of contexts that can keep their active segment open while all ports are full. */
 export function affordableContexts(descriptors = descriptorsMax()): number {
   if (descriptors === Number.POSITIVE_INFINITY) return descriptors
   return Math.floor((descriptors - forPorts(descriptors)) * CONTEXTS_SHARE)
@@ -36,7 +36,7 @@ function readLimit(): unknown {
   try {
     return /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1]
   } catch {
-    // Only Linux has that file. The report takes much longer.
+    // Only Linux has /proc. The diagnostic report is portable but much slower.
     const report = process.report.getReport() as { userLimits?: { open_files?: { soft?: unknown } } }
     return report.userLimits?.open_files?.soft
   }

@@ -1,4 +1,4 @@
-/** The status codes of gRPC. */
+/** The gRPC status codes (doc/statuscodes.md in the gRPC repository). */
 export const GrpcStatus = {
   OK: 0,
   CANCELLED: 1,

@@ -1,12 +1,12 @@
-/** The bytes are not a valid protobuf message of the expected type. This is the caller's fault; its connection stays open. */
+/** Thrown when bytes are not a valid protobuf message of the expected type. This is a caller error; the connection stays open. */
 export class MalformedMessageError extends Error {
   override readonly name = 'MalformedMessageError'
 
   constructor(
     reason: string,
-    /** Number of the field that could not be read; 0 where a tag could not be read. */
+    /** Number of the field that could not be read, or 0 if the tag itself was unreadable. */
     readonly field: number,
-    /** Offset in the given bytes where reading failed. */
+    /** Byte offset in the input at which decoding failed. */
     readonly offset: number,
     options?: { cause?: unknown }
   ) {

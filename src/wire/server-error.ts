@@ -3,15 +3,15 @@ import type { GrpcStatus } from './grpc-status.js'
 
 export interface ServerErrorOptions {
   readonly cause?: unknown
-  /** Replaces the gRPC status of the code, for calls that clients expect to end with another one. */
+  /** Overrides the code's default gRPC status, for calls where clients expect a different one. */
   readonly status?: GrpcStatus
-  /** The exact description of the gRPC status, where released clients compare it. Undefined: code and message. */
+  /** The exact gRPC status description, for errors whose text released clients match. Defaults to the code and the message. */
   readonly description?: string
 }
 
 const BRAND = Symbol.for('myelin:ServerError')
 
-/** An expected failure with a code of the error table; mapped to gRPC and HTTP in one place each. */
+/** An expected failure with a code from the error table. It is mapped to a gRPC status and to an HTTP status in one place each. */
 export class ServerError extends Error {
   override readonly name = 'ServerError'
   readonly status: GrpcStatus | undefined
@@ -32,7 +32,7 @@ export class ServerError extends Error {
   }
 }
 
-/** `instanceof` also accepts errors of other copies of this class: a plugin may bring its own copy of the package. */
+/** Makes `instanceof` match other copies of this class, because a plugin may bundle its own copy of the package. */
 Object.defineProperty(ServerError, Symbol.hasInstance, {
   value(this: unknown, error: unknown): boolean {
     if (this !== ServerError) return Function.prototype[Symbol.hasInstance].call(this as () => void, error)

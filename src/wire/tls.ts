@@ -4,31 +4,32 @@ import { type Services, type Settings, type TlsPort, tlsDemand, token } from '..
 
 export { type TlsPort, tlsDemand }
 
-/** TLS of one port. */
+/** The TLS configuration of one port. */
 export interface PortTls {
-  /** For creating a server, with the current certificates. */
+  /** Options for creating a TLS server with the current certificates. */
   readonly options: TlsOptions
-  /** Gives the server renewed certificates until it closes, and logs why handshakes fail. */
+  /** Keeps the server's certificates up to date until it closes, and logs failed handshakes. */
   follow(server: Server): void
   /**
-   * Why the certificate of another node is refused; undefined: it is accepted, or none is required. The handshake between nodes
-   * accepts every certificate, so that the refused node gets this reason as an answer. `host`: the name that must be in the certificate.
+   * Returns the reason for rejecting a peer's certificate, or undefined if it is valid for `host` or none is required. The TLS handshake
+   * between nodes accepts any certificate, so that the reason can be sent to the rejected node.
    */
   refusalOf(socket: TLSSocket, host: string): string | undefined
-  /** The application that the client's certificate names. Undefined: the client shows none, or this port ignores the names. */
+  /** Returns the application named in the client certificate, or undefined if there is no certificate or this port ignores its name. */
   clientOf(socket: Socket): string | undefined
 }
 
+/** Provides TLS for the server's ports and for connections to other nodes. */
 export interface Tls {
-  /** Undefined: the port does not use TLS. */
+  /** Returns the TLS configuration of a port, or undefined if the port does not use TLS. */
   port(name: TlsPort): PortTls | undefined
-  /** Connects to another node, which must have a certificate for `host`. Errors of the socket say in `reason` what to do. */
+  /** Connects to a peer, which must present a certificate for `host`. Socket errors carry a hint for the operator in `reason`. */
   connect(to: { readonly host: string; readonly port: number }): Socket
 }
 
 export const Tls = token<Tls>('wire/Tls@1')
 
-/** TLS of a port; undefined if the port does not use it. Throws if the settings ask for TLS and no plugin provides it. */
+/** Returns the TLS configuration of a port, or undefined for plaintext. Throws if the settings require TLS but no plugin provides it. */
 export function tlsOfPort(services: Services, settings: Settings, port: TlsPort): PortTls | undefined {
   const tls = services.find(Tls)?.port(port)
   const property = tls === undefined ? tlsDemand(settings, port) : undefined
@@ -36,7 +37,7 @@ export function tlsOfPort(services: Services, settings: Settings, port: TlsPort)
   throw new Error(missingTls(property))
 }
 
-/** The problem if `property` asks for TLS, and no plugin provides it. */
+/** Returns the error message for when `property` requires TLS but no plugin provides it. */
 export function missingTls(property: string): string {
-  return `${property} asks for TLS, and no plugin provides it: the port would be unencrypted. Add tls to myelin.plugins, or remove ${property}`
+  return `${property} requires TLS, but no plugin provides it, so the port would be unencrypted. Add tls to myelin.plugins, or remove ${property}`
 }

@@ -188,6 +188,6 @@ t.test('the bytes of callers that wait for an authenticator are bounded', async 
   const cutter = new MessageCutter(sink, { messageBytesMax: 1000, awaited }, 'identity')
   cutter.pause(true)
   cutter.take(Buffer.alloc(101), 0, 101)
-  t.match(faults, [{ message: /which is its limit/ }])
+  t.match(faults, [{ message: /has reached its limit/ }])
   t.equal(awaited.bytes, 0)
 })

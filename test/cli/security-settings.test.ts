@@ -57,8 +57,8 @@ t.test('mutual TLS beside open HTTP and internal ports shows in the log, the sta
 t.test('config check refuses protection whose plugin is left out', async t => {
   const directory = t.testdir()
   for (const [plugin, property, problem] of [
-    ['tls', `${PREFIX}.ssl.enabled`, /ssl\.enabled asks for TLS, and no plugin provides it/],
-    ['tls', 'security.require-ssl', /require-ssl asks for TLS, and no plugin provides it/],
+    ['tls', `${PREFIX}.ssl.enabled`, /ssl\.enabled requires TLS, but no plugin provides it/],
+    ['tls', 'security.require-ssl', /require-ssl requires TLS, but no plugin provides it/],
     ['access-control', `${PREFIX}.accesscontrol.enabled`, /no plugin provides access control/]
   ] as const) {
     const check = (isOn: boolean) =>

@@ -55,7 +55,7 @@ t.test('bytes held for paused readers are limited, and so is the size of one mes
   const large = await openServed()
   large.call.write(Buffer.alloc(3 * MiB))
   await until('refused', () => large.heard.isOver)
-  t.match(large.heard.failure, { error: { code: 'AXONIQ-1900', message: /larger than/ } })
+  t.match(large.heard.failure, { error: { code: 'AXONIQ-1900', message: /exceeds the maximum/ } })
   t.equal(large.served.cancelled, true)
   const slow = [await openServed(), await openServed(), await openServed()]
   for (const { call, served } of slow) {
@@ -114,6 +114,6 @@ t.test('refusals for a caller that does not read are limited, but one large answ
   const flood = () => {
     for (let id = 10; id < 10_000; id++) pipe().served.onFrame(opening(id))
   }
-  t.throws(flood, { name: 'MalformedFrameError', message: /does not read its answers/ })
+  t.throws(flood, { name: 'MalformedFrameError', message: /is not reading its responses/ })
   t.ok(pipe().served.waitingBytes < 2.3 * MiB)
 })

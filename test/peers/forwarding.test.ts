@@ -259,7 +259,7 @@ t.test('a list from a lost node is repeated on another node, if no part of it ha
   await nodes.settle()
   nodes.links.stop('b')
   t.match(tracking, { outcome: 'AXONIQ-1500', heard: ['1'] })
-  t.match(tracking.error, { message: /Node b, which served this stream, was lost/ })
+  t.match(tracking.error, { message: /Node b, which was serving this stream, was lost/ })
 
   const list = nodes.c.open(LIST)
   list.send('all')

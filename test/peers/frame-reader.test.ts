@@ -19,6 +19,6 @@ t.test('frames are read correctly wherever the connection splits them', async t 
 })
 
 t.test('a length beyond the largest frame is malformed, and no bytes are kept for it', async t => {
-  t.throws(() => readIn([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')]), /no node of a cluster/)
+  t.throws(() => readIn([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')]), /not a cluster node/)
   t.throws(() => readIn([Buffer.from([0x16, 0x03, 0x01, 0x02, 0x00])]), { name: 'MalformedFrameError' })
 })

@@ -46,7 +46,7 @@ t.test('a frame of another protocol version is refused', t => {
 t.test('numbers beyond the safe integers are refused', t => {
   const tooLarge = Buffer.from([0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f])
   const welcome = Buffer.concat([Buffer.from([0x10, 2, 1, 0x62]), tooLarge])
-  t.throws(() => decodeWelcome(openFrame(welcome).body), /safe integers/)
+  t.throws(() => decodeWelcome(openFrame(welcome).body), /safe integer range/)
   const tooLong = Buffer.concat([Buffer.from([0x10, 2, 1, 0x62]), Buffer.alloc(12, 0x80)])
   t.throws(() => decodeWelcome(openFrame(tooLong).body), /too long/)
   const largest = new ByteWriter(8)
@@ -65,7 +65,7 @@ t.test('a list of removed members is limited, and invalid greetings are refused'
   const hello = { lane: 1, node: '', incarnation: 1, target: 'b', targetIncarnation: 0, address } as const
   t.throws(
     () => decodeHello(openFrame(encodeHello({ ...hello, header: Buffer.alloc(0) })).body),
-    /without a name/
+    /node name is empty/
   )
   t.throws(() => encodeHello({ ...hello, header: Buffer.alloc(70_000) }), { name: 'RangeError' })
   t.end()

@@ -66,7 +66,7 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     since: '0.3.0',
     attempt: server => rest(server, 'DELETE', '/v1/persistent-streams/any'),
     accepted: /^$/,
-    refused: /runs an older version|may run another version/
+    refused: /runs an older version|may run another version|may be running a different version/
   },
   {
     name: 'compacting transformed events',

@@ -12,7 +12,7 @@ import { GrpcJsCall } from './grpc-js-call.js'
 
 type Listener = Parameters<ServerInterceptingCallInterface['start']>[0]
 
-/** Takes over every call before grpc-js calls its handler for the path. */
+/** Creates an interceptor that takes over every call before grpc-js invokes its handler. */
 export function callInterceptor(options: TransportOptions): ServerInterceptor {
   return ({ path }, call) => new TakenCall(call, path, options)
 }
@@ -34,7 +34,7 @@ class TakenCall extends ServerInterceptingCall {
   }
 }
 
-/** Receives headers and cancellation from grpc-js. Messages and the half-close are read from the stream itself. */
+/** Receives headers and cancellation from grpc-js. Messages and the half-close are read directly from the stream. */
 class Taker implements Listener {
   #taken: GrpcJsCall | undefined
 

@@ -1,12 +1,12 @@
 import type { ServerHttp2Session } from 'node:http2'
 
-/** With HTTP/2's default of 64 KiB, a round trip of 2 ms would limit a stream to 32 MB/s. */
+/** With the HTTP/2 default of 64 KiB, a 2 ms round trip would cap a stream at 32 MB/s. */
 const STREAM_WINDOW_BYTES = 512 * 1024
 const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024
 
 const widened = new WeakSet<ServerHttp2Session>()
 
-/** Enlarges the flow-control windows of a connection, at its first call. */
+/** Enlarges the flow-control windows of a connection on its first call. */
 export function widenWindows(session: ServerHttp2Session | undefined): void {
   if (session === undefined || widened.has(session) || session.destroyed) return
   widened.add(session)

@@ -21,10 +21,10 @@ export interface GrpcJsCallOptions {
   readonly awaited: AwaitedBytes
 }
 
-/** A call of grpc-js, whose messages we read from its HTTP/2 stream and write to it ourselves. */
+/** A grpc-js call whose messages are read from and written to its HTTP/2 stream directly. */
 export class GrpcJsCall implements TransportCall, MessageSink {
   readonly metadata: CallMetadata
-  /** Read at the beginning, because grpc-js knows it only while the connection is open. */
+  /** Captured up front, because grpc-js knows the address only while the connection is open. */
   readonly peer: string
   readonly awaited: AwaitedBytes
   readonly #cutter: MessageCutter
@@ -97,7 +97,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
 
   release(): void {}
 
-  /** Called by grpc-js after a reset, a broken connection, a passed deadline, and after our own status. */
+  /** Called by grpc-js after a reset, a lost connection, an expired deadline, or once the status has been sent. */
   onTransportGone(): void {
     const listener = this.#listener
     this.#stopCaller()
@@ -110,9 +110,9 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   }
 
   /**
-   * When a caller disappears, Node reports the end of its stream before the stream closes. So a half-close counts only if the
-   * stream is still open in the next turn of the event loop. A client on Node half-closes a cancelled call before it resets it:
-   * where a half-close commits, we wait for that reset.
+   * When a client disappears, Node.js emits `end` before the stream closes, so a half-close counts only if the stream is still open in the
+   * next event loop iteration. A Node.js client also half-closes a cancelled call before resetting it, so a half-close that commits waits
+   * one round trip for that reset.
    */
   onWhole(): void {
     const end = () => {
@@ -125,7 +125,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   }
 
   onFault(fault: CallFault): void {
-    // When a connection breaks, its streams may end in the middle of a message. `onTransportGone` follows.
+    // A lost connection can end a stream in the middle of a message. In that case `onTransportGone` follows.
     if (!this.isGone) this.#listener?.onFault(fault)
   }
 
@@ -135,18 +135,18 @@ export class GrpcJsCall implements TransportCall, MessageSink {
     this.call.sendMetadata(new Metadata())
   }
 
-  /** Reads and drops the rest, so that it does not use up the flow-control window of the connection. */
+  /** Discards the remaining input, so that it does not exhaust the connection's flow-control window. */
   #close(): void {
     this.#listener = undefined
     this.#cutter.close()
     this.call.stream.resume()
   }
 
-  /** Our status was sent. A caller that still sends, or never ends its side, would keep the stream open (RFC 9113 8.1). */
+  /** Resets the stream after the status, or a client that is still sending or never half-closes would keep it open (RFC 9113 §8.1). */
   #stopCaller(): void {
     const { stream } = this.call
     if (this.#hasEnded || stream.closed) return
-    // In the next turn of the event loop: a reset that overtakes the trailers would hide the status from the caller.
+    // Deferred, because a reset that overtook the trailers would hide the status from the client.
     setImmediate(() => {
       if (!stream.closed) stream.close(constants.NGHTTP2_NO_ERROR)
     })

@@ -7,10 +7,10 @@ import { http2ServerOf } from './borrowed-sessions.js'
 import { callInterceptor } from './call-interceptor.js'
 import { SessionWatch } from './session-watch.js'
 
-/** Limit for one connection. It is high because every dispatch, query and append is a stream of its own. */
+/** Per-connection stream limit. It is high because every command, query and append uses its own stream. */
 const CONCURRENT_STREAMS_MAX = 100_000
 
-/** grpc-js handles HTTP/2, trailers and deadlines. We read and write the messages ourselves (borrowed-call.ts). */
+/** A transport in which grpc-js handles HTTP/2, trailers and deadlines, while messages bypass it (see `RawCall`). */
 export class GrpcJsTransport implements Transport {
   readonly #server: Server
   readonly #injector: ConnectionInjector
@@ -54,7 +54,7 @@ export class GrpcJsTransport implements Transport {
   }
 
   *measurements(): Iterable<Measurement> {
-    const description = 'Connections that the server ended'
+    const description = 'Connections closed by the server'
     yield counter('grpc.server.connections.ended', description, this.ended, { reason: 'protocol' })
   }
 }
@@ -65,5 +65,5 @@ function identity(bytes: Buffer): Buffer {
 
 /** grpc-js requires a handler for each path, but the interceptor takes over every call first. */
 function neverCalled(): never {
-  throw new Error('A call was not taken over by the interceptor')
+  throw new Error('The interceptor did not take over the call')
 }

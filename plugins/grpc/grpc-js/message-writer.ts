@@ -3,15 +3,15 @@ import type { ServerHttp2Stream } from 'node:http2'
 const PREFIX_BYTES = 5
 
 export interface WriterOptions {
-  /** When this many bytes are unsent, `write` returns false. */
+  /** Number of unsent bytes at which `write` returns false. */
   readonly bufferedBytesMax: number
-  /** Runs after that, when at most half as many bytes are unsent. */
+  /** Called after `write` returned false, once the unsent bytes have dropped to half of the limit. */
   readonly onDrain: () => void
 }
 
 /**
- * Sends messages to the caller. What is written within one turn of the event loop goes out together: one write for many
- * messages is several times cheaper than one each.
+ * Sends messages to the client. Messages written in the same tick are batched, because a single write is several times cheaper than one
+ * write per message.
  */
 export class MessageWriter {
   #batch: Buffer[] = []
@@ -58,7 +58,7 @@ function flush(writer: MessageWriter): void {
   writer.flush()
 }
 
-/** The messages as gRPC frames them: flag 0, length in four bytes, body. */
+/** Frames messages for gRPC: a compressed flag of 0, a four-byte length and the body ("Length-Prefixed-Message"). */
 function frame(messages: readonly Buffer[], size: number): Buffer {
   const bytes = Buffer.allocUnsafe(size)
   let offset = 0

@@ -2,7 +2,7 @@ import type { Http2Session } from 'node:http2'
 
 const ofSession = new WeakMap<Http2Session, RoundTrips>()
 
-/** Sends a ping and runs `task` after its answer. By then, all that the caller sent before it received the ping has arrived. */
+/** Sends a PING and runs `task` once it is acknowledged. By then, everything the client sent before receiving the PING has arrived. */
 export function afterRoundTrip(session: Http2Session | undefined, task: () => void): void {
   if (session === undefined || session.destroyed) {
     setImmediate(task)
@@ -13,7 +13,7 @@ export function afterRoundTrip(session: Http2Session | undefined, task: () => vo
   trips.after(task)
 }
 
-/** Sends one ping at a time. Tasks that are added meanwhile share the next ping. */
+/** Keeps one PING in flight at a time. Tasks added in the meantime share the next one. */
 class RoundTrips {
   #waiting: (() => void)[] = []
   #isUnderWay = false
@@ -32,7 +32,7 @@ class RoundTrips {
     this.#isUnderWay = true
     const end = () => {
       this.#isUnderWay = false
-      // Node sends the answer to a ping before other frames of the same write, so a reset may be right behind it.
+      // Node.js sends a PING acknowledgment ahead of the other frames in the same write, so a reset may be right behind it.
       for (const task of tasks) setImmediate(task)
       this.#begin()
     }

@@ -1,24 +1,24 @@
 import type { Http2Server, ServerHttp2Session } from 'node:http2'
 
 interface Watched {
-  /** The client's first frame, SETTINGS, has arrived. */
+  /** Whether the client's initial SETTINGS frame has arrived. */
   hasGreeted: boolean
   checks: number
   bytesRead: number
-  /** `bytesWritten` of the socket before our ping, which we send when nothing has arrived. Undefined: no ping was needed. */
+  /** The socket's `bytesWritten` before the PING that probes an idle session, or undefined if no probe is pending. */
   bytesWritten: number | undefined
 }
 
 /**
- * Closes connections that never begin HTTP/2, and those on which the client has broken the protocol: Node then neither reads nor
- * writes, and does not notice when the client disconnects. A client that is only silent stays connected.
+ * Closes connections that never send the HTTP/2 preface, and those that are stuck after a protocol error, where Node.js stops reading and
+ * writing and does not notice a disconnect. A client that is merely idle stays connected.
  */
 export class SessionWatch {
   dropped = 0
   readonly #watched = new Map<ServerHttp2Session, Watched>()
   readonly #timer: NodeJS.Timeout
 
-  /** Such a connection is closed after two to three intervals. */
+  /** A dead connection is closed after two to three times `intervalMs`. */
   constructor(server: Http2Server, intervalMs: number) {
     server.on('session', session => this.#add(session))
     this.#timer = setInterval(() => this.#check(), intervalMs).unref()
@@ -55,7 +55,7 @@ export class SessionWatch {
       return true
     }
     if (watched.bytesWritten !== undefined) return bytesWritten !== watched.bytesWritten
-    // No answer is needed: if the ping is written, the session works.
+    // No acknowledgment is needed: the session is working if the PING gets written.
     watched.bytesWritten = bytesWritten
     session.ping(() => {})
     return true

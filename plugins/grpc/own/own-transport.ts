@@ -13,10 +13,10 @@ import { SocketConnection, type SocketOptions } from './socket-connection.js'
 import { StrangerTime } from './stranger-time.js'
 import { Turn } from './turn.js'
 
-/** How often deadlines and keepalive are checked. */
+/** Interval at which deadlines and keepalive are checked. */
 const TICK_MS = 100
 
-/** Serves accepted sockets with our own HTTP/2 and gRPC (src/wire/http2). */
+/** The built-in transport, which serves sockets with the HTTP/2 and gRPC implementation in src/wire/http2. */
 export class OwnTransport implements Transport {
   readonly #connections = new Set<SocketConnection>()
   readonly #counters = new Http2Counters()
@@ -35,7 +35,7 @@ export class OwnTransport implements Transport {
       turn: new Turn(),
       strangerTime: new StrangerTime(),
       nowMs: () => clock.monotonicMs(),
-      // A client that sends nothing at all gets as much time as one that has stopped sending.
+      // A client that never sends anything gets as much time as one that has gone silent.
       greetingMs: keepAliveMs === 0 ? sessionCheckMs : keepAliveMs + keepAliveTimeoutMs,
       onCall: (call, path) => this.#serve(call, path)
     }
@@ -66,22 +66,21 @@ export class OwnTransport implements Transport {
   *measurements(): Iterable<Measurement> {
     const { ended, refused } = this.#counters
     for (const [reason, count] of Object.entries(ended))
-      yield counter('grpc.server.connections.ended', 'Connections that the server ended', count, { reason })
+      yield counter('grpc.server.connections.ended', 'Connections closed by the server', count, { reason })
     for (const [reason, count] of Object.entries(refused))
-      yield counter('grpc.server.calls.refused', 'Calls that were refused before they began', count, {
+      yield counter('grpc.server.calls.refused', 'Calls rejected before they started', count, {
         reason
       })
     yield gauge(
       'grpc.server.connections.slowed',
-      'Connections without a token that wait to be read',
+      'Unauthenticated connections that are currently throttled',
       this.#options.strangerTime.waiting.size
     )
-    yield gauge('grpc.server.calls.memory', 'Memory that open calls take', this.#occupancy.bytes, {}, 'bytes')
+    yield gauge('grpc.server.calls.memory', 'Memory used by open calls', this.#occupancy.bytes, {}, 'bytes')
   }
 
   #serve(call: GrpcCall, path: string): void {
-    if (!this.options.serve(path, call))
-      call.finish(GrpcStatus.UNIMPLEMENTED, `There is no method ${path} here`)
+    if (!this.options.serve(path, call)) call.finish(GrpcStatus.UNIMPLEMENTED, `Unknown method ${path}`)
   }
 
   #tick(): void {

@@ -12,20 +12,20 @@ export interface SocketOptions extends GrpcOptions {
   readonly isStranger: (peer: string) => boolean
 }
 
-/** How long a client may take to close a connection that we have ended. */
+/** How long a client has to close its side after the server has ended the connection. */
 const CLOSING_MS = 1000
-/** Bytes of a stranger are read in slices of this size. The first one never waits, so that a new client can show its token. */
+/** Unauthenticated input is processed in slices of this size. The first is never throttled, so that a new client can authenticate. */
 const SLICE_BYTES = 2048
-/** After a read that took longer, other connections and timers go first. Node would read up to 2 MiB from one socket in a row. */
+/** After a slower read, yield to other connections and timers. Node.js would otherwise read up to 2 MiB from one socket in a row. */
 const READ_MS_MAX = 10
 
-/** Connects a GrpcConnection to its socket, with or without TLS. */
+/** Binds a `GrpcConnection` to its TCP or TLS socket. */
 export class SocketConnection implements ByteSink {
   readonly #grpc: GrpcConnection
   readonly #sent = () => this.#grpc.http2.sent()
   #endedMs: number | undefined
   #strangerBytes = 0
-  /** Reads the bytes that wait for the next turn of this stranger. */
+  /** Resumes processing the input that was held back by the throttle. */
   #readOn = () => {}
 
   constructor(
@@ -46,7 +46,7 @@ export class SocketConnection implements ByteSink {
     this.options.turn.add(this)
   }
 
-  /** Sends what was collected in this turn of the event loop. */
+  /** Sends the frames buffered during this event loop iteration. */
   flush(): void {
     this.#grpc.http2.flush()
   }
@@ -97,23 +97,23 @@ export class SocketConnection implements ByteSink {
   #awaitTurn(rest: Buffer): void {
     this.socket.pause()
     this.#readOn = () => {
-      // The socket delivers nothing before this function has returned, and by then it may be paused again.
+      // The socket emits no data until this function returns, by which time it may have been paused again.
       this.socket.resume()
       this.#readStranger(rest)
     }
     this.options.strangerTime.waiting.add(this.#readOn)
   }
 
-  /** Returns how many milliseconds it took. */
+  /** Processes a chunk and returns the elapsed time in milliseconds. */
   #receive(chunk: Buffer): number {
     const beganMs = this.options.nowMs()
     try {
       this.#grpc.http2.receive(chunk)
     } catch (error) {
-      // A bug in our code ends only this connection.
+      // Contain a bug in the protocol code to this one connection.
       this.options.log.error(
         { err: error },
-        'Unexpected error while reading from a client, its connection is closed'
+        'unexpected error while reading from a client; closing the connection'
       )
       this.socket.destroy()
     }

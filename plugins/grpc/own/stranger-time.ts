@@ -1,9 +1,9 @@
-/** Time for all strangers together, from one tick of the transport to the next. */
+/** Processing time that all unauthenticated connections share per transport tick. */
 const MS_PER_TICK = 10
 
-/** Limits the time that the node spends on reading from connections that have shown no token. Refusing a call costs time, too. */
+/** Limits the CPU time spent on input from unauthenticated connections, because even rejecting a call takes time. */
 export class StrangerTime {
-  /** Connections that have more to read, in the order of their turns. Each entry reads on when it is called. */
+  /** Throttled connections in FIFO order. Calling an entry resumes that connection. */
   readonly waiting = new Set<() => void>()
   #leftMs = MS_PER_TICK
 

@@ -1,11 +1,11 @@
-/** A connection that has something to send at the end of this turn of the event loop. */
+/** A connection with buffered output. */
 export interface Flushed {
   flush(): void
 }
 
 /**
- * Lets the connections send only after all data that arrived in one turn was processed. So if calls of many clients cause messages on
- * one connection, these leave with one write.
+ * Defers flushing until all input of the current event loop iteration has been processed. If calls from many clients produce messages for
+ * the same connection, those messages are sent in a single write.
  */
 export class Turn {
   #waiting: Flushed[] = []

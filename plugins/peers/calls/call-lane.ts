@@ -16,11 +16,11 @@ export interface CallLaneOptions extends KeptConnectionOptions {
   readonly onChange: () => void
 }
 
-/** Calls to one node on their own connection. They wait while the connection is being made, and fail at once after a failed attempt. */
+/** The calls to one node on one lane. Calls are queued while the lane is connecting, and fail fast after a failed attempt. */
 export class CallLane {
   readonly #connection: KeptConnection
   #calls: OutboundCalls | undefined
-  /** Why the last attempt has failed. */
+  /** Why the last connection attempt failed. */
   #failure: string | undefined
   #isOpen = false
 
@@ -35,11 +35,11 @@ export class CallLane {
       },
       onFrame: frame => {
         if (frame.kind === FrameKind.gone)
-          this.#failure = 'another node, or a new process of the same node, answers at its address'
+          this.#failure = 'a different node, or a new process of the same node, is listening at its address'
         else this.#calls?.onFrame(frame)
       },
       onDrain: () => this.#calls?.onDrain(),
-      onLost: (kind, reason) => this.#end(reason ?? this.#failure ?? `the connection is ${kind}`)
+      onLost: (kind, reason) => this.#end(reason ?? this.#failure ?? `connection failure (${kind})`)
     })
   }
 
@@ -51,12 +51,12 @@ export class CallLane {
     return this.#calls?.openCalls ?? 0
   }
 
-  /** Bytes of requests that were not sent yet. */
+  /** Bytes of requests that have not been sent yet. */
   get waitingBytes(): number {
     return this.#calls?.waitingBytes ?? 0
   }
 
-  /** Bytes of answers that wait for their reader. */
+  /** Bytes of responses that have not been read yet. */
   get heldBytes(): number {
     return this.#calls?.heldBytes ?? 0
   }
@@ -65,7 +65,7 @@ export class CallLane {
     this.#connection.connect()
   }
 
-  /** The node has contacted this one, so the next attempt is made now. Calls wait for it. */
+  /** Reconnects immediately because the peer has contacted this node. New calls are queued for that attempt. */
   wake(): void {
     if (this.#connection.state !== 'waiting') return
     this.#failure = undefined
@@ -77,14 +77,14 @@ export class CallLane {
     const { calls, retryMsMax } = this.options
     const isTrying = this.#failure === undefined || retryMsMax === undefined
     if (this.#calls !== undefined && isTrying) return this.#calls.open(request, listener)
-    const words = `Node ${calls.node} is not connected: ${this.#failure ?? 'the connection has ended'}`
+    const words = `Node ${calls.node} is not connected: ${this.#failure ?? 'the connection was closed'}`
     return new RefusedCall(listener, new ServerError('AXONIQ-1500', words))
   }
 
   close(): void {
     this.#isOpen = false
     this.#connection.close()
-    this.#calls?.onBroken('this node has ended the connection')
+    this.#calls?.onBroken('this node closed the connection')
     this.#calls = undefined
   }
 
@@ -96,7 +96,7 @@ export class CallLane {
   #end(reason: string): void {
     const calls = this.#calls
     this.#calls = undefined
-    // The first attempt after a loss is made at once, and calls wait for it.
+    // The first reconnection attempt is immediate, so calls are queued for it instead of failing.
     this.#failure = this.#isOpen ? undefined : reason
     this.#isOpen = false
     calls?.onBroken(reason)

@@ -38,22 +38,22 @@ interface CalledNode {
   readonly counters: CallCounters
 }
 
-/** Nodes that are called by address at the same time. */
+/** Maximum number of nodes that can be called by address at the same time. */
 const ADDRESSES_MAX = 64
-/** Ends the name of an address that is greeted without a cluster. The metrics have its node under its own name already. */
+/** Key suffix for an address that is called without a cluster. Metrics omit such entries, which duplicate a named node. */
 const ANY_CLUSTER = ' (any cluster)'
 const IDLE_MS = 10_000
 
-/** Calls to all other nodes: two connections for each, so that no command waits behind a megabyte of events. */
+/** Makes calls to all peers. Each peer gets two connections, so that a command never queues behind a megabyte of events. */
 export class PeerCalls implements NodeCalls {
   readonly #nodes = new Map<string, CalledNode>()
-  /** Nodes that are called by address, because a new node knows no names yet. Unused connections are closed. */
+  /** Nodes called by address, as a joining node does before it knows any names. Idle connections to them are closed. */
   readonly #addresses = new Map<string, CalledNode>()
   #isClosed = false
 
   constructor(private readonly options: PeerCallsOptions) {}
 
-  /** Nodes that were called by name. */
+  /** The nodes that have been called by name. */
   get nodes(): Iterable<string> {
     return this.#nodes.keys()
   }
@@ -74,12 +74,12 @@ export class PeerCalls implements NodeCalls {
     return called[request.lane ?? 'messages'].open(request, listener)
   }
 
-  /** Undefined: the node was never called. */
+  /** Returns whether the node is connected, or undefined if it has never been called. */
   isConnected(node: string): boolean | undefined {
     return this.#nodes.get(node)?.messages.isConnected
   }
 
-  /** Connects before there is a call. */
+  /** Connects to a node ahead of the first call. */
   connect(node: string): void {
     if (this.#isClosed) return
     const { messages, data } = this.#nodeOf(node)
@@ -87,7 +87,7 @@ export class PeerCalls implements NodeCalls {
     data.connect()
   }
 
-  /** The node has contacted this one, so it is alive. */
+  /** Skips any reconnection backoff, because the node has contacted this one and is therefore alive. */
   wake(node: string): void {
     const called = this.#nodes.get(node)
     called?.messages.wake()
@@ -108,10 +108,10 @@ export class PeerCalls implements NodeCalls {
   }
 
   #find(target: PeerTarget): CalledNode | ServerError {
-    if (this.#isClosed) return new ServerError('AXONIQ-1500', 'This node stops')
+    if (this.#isClosed) return new ServerError('AXONIQ-1500', 'This node is shutting down')
     if (typeof target !== 'string') return this.#addressed(target)
     if (target === this.options.identity.node)
-      return new ServerError('AXONIQ-1500', `Node ${target} does not call itself`)
+      return new ServerError('AXONIQ-1500', `Node ${target} cannot call itself`)
     return this.#nodeOf(target)
   }
 
@@ -136,7 +136,10 @@ export class PeerCalls implements NodeCalls {
     let called = this.#addresses.get(name)
     if (called !== undefined) return called
     if (this.#addresses.size >= ADDRESSES_MAX)
-      return new ServerError('AXONIQ-1900', `${ADDRESSES_MAX} addresses are called, which is the limit`)
+      return new ServerError(
+        'AXONIQ-1900',
+        `The limit of ${ADDRESSES_MAX} nodes called by address has been reached`
+      )
     called = this.#made(name, {
       ...(address.inAnyCluster && { identity: { ...this.options.identity, cluster: undefined } }),
       target: '',

@@ -20,13 +20,13 @@ import type { PeerListener } from './peer-listener.js'
 
 const HELLO_MS_MAX = 5000
 
-/** A connection that another node has opened: first a greeting, then the frames of its lane. A malformed frame ends only this one. */
+/** A connection opened by a peer. It performs the handshake, then passes frames to the handler for its lane. */
 export class GreetedSocket {
   readonly #frames: FrameSocket
   readonly #waiting: Timer
   #caller: Pick<Hello, 'node' | 'cluster'> | undefined
   #inbound: InboundStream | undefined
-  /** Set while the caller has greeted, and still has to prove that it has the common token. */
+  /** Set after the caller's hello, until it has proved that it knows the internal token. */
   #greeted: Greeted | undefined
 
   constructor(
@@ -40,21 +40,21 @@ export class GreetedSocket {
       onEnd: () => this.#onEnd()
     })
     this.#waiting = listener.options.clock.after(HELLO_MS_MAX, () =>
-      this.refuse(new Error('The connection did not begin with a greeting'))
+      this.refuse(new Error('The handshake was not completed in time'))
     )
   }
 
-  /** Address and port of the caller. */
+  /** The caller's address and port. */
   get peer(): string {
     return this.#frames.peer
   }
 
-  /** The caller as it has introduced itself; undefined before its greeting. */
+  /** The node and cluster that the caller claimed, or undefined before the handshake. */
   get caller(): Pick<Hello, 'node' | 'cluster'> | undefined {
     return this.#caller
   }
 
-  /** Address of the caller. */
+  /** The caller's IP address. */
   get host(): string | undefined {
     return this.socket.remoteAddress
   }
@@ -63,12 +63,12 @@ export class GreetedSocket {
     return this.#frames.bytesRead
   }
 
-  /** False: stop writing until `onDrain`; this frame is still sent. */
+  /** Sends a frame. Returns false on backpressure: the frame is still sent, but wait for `onDrain` before the next. */
   write(frame: Buffer): boolean {
     return this.#frames.write(frame)
   }
 
-  /** Whole frames with their lengths, in one system call. */
+  /** Sends frames that already have their length prefixes, in one system call. */
   writeAll(parts: readonly Buffer[]): boolean {
     return this.#frames.writeAll(parts)
   }
@@ -81,7 +81,7 @@ export class GreetedSocket {
     this.#frames.resume()
   }
 
-  /** Closes the connection after everything that was written has been sent. */
+  /** Closes the connection after all written data has been sent. */
   finish(): void {
     const farewell = this.#inbound?.farewell?.()
     if (farewell === undefined) this.#frames.finish()
@@ -92,19 +92,19 @@ export class GreetedSocket {
     this.#frames.endWith(frame)
   }
 
-  /** Ends the connection, and reports the reason to the caller and in the log. */
+  /** Closes the connection, reporting the reason to the caller and in the log. */
   refuse(error: Error): void {
     this.listener.refused(this.#caller?.node, this.#frames.peer, error)
     if (this.listener.isCrowded) this.destroy()
     else this.abort(error)
   }
 
-  /** Ends the connection, and tells the caller why. */
+  /** Closes the connection and sends the reason to the caller. */
   abort(error: Error): void {
     this.#frames.refuse(error)
   }
 
-  /** Ends the connection without telling the caller why. */
+  /** Closes the connection without sending a reason. */
   destroy(): void {
     this.#frames.destroy()
   }
@@ -117,7 +117,7 @@ export class GreetedSocket {
   }
 
   #greet({ kind, body }: OpenedFrame): void {
-    if (kind !== FrameKind.hello) body.fail('the first frame is no greeting')
+    if (kind !== FrameKind.hello) body.fail('the first frame is not a hello')
     const hello = decodeHello(body)
     const foreign = this.#foreignness(hello)
     if (foreign !== undefined) {
@@ -135,7 +135,7 @@ export class GreetedSocket {
   }
 
   #prove({ kind, body }: OpenedFrame, greeted: Greeted): void {
-    if (kind !== FrameKind.proof) body.fail('a proof of the common token is awaited')
+    if (kind !== FrameKind.proof) body.fail('expected a proof of the internal token')
     const { hello } = greeted
     const { tokens } = this.listener.options.identity
     const token = provenToken(tokens, decodeProofs(body), 'caller', greeted)
@@ -144,7 +144,7 @@ export class GreetedSocket {
     else
       this.refuse(
         new Error(
-          `Node ${hello.node} does not have the common token: give all nodes the same accesscontrol.internal-token`
+          `Node ${hello.node} does not have this node's internal token; set the same accesscontrol.internal-token on all nodes`
         )
       )
   }
@@ -155,7 +155,7 @@ export class GreetedSocket {
     this.#inbound = this.listener.greet(this, hello, proof)
   }
 
-  /** Why the certificate does not belong to the node that the caller claims to be; undefined: it does. */
+  /** Returns why the certificate does not match the node that the caller claims to be, or undefined if it does. */
   #foreignness({ node, address }: Hello): string | undefined {
     const { tls, hostOf } = this.listener.options
     if (tls === undefined) return undefined
@@ -169,7 +169,7 @@ export class GreetedSocket {
   }
 }
 
-/** Copies the header, which is a view of the received bytes, because it is kept until the proof arrives. */
+/** Copies the header, which is a view of the read buffer, because it is retained until the proof arrives. */
 function ownCopy(hello: Hello): Hello {
   return { ...hello, header: Buffer.from(hello.header) }
 }

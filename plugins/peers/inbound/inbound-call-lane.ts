@@ -5,13 +5,13 @@ import type { InboundStream } from './inbound-stream.js'
 
 export interface InboundCallLaneOptions extends InboundCallsOptions {
   readonly clock: Clock
-  /** The connection ends when the caller sends nothing for this long. Callers ping more often. */
+  /** The connection is closed if the caller sends nothing for this long. Callers ping at a shorter interval. */
   readonly silentMsMax: number
 }
 
 const CHECKS = 3
 
-/** Calls of another node, on a connection that it has opened for them. */
+/** Serves the calls that a peer makes on one inbound connection. */
 export class InboundCallLane implements InboundStream {
   readonly calls: InboundCalls
   readonly #checking: Timer
@@ -41,16 +41,16 @@ export class InboundCallLane implements InboundStream {
 
   onEnd(): void {
     this.#checking.cancel()
-    this.calls.onBroken('the connection has ended')
+    this.calls.onBroken('the connection was closed')
     this.onClosed(this)
   }
 
-  /** Several checks in a row must fail, so that a pause of this process does not look like silence of the caller. */
+  /** Requires several consecutive idle checks, so that a pause of this process is not mistaken for a silent caller. */
   #check(): void {
     const { bytesRead } = this.socket
     if (bytesRead > this.#bytesRead) this.#silentChecks = 0
     else if (++this.#silentChecks >= CHECKS)
-      this.socket.abort(new Error('The caller has sent nothing for too long'))
+      this.socket.abort(new Error('The connection timed out because the caller sent nothing'))
     this.#bytesRead = bytesRead
   }
 }

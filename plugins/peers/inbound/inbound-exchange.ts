@@ -4,7 +4,7 @@ import type { InboundStats, InboundStream } from './inbound-stream.js'
 
 export interface InboundExchangeOptions {
   readonly receiver: () => TransportReceiver | undefined
-  /** Largest size of one message that arrives in chunks. */
+  /** Maximum size of a message that arrives in chunks. */
   readonly messageBytesMax: number
 }
 
@@ -13,10 +13,10 @@ interface Replies {
   refuse(members: readonly GroupMember[]): void
 }
 
-/** Refused members that are remembered, so that the sender is told once for each. Beyond that, it is told again. */
+/** Number of rejected members to remember, so that the sender is notified only once for each. The set is cleared when it is full. */
 const REFUSED_MAX = 1024
 
-/** Passes the Raft messages that another node sends on one lane to the driver. */
+/** Passes the Raft messages that a peer sends on one lane to the Raft driver. */
 export class InboundExchange implements InboundStream {
   readonly #assembler: FrameAssembler
   readonly #refused = new Set<string>()
@@ -48,7 +48,7 @@ export class InboundExchange implements InboundStream {
     return message === undefined ? [] : [message]
   }
 
-  /** Drops messages for an earlier member of this node, because its current member must not get them, and tells the sender. */
+  /** Drops messages addressed to a former member on this node, which the current member must not receive, and notifies the sender. */
   #addressed(messages: readonly GroupMessage[]): readonly GroupMessage[] {
     const receiver = this.options.receiver()
     const isMember = ({ group, message }: GroupMessage) => receiver?.isMember?.(group, message.to) ?? true

@@ -19,13 +19,13 @@ export interface InboundLanesOptions {
   readonly identity: Identity
   readonly clock: Clock
   readonly log: Logger
-  /** Receives the messages of Raft. */
+  /** Returns the receiver of Raft messages, if there currently is one. */
   readonly receiver: () => TransportReceiver | undefined
   readonly methods: ServedMethods
   readonly limits: Partial<CallLimits>
-  /** Largest size of one message, which may arrive in parts. */
+  /** Maximum size of a message, which may arrive in fragments. */
   readonly messageBytesMax: number
-  /** A connection for calls ends when the caller sends nothing for this long. */
+  /** A call connection is closed if the caller sends nothing for this long. */
   readonly silentMsMax: number
 }
 
@@ -35,7 +35,7 @@ export interface InboundCallStats extends CallCounters {
   readonly heldBytes: number
 }
 
-/** Chooses the handler of each connection that another node has opened, by its lane. */
+/** Creates the handler for each inbound connection according to its lane. */
 export class InboundLanes {
   readonly #calls = new Set<InboundCallLane>()
   readonly #counters: CallCounters = { calls: 0, failed: 0 }

@@ -1,12 +1,12 @@
 import type { OpenedFrame } from '../../../src/peers/index.js'
 
-/** Handles the frames after the greeting on a connection. */
+/** Handles the frames of an inbound connection after the handshake. */
 export interface InboundStream {
   onFrame(frame: OpenedFrame): void
   onDrain?(): void
-  /** The frame with which this node ends the connection when it stops. */
+  /** Returns the last frame to send when this node shuts down. */
   farewell?(): Buffer
-  /** The connection has ended. */
+  /** Called when the connection has closed. */
   onEnd(): void
 }
 
@@ -14,6 +14,6 @@ export interface InboundStats {
   frames: number
   messages: number
   bytes: number
-  /** Connections that this node has refused or dropped. */
+  /** Connections that this node rejected or evicted. */
   refused: number
 }

@@ -4,7 +4,7 @@ import { PieceStream } from '../raft/piece-stream.js'
 import type { GreetedSocket } from './greeted-socket.js'
 import type { InboundStream } from './inbound-stream.js'
 
-/** A transfer of state that another node has opened. */
+/** A state transfer initiated by a peer. */
 export class InboundTransfer implements InboundStream {
   readonly #pieces = new PieceStream(() => {})
 
@@ -15,9 +15,9 @@ export class InboundTransfer implements InboundStream {
   ) {
     this.#pieces.attach(socket)
     this.#pieces.onDrain()
-    // Copies the header, which is a view of the first frame, because the receiver may keep it.
+    // The header is a view of the first frame, so it is copied in case the receiver retains it.
     if (receiver === undefined)
-      this.#pieces.abort(new Error('this node does not take part in Raft yet, or not any more'))
+      this.#pieces.abort(new Error('Raft is not running on this node, which is starting or stopping'))
     else receiver.streamOpened(hello.node, Buffer.from(hello.header), this.#pieces)
   }
 
@@ -30,6 +30,6 @@ export class InboundTransfer implements InboundStream {
   }
 
   onEnd(): void {
-    this.#pieces.onBroken(new Error(`The stream of node ${this.hello.node} broke`))
+    this.#pieces.onBroken(new Error(`The state transfer stream from node ${this.hello.node} was interrupted`))
   }
 }

@@ -8,35 +8,35 @@ import type { InboundStats, InboundStream } from './inbound-stream.js'
 
 export interface PeerListenerOptions {
   readonly port: number
-  /** Undefined: every address of this machine. */
+  /** Address to bind to. Defaults to all interfaces. */
   readonly host?: string | undefined
-  /** Undefined: no TLS. */
+  /** TLS configuration, or undefined for plaintext. */
   readonly tls?: PortTls | undefined
   readonly identity: Identity
   readonly clock: Clock
   readonly log: Logger
-  /** Host of a node according to the cluster; undefined: the node is not known. */
+  /** Returns a node's host according to the cluster metadata, or undefined if the node is unknown. */
   readonly hostOf: (node: string) => string | undefined
-  /** True for nodes of the cluster. All others share a limited number of connections. */
+  /** Returns whether a node is a cluster member. All other nodes share a limited number of connections. */
   readonly isKnown: (node: string) => boolean
-  /** Called for each greeting. Returns why the node is refused; undefined: it is accepted. */
+  /** Called for each handshake. Returns the reason for rejecting the node, or undefined to accept it. */
   readonly onGreeting: (hello: Hello) => string | undefined
-  /** Returns the handler for the frames after the greeting. */
+  /** Returns the handler for the frames that follow the handshake. */
   readonly serve: (hello: Hello, socket: GreetedSocket) => InboundStream
 }
 
-/** Connections in the TLS handshake. One more ends the oldest. */
+/** Maximum number of connections in the TLS handshake. Beyond that, the oldest is evicted. */
 const HANDSHAKES_MAX = 256
-/** Connections that have not greeted yet. One more ends the oldest one of the address that has the most. */
+/** Maximum number of connections in the peer handshake. Beyond that, the oldest from the address with the most is evicted. */
 const SILENT_MAX = 64
-/** Connections of unknown nodes. One more ends the oldest. */
+/** Maximum number of connections from non-members. Beyond that, the oldest is evicted. */
 const STRANGERS_MAX = 256
-/** One for each lane, and transfers of state. */
+/** Connections allowed per member: one for each lane, plus state transfers. */
 const CONNECTIONS_PER_NODE = 24
 const LEAVING_MAX = 256
 const DRAIN_MS = 200
 
-/** The port for other nodes. Connections of unknown nodes have their own limits, so that they never keep a known node out. */
+/** Listens on the internal port. Non-members have separate connection limits, so that they can never lock a member out. */
 export class PeerListener {
   readonly stats: InboundStats = { frames: 0, messages: 0, bytes: 0, refused: 0 }
   readonly #connections: Connections
@@ -44,14 +44,14 @@ export class PeerListener {
   readonly #open = new Set<GreetedSocket>()
   readonly #silent = new Set<GreetedSocket>()
   readonly #strangers = new Set<GreetedSocket>()
-  /** By lane and node. A second connection means that the first one is dead, even if nothing has closed it. */
+  /** Connections by lane and node. A second connection implies that the first is dead, even if it has not been closed. */
   readonly #lanes = new Map<string, GreetedSocket>()
   #knownNodes = 0
   #isListening = false
 
   constructor(readonly options: PeerListenerOptions) {
     const { port, host, tls, clock, log } = options
-    this.#refusals = new RefusalLog(log, clock, 'a connection to the port for other nodes is refused')
+    this.#refusals = new RefusalLog(log, clock, 'rejected a connection to the internal port')
     this.#connections = new Connections({
       port,
       host,
@@ -64,7 +64,7 @@ export class PeerListener {
     })
   }
 
-  /** 0 before the start. */
+  /** The bound port, or 0 until listening. */
   get port(): number {
     return this.#connections.port
   }
@@ -73,12 +73,12 @@ export class PeerListener {
     return this.#connections.open
   }
 
-  /** So many connections are ending that refused callers are not told why, but disconnected at once. */
+  /** Whether the port is so close to its limit that rejected callers are disconnected immediately, without being sent a reason. */
   get isCrowded(): boolean {
     return this.#connections.open > this.#connectionsMax - LEAVING_MAX
   }
 
-  /** Number of other nodes in the cluster. The limit of connections depends on it. */
+  /** Sets the number of other nodes in the cluster, which determines the connection limit. */
   set knownNodes(count: number) {
     this.#knownNodes = count
     this.#connections.connectionsMax = this.#acceptedMax
@@ -93,14 +93,14 @@ export class PeerListener {
     if (!this.#isListening) return
     this.#isListening = false
     this.#connections.stopAccepting()
-    // Answers of this turn of the event loop are only written at its end.
+    // Wait for the responses from this event loop iteration, which are written only at its end.
     await yieldToEventLoop(this.options.clock)
     for (const socket of this.#open) socket.finish()
     await this.#connections.closed(DRAIN_MS)
     this.#connections.destroy()
   }
 
-  /** Undefined: the caller was refused, and told why. */
+  /** Completes the handshake and returns the lane's handler, or undefined if the caller was rejected and sent the reason. */
   greet(socket: GreetedSocket, hello: Hello, proof?: string): InboundStream | undefined {
     const { identity, onGreeting, serve, isKnown } = this.options
     const { node, incarnation } = identity
@@ -121,13 +121,13 @@ export class PeerListener {
     if (isKnown(hello.node)) this.#connections.trust(socket.peer)
     else this.#takeStranger(socket)
     socket.write(encodeWelcome({ node, incarnation, proof }))
-    // A node that calls by address may use several addresses of this node, with one connection to each.
+    // A node that calls by address may hold one connection to each of this node's addresses.
     const isOnlyOne = hello.lane !== Lane.snapshot && hello.target !== ''
     if (isOnlyOne) this.#replace(`${hello.lane}/${hello.node}`, socket)
     return serve(hello, socket)
   }
 
-  /** Ends the connections of callers that `refusalOf` refuses by now. */
+  /** Closes existing connections whose callers `refusalOf` now rejects. */
   review(refusalOf: (node: string, cluster: string | undefined) => string | undefined): void {
     for (const socket of [...this.#open]) {
       const { caller } = socket
@@ -136,7 +136,7 @@ export class PeerListener {
     }
   }
 
-  /** `node`: name of the caller; undefined before its greeting. */
+  /** Counts and logs a rejection. `node` is undefined if the caller has not identified itself yet. */
   refused(node: string | undefined, peer: string, error: Error): void {
     this.stats.refused++
     const host = peer.slice(0, peer.lastIndexOf(':'))
@@ -168,7 +168,7 @@ export class PeerListener {
     if (this.#silent.size > SILENT_MAX) this.#dropFirst(this.#silent, this.#crowd())
   }
 
-  /** The connections of the address that has the most. A flood from one address then ends its own connections, not those of other nodes. */
+  /** Returns the pending connections of the address with the most, so that a flood from one address evicts only its own connections. */
   #crowd(): Set<GreetedSocket> {
     const byHost = new Map<string | undefined, Set<GreetedSocket>>()
     let crowd = new Set<GreetedSocket>()
@@ -198,6 +198,6 @@ export class PeerListener {
   #replace(key: string, socket: GreetedSocket): void {
     const earlier = this.#lanes.get(key)
     this.#lanes.set(key, socket)
-    earlier?.abort(new Error('A newer connection of the same node has replaced this one'))
+    earlier?.abort(new Error('This connection was replaced by a newer one from the same node'))
   }
 }

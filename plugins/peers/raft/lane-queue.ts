@@ -2,12 +2,12 @@ import { type GroupMessage, MessageType, recordBytesMax } from '../../../src/con
 import { FRAME_BYTES_MAX } from '../../../src/peers/index.js'
 
 /**
- * Messages that wait for one lane to one node, bounded in bytes. An empty queue takes a message of any size. Of the heartbeats, only
- * the newest of each group is kept, because it replaces the older ones.
+ * The send queue for one lane to one peer, bounded in bytes. An empty queue accepts a message of any size. Only the latest heartbeat of
+ * each group is retained, because it supersedes the earlier ones.
  */
 export class LaneQueue {
   #waiting: GroupMessage[] = []
-  /** Index of the first message in `waiting` that was not taken. */
+  /** Index of the first message in `#waiting` that has not been taken. */
   #next = 0
   readonly #heartbeats = new Map<number, GroupMessage>()
   readonly #responses = new Map<number, GroupMessage>()
@@ -23,7 +23,7 @@ export class LaneQueue {
     return this.#next === this.#waiting.length && this.#heartbeats.size === 0 && this.#responses.size === 0
   }
 
-  /** False: the queue is full, and the message is dropped. Heartbeats always fit, because there is at most one for each group. */
+  /** Queues a message, or returns false if the queue is full. Heartbeats always fit, because there is at most one per group. */
   add(message: GroupMessage): boolean {
     const newest = this.#newestOf(message)
     if (newest !== undefined) {
@@ -37,7 +37,7 @@ export class LaneQueue {
     return true
   }
 
-  /** Takes the heartbeats, then the next messages in order: about as many as fit into one frame. */
+  /** Dequeues the heartbeats, followed by about one frame's worth of other messages in order. */
   take(): readonly GroupMessage[] {
     const taken: GroupMessage[] = []
     this.#drain(this.#heartbeats, taken)
@@ -56,7 +56,7 @@ export class LaneQueue {
     return taken
   }
 
-  /** Drops all messages, and returns their number. */
+  /** Discards all messages and returns how many there were. */
   clear(): number {
     const count = this.#waiting.length - this.#next + this.#heartbeats.size + this.#responses.size
     this.#waiting = []

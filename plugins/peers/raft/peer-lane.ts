@@ -10,21 +10,21 @@ import { LaneQueue } from './lane-queue.js'
 
 export interface LaneOptions extends KeptConnectionOptions {
   readonly queueBytesMax: number
-  /** Takes messages while there is no connection: they are lost if the next attempt fails. */
+  /** Whether messages are queued while disconnected. They are dropped if the next connection attempt fails. */
   readonly takesWhileDown: boolean
 }
 
 export interface LaneEvents {
   onOpen(welcome: Welcome): void
-  /** The connection was lost or could not be made. Waiting messages are dropped. `reason`: text that explains it, if there is one. */
+  /** Called when the connection was lost or could not be established. Queued messages have been dropped. */
   onLost(kind: LossKind, reason: string | undefined): void
-  /** Nothing waits any more. */
+  /** Called when the queue has drained. */
   onDrained(): void
-  /** The other side does not have the members in `gone` or, if that names none, is not the node that was called. */
+  /** Called when the peer does not host the members in `gone` or, if none are listed, is not the node that was called. */
   onGone(gone: Gone): void
 }
 
-/** Raft messages to one node, on their own connection. Messages may be lost while it is down: Raft sends again. */
+/** Sends Raft messages to one peer over a dedicated connection. Messages can be lost while it is down; Raft retransmits them. */
 export class PeerLane {
   readonly queue: LaneQueue
   readonly stats = { frames: 0, messages: 0, bytes: 0, dropped: 0 }
@@ -58,24 +58,24 @@ export class PeerLane {
     return this.connection.state
   }
 
-  /** Bytes in the queue, and bytes that the operating system has not taken yet. */
+  /** Bytes in the queue plus bytes in the socket's write buffer. */
   get queuedBytes(): number {
     return this.queue.bytes + this.connection.flightBytes
   }
 
-  /** Connected, and nothing waits. */
+  /** Whether the lane is connected and has nothing queued. */
   get isClear(): boolean {
     return this.state === 'open' && !this.#isBehind && this.queue.isEmpty
   }
 
-  /** False: the message is dropped, because the queue is full or there is no connection. */
+  /** Queues a message. Returns false if it was dropped because the queue is full or there is no connection. */
   add(message: GroupMessage): boolean {
     if (this.state === 'closed') return false
     if (this.state === 'waiting' && !this.options.takesWhileDown) return false
     return this.queue.add(message)
   }
 
-  /** Sends waiting messages until the connection is behind. Connects first if that was not done yet. */
+  /** Sends queued messages until the connection applies backpressure, connecting first if necessary. */
   flush(): void {
     this.connection.connect()
     if (this.state !== 'open' || this.#isBehind) return

@@ -7,12 +7,12 @@ import { StreamOpener } from './stream-opener.js'
 
 export interface PeerTransportOptions extends ConnectionOptions {
   readonly identity: Identity
-  /** Called for every attempt to connect. */
+  /** Resolves a node's address. Called for every connection attempt. */
   readonly addressOf: (node: string) => TargetAddress | undefined
   readonly log: Logger
-  /** Longest pause between two attempts to connect. */
+  /** Maximum backoff between connection attempts. */
   readonly retryMsMax: number
-  /** Bytes that may wait for one node. Beyond that, appends are dropped and Raft is told. */
+  /** Maximum bytes queued for one peer. Beyond that, appends are dropped and Raft is notified. */
   readonly queueBytesMax: number
   /** Called when `isConnected` may have changed for the node. */
   readonly onChange: (node: string) => void
@@ -30,7 +30,7 @@ export interface PeerStats {
   readonly losses: number
 }
 
-/** Raft messages to other nodes: two connections to each node, and one more for each state transfer. */
+/** The Raft transport. It keeps two connections to each peer, and opens one more for each state transfer. */
 export class PeerTransport implements Transport {
   readonly #peers = new Map<string, Peer>()
   readonly #openers = new Map<string, StreamOpener>()
@@ -39,7 +39,7 @@ export class PeerTransport implements Transport {
 
   constructor(private readonly options: PeerTransportOptions) {}
 
-  /** Receives the messages of other nodes; undefined before `receive` and after `close`. */
+  /** The receiver of inbound Raft messages. Undefined before `receive` and after `close`. */
   get receiver(): TransportReceiver | undefined {
     return this.#receiver
   }
@@ -48,12 +48,12 @@ export class PeerTransport implements Transport {
     return this.#peers.keys()
   }
 
-  /** Statistics of every node that something was sent to. */
+  /** Statistics for every peer that something has been sent to. */
   get peers(): readonly PeerStats[] {
     return [...this.#peers].map(([node, peer]) => statsOf(node, peer))
   }
 
-  /** Undefined: nothing was sent to the node yet. */
+  /** Returns whether the node is connected, or undefined if nothing has been sent to it yet. */
   isConnected(node: string): boolean | undefined {
     return this.#peers.get(node)?.isConnected
   }
@@ -62,12 +62,12 @@ export class PeerTransport implements Transport {
     this.#receiver = receiver
   }
 
-  /** Connects before there is something to send. */
+  /** Connects to a node ahead of the first message. */
   connect(node: string): void {
     if (!this.#isClosed) this.#peerOf(node).send([])
   }
 
-  /** The node has contacted this one, so it is alive. */
+  /** Skips any reconnection backoff, because the node has contacted this one and is therefore alive. */
   wake(node: string): void {
     this.#peers.get(node)?.wake()
   }
@@ -86,7 +86,7 @@ export class PeerTransport implements Transport {
     return opener.open(header)
   }
 
-  /** The node is not in the cluster any more: its connections are closed. */
+  /** Closes the connections to a node that has left the cluster. */
   forget(node: string): void {
     this.#peers.get(node)?.close()
     this.#peers.delete(node)

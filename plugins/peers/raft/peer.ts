@@ -11,14 +11,14 @@ export interface PeerOptions extends Omit<LaneOptions, 'lane' | 'takesWhileDown'
   readonly onChange: () => void
 }
 
-/** Share of `queueBytesMax` for acks and votes. They are small, so if they fill it, the other node does not read. */
+/** Share of `queueBytesMax` for acks and votes. They are small, so if they fill it, the peer has stopped reading. */
 const CONTROL_SHARE = 1 / 8
 
-/** One other node: heartbeats, votes and acks on one connection, appends on another, so that neither waits for the other. */
+/** The Raft connections to one peer: one for heartbeats, votes and acks, and one for appends, which avoids head-of-line blocking. */
 export class Peer {
   readonly control: PeerLane
   readonly bulk: PeerLane
-  /** Groups whose dropped messages were reported. Cleared when nothing waits any more. */
+  /** Groups for which dropped messages have been reported. Cleared when the queues have drained. */
   readonly #reported = new Set<number>()
   #incarnation = 0
   #isDown = false
@@ -36,7 +36,7 @@ export class Peer {
     this.bulk = this.#lane({ ...options, lane: Lane.bulk, takesWhileDown: false })
   }
 
-  /** Messages that were dropped, because a queue was full or there was no connection. */
+  /** Number of messages dropped because a queue was full or there was no connection. */
   get dropped(): number {
     return this.#refused + this.control.stats.dropped + this.bulk.stats.dropped
   }
@@ -49,7 +49,7 @@ export class Peer {
     for (const message of messages) {
       const lane = this.#laneOf(message)
       if (lane.add(message)) continue
-      // Sending the waiting messages may free space in the queue.
+      // Flushing may free up space in the queue.
       lane.flush()
       if (!lane.add(message)) this.#refuse(message.group)
     }
@@ -57,7 +57,7 @@ export class Peer {
     this.bulk.flush()
   }
 
-  /** The node has contacted this one, so it is alive. */
+  /** Skips any reconnection backoff, because the peer has contacted this node and is therefore alive. */
   wake(): void {
     this.control.connection.wake()
     this.bulk.connection.wake()
@@ -94,13 +94,13 @@ export class Peer {
 
   #onOpen({ incarnation }: Welcome): void {
     const { target, log } = this.options
-    // The node has restarted, and this node had not noticed that the old process ended.
+    // The peer has restarted without this node noticing that its old process exited.
     if (this.#incarnation !== 0 && this.#incarnation !== incarnation && !this.#isEndReported)
       this.#tell(receiver => receiver.ended(target))
     this.#incarnation = incarnation
     if (!this.isConnected) return
     this.options.onChange()
-    log.info({ node: target, incarnation }, 'connected to another node')
+    log.info({ node: target, incarnation }, 'connected to peer')
     this.#isDown = false
     this.#isEndReported = false
   }
@@ -110,7 +110,7 @@ export class Peer {
     onChange()
     if (!this.#isDown) {
       this.#isDown = true
-      log.warn({ node: target, kind, reason }, 'no connection to another node')
+      log.warn({ node: target, kind, reason }, 'no connection to peer')
       this.#tell(receiver => receiver.unreachable(target, undefined))
     }
     if (kind !== 'refused' || this.#isEndReported) return
@@ -122,15 +122,18 @@ export class Peer {
     const { target, log } = this.options
     if (members.length === 0) {
       const fields = { node: target, found: node, incarnation }
-      log.warn(fields, 'another node, or a new process of the same node, answers at its address')
+      log.warn(
+        fields,
+        "a different node, or a new process of the same node, is listening at the peer's address"
+      )
     }
     for (const { group, id } of members) {
-      log.warn({ node: target, group, id }, 'a node reports that it is not this member of the group')
+      log.warn({ node: target, group, id }, 'peer reports that it does not host this member of the group')
       this.#tell(receiver => receiver.unreachable(target, group))
     }
   }
 
-  /** Runs `say` later, because the caller may be in the middle of a round of Raft. */
+  /** Notifies the receiver asynchronously, because the caller may be in the middle of a Raft round. */
   #tell(say: (receiver: TransportReceiver) => void): void {
     queueMicrotask(() => {
       const receiver = this.options.receiver()

@@ -8,20 +8,20 @@ import {
   type OpenedFrame
 } from '../../../src/peers/index.js'
 
-/** The connection of a stream. */
+/** The connection that carries a `PieceStream`. */
 export interface FrameLink {
-  /** False: stop writing until `onDrain`. */
+  /** Sends a frame. Returns false if the writer must wait for `onDrain`. */
   write(frame: Buffer): boolean
   pause(): void
   resume(): void
-  /** Closes the connection, after both sides have sent their end. */
+  /** Closes the connection gracefully, once both sides have sent their end frames. */
   finish(): void
   abort(error: Error): void
 }
 
 const RECEIVED_BYTES_MAX = 2 * 1024 * 1024
 
-/** Pieces in both directions over one connection. Each side sends an end frame, because a connection that closes may also have broken. */
+/** A bidirectional stream of chunks over one connection. Each side sends an end frame to distinguish completion from a lost connection. */
 export class PieceStream implements PeerStream {
   #link: FrameLink | undefined
   #isBehind = true
@@ -32,23 +32,23 @@ export class PieceStream implements PeerStream {
   #received: Buffer[] = []
   #receivedBytes = 0
   #isPaused = false
-  /** Runs writes one after the other, in the order of the calls. */
+  /** Serializes writes in call order. */
   readonly #writes = new Mutex()
   #writer: (() => void) | undefined
   #reader: (() => void) | undefined
 
-  /** `onClosed` runs once, when the stream has ended or broken. */
+  /** `onClosed` runs once, when the stream has completed or failed. */
   constructor(private readonly onClosed: () => void) {}
 
-  /** Pieces wait until the first `onDrain`, which comes when the other side has accepted the stream. */
+  /** Attaches the connection. Writes wait for the first `onDrain`, which signals that the peer has accepted the stream. */
   attach(link: FrameLink): void {
     this.#link = link
   }
 
   write(piece: Buffer): Promise<void> {
     if (piece.length > FRAME_BYTES_MAX)
-      return Promise.reject(new RangeError(`a piece of ${piece.length} bytes is too large`))
-    if (this.#hasEnded) return Promise.reject(new Error('the stream was ended'))
+      return Promise.reject(new RangeError(`a chunk of ${piece.length} bytes is too large`))
+    if (this.#hasEnded) return Promise.reject(new Error('cannot write after the stream has ended'))
     return this.#enqueue(encodePiece(piece))
   }
 
@@ -60,7 +60,7 @@ export class PieceStream implements PeerStream {
         this.#hasSentEnd = true
         this.#closeIfDone()
       },
-      () => {} // The stream broke. Its readers and writers get the error.
+      () => {} // The stream failed; its readers and writers receive the error.
     )
   }
 

@@ -12,7 +12,7 @@ export interface OpenerOptions extends ConnectionOptions {
   readonly address: () => TargetAddress | undefined
 }
 
-/** Transfers of state to one node, each on a connection of its own. */
+/** Opens state transfers to one peer, each on a dedicated connection. */
 export class StreamOpener {
   readonly #streams = new Set<PieceStream>()
 
@@ -26,9 +26,9 @@ export class StreamOpener {
     const { target, address } = this.options
     const pieces = new PieceStream(() => this.#streams.delete(pieces))
     const place = address()
-    if (place === undefined) pieces.onBroken(new Error(`Node ${target} has no address`))
+    if (place === undefined) pieces.onBroken(new Error(`Node ${target} has no known address`))
     else if (this.#streams.size >= STREAMS_MAX)
-      pieces.onBroken(new Error(`Node ${target} has too many transfers`))
+      pieces.onBroken(new Error(`Too many state transfers to node ${target} are in progress`))
     else {
       this.#streams.add(pieces)
       const connection = this.#connect(place, pieces)
@@ -41,7 +41,7 @@ export class StreamOpener {
   }
 
   close(): void {
-    for (const stream of [...this.#streams]) stream.abort(new Error('this node stops'))
+    for (const stream of [...this.#streams]) stream.abort(new Error('this node is shutting down'))
   }
 
   #connect(address: TargetAddress, pieces: PieceStream): PeerConnection {
@@ -49,12 +49,13 @@ export class StreamOpener {
     const connection = new PeerConnection(address, this.options, {
       onFrame: frame => {
         if (frame.kind === FrameKind.welcome) pieces.onDrain()
-        else if (frame.kind === FrameKind.gone) pieces.onBroken(new Error(`Node ${target} is not there`))
+        else if (frame.kind === FrameKind.gone)
+          pieces.onBroken(new Error(`Node ${target} is no longer at its address, or has restarted`))
         else pieces.onFrame(frame)
       },
       onDrain: () => pieces.onDrain(),
       onLost: (kind, reason) =>
-        pieces.onBroken(new Error(`The connection to node ${target} is lost (${reason ?? kind})`))
+        pieces.onBroken(new Error(`The connection to node ${target} was lost (${reason ?? kind})`))
     })
     pieces.attach(connection)
     return connection

@@ -10,7 +10,7 @@ import {
   provenToken
 } from '../../../src/peers/index.js'
 
-/** The caller's side of a greeting. Proves that this node has the common token, if asked, and checks that the other node has it, too. */
+/** The caller's side of the handshake. It proves knowledge of the internal token when challenged, and verifies the peer's proof. */
 export class CallerGreeting {
   #greeted: Greeted | undefined
 
@@ -23,18 +23,18 @@ export class CallerGreeting {
     return encodeHello(this.hello)
   }
 
-  /** The answer to a challenge. Throws if this node has no token. */
+  /** Returns the response to a challenge. Throws if this node has no token. */
   answer({ body }: OpenedFrame, binding: string): Buffer {
     const greeted = { hello: this.hello, challenge: decodeChallenge(body), binding }
     if (this.tokens.length === 0)
       throw new Error(
-        'The other node has access control on and asks for the common token, and this node has access control off: set both alike'
+        'The peer has access control enabled and requires the internal token, but access control is disabled on this node. Use the same setting on both'
       )
     this.#greeted = greeted
     return encodeProofs(this.tokens.map(token => proofOf(token, 'caller', greeted)))
   }
 
-  /** Throws if this node has a token and the other node has not proved that it has the same. */
+  /** Verifies the peer's welcome. Throws if this node has a token and the peer has not proved that it has the same one. */
   check({ body }: OpenedFrame): void {
     if (this.tokens.length === 0) return
     const { node, proof } = decodeWelcome(body)
@@ -45,7 +45,7 @@ export class CallerGreeting {
     )
       return
     throw new Error(
-      `Node ${node || 'there'} has not shown the common token: access control has to be on there, with the accesscontrol.internal-token of this node`
+      `Node ${node || '(unnamed)'} did not prove that it has the internal token. Enable access control on it, with the same accesscontrol.internal-token as on this node`
     )
   }
 }

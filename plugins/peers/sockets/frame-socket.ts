@@ -12,31 +12,31 @@ import {
   openFrame
 } from '../../../src/peers/index.js'
 
-/** `reason`: with TLS, an explanation that says what to do. */
+/** A socket error. For TLS errors, `reason` tells the operator what to do. */
 export type SocketError = NodeJS.ErrnoException & { readonly reason?: string }
 
 export interface FrameSocketEvents {
   onFrame(frame: OpenedFrame): void
-  /** Writing may go on, after `write` returned false. */
+  /** Called when the socket is writable again after `write` returned false. */
   onDrain(): void
-  /** The received bytes are no valid frame, so the connection has to end. */
+  /** Called when the input is not a valid frame. The listener must close the connection. */
   onMalformed(error: MalformedFrameError): void
-  /** Called once, whichever side has ended the connection. */
+  /** Called once when the connection has closed, regardless of which side closed it. */
   onEnd(error: SocketError | undefined): void
 }
 
-/** Written bytes that the operating system has not taken: enough to fill a fast connection, few enough to notice a slow one. */
+/** High-water mark of the socket's write buffer: large enough to saturate a fast link, small enough to detect a slow one. */
 const FLIGHT_BYTES_MAX = 1024 * 1024
-/** Up to this size, copying into one buffer is cheaper than writing two. */
+/** Up to this size, copying a frame behind its length prefix is cheaper than writing two buffers. */
 const COPY_BYTES_MAX = 16 * 1024
-/** How long the other side has to read the last frame and to end the connection as well. */
+/** How long the peer has to read the last frame and close its side of the connection. */
 const LAST_FRAME_MS_MAX = 1000
-/** Interval of the pongs that a paused connection sends. */
+/** Interval of the unsolicited pongs that a paused connection sends. */
 const SIGN_MS = 250
 
 /**
- * Frames over one connection, in both directions. Frames are sent at once, so that a leader syncs its disk at the same time as its
- * followers (Raft dissertation §10.2.1).
+ * Sends and receives frames on one socket. Frames are written immediately, so that a leader can fsync in parallel with its followers (Raft
+ * dissertation §10.2.1).
  */
 export class FrameSocket {
   readonly #reader = new FrameReader((bytes, start, end) => this.#onFrame(bytes, start, end))
@@ -62,24 +62,24 @@ export class FrameSocket {
     return `${this.socket.remoteAddress}:${this.socket.remotePort}`
   }
 
-  /** Channel binding (RFC 9266): a value that only the two ends of a TLS connection know. Empty without TLS. */
+  /** The TLS channel binding (RFC 9266), a value known only to the two ends of the connection. Empty without TLS. */
   get binding(): string {
     const { socket } = this
     if (!(socket instanceof TLSSocket)) return ''
     return socket.exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0)).toString('hex')
   }
 
-  /** All bytes received so far. While this number grows, the other side is alive. */
+  /** Total bytes received. The peer is alive as long as this number keeps growing. */
   get bytesRead(): number {
     return this.socket.bytesRead
   }
 
-  /** Bytes that were written, and not taken by the operating system yet. */
+  /** Bytes written but not yet accepted by the operating system. */
   get flightBytes(): number {
     return this.socket.writableLength
   }
 
-  /** False: stop writing until `onDrain`; this frame is still sent. */
+  /** Sends a frame. Returns false on backpressure: the frame is still sent, but wait for `onDrain` before the next. */
   write(frame: Buffer): boolean {
     const { socket } = this
     if (this.#isOver || !socket.writable) return true
@@ -93,7 +93,7 @@ export class FrameSocket {
     return this.#checkRoom()
   }
 
-  /** Whole frames with their lengths, in one system call. */
+  /** Sends frames that already have their length prefixes, in one system call. */
   writeAll(parts: readonly Buffer[]): boolean {
     const { socket } = this
     if (this.#isOver || !socket.writable) return true
@@ -104,7 +104,10 @@ export class FrameSocket {
     return this.#checkRoom()
   }
 
-  /** A paused connection reads no pings, so it sends pongs by itself. The first is sent at once, because there may be many short pauses. */
+  /**
+   * Stops reading. A paused connection cannot see pings, so it sends unsolicited pongs. The first is sent immediately, because there may be
+   * many short pauses.
+   */
   pause(): void {
     this.socket.pause()
     if (this.#isOver || this.#signing !== undefined) return
@@ -117,23 +120,23 @@ export class FrameSocket {
     this.socket.resume()
   }
 
-  /** Closes the connection after everything that was written has been sent. */
+  /** Closes the connection after all written data has been sent. */
   finish(): void {
     this.socket.end()
   }
 
-  /** Ends the connection, and tells the other side why. */
+  /** Closes the connection and sends the reason to the peer. */
   refuse(error: unknown): void {
     this.endWith(encodeRefusal(reasonOf(error)))
   }
 
-  /** Sends a last frame and ends the connection. It is destroyed after LAST_FRAME_MS_MAX, even if the other side keeps it open. */
+  /** Sends a last frame and closes the connection. The socket is destroyed after `LAST_FRAME_MS_MAX` even if the peer keeps it open. */
   endWith(frame: Buffer): void {
     if (this.#isOver) return
     this.write(frame)
     this.socket.end()
     this.#end()
-    // Reads and drops what still arrives: closing a socket with unread bytes resets the connection, and the last frame may be lost.
+    // Discard further input: closing a socket with unread data sends a TCP reset, which could lose the last frame.
     this.socket.resume()
     setTimeout(() => this.socket.destroy(), LAST_FRAME_MS_MAX).unref()
   }
@@ -142,7 +145,7 @@ export class FrameSocket {
     this.socket.destroy()
   }
 
-  /** After the first false, this returns false until `onDrain`, because the writer waits for that event. */
+  /** Returns whether writing may continue. Once false, it stays false until `onDrain`, because the writer is waiting for that event. */
   #checkRoom(): boolean {
     if (this.socket.writableLength >= FLIGHT_BYTES_MAX) this.#isBehind = true
     return !this.#isBehind
@@ -159,14 +162,14 @@ export class FrameSocket {
   }
 
   #onFrame(bytes: Buffer, start: number, end: number): void {
-    // The frame before this one may have ended the connection.
+    // The previous frame may have closed the connection.
     if (this.#isOver || this.socket.destroyed) return
     const frame = openFrame(bytes, start, end)
     if (frame.kind === FrameKind.ping) this.#sendPong()
     else this.events.onFrame(frame)
   }
 
-  /** Only one pong waits at a time, so that a caller that pings and does not read can't fill the memory. */
+  /** At most one pong is pending at a time, so that a peer that pings without reading cannot exhaust memory. */
   #sendPong(): void {
     if (this.#isPongLeaving || !this.socket.writable) return
     this.#isPongLeaving = true

@@ -1,21 +1,21 @@
 import { type Hello, type Lane, newNonce, type PeerAddress } from '../../../src/peers/index.js'
 
-/** How a node introduces itself when it connects to another. */
+/** How this node identifies itself to its peers. */
 export interface Identity {
   readonly node: string
-  /** Differs after each start, so that other nodes notice a restart; a safe integer above 0. */
+  /** A positive safe integer that changes on every start, so that peers can detect a restart. */
   readonly incarnation: number
-  /** The common token of the nodes and, while it is being changed, the previous one. None: access control is off. */
+  /** The internal token and, during rotation, the previous one. Empty if access control is disabled. */
   readonly tokens: readonly string[]
-  /** Where this node listens for other nodes. */
+  /** The address at which this node accepts peer connections. */
   readonly address: PeerAddress
-  /** Undefined: this node belongs to no cluster yet. */
+  /** This node's cluster, or undefined if it has not joined one yet. */
   readonly cluster: string | undefined
 }
 
 export interface Addressed {
   readonly lane: Lane
-  /** Name of the called node. Empty: any node that answers at this address. */
+  /** Name of the node being called, or empty for whichever node listens at the address. */
   readonly target: string
   readonly targetIncarnation?: number | undefined
   readonly header?: Buffer
@@ -23,7 +23,7 @@ export interface Addressed {
 
 const EMPTY = Buffer.alloc(0)
 
-/** The first frame of a connection. */
+/** Builds the first frame of a handshake, with a fresh nonce if this node has a token. */
 export function greetingOf(identity: Identity, addressed: Addressed): Hello {
   const { node, incarnation, tokens, address, cluster } = identity
   const { lane, target, targetIncarnation = 0, header = EMPTY } = addressed

@@ -17,11 +17,11 @@ import {
 export interface KeptConnectionOptions extends ConnectionOptions {
   readonly identity: Identity
   readonly lane: Lane
-  /** Name of the called node. Empty: any node that answers at the address. */
+  /** Name of the node being called, or empty for whichever node listens at the address. */
   readonly target: string
-  /** Looked up for every attempt; undefined: the node is not known (any more). */
+  /** Resolves the address before each attempt. Returns undefined if the node is unknown. */
   readonly address: () => TargetAddress | undefined
-  /** Longest pause between two attempts; undefined: after a loss, only `connect` makes the next attempt. */
+  /** Maximum backoff between attempts. If undefined, a lost connection is re-established only by calling `connect`. */
   readonly retryMsMax: number | undefined
 }
 
@@ -29,20 +29,20 @@ export interface KeptConnectionEvents {
   onAttempt?(): void
   onOpen(welcome: Welcome): void
   onFrame(frame: OpenedFrame): void
-  /** Writing may go on, after a write returned false. */
+  /** Called when the connection is writable again after a write returned false. */
   onDrain(): void
-  /** The connection was lost or could not be made. `reason`: text that explains it, if there is one. */
+  /** Called when the connection was lost or could not be established, with an explanation if one is available. */
   onLost(kind: LossKind, reason: string | undefined): void
 }
 
 export type ConnectionState = 'idle' | 'connecting' | 'open' | 'waiting' | 'closed'
 
 const RETRY_MS_MIN = 20
-/** If new connections are lost sooner than this, the pauses between attempts grow. */
+/** A connection that is lost sooner than this counts as flapping, which increases the backoff. */
 const STEADY_MS = 10_000
 const CLOSE_GRACE_MS = 200
 
-/** A connection to one node on one lane that is made again when it is lost. */
+/** A connection to one peer on one lane that reconnects with exponential backoff. */
 export class KeptConnection {
   readonly stats = { connects: 0, losses: 0 }
   #state: ConnectionState = 'idle'
@@ -50,7 +50,7 @@ export class KeptConnection {
   #retry: Timer | undefined
   #failures = 0
   #openedMs = 0
-  /** Connections in a row that were lost soon after they were made. */
+  /** Number of consecutive connections that were lost soon after being established. */
   #shortLives = 0
 
   constructor(
@@ -62,27 +62,27 @@ export class KeptConnection {
     return this.#state
   }
 
-  /** Bytes that were written, and not taken by the operating system yet. */
+  /** Bytes written but not yet accepted by the operating system. */
   get flightBytes(): number {
     return this.#connection?.flightBytes ?? 0
   }
 
-  /** Call this only while the connection is open. False: stop writing until `onDrain`; this frame is still sent. */
+  /** Sends a frame on the open connection. Returns false on backpressure: the frame is still sent, but wait for `onDrain`. */
   write(frame: Buffer): boolean {
     return this.#connection?.write(frame) ?? true
   }
 
-  /** Whole frames with their lengths, in one system call. */
+  /** Sends frames that already have their length prefixes, in one system call. */
   writeAll(parts: readonly Buffer[]): boolean {
     return this.#connection?.writeAll(parts) ?? true
   }
 
-  /** Makes the connection, unless it exists already or is retried by itself. */
+  /** Starts connecting, unless a connection exists or a retry is already scheduled. */
   connect(): void {
     if (this.#state === 'idle') this.#attempt()
   }
 
-  /** The node is alive: tries again at once, unless the last connections were lost soon after they were made. */
+  /** Retries immediately because the peer is known to be alive, unless the connection is flapping. */
   wake(): void {
     if (this.#state !== 'waiting' || this.#shortLives > 1) return
     this.#retry?.cancel()
@@ -102,7 +102,7 @@ export class KeptConnection {
     const address = options.address()
     if (address === undefined) {
       this.#state = 'idle'
-      this.events.onLost('unreachable', `${target} has no address`)
+      this.events.onLost('unreachable', `${target} has no known address`)
       return
     }
     this.#state = 'connecting'
@@ -149,7 +149,7 @@ export class KeptConnection {
     return RETRY_MS_MIN * 2 ** Math.min(this.#failures++, 10)
   }
 
-  /** Pause after an open connection was lost. The first attempt is made at once, to find out whether the process still runs. */
+  /** Returns the delay after an open connection was lost. The first retry is immediate, to learn whether the peer is still running. */
   #restMs(): number {
     if (this.options.clock.monotonicMs() - this.#openedMs >= STEADY_MS) this.#shortLives = 0
     const before = this.#shortLives++

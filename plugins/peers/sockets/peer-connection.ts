@@ -13,35 +13,38 @@ import { CallerGreeting } from './caller-greeting.js'
 import { FrameSocket, type SocketError } from './frame-socket.js'
 
 export interface TargetAddress extends PeerAddress {
-  /** Connects only to this incarnation of the node; to any, unless given. */
+  /** If set, only this incarnation of the node is accepted. */
   readonly incarnation?: number
 }
 
 /**
- * refused: the port is closed, so the process has ended; reset: the other side or the network has closed the connection;
- * silent: no answer in time; unreachable: no connection could be made.
+ * How a connection failed:
+ * - `refused`: the port is closed, so the peer's process has exited.
+ * - `reset`: the peer or the network closed the connection.
+ * - `silent`: the peer did not respond in time.
+ * - `unreachable`: no connection could be established.
  */
 export type LossKind = 'refused' | 'reset' | 'silent' | 'unreachable'
 
 export interface ConnectionOptions {
   readonly clock: Clock
   readonly connectTimeoutMs: number
-  /** 0: never ping. */
+  /** Interval between keepalive pings. 0 disables keepalive. */
   readonly keepAliveMs: number
   readonly keepAliveTimeoutMs: number
-  /** Opens a socket with TLS. Unless given, connections have no TLS. */
+  /** Opens a TLS socket. Defaults to plaintext TCP. */
   readonly openSocket?: ((address: TargetAddress) => Socket) | undefined
 }
 
 export interface ConnectionEvents {
   onFrame(frame: OpenedFrame): void
-  /** Writing may go on, after `write` returned false. */
+  /** Called when the connection is writable again after `write` returned false. */
   onDrain(): void
-  /** Called once, whichever side has ended the connection. `reason`: text that explains it, if there is one. */
+  /** Called once when the connection has closed, regardless of which side closed it, with an explanation if one is available. */
   onLost(kind: LossKind, reason: string | undefined): void
 }
 
-/** One connection that this node has opened to another. It detects when the other node is gone, and reports how. */
+/** An outbound connection to a peer. It performs the handshake, sends keepalive pings, and classifies failures. */
 export class PeerConnection {
   readonly #frames: FrameSocket
   readonly #connecting: Timer
@@ -74,18 +77,18 @@ export class PeerConnection {
     return this.#frames.flightBytes
   }
 
-  /** Sends the greeting, which must be the first frame. */
+  /** Starts the handshake. Must be called before any other frame is written. */
   greet(hello: Hello, tokens: readonly string[]): void {
     this.#greeting = new CallerGreeting(hello, tokens)
     this.write(this.#greeting.frame)
   }
 
-  /** Works also before the connection is made. False: stop writing until `onDrain`; this frame is still sent. */
+  /** Sends a frame, even while still connecting. Returns false on backpressure: the frame is still sent, but wait for `onDrain`. */
   write(frame: Buffer): boolean {
     return this.#frames.write(frame)
   }
 
-  /** Whole frames with their lengths, in one system call. */
+  /** Sends frames that already have their length prefixes, in one system call. */
   writeAll(parts: readonly Buffer[]): boolean {
     return this.#frames.writeAll(parts)
   }
@@ -98,7 +101,7 @@ export class PeerConnection {
     this.#frames.resume()
   }
 
-  /** Closes the connection after everything that was written has been sent. */
+  /** Closes the connection after all written data has been sent. */
   finish(): void {
     this.#frames.finish()
   }
@@ -126,7 +129,7 @@ export class PeerConnection {
     else if (this.#isProven(frame)) this.events.onFrame(frame)
   }
 
-  /** False: the frame was a challenge for the common token, or the other node does not have the token. */
+  /** Advances the handshake. Returns false if the frame must not be passed on: it was a challenge, or authentication failed. */
   #isProven(frame: OpenedFrame): boolean {
     if (this.#greeting === undefined) return true
     try {
@@ -138,11 +141,11 @@ export class PeerConnection {
         this.#greeting.check({ ...frame, body: frame.body.again() })
         this.#greeting = undefined
       } else if (frame.kind !== FrameKind.gone)
-        frame.body.fail('the other node has sent a frame before it has shown who it is')
+        frame.body.fail('the peer sent a frame before completing the handshake')
       return true
     } catch (error) {
       if (error instanceof MalformedFrameError) throw error
-      // The other side gets the reason, too, and writes it to its log.
+      // Send the reason to the peer as well, so that it appears in both logs.
       this.#loss = 'reset'
       this.#reason = reasonOf(error)
       this.#frames.refuse(error)
@@ -150,7 +153,7 @@ export class PeerConnection {
     }
   }
 
-  /** Pings also while a pong is awaited, because the other side ends connections without pings. */
+  /** Pings even while a pong is outstanding, because the peer closes connections that go silent. */
   #ping(): void {
     if (!this.#isConnected) return
     if (this.#answering === undefined) this.#awaitAnswer()
@@ -160,10 +163,10 @@ export class PeerConnection {
   #awaitAnswer(): void {
     const before = this.#frames.bytesRead
     this.#answering = this.options.clock.after(this.options.keepAliveTimeoutMs, () => {
-      // This process may have been paused. Data that arrived meanwhile is read before `setImmediate` runs.
+      // This process may have been paused. Data that arrived in the meantime is read before `setImmediate` runs.
       setImmediate(() => {
         if (this.#answering === undefined) return
-        // Data still arrives, so the pong may be behind it.
+        // Data is still arriving, so the pong may be queued behind it.
         if (this.#frames.bytesRead > before) this.#awaitAnswer()
         else this.#giveUp('silent')
       })
@@ -185,11 +188,11 @@ export class PeerConnection {
     this.events.onLost(kind, this.#reason ?? error?.reason ?? this.#suspicion(kind))
   }
 
-  /** A port with TLS ends a connection without TLS silently, so this node names the likely reason. */
+  /** Returns a hint if the failure looks like a TLS mismatch, because a TLS port closes a plaintext connection without a reply. */
   #suspicion(kind: LossKind): string | undefined {
     const isSilentEnd = kind === 'reset' && this.#isConnected && this.#frames.bytesRead === 0
     if (!isSilentEnd || this.options.openSocket !== undefined) return undefined
-    return 'the other side ended the connection without an answer. If it has TLS, set axoniq.axonserver.ssl.enabled here, too'
+    return 'the peer closed the connection without responding. If it uses TLS, set axoniq.axonserver.ssl.enabled on this node too'
   }
 }
 

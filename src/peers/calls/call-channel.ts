@@ -5,18 +5,18 @@ import { FrameBatch } from './frame-batch.js'
 import type { MessageReceiver } from './message-receiver.js'
 import type { MessageSender } from './message-sender.js'
 
-/** One connection between two nodes, as the calls on it see it. Bytes arrive in order, or the connection breaks. */
+/** The connection that a `CallChannel` writes to. Bytes either arrive in order or the connection breaks. */
 export interface CallLink {
-  /** Writes whole frames with their lengths. False: stop writing until `CallChannel.onDrain`; these frames are still sent. */
+  /** Writes length-prefixed frames. Returns false on backpressure: the frames are still sent, but wait for `CallChannel.onDrain`. */
   write(parts: readonly Buffer[]): boolean
 }
 
 export interface CallLimits {
-  /** Calls that are open at a time on one connection. */
+  /** Maximum number of concurrent calls on one connection. */
   readonly callsMax: number
-  /** Bytes that wait on this node to be sent on one connection. */
+  /** Maximum number of bytes waiting to be sent on one connection. */
   readonly waitingBytesMax: number
-  /** Received bytes of one connection that wait for the rest of their message, or for a reader that has paused. */
+  /** Maximum number of received bytes that one connection buffers for incomplete messages and paused readers. */
   readonly heldBytesMax: number
   readonly messageBytesMax: number
 }
@@ -29,46 +29,46 @@ export const CALL_LIMITS: CallLimits = {
   messageBytesMax: 256 * MiB
 }
 
-/** Connections that get the same object are counted together. */
+/** Call counters. Several connections can share one instance. */
 export interface CallCounters {
   calls: number
   failed: number
 }
 
 export interface CallChannelOptions extends Partial<CallLimits> {
-  /** Name of the other node, for error messages and logs. */
+  /** Name of the peer, for error messages and logs. */
   readonly node: string
   readonly log: Logger
   readonly counters?: CallCounters
-  /** Default: the system clock. */
+  /** Defaults to the system clock. */
   readonly clock?: Clock
 }
 
-/** What a connection knows of one call. */
+/** A call as its channel sees it. */
 export interface ChannelCall {
   readonly sender: MessageSender
   readonly receiver: MessageReceiver
-  /** The other side has sent its last message. */
+  /** Called when the peer has sent its last message. */
   onRemoteEnd(): void
-  /** The other side has failed or cancelled the call. */
+  /** Called when the peer has failed or cancelled the call. */
   onRemoteFail(frame: OpenedFrame): void
   onBroken(reason: string): void
 }
 
-/** Flag: more parts of this message follow. */
+/** Frame flag: more fragments of this message follow. */
 const IS_MORE = 1
 const MESSAGE_HEAD_BYTES = 16
-/** Messages up to this size, such as confirmations, may use the reserve of `hasRoomFor`. */
+/** Messages up to this size, such as acknowledgments, may use the reserve in `hasCapacityFor`. */
 const SHORT_BYTES_MAX = 1024
 
-/** All calls of one direction on one connection. All their frames of one event loop turn are sent in one write. */
+/** Multiplexes the calls of one direction over one peer connection. Frames from the same tick are sent in a single write. */
 export abstract class CallChannel<Call extends ChannelCall> {
   readonly limits: CallLimits
   readonly clock: Clock
   protected readonly calls = new Map<number, Call>()
   protected readonly batch = new FrameBatch()
   protected readonly counters: CallCounters
-  /** Bytes that wait for credit. */
+  /** Bytes that are waiting for flow-control credit. */
   queuedBytes = 0
   heldBytes = 0
   /** Number of writes to the connection so far. */
@@ -79,7 +79,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
   #isScheduled = false
   #isBehind: boolean
 
-  /** `isReady` false: nothing is written before the first `onDrain`. */
+  /** If `isReady` is false, nothing is written until the first `onDrain`. */
   constructor(
     private readonly link: CallLink,
     protected readonly options: CallChannelOptions,
@@ -95,7 +95,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
     return this.calls.size
   }
 
-  /** Bytes that were written to calls, and not to the connection yet. */
+  /** Bytes that calls have written but that have not been passed to the connection yet. */
   get waitingBytes(): number {
     return this.queuedBytes + this.batch.bytes
   }
@@ -104,14 +104,17 @@ export abstract class CallChannel<Call extends ChannelCall> {
     return this.waitingBytes > this.limits.waitingBytesMax
   }
 
-  /** Short messages may exceed the limit by a quarter, so that confirmations are still sent when events use up the limit. */
+  /**
+   * Returns whether `message` may be queued. Short messages may exceed the limit by a quarter, so that acknowledgments still get through
+   * when events have filled the queue.
+   */
   hasRoomFor(message: Buffer): boolean {
     const { waitingBytesMax } = this.limits
     const reserve = message.length <= SHORT_BYTES_MAX ? waitingBytesMax / 4 : 0
     return this.waitingBytes <= waitingBytesMax + reserve
   }
 
-  /** The connection accepts no more writes until `onDrain`. */
+  /** Whether the connection accepts no more writes until `onDrain`. */
   get isBehind(): boolean {
     return this.#isBehind
   }
@@ -125,7 +128,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
       return
     }
     const call = this.calls.get(id)
-    // The call has ended here, and the other side did not know that yet when it sent this frame.
+    // The call has already ended locally, and the peer sent this frame before it learned that.
     if (call === undefined) return
     if (kind === FrameKind.callMessage) {
       const flags = body.u8()
@@ -135,7 +138,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
     else call.sender.onCredit(body.varint())
   }
 
-  /** The connection is ready, or accepts writes again. */
+  /** Reports that the connection is established or writable again. */
   onDrain(): void {
     this.#isBehind = false
     this.#flush()
@@ -145,7 +148,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
     for (const sender of owed) sender.onLinkDrain()
   }
 
-  /** The connection is lost. Frames that were not sent by now are dropped. */
+  /** Reports that the connection is lost, which fails all calls and discards unsent frames. */
   onBroken(reason: string): void {
     if (this.isClosed) return
     this.isClosed = true
@@ -178,12 +181,12 @@ export abstract class CallChannel<Call extends ChannelCall> {
     this.schedule()
   }
 
-  /** Calls `sender.onLinkDrain` once the connection accepts writes again. */
+  /** Calls `sender.onLinkDrain` once the connection is writable again. */
   oweDrain(sender: MessageSender): void {
     this.#owedDrain.add(sender)
   }
 
-  /** Removes a call that is over. Later frames for it are ignored. */
+  /** Removes a finished call. Any later frames for it are ignored. */
   forget(id: number): void {
     const call = this.calls.get(id)
     if (call === undefined) return

@@ -3,10 +3,10 @@ import type { ByteReader } from '../frames/byte-reader.js'
 import { FrameKind } from '../frames/frame.js'
 import type { FrameBatch } from './frame-batch.js'
 
-/** Why a call has ended on the other node. */
+/** The error with which a call failed on the peer. */
 export interface CallFailure {
   readonly error: ServerError
-  /** The request has certainly had no effect: no service was called. */
+  /** Whether the request is guaranteed to have had no effect, because no service was invoked. */
   readonly isCertain: boolean
 }
 
@@ -14,7 +14,7 @@ const CODE_BYTES_MAX = 64
 const WORDS_CHARACTERS_MAX = 4096
 const HEAD_BYTES = 32 + CODE_BYTES_MAX
 
-/** Without a failure, the frame cancels the call. */
+/** Writes a `callFail` frame. If `failure` is undefined, the frame cancels the call. */
 export function writeFailure(batch: FrameBatch, id: number, failure: CallFailure | undefined): void {
   const { code = '', message = '', status, description = '' } = failure?.error ?? {}
   const words = message.slice(0, WORDS_CHARACTERS_MAX)
@@ -25,7 +25,7 @@ export function writeFailure(batch: FrameBatch, id: number, failure: CallFailure
   writer.text(code)
   writer.varint(status ?? 0)
   writer.text(words)
-  // Version 0.2 does not know this field, and ignores it.
+  // Version 0.2 ignores this trailing field.
   if (exact !== '') writer.text(exact)
   batch.end()
 }
@@ -33,10 +33,10 @@ export function writeFailure(batch: FrameBatch, id: number, failure: CallFailure
 export function readFailure(body: ByteReader): CallFailure {
   const isCertain = body.u8() === 1
   const code = body.text(CODE_BYTES_MAX, 'a code')
-  const status = body.integer(0, 16, 'status of gRPC')
+  const status = body.integer(0, 16, 'gRPC status')
   const words = body.text(WORDS_CHARACTERS_MAX * 3, 'a message')
   const exact = body.remaining > 0 && { description: body.text(WORDS_CHARACTERS_MAX * 3, 'a description') }
-  // A later version may have codes that this one does not know.
+  // A newer version may send codes that this one does not know.
   const known: ErrorCode = isErrorCode(code) ? code : 'AXONIQ-0001'
   return {
     error: new ServerError(known, words, { ...(status !== 0 && { status: status as GrpcStatus }), ...exact }),

@@ -7,11 +7,11 @@ export interface CallNodeOptions {
   readonly clock?: Clock
 }
 
-/** How a call to another node has failed: with the code and the message of the service there, or with AXONIQ-1500. */
+/** A failed call to another node. Carries the remote service's code and message, or AXONIQ-1500 if the node did not respond. */
 export class NodeCallError extends ServerError {
   constructor(
     error: ServerError,
-    /** The request has certainly had no effect; see `NodeCallListener.onFail`. */
+    /** Whether the request is guaranteed to have had no effect. See `NodeCallListener.onFail`. */
     readonly isCertain: boolean
   ) {
     const { status } = error
@@ -19,7 +19,7 @@ export class NodeCallError extends ServerError {
   }
 }
 
-/** One message to another node, and its one answer. Rejects with a `NodeCallError`. */
+/** Sends one request to another node and resolves with its response. Rejects with a `NodeCallError`. */
 export function callNode(
   calls: NodeCalls,
   target: PeerTarget,
@@ -49,7 +49,7 @@ class Answer implements NodeCallListener {
     this.#timer = clock.after(timeoutMs, () => {
       call.cancel()
       const node = typeof target === 'string' ? target : formatAddress(target.host, target.port)
-      this.#fail('AXONIQ-1500', `Node ${node} has not answered within ${timeoutMs} ms`)
+      this.#fail('AXONIQ-1500', `Node ${node} did not respond within ${timeoutMs} ms`)
     })
   }
 
@@ -59,8 +59,7 @@ class Answer implements NodeCallListener {
 
   onEnd(): void {
     this.#timer?.cancel()
-    if (this.#message === undefined)
-      this.#fail('AXONIQ-0001', 'Another node has ended a call without an answer')
+    if (this.#message === undefined) this.#fail('AXONIQ-0001', 'The peer ended the call without a response')
     else this.resolve(this.#message)
   }
 

@@ -2,29 +2,26 @@ import { ByteWriter } from '../frames/byte-writer.js'
 import { FRAME_VERSION } from '../frames/frame.js'
 
 const CHUNK_BYTES = 64 * 1024
-/** Length, version and kind. */
+/** Size of the length prefix, the version and the kind. */
 const HEAD_BYTES = 6
-/** Below this, copying is cheaper than one more buffer for the operating system. */
+/** Up to this size, copying a payload is cheaper than passing another buffer to the operating system. */
 const COPY_BYTES_MAX = 16 * 1024
 
-/**
- * Frames that are sent together, each with its length before it. Small frames are copied into one buffer; large payloads are not
- * copied.
- */
+/** Collects length-prefixed frames for a single write. Small frames are copied into one buffer; large payloads are only referenced. */
 export class FrameBatch {
   #chunk = new ByteWriter(0)
-  /** Offset in `chunk` of the first byte that is not in `parts` yet. */
+  /** Offset in `#chunk` of the first byte that has not been added to `#buffers` yet. */
   #partStart = 0
   #frameStart = 0
   #parts: Buffer[] = []
   #bytes = 0
 
-  /** Size of all frames since the last `take`. */
+  /** Total size of the frames added since the last `take`. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** Write the body to the result, then call `end`. `bytesMax` is the largest size of the body. */
+  /** Starts a frame whose body is at most `bytesMax` long. Write the body to the returned writer, then call `end`. */
   begin(kind: number, bytesMax: number, payload?: Buffer): ByteWriter {
     const copied = payload !== undefined && payload.length <= COPY_BYTES_MAX ? payload.length : 0
     const needed = HEAD_BYTES + bytesMax + copied
@@ -40,7 +37,7 @@ export class FrameBatch {
     return chunk
   }
 
-  /** Pass the same payload as to `begin`; it follows the body. */
+  /** Completes the frame. `payload` follows the body and must be the one passed to `begin`. */
   end(payload?: Buffer): void {
     const chunk = this.#chunk
     const payloadBytes = payload?.length ?? 0

@@ -16,7 +16,7 @@ const ID_BYTES_MAX = 10
 const PATH_BYTES_MAX = 1024
 const CONTEXT_BYTES_MAX = 4096
 
-/** Calls of another node on one connection, served by the methods of this node. */
+/** Serves the calls that a peer makes on one connection. */
 export class InboundCalls extends CallChannel<ServedCall> {
   readonly #methods: ServedMethods
   #lastId = 0
@@ -32,28 +32,28 @@ export class InboundCalls extends CallChannel<ServedCall> {
     this.schedule()
   }
 
-  /** The last frame of a node that stops: it names the last call that has arrived. No frame may be passed to `onFrame` afterwards. */
+  /** Encodes the frame that a stopping node sends last, with the ID of the last call it received. Do not call `onFrame` afterwards. */
   farewell(): Buffer {
     const writer = beginFrame(FrameKind.farewell, ID_BYTES_MAX)
     writer.varint(this.#lastId)
     return writer.finish()
   }
 
-  /** Logs an unexpected error of a service, which is a bug. */
+  /** Logs an unexpected error from a service, which indicates a bug. */
   report(error: unknown, { path, context }: ServedCall): void {
     const { log, node } = this.options
-    log.error({ err: error, path, context, node }, 'A call of another node failed unexpectedly')
+    log.error({ err: error, path, context, node }, 'call from a peer failed unexpectedly')
   }
 
   protected override onOpen(id: number, { body }: OpenedFrame): void {
     const path = body.text(PATH_BYTES_MAX, 'a path')
     const context = body.text(CONTEXT_BYTES_MAX, 'a context')
     const caller = body.text(CALLER_BYTES_MAX, 'a caller') || undefined
-    if (this.calls.has(id)) body.fail(`call ${id} is open already`)
+    if (this.calls.has(id)) body.fail(`call ${id} is already open`)
     const { waitingBytesMax, messageBytesMax } = this.limits
-    // Waiting answers alone never exceed this sum. Refusals can, because they have no other bound.
+    // Queued responses alone never exceed this sum. Rejections can, because nothing else bounds them.
     if (this.waitingBytes > 2 * waitingBytesMax + messageBytesMax)
-      body.fail('the caller does not read its answers')
+      body.fail('the caller is not reading its responses')
     this.#lastId = Math.max(this.#lastId, id)
     this.counters.calls++
     const method = this.#find(id, path, context)
@@ -66,12 +66,15 @@ export class InboundCalls extends CallChannel<ServedCall> {
     call.open()
   }
 
-  /** Undefined: the call was refused, and the caller was told that it had no effect. */
+  /** Looks up the method. Returns undefined if the call was rejected, after notifying the caller that it was not processed. */
   #find(id: number, path: string, context: string): GrpcMethod | undefined {
     try {
       const { callsMax } = this.limits
       if (this.calls.size >= callsMax)
-        throw new ServerError('AXONIQ-1900', `${callsMax} calls of one node are open, which is the limit`)
+        throw new ServerError(
+          'AXONIQ-1900',
+          `The limit of ${callsMax} concurrent calls from one node has been reached`
+        )
       return this.#methods.find(path, context)
     } catch (error) {
       if (!(error instanceof ServerError)) throw error

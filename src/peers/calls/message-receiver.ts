@@ -2,30 +2,30 @@ import type { CallChannel, ChannelCall } from './call-channel.js'
 import { MESSAGE_COST_BYTES, WINDOW_BYTES } from './message-sender.js'
 
 export interface ReceiverOwner {
-  /** `message` is a view of the received bytes, not a copy. */
+  /** Delivers a message, as a view of the received bytes. */
   onMessage(message: Buffer): void
-  /** A message exceeds `messageBytesMax`, or the waiting bytes of the connection exceed `heldBytesMax`. */
+  /** Called when a message exceeds `messageBytesMax`, or the connection's buffered bytes exceed `heldBytesMax`. */
   onTooMuch(words: string): void
 }
 
-/** Credit is sent in steps of this size, so that short calls need no credit frame. */
+/** Credit is returned in steps of this size, so that short calls need no credit frame at all. */
 const CREDIT_STEP_BYTES = WINDOW_BYTES / 2
 
-/** Messages that one side of a call receives. While that side is paused, they wait here and the other side gets no credit. */
+/** The receiving side of a call. While it is paused, messages are buffered and the sender gets no more credit. */
 export class MessageReceiver {
-  /** Parts of a message that is not complete yet. */
+  /** The fragments of an incomplete message. */
   #parts: Buffer[] | undefined
   #partBytes = 0
-  /** Messages that arrived during a pause; undefined: none. */
+  /** Messages that arrived while paused, if any. */
   #held: Buffer[] | undefined
   #isPaused = false
   #isDelivering = false
   #isClosed = false
-  /** Bytes of messages that wait, here or at the owner. */
+  /** Bytes of the messages that are buffered here or by the owner. */
   #heldBytes = 0
-  /** Bytes that were taken, and not credited to the other side yet. */
+  /** Bytes consumed but not yet credited to the sender. */
   #takenBytes = 0
-  /** Bytes that arrived during a pause. They count as taken after it. */
+  /** Bytes that arrived while paused. They count as consumed once they are delivered. */
   #owedBytes = 0
   #last: (() => void) | undefined
 
@@ -35,12 +35,12 @@ export class MessageReceiver {
     private readonly owner: ReceiverOwner
   ) {}
 
-  /** Nothing waits: a new message can be delivered at once. */
+  /** Whether a new message can be delivered immediately, because the receiver is not paused and has no backlog. */
   get isClear(): boolean {
     return !this.#isPaused && this.#held === undefined
   }
 
-  /** The other side has ended the call, and the owner was not told yet. */
+  /** Whether the peer has ended the call and the owner has yet to be notified. */
   get hasLast(): boolean {
     return this.#last !== undefined
   }
@@ -61,16 +61,16 @@ export class MessageReceiver {
     this.hold(message.length)
   }
 
-  /** Counts waiting bytes towards the limit of the connection. A negative number releases them. */
+  /** Charges buffered bytes to the connection's limit. A negative value releases them. */
   hold(bytes: number): void {
     this.#heldBytes += bytes
     this.channel.heldBytes += bytes
     const { heldBytesMax } = this.channel.limits
     if (bytes > 0 && this.channel.heldBytes > heldBytesMax)
-      this.owner.onTooMuch(`More than ${heldBytesMax} bytes wait for the readers of one connection`)
+      this.owner.onTooMuch(`More than ${heldBytesMax} received bytes are buffered on one peer connection`)
   }
 
-  /** Runs `task` when all messages were delivered. */
+  /** Runs `task` once all buffered messages have been delivered. */
   afterLast(task: () => void): void {
     if (this.isClear) task()
     else this.#last = task
@@ -83,11 +83,11 @@ export class MessageReceiver {
   resume(): void {
     if (!this.#isPaused) return
     this.#isPaused = false
-    // If the reader resumes inside `onMessage`, the loop in `#deliverHeld` goes on by itself.
+    // If the reader resumes from within `onMessage`, the running `#deliverHeld` loop continues.
     if (!this.#isDelivering) this.#deliverHeld()
   }
 
-  /** Drops the waiting messages and all later ones. */
+  /** Discards buffered messages and any that arrive later. */
   close(): void {
     this.#isClosed = true
     this.#last = undefined
@@ -137,7 +137,7 @@ export class MessageReceiver {
     this.#partBytes += part.length
     const { messageBytesMax } = this.channel.limits
     if (this.#partBytes > messageBytesMax)
-      this.owner.onTooMuch(`A message is larger than the ${messageBytesMax} bytes that are allowed`)
+      this.owner.onTooMuch(`The message exceeds the maximum of ${messageBytesMax} bytes`)
     else this.hold(part.length)
     if (isMore || this.#parts === undefined) return undefined
     const message = Buffer.concat(this.#parts, this.#partBytes)

@@ -1,25 +1,25 @@
 import { FRAME_BYTES_MAX } from '../frames/frame.js'
 import type { CallChannel, ChannelCall } from './call-channel.js'
 
-/** Bytes that one side of a call may send before the other side has taken them. */
+/** The flow-control window: how many bytes one side of a call may send before the other side has consumed them. */
 export const WINDOW_BYTES = 256 * 1024
-/** Each message uses this much extra credit, so that the number of empty messages is bounded, too. */
+/** Extra credit that each message costs, so that the number of empty messages is bounded too. */
 export const MESSAGE_COST_BYTES = 32
 const PART_BYTES_MAX = FRAME_BYTES_MAX - 64
 
 export interface SenderOwner {
-  /** Writing may go on, after `write` returned false. */
+  /** Called when the owner may write again after `write` returned false. */
   onRoom(): void
-  /** Too many bytes wait for the other node: the last message was dropped. */
+  /** Called when a message was dropped because the connection's send queue is full. */
   onFull(): void
 }
 
-/** Messages that one side of a call sends. They are sent while there is credit; the others wait. */
+/** The sending side of a call, with credit-based flow control. Messages are queued while there is no credit. */
 export class MessageSender {
   #credit = WINDOW_BYTES
-  /** Messages that were not sent completely; undefined: none. */
+  /** Messages that have not been sent completely, if any. */
   #waiting: Buffer[] | undefined
-  /** Bytes of the first waiting message that were sent already. */
+  /** Bytes of the first queued message that have already been sent. */
   #sentBytes = 0
   #last: (() => void) | undefined
   #isOwedRoom = false
@@ -30,12 +30,12 @@ export class MessageSender {
     private readonly owner: SenderOwner
   ) {}
 
-  /** Nothing waits: a frame that is sent now directly follows the last message. */
+  /** Whether the queue is empty, so that a frame sent now directly follows the last message. */
   get isClear(): boolean {
     return this.#waiting === undefined
   }
 
-  /** False: stop writing until `onRoom`; this message is still sent. */
+  /** Sends or queues a message. Returns false if the owner must wait for `onWritable` before writing the next. */
   write(message: Buffer): boolean {
     const { channel } = this
     if (!channel.hasRoomFor(message)) {
@@ -56,7 +56,7 @@ export class MessageSender {
     return false
   }
 
-  /** Runs `task` once all messages were sent. */
+  /** Runs `task` once all queued messages have been sent. */
   afterLast(task: () => void): void {
     if (this.#waiting === undefined) task()
     else this.#last = task
@@ -74,7 +74,7 @@ export class MessageSender {
     this.owner.onRoom()
   }
 
-  /** Drops the waiting messages. */
+  /** Discards the queued messages. */
   close(): void {
     for (const message of this.#waiting ?? []) this.channel.queuedBytes -= message.length
     this.channel.queuedBytes += this.#sentBytes
@@ -91,7 +91,7 @@ export class MessageSender {
     return false
   }
 
-  /** A part is sent whole if there is any credit at all, so that a message may be larger than the window. */
+  /** Sends queued fragments. Any positive credit admits a whole fragment, so that a message can be larger than the window. */
   #sendWaiting(): void {
     const waiting = this.#waiting
     if (waiting === undefined) return

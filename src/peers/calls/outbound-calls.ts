@@ -10,7 +10,7 @@ import { RefusedCall } from './refused-call.js'
 
 const OPEN_HEAD_BYTES = 32
 
-/** Calls from this node to another on one connection. */
+/** The calls that this node makes to a peer on one connection. */
 export class OutboundCalls extends CallChannel<OutboundCall> {
   #lastId = 0
   #lastHeardId = Number.POSITIVE_INFINITY
@@ -42,12 +42,12 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
     else super.onFrame(frame)
   }
 
-  /** The other node has stopped, and has said that this call had not arrived by then. */
+  /** Returns whether the peer has shut down and reported that it never received this call. */
   isUnheard(id: number): boolean {
     return id > this.#lastHeardId
   }
 
-  /** Number of writes so far. A call that was opened after the last write was not sent yet. */
+  /** Number of writes to the connection so far. A call opened since the last write has not been sent yet. */
   get writeCount(): number {
     return this.writes
   }
@@ -61,11 +61,11 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
     this.counters.failed++
   }
 
-  /** A listener has thrown, which is a bug of this node. */
+  /** Logs an exception thrown by a listener, which indicates a bug in this node. */
   report(error: unknown): void {
     this.options.log.error(
       { err: error, node: this.options.node },
-      'Handling an answer of another node failed unexpectedly'
+      'handling a response from a peer failed unexpectedly'
     )
   }
 
@@ -73,19 +73,22 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
     return new ServerError('AXONIQ-1500', `Node ${this.options.node} is not connected: ${reason}`)
   }
 
-  /** Only answers come on a connection that this node has opened. */
+  /** Rejects the frame, because a connection that this node opened carries only responses back to it. */
   protected override onOpen(_id: number, { body }: OpenedFrame): void {
-    body.fail('the called node has opened a call on the connection of its caller')
+    body.fail('the peer opened a call on a connection that it did not initiate')
   }
 
   #refusal(): ServerError | undefined {
     const { node } = this.options
     const { callsMax, waitingBytesMax } = this.limits
-    if (this.isClosed) return this.brokenWith('the connection has ended')
+    if (this.isClosed) return this.brokenWith('the connection was closed')
     if (this.calls.size >= callsMax)
-      return new ServerError('AXONIQ-1900', `${callsMax} calls to node ${node} are open, which is the limit`)
+      return new ServerError(
+        'AXONIQ-1900',
+        `The limit of ${callsMax} concurrent calls to node ${node} has been reached`
+      )
     if (!this.isFull) return undefined
-    return new ServerError('AXONIQ-1900', `More than ${waitingBytesMax} bytes wait for node ${node}`)
+    return new ServerError('AXONIQ-1900', `More than ${waitingBytesMax} bytes are queued for node ${node}`)
   }
 }
 
@@ -95,7 +98,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   readonly #openedAt: number
   #hasEnded = false
   #isOver = false
-  /** Will tell the listener that the call has exceeded a limit, unless the caller cancels it first. */
+  /** Whether a limit failure is about to be reported to the listener. Cancelling the call suppresses it. */
   #isFailurePending = false
 
   constructor(
@@ -154,7 +157,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   }
 
   onBroken(reason: string): void {
-    // The answer is complete, and only waits for its paused reader.
+    // The response is complete and only waiting for its paused reader.
     if (this.receiver.hasLast) return
     const isUnsent = this.channel.writeCount === this.#openedAt
     this.#fail(this.channel.brokenWith(reason), isUnsent || this.channel.isUnheard(this.id))
@@ -166,14 +169,14 @@ class OutboundCall implements OutgoingCall, ChannelCall {
 
   onFull(): void {
     const { waitingBytesMax } = this.channel.limits
-    this.#giveUp(`More than ${waitingBytesMax} bytes wait for another node`)
+    this.#giveUp(`More than ${waitingBytesMax} bytes are queued for a peer`)
   }
 
   onTooMuch(words: string): void {
     this.#giveUp(words)
   }
 
-  /** Tells the listener in a later turn, because the caller may be inside `write`. */
+  /** Fails the call with AXONIQ-1900. The listener is notified asynchronously, because the caller may be inside `write`. */
   #giveUp(words: string): void {
     if (this.#isOver) return
     this.cancel()

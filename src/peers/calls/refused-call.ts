@@ -2,7 +2,7 @@ import { type Clock, systemClock } from '../../kernel/index.js'
 import type { ServerError } from '../../wire/index.js'
 import type { NodeCallListener, OutgoingCall } from '../node-calls.js'
 
-/** A call that could not be opened. Its listener is told in a later turn, as for any other call, unless the call is cancelled first. */
+/** A call that could not be opened. As with any call, its listener is notified asynchronously, unless it is cancelled first. */
 export class RefusedCall implements OutgoingCall {
   #listener: NodeCallListener | undefined
 

@@ -9,13 +9,13 @@ export interface CallHead {
   readonly id: number
   readonly path: string
   readonly context: string
-  /** Reads the rights of the client on whose behalf the node calls. Most services never ask for them. */
+  /** Decodes the rights of the client on whose behalf the peer is calling. Lazy, because most services never need them. */
   readonly readRights: () => CallRights
   /** Name of the calling node. */
   readonly peer: string
 }
 
-/** A call of another node. Services see it in the same shape as a call of a client. */
+/** A call from a peer. To a service, it looks the same as a call from a client. */
 export abstract class ServedCall implements ServerCall, ChannelCall, CallMetadata {
   readonly path: string
   readonly context: string
@@ -54,13 +54,13 @@ export abstract class ServedCall implements ServerCall, ChannelCall, CallMetadat
     return this.#isCancelled
   }
 
-  /** The caller waits for one answer, and not for a stream of them. */
+  /** Whether the caller expects a single response rather than a stream. */
   protected abstract readonly hasOneAnswer: boolean
   abstract open(): void
   abstract onMessage(message: Buffer): void
   abstract onRoom(): void
   protected abstract onHalfClose(): void
-  /** Tells the service, once, that the caller does not wait for answers any more. */
+  /** Notifies the service, once, that the caller is no longer waiting for responses. */
   protected abstract release(): void
 
   fail(error: unknown): void {
@@ -83,12 +83,12 @@ export abstract class ServedCall implements ServerCall, ChannelCall, CallMetadat
   }
 
   onFull(): void {
-    // Waiting messages of this call would block the answers of other calls.
+    // Discard this call's queued messages, which would block the responses of other calls.
     this.sender.close()
-    // AXONIQ-1900 means that nothing was done. A call with one answer may have been done, and only its answer is lost.
+    // AXONIQ-1900 implies that nothing was executed, but a single-response call may have been executed and only lost its response.
     const code = this.hasOneAnswer ? 'AXONIQ-1500' : 'AXONIQ-1900'
     const { waitingBytesMax } = this.channel.limits
-    this.#refuse(new ServerError(code, `More than ${waitingBytesMax} bytes wait for node ${this.peer}`))
+    this.#refuse(new ServerError(code, `More than ${waitingBytesMax} bytes are queued for node ${this.peer}`))
   }
 
   onTooMuch(words: string): void {
@@ -101,7 +101,7 @@ export abstract class ServedCall implements ServerCall, ChannelCall, CallMetadat
     this.#end(() => this.channel.sendEnd(id))
   }
 
-  /** Runs the service's code. What it throws ends this call and no other. */
+  /** Runs service code, so that an exception fails only this call. */
   protected guarded(run: () => void): void {
     if (this.isOver) return
     try {
@@ -111,21 +111,21 @@ export abstract class ServedCall implements ServerCall, ChannelCall, CallMetadat
     }
   }
 
-  /** Ends the call for a reason that the service does not know yet. */
+  /** Fails the call for a reason that did not originate in the service, then notifies the service. */
   protected abort(error: unknown): void {
     if (this.isOver) return
     this.fail(error)
     this.#release()
   }
 
-  /** Tells the service in a later turn, because it may be inside `write`. */
+  /** Like `abort`, but notifies the service asynchronously, because it may be inside `write`. */
   #refuse(error: ServerError): void {
     if (this.isOver) return
     this.fail(error)
     this.channel.clock.defer(() => this.#release())
   }
 
-  /** Runs `say` after all messages that were written before are sent. */
+  /** Ends the call, running `sendLastFrame` after all previously written messages have been sent. */
   #end(say: () => void): void {
     this.isOver = true
     this.receiver.close()

@@ -19,7 +19,7 @@ export class ServedUnary extends ServedCall implements UnaryCall {
   open(): void {}
 
   onMessage(message: Buffer): void {
-    if (this.#request !== undefined) this.abort(miscounted('a second one came'))
+    if (this.#request !== undefined) this.abort(miscounted('more than one'))
     else {
       this.#request = message
       this.receiver.hold(message.length)
@@ -42,7 +42,7 @@ export class ServedUnary extends ServedCall implements UnaryCall {
   protected override onHalfClose(): void {
     const request = this.#request
     this.#request = undefined
-    if (request === undefined) this.fail(miscounted('none came'))
+    if (request === undefined) this.fail(miscounted('none'))
     else {
       this.receiver.hold(-request.length)
       this.method.handle(request, this)
@@ -58,7 +58,7 @@ export class ServedUnary extends ServedCall implements UnaryCall {
 }
 
 function miscounted(what: string): ServerError {
-  return new ServerError('AXONIQ-0001', `The method takes one message, and ${what}`, {
+  return new ServerError('AXONIQ-0001', `The method expects one request message but received ${what}`, {
     status: GrpcStatus.INTERNAL
   })
 }

@@ -1,7 +1,7 @@
 import type { CallMetadata, ServerCall } from '../../wire/grpc/index.js'
 import type { CallRights } from '../../wire/index.js'
 
-/** Wraps a call, so that the answers of a service can be handled before the caller gets them. */
+/** Base class for call decorators, which intercept a service's responses before they reach the caller. */
 export abstract class CallView<Call extends ServerCall> implements ServerCall {
   constructor(protected readonly call: Call) {}
 

@@ -1,7 +1,7 @@
 import type { FinalAnswers, StreamCall } from '../../wire/grpc/index.js'
 import { CallView } from './call-view.js'
 
-/** Runs `onEnded` when the service ends or fails the stream, and sends the final answers before a failure. */
+/** Decorates a stream to run `onEnded` when the service ends or fails it, and to send any final responses before a failure. */
 export class EndingStream extends CallView<StreamCall> implements StreamCall {
   constructor(
     call: StreamCall,

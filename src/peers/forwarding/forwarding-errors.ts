@@ -1,19 +1,19 @@
 import type { CallPlace } from '../../wire/grpc/index.js'
 import { type ErrorCode, ServerError } from '../../wire/index.js'
 
-/** The connection to the other node broke, or could not be made (`NodeCallListener.onFail`). */
+/** Returns whether the connection to the peer was lost or could not be established (see `NodeCallListener.onFail`). */
 export function isBroken(error: unknown): boolean {
   return hasCode(error, 'AXONIQ-1500')
 }
 
-/** "Not the leader" and "no leader" promise that nothing was stored: the call may go to the next leader. */
+/** Returns whether the error is "not the leader" or "no leader". Both guarantee that nothing was stored, so a retry is safe. */
 export function isUndone(error: unknown): boolean {
   return hasCode(error, 'AXONIQ-1100', 'AXONIQ-2100')
 }
 
 /**
- * The same for an error from another node. That node may also not have the context yet, or not any more. `isCertain`: the call has
- * certainly had no effect there.
+ * Returns whether an error from a peer guarantees that the call had no effect: a leadership error, a context that the peer does not serve,
+ * or a connection failure that left the request unprocessed.
  */
 export function isUndoneThere(error: ServerError, isCertain: boolean): boolean {
   return (
@@ -23,43 +23,44 @@ export function isUndoneThere(error: ServerError, isCertain: boolean): boolean {
   )
 }
 
-/** A node answers "no leader" only after it has waited for one. */
+/** Returns whether the error is "no leader", which a node reports only after it has already waited for an election. */
 export function hasWaited(error: unknown): boolean {
   return hasCode(error, 'AXONIQ-2100')
 }
 
-/** The call may or may not have been executed. */
+/** Returns whether the call may or may not have been executed. */
 export function isUnknown(error: unknown): boolean {
   return hasCode(error, 'AXONIQ-10003')
 }
 
+/** Creates the error for a call that no node can currently serve: AXONIQ-2100 for the leader route, otherwise AXONIQ-1400. */
 export function noNode(context: string, place: CallPlace): ServerError {
   return place === 'leader'
     ? new ServerError(
         'AXONIQ-2100',
-        `Context ${context} has no leader at the moment: it needs a majority of its primaries, each with its copy. Try again; if this lasts, "myelin cluster" says why, and what to do`
+        `Context ${context} currently has no leader; it needs a majority of its primaries, each with its replica. Retry, and if the problem persists, run "myelin cluster" to see the cause and the remedy`
       )
-    : new ServerError('AXONIQ-1400', `No node that stores context ${context} can be reached from this one`)
+    : new ServerError('AXONIQ-1400', `No node that stores context ${context} is reachable from this node`)
 }
 
 export function outcomeUnknown(node: string, { message }: Error): ServerError {
   return new ServerError(
     'AXONIQ-10003',
-    `Outcome unknown: node ${node} was lost before it answered, and may have executed the request (${message}). Check before you repeat it`
+    `Outcome unknown: node ${node} was lost before it responded and may have executed the request (${message}). Check the result before you retry`
   )
 }
 
 export function streamLost(node: string, { message }: Error): ServerError {
   return new ServerError(
     'AXONIQ-1500',
-    `Node ${node}, which served this stream, was lost (${message}). Open it again from where it ended`
+    `Node ${node}, which was serving this stream, was lost (${message}). Reopen the stream from where it ended`
   )
 }
 
 export function streamMoved(context: string): ServerError {
   return new ServerError(
     'AXONIQ-1400',
-    `Another node serves the streams of context ${context} now. Open this one again from where it ended`
+    `Another node now serves the streams of context ${context}. Reopen this stream from where it ended`
   )
 }
 

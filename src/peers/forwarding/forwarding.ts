@@ -12,13 +12,13 @@ export interface ForwardingOptions {
   readonly places: ContextPlaces
   readonly calls: NodeCalls
   readonly clock: Clock
-  /** axoniq.axonserver.replication.wait-for-leader-timeout: how long a call looks for a node that serves it. */
+  /** How long a call may wait for a node that can serve it (`axoniq.axonserver.replication.wait-for-leader-timeout`). */
   readonly waitForLeaderMs: number
-  /** Bytes of all calls that are kept until another node has answered them. */
+  /** Maximum total size of the requests that are buffered for retries. */
   readonly keptBytesMax?: number
 }
 
-/** Shared by all forwarded calls. */
+/** State shared by all forwarded calls. */
 export interface ForwardingContext extends ForwardingOptions {
   readonly kept: KeptBytes
   readonly watch: PlaceWatch
@@ -27,19 +27,19 @@ export interface ForwardingContext extends ForwardingOptions {
 }
 
 export interface ForwardingCounts {
-  /** Calls sent to other nodes. */
+  /** Calls forwarded to other nodes. */
   sent: number
-  /** Calls that were tried again, on any node, because the first node had certainly not executed them. */
+  /** Calls retried, on any node, after an earlier attempt failed. */
   repeated: number
-  /** Calls that wait for a node that can serve them. */
+  /** Calls currently waiting for a node that can serve them. */
   waiting: number
 }
 
 const KEPT_BYTES_MAX = 256 * 1024 * 1024
 
 /**
- * Lets clients call the methods of a service on any node: each call goes to the node that serves it, which may be this one. Calls
- * from other nodes use the original methods, so that a call is forwarded at most once.
+ * Lets clients call a service on any node by routing each call to the node that serves it, which may be this one. Calls from peers use the
+ * unwrapped methods, so a call is forwarded at most once.
  */
 export class Forwarding implements MetricsSource {
   readonly #context: ForwardingContext
@@ -54,21 +54,26 @@ export class Forwarding implements MetricsSource {
     }
   }
 
+  /** Returns the service with each method that declares a route wrapped for forwarding. */
   apply({ methods }: GrpcService): GrpcService {
     return { methods: methods.map(method => this.#placed(method)) }
   }
 
-  /** Ends the forwarded streams because this node stops. Clients open them again on other nodes. */
+  /** Ends the proxied streams during shutdown, so that clients reopen them on other nodes. */
   drain(): void {
     this.#context.piped.stop()
   }
 
   *measurements(): Iterable<Measurement> {
     const { kept, counts } = this.#context
-    yield counter('myelin.forwarding.calls', 'Calls sent on to the node that serves them', counts.sent)
-    yield counter('myelin.forwarding.repeated', 'Calls that needed a second node', counts.repeated)
-    yield gauge('myelin.forwarding.waiting', 'Calls that wait for a leader', counts.waiting)
-    yield gauge('myelin.forwarding.kept', 'Calls kept until they are answered', kept.bytes, {}, 'bytes')
+    yield counter('myelin.forwarding.calls', 'Calls forwarded to the node that serves them', counts.sent)
+    yield counter(
+      'myelin.forwarding.repeated',
+      'Calls retried after an earlier attempt failed',
+      counts.repeated
+    )
+    yield gauge('myelin.forwarding.waiting', 'Calls waiting for a leader', counts.waiting)
+    yield gauge('myelin.forwarding.kept', 'Bytes of requests buffered for retries', kept.bytes, {}, 'bytes')
   }
 
   #placed(method: GrpcMethod): GrpcMethod {

@@ -1,10 +1,10 @@
 import { SharedBytes } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 
-/** Memory that a message uses beyond its bytes. It is counted so that the number of empty messages is bounded, too. */
+/** Estimated overhead of each message, so that the number of empty messages is bounded too. */
 const MESSAGE_BYTES = 128
 
-/** Bounds the memory of calls that are kept on this node while other nodes serve them. */
+/** Bounds the memory of the requests that this node retains, in order to retry them, until another node has responded. */
 export class KeptBytes {
   readonly #shared: SharedBytes
 
@@ -16,14 +16,17 @@ export class KeptBytes {
     return this.#shared.usedBytes
   }
 
-  /** Returns the counted bytes, to be passed to `give`, or an error at the limit. If nothing is kept, a call of any size is accepted. */
+  /**
+   * Reserves memory for messages and returns the amount to `release` later, or AXONIQ-1900 if the buffer is full. An empty buffer accepts
+   * any size.
+   */
   take(caller: string, messages: readonly Buffer[]): number | ServerError {
     let bytes = messages.length * MESSAGE_BYTES
     for (const message of messages) bytes += message.length
     if (this.#shared.take(caller, bytes)) return bytes
     return new ServerError(
       'AXONIQ-1900',
-      `${this.bytes} bytes of calls wait for other nodes already; try again later`
+      `${this.bytes} bytes of requests are already waiting for other nodes; retry later`
     )
   }
 

@@ -14,12 +14,13 @@ import {
 } from './forwarding-errors.js'
 import type { NodeSearch } from './node-search.js'
 
-/** Larger calls use the connection for data, so that they do not delay messages. */
+/** Larger calls use the data lane, so that they do not delay small messages. */
 const SMALL_BYTES = 64 * 1024
 
 /**
- * A call with one answer. Its messages are kept until the answer arrives, so that they can go to the next leader if the last one has
- * certainly not executed them. If this node serves the call, its service gets this object in place of the client's call.
+ * A call with a single response. Its messages are retained until the response arrives, so that they can be sent to the next leader if the
+ * previous one is known not to have executed them. If the call is served locally, the service receives this object in place of the client's
+ * call.
  */
 export abstract class KeptCall<Call extends ServerCall> extends CallView<Call> {
   #remote: OutgoingCall | undefined
@@ -39,22 +40,22 @@ export abstract class KeptCall<Call extends ServerCall> extends CallView<Call> {
   }
 
   protected abstract readonly messages: readonly Buffer[]
-  /** Passes the whole call to the service of this node. */
+  /** Passes the complete call to the local service. */
   protected abstract serve(): void
   protected abstract answer(message: Buffer): void
 
-  /** Called when the outcome is unknown. True: the call may be sent again all the same. */
+  /** Called when the outcome is unknown. Returns whether the call can be retried anyway. */
   protected prepareRepeat(_unknown: unknown): boolean {
     return false
   }
 
-  /** The service of this node has refused or failed the call. */
+  /** Handles a rejection or failure from the local service. */
   fail(error: unknown): void {
     if (isUndone(error)) this.#refused(this.forwarding.places.node, error)
     else this.#repeatOrFinish(this.forwarding.places.node, error)
   }
 
-  /** Sends the call, which is complete, to the node that serves it now. */
+  /** Sends the complete call to the node that currently serves it. */
   protected deliver(): void {
     const { node } = this.search
     if (node === undefined) this.#lookAgain(undefined, noNode(this.context, this.search.place))
@@ -62,7 +63,7 @@ export abstract class KeptCall<Call extends ServerCall> extends CallView<Call> {
     else this.#send(node)
   }
 
-  /** Counts messages that are kept for another node. False: the limit is reached, and the call has failed. */
+  /** Charges messages to the retry buffer. If it is full, fails the call and returns false. */
   protected keep(messages: readonly Buffer[]): boolean {
     const taken = this.forwarding.kept.take(this.peer, messages)
     if (typeof taken === 'number') this.#keptBytes += taken
@@ -76,7 +77,7 @@ export abstract class KeptCall<Call extends ServerCall> extends CallView<Call> {
     this.call.fail(error)
   }
 
-  /** Call this when the call has ended, or its caller is gone. */
+  /** Releases the call's resources. Call it when the call has ended or was cancelled. */
   protected release(): void {
     this.#isOver = true
     this.#remote?.cancel()
@@ -128,7 +129,12 @@ export abstract class KeptCall<Call extends ServerCall> extends CallView<Call> {
   #answered(answer: Buffer | undefined): void {
     this.#remote = undefined
     if (answer === undefined) {
-      this.finish(new ServerError('AXONIQ-0001', `${this.path} ended without an answer on another node`))
+      this.finish(
+        new ServerError(
+          'AXONIQ-0001',
+          `${this.path} ended without a response on the node that it was forwarded to`
+        )
+      )
       return
     }
     this.release()
@@ -137,7 +143,7 @@ export abstract class KeptCall<Call extends ServerCall> extends CallView<Call> {
 
   #failed(node: string, error: ServerError, isCertain: boolean): void {
     this.#remote = undefined
-    // Calls that any node with a copy may serve change nothing, so they can be repeated.
+    // Calls that any replica can serve are read-only, so they are safe to retry.
     const isHarmless = isBroken(error) && this.search.place === 'store'
     if (isHarmless || isUndoneThere(error, isCertain)) this.#refused(node, error)
     else this.#repeatOrFinish(node, isBroken(error) ? outcomeUnknown(node, error) : error)
@@ -148,13 +154,13 @@ export abstract class KeptCall<Call extends ServerCall> extends CallView<Call> {
     else this.finish(error)
   }
 
-  /** The node has certainly not executed the call, so the next leader may. */
+  /** Handles a failure after which the call is known not to have been executed, so that the next leader can execute it. */
   #refused(node: string, error: unknown): void {
     if (hasWaited(error) && !this.search.isBeyond(node)) this.finish(error)
     else this.#lookAgain(node, error)
   }
 
-  /** Counts the whole call, unless its messages were counted as they came. */
+  /** Charges the whole call to the retry buffer, unless its messages were charged as they arrived. Returns false if it is full. */
   #isKept(): boolean {
     return this.#keptBytes > 0 || this.keep(this.messages)
   }
@@ -164,7 +170,7 @@ export abstract class KeptCall<Call extends ServerCall> extends CallView<Call> {
     const isLooking = this.search.lookAgain(refusedBy, () => {
       if (!this.#isOver) this.deliver()
     })
-    // If the connection to the leader broke, no new leader was found in time.
+    // The search timed out. If it started with a lost connection, report that no node is available.
     if (!isLooking) this.finish(isBroken(reason) ? noNode(this.context, this.search.place) : reason)
   }
 }

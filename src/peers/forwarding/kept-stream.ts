@@ -9,6 +9,7 @@ import type { ForwardingContext } from './forwarding.js'
 import { KeptCall } from './kept-call.js'
 import { NodeSearch } from './node-search.js'
 
+/** Wraps a client-streaming method so that its calls are routed to the serving node and retried where that is safe. */
 export function keptStream(
   method: StreamMethod,
   place: CallPlace,
@@ -23,8 +24,8 @@ interface KeptStreamOptions {
 }
 
 /**
- * A client stream. Its half-close commits, so another node gets the whole stream or nothing. If this node serves the call, its
- * service gets each message at once.
+ * A client stream whose half-close commits it, so a peer receives either the whole stream or nothing. If the call is served locally, the
+ * service receives each message immediately.
  */
 class KeptStream extends KeptCall<StreamCall> implements StreamCall, StreamListener {
   protected readonly messages: Buffer[] = []
@@ -32,7 +33,7 @@ class KeptStream extends KeptCall<StreamCall> implements StreamCall, StreamListe
   #isComplete = false
   #service: StreamListener | undefined
   readonly #repeatable: Repeatable | undefined
-  /** The error of the first attempt whose outcome is unknown. */
+  /** The error of the first attempt with an unknown outcome. */
   #unknown: unknown
 
   constructor(
@@ -103,7 +104,7 @@ class KeptStream extends KeptCall<StreamCall> implements StreamCall, StreamListe
     return true
   }
 
-  /** An error of a repeat, such as "no leader", would promise the client that nothing was stored. */
+  /** Reports the original unknown outcome, because a retry's error such as "no leader" would wrongly imply that nothing was stored. */
   protected override finish(error: unknown): void {
     super.finish(this.#unknown === undefined || this.#repeatable?.isVerdict(error) ? error : this.#unknown)
   }
@@ -115,7 +116,7 @@ class KeptStream extends KeptCall<StreamCall> implements StreamCall, StreamListe
       for (const message of this.messages) service.onMessage(message)
       if (!this.isOver) service.onHalfClose()
     } catch (error) {
-      // The service must release what it holds, as it does when it throws in a call that was not kept.
+      // Let the service release its resources, as it would after throwing in an unwrapped call.
       this.#service = undefined
       service.onCancel()
       throw error

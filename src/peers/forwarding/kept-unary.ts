@@ -3,12 +3,13 @@ import type { ForwardingContext } from './forwarding.js'
 import { KeptCall } from './kept-call.js'
 import { NodeSearch } from './node-search.js'
 
+/** Wraps a unary method so that its calls are routed to the serving node and retried where that is safe. */
 export function keptUnary(method: UnaryMethod, place: CallPlace, forwarding: ForwardingContext): UnaryMethod {
   return {
     ...method,
     handle(request, call) {
       const search = new NodeSearch(call.context, place, forwarding)
-      // This node answers from its own copy, so the call never has to go to another node.
+      // The local replica can respond, so the call never needs to be forwarded.
       if (place === 'store' && search.isHere) method.handle(request, call)
       else new KeptUnary(method, call, { request, search, forwarding }).begin()
     }

@@ -1,14 +1,14 @@
 import type { CallPlace } from '../../wire/grpc/index.js'
 import type { ForwardingContext } from './forwarding.js'
 
-/** Pause before a node that has refused is asked again, unless another node takes its place sooner. */
+/** Delay before retrying a node that rejected the call, unless the route changes sooner. */
 const RETRY_MS = 100
 
-/** Finds the node that serves a call, and after a refusal the next one, for at most `waitForLeaderMs`. */
+/** Resolves the node that serves a call, and resolves it again after each rejection, for at most `waitForLeaderMs`. */
 export class NodeSearch {
-  /** End of the search. Set when a node has refused the call, or none was found. */
+  /** The deadline for retries. Set the first time that a node rejects the call or none is found. */
   #untilMs: number | undefined
-  /** Looked up and not used yet: where several nodes may serve a call, each question names another one. */
+  /** A node that was resolved but not used yet. It is cached because each lookup advances the round-robin among replicas. */
   #next: string | undefined
 
   constructor(
@@ -17,7 +17,7 @@ export class NodeSearch {
     private readonly forwarding: ForwardingContext
   ) {}
 
-  /** Undefined: there is none at the moment. */
+  /** The node to try next, or undefined if there currently is none. */
   get node(): string | undefined {
     const next = this.#next ?? this.forwarding.places.nodeFor(this.context, this.place)
     this.#next = undefined
@@ -26,12 +26,12 @@ export class NodeSearch {
 
   get isHere(): boolean {
     const { node } = this
-    // Who leads may change before the call goes there.
+    // The leader is not cached, because it may change before the call is sent.
     if (this.place === 'store') this.#next = node
     return node === this.forwarding.places.node
   }
 
-  /** True if another node than `node` serves the call by now. */
+  /** Returns whether the call now resolves to a node other than `node`. */
   isBeyond(node: string): boolean {
     const next = this.node
     const isBeyond = next !== undefined && next !== node
@@ -39,7 +39,7 @@ export class NodeSearch {
     return isBeyond
   }
 
-  /** Runs `look` when another node may serve the call, or it is time to ask the same one again. False: the time is over. */
+  /** Runs `retry` once the route may have changed or the retry delay has passed. Returns false if the deadline has expired. */
   lookAgain(refusedBy: string | undefined, look: () => void): boolean {
     const { clock, counts, waitForLeaderMs } = this.forwarding
     const nowMs = clock.monotonicMs()

@@ -8,11 +8,11 @@ export interface PipeEnds {
   failed(error: ServerError, isCertain: boolean): void
 }
 
-/** Forwards a stream to another node. If the caller or that node reads slowly, the other side is paused. */
+/** Proxies a stream to another node, propagating backpressure in both directions. */
 export class Pipe implements StreamListener {
   readonly #remote: OutgoingCall
   readonly #call: StreamCall
-  /** The other node has sent at least one message. */
+  /** Whether the peer has sent at least one response. */
   hasAnswered = false
 
   constructor({ call, open, failed }: PipeEnds) {

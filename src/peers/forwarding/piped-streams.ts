@@ -1,12 +1,12 @@
-/** Streams that other nodes serve for clients of this node. No service of this node would end them when it stops. */
+/** Tracks the streams that this node proxies to peers. They have no local service that would end them during shutdown. */
 export class PipedStreams {
   readonly #ends = new Set<() => void>()
   #isStopping = false
 
-  /** `end` runs when this node stops, unless the returned function was called before. */
+  /** Registers `end` to run on shutdown. Returns a function that unregisters it. */
   add(end: () => void): () => void {
     this.#ends.add(end)
-    // In a later turn, because the stream is still being opened.
+    // Deferred, because the stream is still being opened.
     if (this.#isStopping) setImmediate(() => this.#endAll())
     return () => this.#ends.delete(end)
   }

@@ -6,16 +6,16 @@ interface Watched {
   readonly lost: () => void
 }
 
-/** Longest single wait, so that the loop ends soon after the last stream has ended. */
+/** Maximum duration of one wait, so that the loop exits soon after the last stream has ended. */
 const LOOK_MS = 10_000
 
-/** Tells streams when another node should serve them. All streams of a context share one wait. */
+/** Notifies streams when their route moves to another node. All streams of a context share one wait loop. */
 export class PlaceWatch {
   readonly #watched = new Map<string, Set<Watched>>()
 
   constructor(private readonly places: ContextPlaces) {}
 
-  /** `lost` runs once, unless the returned function was called before. */
+  /** Runs `onMoved` once when `node` no longer serves the route. Returns a function that cancels the watch. */
   watch(context: string, { place, node, lost }: Watched): () => void {
     const entry = { place, node, lost }
     const known = this.#watched.get(context)

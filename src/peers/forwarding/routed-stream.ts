@@ -6,6 +6,7 @@ import { isBroken, isUndoneThere, noNode, streamLost, streamMoved } from './forw
 import { NodeSearch } from './node-search.js'
 import { Pipe } from './pipe.js'
 
+/** Wraps a server-streaming or bidirectional method so that its calls are served locally or proxied to the serving node. */
 export function routedStream(
   method: StreamMethod,
   place: CallPlace,
@@ -26,12 +27,12 @@ interface RoutedStreamOptions {
   readonly forwarding: ForwardingContext
 }
 
-/** A stream of answers. Its first message decides which node serves it; that may be this one. */
+/** A call with a stream of responses. Its first message determines which node serves it, possibly this one. */
 class RoutedStream implements StreamListener {
   readonly #search: NodeSearch
   readonly #forwarding: ForwardingContext
   #target: StreamListener | undefined
-  /** Messages that arrived before a node served the stream. A server stream keeps its request, to repeat it on another node. */
+  /** Messages received before a node was chosen. A server stream retains its request so that it can be retried on another node. */
   #early: Buffer[] = []
   #isSearching = false
   #isHalfClosed = false
@@ -84,7 +85,7 @@ class RoutedStream implements StreamListener {
 
   #open(node: string): void {
     const isHere = node === this.#forwarding.places.node
-    // Only bidirectional and endless streams are watched; the others end soon by themselves.
+    // Only bidirectional and unbounded streams need watching; the others finish soon on their own.
     const call = this.method.kind === 'bidiStream' || this.method.isEndless ? this.#watched(node) : this.call
     const target = isHere ? this.method.open(call) : this.#pipe(node, call)
     this.#target = target
@@ -118,7 +119,7 @@ class RoutedStream implements StreamListener {
     this.#target = undefined
     this.#stopWatching?.()
     this.#isSearching = true
-    // Messages that still arrive are kept. The flow-control window of the stream bounds them.
+    // Messages that still arrive are buffered, bounded by the stream's flow-control window.
     this.call.pause()
     const isLooking = this.#search.lookAgain(refusedBy, () => {
       if (!this.#isOver) this.#guarded(() => this.#route())
@@ -126,7 +127,7 @@ class RoutedStream implements StreamListener {
     if (!isLooking) this.call.fail(reason)
   }
 
-  /** Fails the call if the service throws. These tasks run later than the caller's own call, so no other code would catch the error. */
+  /** Fails the call if the service throws. These tasks run asynchronously, so nothing else would catch the error. */
   #guarded(task: () => void): void {
     try {
       task()
@@ -137,8 +138,9 @@ class RoutedStream implements StreamListener {
   }
 
   /**
-   * Ends the stream when another node should serve it, so that the caller opens it again. This happens when the stream reads from the
-   * leader and the leader changes, when the copy of this node stops following, or when this node stops and only forwards the stream.
+   * Returns a view of the call that ends when the stream should move to another node, so that the client reopens it. That happens when the
+   * stream reads from the leader and the leader changes, when the local replica stops following, or when this node shuts down while
+   * proxying the stream.
    */
   #watched(node: string): StreamCall {
     const { watch, piped, places } = this.#forwarding

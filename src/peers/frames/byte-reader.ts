@@ -1,6 +1,6 @@
 import { MalformedFrameError } from './malformed-frame-error.js'
 
-/** Reads a part of a frame; every read is checked against the part's end. */
+/** Reads values from a range of a frame. Every read is bounds-checked and throws `MalformedFrameError` on invalid input. */
 export class ByteReader {
   #at: number
 
@@ -21,12 +21,12 @@ export class ByteReader {
   }
 
   u8(): number {
-    if (this.#at >= this.end) this.fail('it ends too early')
+    if (this.#at >= this.end) this.fail('unexpected end of frame')
     return this.buffer[this.#at++] as number
   }
 
   u32(): number {
-    if (this.remaining < 4) this.fail('it ends too early')
+    if (this.remaining < 4) this.fail('unexpected end of frame')
     const value = this.buffer.readUInt32BE(this.#at)
     this.#at += 4
     return value
@@ -40,22 +40,22 @@ export class ByteReader {
       value += (byte & 0x7f) * unit
       if (byte < 0x80) break
       unit *= 128
-      if (unit > Number.MAX_SAFE_INTEGER) this.fail('a number is too long')
+      if (unit > Number.MAX_SAFE_INTEGER) this.fail('varint is too long')
     }
-    if (!Number.isSafeInteger(value)) this.fail('a number is beyond the safe integers')
+    if (!Number.isSafeInteger(value)) this.fail('varint exceeds the safe integer range')
     return value
   }
 
-  /** A number within bounds. */
+  /** Reads a varint that must be between `min` and `max`, inclusive. `what` names the value in the error. */
   integer(min: number, max: number, what: string): number {
     const value = this.varint()
-    if (value < min || value > max) this.fail(`${value} is no ${what}`)
+    if (value < min || value > max) this.fail(`invalid ${what}: ${value}`)
     return value
   }
 
-  /** A view, not a copy. */
+  /** Returns the next `length` bytes as a view, without copying. */
   bytes(length: number): Buffer {
-    if (length > this.remaining) this.fail(`${length} bytes are announced and ${this.remaining} are there`)
+    if (length > this.remaining) this.fail(`expected ${length} bytes but only ${this.remaining} remain`)
     const start = this.#at
     this.#at += length
     return this.buffer.subarray(start, this.#at)
@@ -65,15 +65,15 @@ export class ByteReader {
     return this.bytes(this.integer(0, lengthMax, `length of ${what}`)).toString('utf8')
   }
 
-  /** A reader for the next `length` bytes, which this reader skips. */
+  /** Returns a reader for the next `length` bytes and advances this reader past them. */
   part(length: number): ByteReader {
-    if (length > this.remaining) this.fail(`${length} bytes are announced and ${this.remaining} are there`)
+    if (length > this.remaining) this.fail(`expected ${length} bytes but only ${this.remaining} remain`)
     const start = this.#at
     this.#at += length
     return new ByteReader(this.buffer, start, this.#at)
   }
 
-  /** A second reader that begins at the current position. */
+  /** Returns an independent reader that starts at the current position. */
   again(): ByteReader {
     return new ByteReader(this.buffer, this.#at, this.end)
   }

@@ -1,16 +1,16 @@
 const VARINT_BYTES_MAX = 8
-/** A writer with `gathers` does not copy pieces of at least this size. */
+/** With `gathers`, buffers of at least this size are referenced instead of copied. */
 const GATHER_BYTES_MIN = 64 * 1024
 
-/** Appends numbers and bytes to one buffer, which grows when the estimate of its size was too small. */
+/** Appends numbers and bytes to a buffer, which grows if the initial capacity turns out to be too small. */
 export class ByteWriter {
   #bytes: Buffer
   #length = 0
-  /** Offset in `bytes` of the first byte that is not in `parts` yet. */
+  /** Offset in `#bytes` of the first byte that has not been added to `#buffers` yet. */
   #partStart = 0
   readonly #parts: Buffer[] | undefined
 
-  /** `gathers`: large pieces are not copied; get the result from `finishParts`. */
+  /** With `gathers`, large buffers are not copied, and the result must be obtained from `finishBuffers`. */
   constructor(capacity: number, { gathers = false } = {}) {
     this.#bytes = Buffer.allocUnsafe(capacity)
     this.#parts = gathers ? [] : undefined
@@ -20,7 +20,7 @@ export class ByteWriter {
     return this.#length
   }
 
-  /** Bytes that can be written before the buffer grows. */
+  /** Number of bytes that can be written before the buffer has to grow. */
   get room(): number {
     return this.#bytes.length - this.#length
   }
@@ -35,9 +35,10 @@ export class ByteWriter {
     this.#length = this.#bytes.writeUInt32BE(value, this.#length)
   }
 
-  /** A safe integer that is not negative, seven bits a byte, the lowest first. */
+  /** Writes a non-negative safe integer as a base 128 varint, least significant group first. */
   varint(value: number): void {
-    if (!Number.isSafeInteger(value) || value < 0) throw new RangeError(`${value} cannot be sent`)
+    if (!Number.isSafeInteger(value) || value < 0)
+      throw new RangeError(`${value} cannot be encoded as a varint`)
     this.#reserve(VARINT_BYTES_MAX)
     const bytes = this.#bytes
     let at = this.#length
@@ -71,7 +72,7 @@ export class ByteWriter {
     this.#length += this.#bytes.write(value, this.#length)
   }
 
-  /** Reserves bytes for a number that is only known later, and returns their offset. */
+  /** Reserves space for a value that is not known yet, and returns its offset. */
   skip(count: number): number {
     this.#reserve(count)
     const at = this.#length
@@ -83,12 +84,12 @@ export class ByteWriter {
     this.#bytes.writeUInt32BE(value, at)
   }
 
-  /** A view of the bytes from `start` on. Later writes go behind it. */
+  /** Returns a view of the bytes written from `start` onward. Later writes do not affect it. */
   view(start: number): Buffer {
     return this.#bytes.subarray(start, this.#length)
   }
 
-  /** A view of all written bytes. */
+  /** Returns a view of all written bytes. */
   finish(): Buffer {
     return this.#bytes.subarray(0, this.#length)
   }

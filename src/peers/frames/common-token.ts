@@ -2,15 +2,15 @@ import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { Hello } from './greeting.js'
 
 /**
- * Nodes prove to each other that they have the common token, without sending it. Each side signs the greeting of this connection, so
- * that a recorded greeting is useless. With TLS, an attacker between two nodes can't relay a greeting either. Without TLS, such an
- * attacker can relay the greeting, and then send frames in the name of both nodes.
+ * The handshake data that nodes authenticate with an HMAC to prove that they know the internal token without sending it. The data is unique
+ * to the connection, which prevents replay. With TLS, channel binding also prevents relaying; without TLS, a man in the middle can relay
+ * the handshake and then impersonate either node.
  */
 export interface Greeted {
   readonly hello: Hello
-  /** Random value that the listener has chosen for this connection. */
+  /** The nonce that the listener chose for this connection. */
   readonly challenge: string
-  /** Channel binding of the TLS connection, equal at both ends (RFC 9266); empty without TLS. */
+  /** The TLS channel binding, identical at both ends (RFC 9266). Empty without TLS. */
   readonly binding: string
 }
 
@@ -22,7 +22,7 @@ export function newNonce(): string {
   return randomBytes(NONCE_BYTES).toString('hex')
 }
 
-/** In hex. */
+/** Computes one side's proof of `token`: the hex-encoded HMAC-SHA256 of the transcript. The input is part of the wire format. */
 export function proofOf(token: string, side: Side, { hello, challenge, binding }: Greeted): string {
   const { lane, node, incarnation, target, targetIncarnation, header, nonce, address, cluster } = hello
   const said = [
@@ -43,7 +43,7 @@ export function proofOf(token: string, side: Side, { hello, challenge, binding }
   return createHmac('sha256', token).update(JSON.stringify(said)).digest('hex')
 }
 
-/** The token with which one of these proofs was made; undefined: none. */
+/** Returns the first of `tokens` that matches one of `proofs`, or undefined if none does. */
 export function provenToken(
   tokens: readonly string[],
   proofs: readonly string[],

@@ -2,21 +2,21 @@ import { FRAME_BYTES_MAX } from './frame.js'
 import { MalformedFrameError } from './malformed-frame-error.js'
 
 const LENGTH_BYTES = 4
-/** Bytes that a frame may have around a piece of a state transfer. */
+/** Allowance for the framing around a maximum-size state transfer chunk. */
 const OVERHEAD_BYTES = 1024
 
-/** Splits the bytes of a connection into frames. Each frame has its length before it, in four bytes. */
+/** Splits a connection's byte stream into frames, each of which has a four-byte length prefix. */
 export class FrameReader {
   #length = 0
   #lengthBytes = 0
-  /** A frame that is not complete yet. */
+  /** Buffer for a partially received frame. */
   #partial: Buffer | undefined
   #filled = 0
 
-  /** `onFrame` gets the start and the end of each frame. */
+  /** `onFrame` receives each frame as the range [`start`, `end`) of `bytes`. */
   constructor(private readonly onFrame: (bytes: Buffer, start: number, end: number) => void) {}
 
-  /** A frame that is complete in `bytes` is not copied. Throws MalformedFrameError. */
+  /** Consumes input. A frame that lies entirely within `bytes` is not copied. Throws `MalformedFrameError`. */
   read(bytes: Buffer): void {
     let at = 0
     while (at < bytes.length) {
@@ -37,7 +37,7 @@ export class FrameReader {
         at += length
         this.onFrame(bytes, at - length, at)
       } else {
-        // Not zeroed and not from a pool: memory that is not written to yet costs nothing.
+        // Neither zero-filled nor pooled, so pages cost no memory until they are written.
         this.#partial = Buffer.allocUnsafeSlow(length)
         this.#filled = 0
       }
@@ -50,25 +50,25 @@ export class FrameReader {
     this.#lengthBytes = 0
     if (isTls(length))
       throw new MalformedFrameError(
-        'the other side speaks TLS, and this one does not. Set axoniq.axonserver.ssl.enabled on all nodes alike',
+        'the peer uses TLS but this node does not. Set axoniq.axonserver.ssl.enabled to the same value on all nodes',
         0
       )
     if (length > FRAME_BYTES_MAX + OVERHEAD_BYTES)
       throw new MalformedFrameError(
-        `a frame of ${length} bytes is too long: the sender is no node of a cluster`,
+        `a frame of ${length} bytes is too long; the sender is not a cluster node`,
         0
       )
     return length
   }
 }
 
-/** A TLS handshake or alert begins with its type, and 3 for the version (RFC 8446 §5.1). No frame is that long. */
+/** Detects a TLS handshake or alert record by its content type and major version 3 (RFC 8446 §5.1). No valid frame is that long. */
 function isTls(length: number): boolean {
   const start = Math.floor(length / 0x10000)
   return start === 0x1603 || start === 0x1503
 }
 
-/** The four bytes before a frame. */
+/** Encodes the four-byte length prefix of a frame. */
 export function lengthOf(frame: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(LENGTH_BYTES)
   bytes.writeUInt32BE(frame.length)

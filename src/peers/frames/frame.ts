@@ -2,11 +2,12 @@ import { ByteReader } from './byte-reader.js'
 import { ByteWriter } from './byte-writer.js'
 
 /**
- * A frame is a version, a kind and a body. Versions with the same upper four bits are compatible: a later version only adds fields
- * at the end, and an earlier one ignores them. Never change these numbers: they are part of the protocol.
+ * The protocol version. A frame consists of a version, a kind and a body. Versions with the same upper four bits are compatible: a newer
+ * version only appends fields, which an older one ignores.
  */
 export const FRAME_VERSION = 0x10
 
+/** The kinds of frame. These numbers are part of the wire format and must never change. */
 export const FrameKind = {
   hello: 1,
   welcome: 2,
@@ -31,6 +32,7 @@ export const FrameKind = {
 export const FRAME_BYTES_MAX = 1024 * 1024
 export const U32_MAX = 0xffffffff
 
+/** Returns a writer for a new frame, with the version and kind already written. `capacity` is the expected size of the body. */
 export function beginFrame(kind: number, capacity: number): ByteWriter {
   const writer = new ByteWriter(capacity + 2)
   writer.u8(FRAME_VERSION)
@@ -38,18 +40,20 @@ export function beginFrame(kind: number, capacity: number): ByteWriter {
   return writer
 }
 
+/** A frame whose version and kind have been read. */
 export interface OpenedFrame {
   readonly kind: number
   readonly body: ByteReader
   /** The buffer that contains the frame. */
   readonly bytes: Buffer
-  /** Bytes of the whole frame. */
+  /** Size of the whole frame in bytes. */
   readonly length: number
 }
 
+/** Reads the version and kind of the frame in [`start`, `end`). Throws `MalformedFrameError` if the version is incompatible. */
 export function openFrame(bytes: Buffer, start = 0, end = bytes.length): OpenedFrame {
   const body = new ByteReader(bytes, start, end)
   const version = body.u8()
-  if (version >> 4 !== FRAME_VERSION >> 4) body.fail(`version ${version} is not supported here`)
+  if (version >> 4 !== FRAME_VERSION >> 4) body.fail(`protocol version ${version} is not supported`)
   return { kind: body.u8(), body, bytes, length: end - start }
 }

@@ -2,38 +2,42 @@ import type { PeerAddress } from '../node-calls.js'
 import type { ByteReader } from './byte-reader.js'
 import { beginFrame, FrameKind, U32_MAX } from './frame.js'
 
+/** The purpose of a peer connection: Raft control messages, Raft appends, a state transfer, small calls or bulk calls. */
 export const Lane = { control: 1, bulk: 2, snapshot: 3, messages: 4, data: 5 } as const
 export type Lane = (typeof Lane)[keyof typeof Lane]
 
-/** The first frame of a connection, sent by the node that opens it. */
+/** The first frame of the handshake, sent by the node that opens the connection. */
 export interface Hello {
   readonly lane: Lane
   readonly node: string
-  /** Random number of the caller's process, which reveals a restart; never 0. */
+  /** A random, non-zero number that identifies the caller's process, so that peers can detect a restart. */
   readonly incarnation: number
-  /** Name of the called node. Empty: any node that answers at this address. */
+  /** Name of the node being called, or empty for whichever node listens at the address. */
   readonly target: string
-  /** Incarnation of the called node. 0: any. */
+  /** The expected incarnation of the node being called, or 0 for any. */
   readonly targetIncarnation: number
-  /** Where the caller listens for other nodes. */
+  /** The address at which the caller accepts peer connections. */
   readonly address: PeerAddress
-  /** Undefined: the caller belongs to no cluster yet. */
+  /** The caller's cluster, or undefined if it has not joined one yet. */
   readonly cluster?: string | undefined
-  /** On the snapshot lane: describes the transfer. */
+  /** Describes the state transfer, on the snapshot lane. */
   readonly header: Buffer
-  /** Random value from a caller that has the common token; see common-token.ts. */
+  /** The caller's nonce, present if it has an internal token. See `HandshakeTranscript`. */
   readonly nonce?: string | undefined
 }
 
-/** The answer to a hello that was meant for this node. */
+/** The listener's reply when it accepts a `Hello`. */
 export interface Welcome {
   readonly node: string
   readonly incarnation: number
-  /** Proves that the listener has the common token, too. */
+  /** Proves that the listener also knows the internal token. */
   readonly proof?: string | undefined
 }
 
-/** The node or members that were addressed are not here. No members: another node, or another incarnation, has answered. */
+/**
+ * Reports that the addressed group members are not on this node. If `members` is empty, the caller reached a different node or incarnation
+ * than it asked for.
+ */
 export interface Gone {
   readonly node: string
   readonly incarnation: number
@@ -56,7 +60,7 @@ const MEMBERS_MAX = 4096
 export function encodeHello(hello: Hello): Buffer {
   if (hello.header.length > HEADER_BYTES_MAX)
     throw new RangeError(
-      `the header of a stream has ${hello.header.length} bytes, more than ${HEADER_BYTES_MAX}`
+      `the stream header of ${hello.header.length} bytes exceeds the maximum of ${HEADER_BYTES_MAX}`
     )
   const writer = beginFrame(FrameKind.hello, 256 + hello.header.length)
   writer.varint(hello.lane)
@@ -84,7 +88,7 @@ export function decodeHello(body: ByteReader): Hello {
   const host = body.text(NAME_BYTES_MAX, 'a host')
   const port = body.integer(0, PORT_MAX, 'port')
   const cluster = body.text(NAME_BYTES_MAX, 'a cluster') || undefined
-  if (node === '') body.fail('a node without a name')
+  if (node === '') body.fail('the node name is empty')
   return {
     lane,
     node,
@@ -112,7 +116,7 @@ export function decodeWelcome(body: ByteReader): Welcome {
   return { node, incarnation, proof: body.text(NONCE_BYTES_MAX, 'a proof') || undefined }
 }
 
-/** The listener asks the caller to prove that it has the common token. */
+/** Encodes the listener's request that the caller prove its knowledge of the internal token. */
 export function encodeChallenge(nonce: string): Buffer {
   const writer = beginFrame(FrameKind.challenge, 64)
   writer.text(nonce)
@@ -123,7 +127,7 @@ export function decodeChallenge(body: ByteReader): string {
   return body.text(NONCE_BYTES_MAX, 'a nonce')
 }
 
-/** One proof for each token of the caller. While the token is being changed, there are two. */
+/** Encodes one proof for each of the caller's tokens. There are two during token rotation. */
 export function encodeProofs(proofs: readonly string[]): Buffer {
   const writer = beginFrame(FrameKind.proof, 160)
   writer.varint(proofs.length)
@@ -159,19 +163,19 @@ export function decodeGone(body: ByteReader): Gone {
   return { node, incarnation, members }
 }
 
-/** A piece of a stream on the snapshot lane. It fills the rest of the frame. */
+/** Encodes a chunk of a stream on the snapshot lane. The chunk fills the rest of the frame. */
 export function encodePiece(piece: Buffer): Buffer {
   const writer = beginFrame(FrameKind.piece, piece.length)
   writer.bytes(piece)
   return writer.finish()
 }
 
-/** Follows the last piece of a stream. A connection that closes without this frame has broken. */
+/** Encodes the frame that follows the last chunk of a stream. A connection that closes without it was interrupted. */
 export function encodeEnd(): Buffer {
   return beginFrame(FrameKind.end, 0).finish()
 }
 
-/** The node that has opened a connection pings regularly, to check that the other side is alive. */
+/** Encodes a keepalive ping, which the node that opened the connection sends periodically. */
 export function encodePing(): Buffer {
   return beginFrame(FrameKind.ping, 0).finish()
 }
@@ -180,7 +184,7 @@ export function encodePong(): Buffer {
   return beginFrame(FrameKind.pong, 0).finish()
 }
 
-/** Tells the other side why the connection is ended. */
+/** Encodes the frame that tells the peer why its connection is being closed. */
 export function encodeRefusal(reason: string): Buffer {
   const writer = beginFrame(FrameKind.refusal, REASON_BYTES_MAX + 4)
   writer.text(reason.slice(0, REASON_BYTES_MAX / 4))

@@ -1,12 +1,12 @@
-/** Bytes from another node that are no valid frame. Only their connection has to end; the process goes on. */
+/** Thrown when bytes from a peer are not a valid frame. It is fatal only to that connection. */
 export class MalformedFrameError extends Error {
   override readonly name = 'MalformedFrameError'
 
   constructor(
     reason: string,
-    /** Offset in the buffer of the frame. */
+    /** Byte offset in the buffer that holds the frame. */
     readonly offset: number
   ) {
-    super(`A frame of another node is malformed at byte ${offset}: ${reason}`)
+    super(`A frame from a peer is malformed at byte ${offset}: ${reason}`)
   }
 }

@@ -2,62 +2,66 @@ import { type Services, type Settings, token } from '../../kernel/index.js'
 import type { ServerError } from '../server-error.js'
 import type { Operation } from './operation.js'
 
-/** What identifies a caller. */
+/** The credentials that a caller presented. */
 export interface Credentials {
-  /** Header `AxonIQ-Access-Token`. */
+  /** Value of the `AxonIQ-Access-Token` header. */
   readonly token?: string | undefined
-  /** The whole header `Authorization`, such as `Bearer abc`. */
+  /** Full value of the `Authorization` header, such as `Bearer abc`. */
   readonly authorization?: string | undefined
-  /** Name from the client certificate, which was verified. */
+  /** Name in the verified client certificate. */
   readonly certificate?: string | undefined
-  /** Address of the caller. */
+  /** Network address of the caller. */
   readonly from: string
 }
 
-/** A caller that was identified, for example an application or a user. */
+/** An authenticated caller, such as an application or a user. */
 export interface Identity {
-  /** Made of kind and name, so it is equal for the same caller. */
+  /** Stable identifier, derived from the caller's kind and name. */
   readonly id: string
   readonly name: string
-  /** Hash of the token or password that the caller used. When the token or password changes, this identity loses its rights. */
+  /** Hash of the token or password that the caller presented. Changing that token or password invalidates this identity. */
   readonly shown?: string | undefined
-  /** `ROLE@context`, for a caller that other nodes cannot look up. A forwarded call carries `id`, `name` and these. */
+  /** Roles as `ROLE@context`, for a caller that other nodes cannot look up. A forwarded call carries `id`, `name` and `roles`. */
   readonly roles?: readonly string[] | undefined
 }
 
+/** A long-running call that must be terminated if the caller's authorization is revoked. */
 export interface HeldCall {
   readonly identity: Identity
   readonly operation: Operation
-  /** Undefined: the call uses several contexts. */
+  /** The context of the call, or undefined if the call spans several contexts. */
   readonly context: string | undefined
-  /** Ends the call, because the caller has lost the right to it. */
+  /** Terminates the call because the caller is no longer authorized. */
   refuse(error: ServerError): void
 }
 
-/** Decides which caller may do what. A plugin may provide its own, in place of the server's plugin `access-control`. */
+/** Authenticates and authorizes callers. A plugin can provide its own implementation to replace the built-in `access-control`. */
 export interface AccessGate {
-  /** False: access control is off, and callers need no credentials. */
+  /** Whether access control is enabled. If it is not, callers need no credentials. */
   readonly isClosed: boolean
-  /** Throws AXONIQ-1000 without credentials, AXONIQ-1001 if they are unknown. With a promise, the call waits for it. */
+  /**
+   * Authenticates a caller. Throws AXONIQ-1000 if credentials are missing and AXONIQ-1001 if they are invalid. If the result is a promise,
+   * the call is suspended until it settles.
+   */
   identify(credentials: Credentials): Identity | Promise<Identity>
-  /** Identifies a user by name and password. Asynchronous, because hashing a password is slow. */
+  /** Authenticates a user by name and password. Asynchronous because password hashing is slow. */
   login(name: string, password: string, from: string): Promise<Identity>
-  /** Also false if the identity is no longer valid. Context undefined: true if one context allows it. */
+  /** Returns whether the identity is still valid and may perform the operation in `context`, or in any context if that is undefined. */
   may(identity: Identity, operation: Operation, context: string | undefined): boolean
-  /** Like `may`, but throws AXONIQ-1001 instead of returning false. The message names the roles that would be enough. */
+  /** Like `may`, but throws AXONIQ-1001 instead of returning false. The error message lists the roles that would grant access. */
   check(identity: Identity, operation: Operation, context: string | undefined): void
-  /** The roles of a caller as `ROLE@context`, only to show them. Without this method, those of the identity are shown. */
+  /** Returns the caller's roles as `ROLE@context`, for display only. If this method is not implemented, `identity.roles` is shown. */
   rolesOf?(identity: Identity): readonly string[]
-  /** Ends a long call when its caller loses the right to it. Call the returned function when the call is over. */
+  /** Watches a long-running call and terminates it if its authorization is revoked. Call the returned function when the call ends. */
   hold(call: HeldCall): () => void
 }
 
 export const AccessGate = token<AccessGate>('wire/AccessGate@1')
 
 export const MISSING_GATE =
-  'axoniq.axonserver.accesscontrol.enabled is true, and no plugin provides access control: add access-control to myelin.plugins'
+  'axoniq.axonserver.accesscontrol.enabled is true, but no plugin provides access control. Add access-control to myelin.plugins'
 
-/** The gate if access control is on, else undefined. Throws if the settings turn it on and no plugin provides it. */
+/** Returns the access gate, or undefined if access control is disabled. Throws if it is enabled but no plugin provides a gate. */
 export function closedGate(services: Services, settings: Settings): AccessGate | undefined {
   const gate = services.find(AccessGate)
   if (gate?.isClosed === true) return gate

@@ -2,7 +2,7 @@ import { ServerError } from '../server-error.js'
 import type { AccessGate, Identity } from './access-gate.js'
 import type { Operation } from './operation.js'
 
-/** The rights of a caller in the contexts that the messages of its call name. */
+/** The permissions of the caller of one call. Services use it to authorize each context that a request names. */
 export class CallRights {
   constructor(
     private readonly gate: Pick<AccessGate, 'may' | 'check' | 'hold' | 'rolesOf'>,
@@ -10,32 +10,32 @@ export class CallRights {
     private readonly operation: Operation
   ) {}
 
-  /** False for a stranger, and for everybody while access control is off. It says nothing about what the caller may do. */
+  /** Whether the caller is authenticated; always false when access control is disabled. Implies nothing about permissions. */
   get isIdentified(): boolean {
     return this.identity !== ANONYMOUS
   }
 
-  /** `ROLE@context`, only to show them: `may` and `check` decide. */
+  /** The caller's roles as `ROLE@context`, for display only. Use `may` or `check` to authorize. */
   get roles(): readonly string[] {
     return this.gate.rolesOf?.(this.identity) ?? this.identity.roles ?? []
   }
 
-  /** Whether the caller may do the operation of its call, or another one, in this context; undefined: in any one. */
+  /** Returns whether the caller may perform `operation` (by default, that of the call) in `context`, or in any context if undefined. */
   may(context: string | undefined, operation = this.operation): boolean {
     return this.gate.may(this.identity, operation, context)
   }
 
-  /** Throws AXONIQ-1001 if the caller lacks the right in this context; undefined: in every context. */
+  /** Throws AXONIQ-1001 unless the caller may perform the call's operation in `context`, or in any context if undefined. */
   check(context: string | undefined): void {
     this.gate.check(this.identity, this.operation, context)
   }
 
-  /** Whether a list shows the context to this caller. */
+  /** Returns whether listings should show the context to this caller. */
   sees(context: string): boolean {
     return this.gate.may(this.identity, 'AUTHENTICATED', context)
   }
 
-  /** Calls `refuse` when the caller loses the right in this context. Call the returned function when the call is over. */
+  /** Calls `refuse` if the caller's authorization for `context` is revoked. Call the returned function when the call ends. */
   hold(context: string | undefined, refuse: (error: ServerError) => void): () => void {
     return this.gate.hold({ identity: this.identity, operation: this.operation, context, refuse })
   }
@@ -44,19 +44,19 @@ export class CallRights {
 const ANONYMOUS: Identity = { id: 'anonymous', name: '<anonymous>' }
 const holdNothing = () => () => {}
 
-/** The rights of every caller while access control is off. */
+/** The rights of every caller when access control is disabled. */
 export const ALL_RIGHTS = new CallRights(
   { may: () => true, check: () => {}, hold: holdNothing },
   ANONYMOUS,
   'OPEN'
 )
 
-/** The rights of a caller who is not identified while access control is on. */
+/** The rights of an unauthenticated caller when access control is enabled. */
 export const NO_RIGHTS = new CallRights(
   {
     may: () => false,
     check: () => {
-      throw new ServerError('AXONIQ-1001', 'The caller is not identified, so it has no rights in any context')
+      throw new ServerError('AXONIQ-1001', 'The caller is not authenticated and has no rights in any context')
     },
     hold: holdNothing
   },
@@ -64,13 +64,14 @@ export const NO_RIGHTS = new CallRights(
   'OPEN'
 )
 
-/** The rights of a caller who is not identified. `gate` is undefined while access control is off. */
+/** Returns the rights of an unauthenticated caller. Pass undefined for `gate` if access control is disabled. */
 export function anonymousRights(gate: AccessGate | undefined): CallRights {
   return gate === undefined ? ALL_RIGHTS : NO_RIGHTS
 }
 
+/** The operation and context for which the forwarding node authorized a call. */
 export interface CheckedCall {
   readonly operation: Operation
-  /** Context of the call. Undefined: its messages name the contexts, and the service checks each. */
+  /** The context of the call, or undefined if the request names its contexts and the service authorizes each one. */
   readonly context: string | undefined
 }

@@ -2,15 +2,16 @@ import { ServerError } from '../server-error.js'
 import type { AccessGate, Identity } from './access-gate.js'
 import { ALL_RIGHTS, CallRights, type CheckedCall, NO_RIGHTS } from './call-rights.js'
 
-/** Nodes of every version close a connection on which the caller of a call is longer. */
+/** Maximum size of an encoded caller. Nodes of every version close the connection if a call exceeds it. */
 export const CALLER_BYTES_MAX = 4096
 
 const NOBODY = textOf(NO_RIGHTS.identity)
 const encoded = new WeakMap<Identity, string>()
 
 /**
- * The caller as it travels with a forwarded call: its `Identity` as JSON, without secrets. Empty while access control is off. If its
- * roles do not fit, it keeps only those for the context of the call, so it may do less than on its own node, never more.
+ * Encodes the caller for a forwarded call: its `Identity` as JSON, without secrets, or an empty string if access control is disabled. If
+ * the roles exceed `CALLER_BYTES_MAX`, only those for the call's context are included, so forwarding can reduce a caller's rights but never
+ * extend them.
  */
 export function encodeCaller({
   rights,
@@ -34,8 +35,8 @@ export function encodeCaller({
 }
 
 /**
- * The rights of a call that another node has admitted and forwarded. `gate` is this node's, also if its access control is off. A call
- * without a caller, as version 0.2.0 sends it, may do only what that node has checked.
+ * Returns the rights for a call that another node authorized and forwarded. Pass this node's `gate` even if access control is disabled
+ * here. A call without a caller, as sent by version 0.2.0, is limited to what the forwarding node authorized.
  */
 export function forwardedRights(
   caller: string | undefined,
@@ -57,7 +58,7 @@ function onlyChecked(identity: Identity, checked: CheckedCall): CallRights {
     if (may(identity, operation, context)) return
     throw new ServerError(
       'AXONIQ-1001',
-      `The call was forwarded without the rights of its caller in context ${context}: run the same version and access control on all nodes`
+      `The call was forwarded without its caller's rights in context ${context}. Run the same version and access control settings on all nodes`
     )
   }
   return new CallRights({ may, check, hold: () => () => {} }, identity, checked.operation)

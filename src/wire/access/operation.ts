@@ -9,8 +9,8 @@ const PROCESSORS = ['CONTEXT_ADMIN', 'USE_CONTEXT'] as const
 const PROCESSOR_LISTS = ['ADMIN', 'CONTEXT_ADMIN', 'USE_CONTEXT'] as const
 
 /**
- * What callers can do, each with its roles; one of them is enough. The names are those in the documentation of Axon Server, so that
- * operators find them in its tables.
+ * Maps each operation to the roles that grant it; any one role is sufficient. The names follow the Axon Server documentation, so that
+ * operators can look them up there.
  */
 export const OPERATIONS = {
   APPEND_EVENT: PUBLISHING,
@@ -24,14 +24,14 @@ export const OPERATIONS = {
   GET_FIRST_TOKEN: READING,
   GET_LAST_TOKEN: READING,
   GET_TOKEN_AT: READING,
-  /** Axon Server has published no names for the two operations on the tags of stored events. */
+  /** Axon Server publishes no names for the two operations on the tags of stored events. */
   CHANGE_TAGS: ['PUBLISH_EVENTS', 'USE_CONTEXT'],
   GET_TAGS: ['READ_EVENTS', 'USE_CONTEXT'],
-  /** Nor for these two. To open a persistent stream is LIST_EVENTS. */
+  /** Axon Server publishes no names for these two operations. Opening a persistent stream requires LIST_EVENTS. */
   CHANGE_PERSISTENT_STREAM: PROCESSORS,
   LIST_PERSISTENT_STREAMS: ['ADMIN', 'CONTEXT_ADMIN', ...READING],
   SEARCH_EVENTS: READING,
-  /** Axon Server has published no names for the operations on transformations. The second includes `Compact`. */
+  /** Axon Server publishes no names for the transformation operations. APPLY_TRANSFORMATION also covers `Compact`. */
   PREPARE_TRANSFORMATION: ['TRANSFORM', 'TRANSFORM_ADMIN'],
   APPLY_TRANSFORMATION: ['TRANSFORM_ADMIN'],
   DISPATCH_COMMAND: ['DISPATCH_COMMANDS', 'USE_CONTEXT', 'WRITE'],
@@ -83,11 +83,11 @@ export const OPERATIONS = {
   LIST_USERS: CONFIGURATION,
   MERGE_USER: ADMINISTRATION,
   DELETE_USER: ADMINISTRATION,
-  /** To see and change the set-up of this node. Axon Server leaves that open to everyone. */
+  /** Viewing and changing the setup of this node. Axon Server does not restrict this. */
   ADMINISTER_NODE: ADMINISTRATION,
-  /** For every known caller that has any role in the context. */
+  /** Granted to every authenticated caller that has any role in the context. */
   AUTHENTICATED: [],
-  /** For every caller, also without credentials. */
+  /** Granted to every caller, even without credentials. */
   OPEN: []
 } as const satisfies Readonly<Record<string, readonly Role[]>>
 

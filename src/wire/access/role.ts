@@ -1,4 +1,4 @@
-/** The roles that an application or user can have, in one context or in all. The names are those of Axon Server. */
+/** The roles that an application or user can hold, in one context or in all contexts. The names match Axon Server's. */
 export const ROLES = [
   'ADMIN',
   'CONTEXT_ADMIN',

@@ -1,119 +1,126 @@
 import { GrpcStatus } from '../grpc-status.js'
 import type { ErrorDescription } from './error-description.js'
 
-/** Nodes, contexts, replication groups, applications and users. */
+/** Errors about nodes, contexts, replication groups, applications and users. */
 export const ADMINISTRATION_ERRORS = {
   'AXONIQ-1100': {
     name: 'NODE_IS_REPLICA',
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
     callerFault: true,
-    sentence: 'This node does not lead the replication group, and the operation needs the leader.',
-    remedy: 'Repeat the call; it goes to the leader once there is one.'
+    sentence:
+      'The operation must run on the leader of the replication group, and this node is not the leader.',
+    remedy:
+      'Retry the request; it is routed to the leader once one is elected. If the error message names another node, send the request there.'
   },
   'AXONIQ-1300': {
     name: 'NO_SUCH_APPLICATION',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'There is no application of this name.',
-    remedy: 'List the applications and correct the name.'
+    sentence: 'No application with this name exists.',
+    remedy: 'Check the name against the list of registered applications.'
   },
   'AXONIQ-1301': {
     name: 'NO_SUCH_NODE',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'There is no node of this name in the cluster.',
-    remedy: 'List the nodes and correct the name.'
+    sentence: 'The cluster has no node with this name.',
+    remedy: 'Check the name against the list of nodes.'
   },
   'AXONIQ-1302': {
     name: 'CONTEXT_NOT_FOUND',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'There is no context of this name.',
-    remedy: 'Create the context, or correct the name that the client is configured with.'
+    sentence: 'No context with this name exists.',
+    remedy: "Create the context, or correct the context name in the client's configuration."
   },
   'AXONIQ-1304': {
     name: 'CONTEXT_EXISTS',
     grpcStatus: GrpcStatus.ALREADY_EXISTS,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The name is taken by another context.',
-    remedy: 'Choose another name.'
+    sentence: 'A context with this name already exists.',
+    remedy: 'Choose a different name.'
   },
   'AXONIQ-1305': {
     name: 'REPLICATION_GROUP_EXISTS',
     grpcStatus: GrpcStatus.ALREADY_EXISTS,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The name is taken by another replication group.',
-    remedy: 'Choose another name.'
+    sentence: 'A replication group with this name already exists.',
+    remedy: 'Choose a different name.'
   },
   'AXONIQ-1400': {
     name: 'NO_AXONSERVER_FOR_CONTEXT',
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
     callerFault: true,
-    sentence: 'The context exists, but no node that is up can serve it.',
-    remedy: 'Start a node that has the context in a serving role.'
+    sentence: 'No available node can serve the context, or the node that served a stream no longer does.',
+    remedy:
+      'Start a node whose role in the context lets it serve clients, or initialize the cluster if it is new. Reopen an interrupted stream.'
   },
   'AXONIQ-1500': {
     name: 'AXONSERVER_NODE_NOT_CONNECTED',
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
     callerFault: true,
-    sentence: 'A node that is needed for this is not connected.',
-    remedy: 'Start the node, or repair the network between the nodes.'
+    sentence: 'A node that the operation requires is not connected.',
+    remedy: 'Start that node, or restore network connectivity between the nodes.'
   },
   'AXONIQ-1700': {
     name: 'LICENSE_ERROR',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: false,
-    sentence: 'The operation is not covered by a licence.',
-    remedy: 'Not raised by this server; the code is kept for clients that know it.'
+    sentence: 'The license does not cover the operation.',
+    remedy:
+      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
   'AXONIQ-2101': {
     name: 'NOT_RUNNING_IN_CLUSTER',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'This node is not part of a cluster, and the operation concerns clusters.',
-    remedy: 'Initialise a cluster or register the node first.'
+    sentence: 'The operation requires a cluster, and this node does not belong to one.',
+    remedy:
+      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
   'AXONIQ-2107': {
     name: 'REPLICATION_GROUP_UPDATE_IN_PROGRESS',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
     callerFault: false,
-    sentence: 'Another change of this replication group is under way.',
-    remedy: 'Repeat when that change is finished.'
+    sentence: 'Another change to this replication group is in progress.',
+    remedy: 'Retry after that change has completed.'
   },
   'AXONIQ-2108': {
     name: 'REPLICATION_GROUP_NOT_FOUND',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'There is no replication group of this name.',
-    remedy: 'List the groups and correct the name.'
+    sentence: 'No replication group with this name exists.',
+    remedy: 'Check the name against the list of replication groups.'
   },
   'AXONIQ-2301': {
     name: 'CLUSTER_NOT_ALLOWED',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'Clustering is not allowed here.',
-    remedy: 'Not raised by this server; the code is kept for clients that know it.'
+    sentence: 'Clustering is not allowed on this server.',
+    remedy:
+      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
   'AXONIQ-2302': {
     name: 'REPLICATION_GROUP_CREATION_NOT_ALLOWED',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'Replication groups may not be created here.',
-    remedy: 'Not raised by this server; the code is kept for clients that know it.'
+    sentence: 'Creating replication groups is not allowed on this server.',
+    remedy:
+      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
   'AXONIQ-2303': {
     name: 'NOT_SUPPORTED_IN_DEVELOPMENT',
@@ -121,87 +128,90 @@ export const ADMINISTRATION_ERRORS = {
     httpStatus: 403,
     callerFault: true,
     sentence: 'The operation is not available in development mode.',
-    remedy: 'Start the server without development mode.'
+    remedy:
+      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
   'AXONIQ-2304': {
     name: 'CANNOT_DELETE_INTERNAL_CONTEXT',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'Contexts whose name begins with an underscore belong to the server.',
-    remedy: 'Do not change or delete this context.'
+    sentence: 'Contexts whose names start with an underscore are internal to the server.',
+    remedy: 'Do not modify or delete this context.'
   },
   'AXONIQ-2305': {
     name: 'MAX_CLUSTER_SIZE_REACHED',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'The cluster may not have more nodes.',
-    remedy: 'Remove a node first.'
+    sentence: 'The cluster has reached its maximum number of nodes.',
+    remedy:
+      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
   'AXONIQ-2306': {
     name: 'ALREADY_MEMBER_OF_CLUSTER',
     grpcStatus: GrpcStatus.ALREADY_EXISTS,
     httpStatus: 406,
     callerFault: true,
-    sentence: 'The node belongs to a cluster already.',
-    remedy: "Do nothing, or clear the node's data if it is to join another cluster."
+    sentence: 'The node already belongs to a cluster or replication group.',
+    remedy:
+      'No action is needed if it is the intended one. To join a different cluster, restart the node with new, empty data directories, and keep the old ones.'
   },
   'AXONIQ-2307': {
     name: 'NOT_A_MEMBER',
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'The node is not a member of this cluster or group.',
-    remedy: 'Register the node, or correct its name.'
+    sentence: 'The node is not a member of this cluster or replication group.',
+    remedy: 'Register the node, or correct the node name.'
   },
   'AXONIQ-2308': {
     name: 'INVALID_CONTEXT_NAME',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The name is not valid for a context.',
-    remedy: 'Use a letter first, then letters, digits, hyphens or underscores.'
+    sentence: 'The name is not a valid context or replication group name.',
+    remedy: 'Use a name that starts with a letter and contains only letters, digits, hyphens and underscores.'
   },
   'AXONIQ-2309': {
     name: 'SELECT_NODES_FOR_CONTEXT',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The request names no node that should have the context.',
-    remedy: 'Name at least one node.'
+    sentence: 'The request does not specify any nodes for the context.',
+    remedy: 'Specify at least one node.'
   },
   'AXONIQ-2310': {
     name: 'CANNOT_REMOVE_LAST_NODE',
     grpcStatus: GrpcStatus.FAILED_PRECONDITION,
     httpStatus: 406,
     callerFault: true,
-    sentence: 'The last node of a group cannot leave it.',
-    remedy: 'Add another node first. Deleting the group would delete all its events.'
+    sentence: 'The last primary node of a replication group cannot be removed from it.',
+    remedy: 'Add another primary node first. Deleting the group instead would delete all of its events.'
   },
   'AXONIQ-2311': {
     name: 'INVALID_PROPERTY_VALUE',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The value does not suit the property.',
-    remedy: 'Correct the value as the message says.'
+    sentence: 'The value is not valid for the property.',
+    remedy: 'Correct the value as described in the error message.'
   },
   'AXONIQ-2500': {
     name: 'SAME_NODE_NAME',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The joining node has the name or the internal address of another one.',
-    remedy: 'Give each node a name and an internal address of its own.'
+    sentence: 'The joining node has the same name or internal address as another node.',
+    remedy: 'Give each node a unique name and internal address.'
   },
   'AXONIQ-2501': {
     name: 'UNKNOWN_HOST',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The name of the host cannot be resolved.',
-    remedy: 'Correct the name, or its entry in DNS.'
+    sentence: 'The host name cannot be resolved.',
+    remedy: 'Correct the host name or its DNS record.'
   },
   'AXONIQ-2502': {
     name: 'CANNOT_JOIN',
@@ -209,14 +219,14 @@ export const ADMINISTRATION_ERRORS = {
     httpStatus: 400,
     callerFault: true,
     sentence: 'The node cannot join the cluster.',
-    remedy: 'Read the message, and the logs of both nodes.'
+    remedy: 'See the error message and the logs of both nodes for the cause.'
   },
   'AXONIQ-2510': {
     name: 'UNKNOWN_ROLE',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'There is no role of this name.',
-    remedy: 'List the roles and correct the name.'
+    sentence: 'No role with this name exists.',
+    remedy: 'Check the name against the list of roles.'
   }
 } as const satisfies Record<string, ErrorDescription>

@@ -1,13 +1,14 @@
 import type { GrpcStatus } from '../grpc-status.js'
 
+/** One entry of the error table, from which docs/errors.md and the OpenAPI responses are generated. */
 export interface ErrorDescription {
   readonly name: string
   readonly grpcStatus: GrpcStatus
   readonly httpStatus: number
-  /** The caller can avoid it; logged at info instead of warn. */
+  /** Whether the caller can avoid the error by changing its request. */
   readonly callerFault: boolean
-  /** What has happened. */
+  /** What went wrong. */
   readonly sentence: string
-  /** What to do about it. */
+  /** What the operator or the client should do. */
   readonly remedy: string
 }

@@ -1,30 +1,30 @@
 import { GrpcStatus } from '../grpc-status.js'
 import type { ErrorDescription } from './error-description.js'
 
-/** Appending, reading, searching and scheduling events. */
+/** Errors about appending, reading, searching and scheduling events. */
 export const EVENTS_ERRORS = {
   'AXONIQ-2000': {
     name: 'INVALID_SEQUENCE',
     grpcStatus: GrpcStatus.OUT_OF_RANGE,
     httpStatus: 409,
     callerFault: true,
-    sentence: 'The sequence number of an event is not the next one of its aggregate.',
-    remedy: 'Another command changed the aggregate first: load it again and repeat the command.'
+    sentence: 'An event does not have the next sequence number of its aggregate.',
+    remedy: 'Another command modified the aggregate concurrently. Reload the aggregate and retry the command.'
   },
   'AXONIQ-2001': {
     name: 'PAYLOAD_TOO_LARGE',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The message or transaction is larger than allowed.',
-    remedy: 'Send less in one go, or raise the limit on both sides.'
+    sentence: 'The message or transaction exceeds the maximum size.',
+    remedy: 'Send smaller messages or transactions, or raise the limit on both the server and the client.'
   },
   'AXONIQ-2002': {
     name: 'TOO_MANY_EVENTS',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The transaction has too many events, or the query too many rows.',
+    sentence: 'The transaction contains too many events, or the query buffers too many rows.',
     remedy: 'Split the transaction, or narrow the query.'
   },
   'AXONIQ-2511': {
@@ -32,40 +32,41 @@ export const EVENTS_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The ad-hoc query cannot be understood.',
-    remedy: 'Correct the query at the place that the message names.'
+    sentence: 'The ad hoc query is not valid.',
+    remedy: 'Correct the query at the position given in the error message.'
   },
   'AXONIQ-2610': {
     name: 'SCHEDULED_EVENT_NOT_FOUND',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'No scheduled event has this token; it may have been published.',
-    remedy: 'Correct the token. If the event was published, there is nothing to do.'
+    sentence: 'No scheduled event has this token. The event may already have been published.',
+    remedy: 'Check the token. If the event has been published, no action is needed.'
   },
   'AXONIQ-3000': {
     name: 'EVENT_RATE_EXCEEDED',
     grpcStatus: GrpcStatus.RESOURCE_EXHAUSTED,
     httpStatus: 429,
     callerFault: true,
-    sentence: 'More events arrive than the limit of this context allows.',
-    remedy: 'Slow down, or raise the limit.'
+    sentence: 'The event rate exceeds the limit of the context.',
+    remedy:
+      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
   'AXONIQ-3004': {
     name: 'EVENT_REJECTED_BY_INTERCEPTOR',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: false,
-    sentence: 'A plugin refused an event.',
-    remedy: 'Read the reason that the plugin gave.'
+    sentence: 'An interceptor plugin rejected an event.',
+    remedy: 'See the error message for the reason that the plugin gave.'
   },
   'AXONIQ-3005': {
     name: 'SNAPSHOT_REJECTED_BY_INTERCEPTOR',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: false,
-    sentence: 'A plugin refused a snapshot.',
-    remedy: 'Read the reason that the plugin gave.'
+    sentence: 'An interceptor plugin rejected a snapshot.',
+    remedy: 'See the error message for the reason that the plugin gave.'
   },
   'AXONIQ-6000': {
     name: 'NO_EVENTSTORE',
@@ -80,31 +81,31 @@ export const EVENTS_ERRORS = {
     grpcStatus: GrpcStatus.ABORTED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'The reader did not take the events of the aggregate in time.',
-    remedy: 'Find out what keeps the client from reading.'
+    sentence: 'The client did not consume the events of the aggregate in time.',
+    remedy: 'Find out why the client stopped reading, or raise axoniq.axonserver.event.aggregate.timeout.'
   },
   'AXONIQ-8000': {
     name: 'CRYPTO_UNEXPECTED_ERROR',
     grpcStatus: GrpcStatus.INTERNAL,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'Encrypting or decrypting a payload failed.',
-    remedy: 'Raised inside clients only.'
+    sentence: 'A payload could not be encrypted or decrypted.',
+    remedy: 'Check the client. Only client libraries raise this error.'
   },
   'AXONIQ-8001': {
     name: 'CRYPTO_KEY_ERROR',
     grpcStatus: GrpcStatus.INTERNAL,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'The key for a payload cannot be used.',
-    remedy: 'Raised inside clients only.'
+    sentence: 'The encryption key for a payload is not usable.',
+    remedy: 'Check the client. Only client libraries raise this error.'
   },
   'AXONIQ-8002': {
     name: 'CRYPTO_DECRYPTION_ERROR',
     grpcStatus: GrpcStatus.INTERNAL,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'A payload cannot be decrypted.',
-    remedy: 'Raised inside clients only.'
+    sentence: 'A payload could not be decrypted.',
+    remedy: 'Check the client. Only client libraries raise this error.'
   }
 } as const satisfies Record<string, ErrorDescription>

@@ -1,40 +1,43 @@
 import { GrpcStatus } from '../grpc-status.js'
 import type { ErrorDescription } from './error-description.js'
 
-/** Disk, backup and replication. */
+/** Errors about storage, backups and replication. */
 export const STORAGE_ERRORS = {
   'AXONIQ-2100': {
     name: 'NO_LEADER_AVAILABLE',
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'The replication group has no leader at the moment.',
-    remedy: 'Repeat in a few seconds. If there is still no leader, "myelin cluster" says why, and what to do.'
+    sentence: 'The replication group currently has no leader.',
+    remedy:
+      'Retry in a few seconds. If there is still no leader, run "myelin cluster" to see the cause and the remedy.'
   },
   'AXONIQ-2200': {
     name: 'INVALID_TRANSACTION_TOKEN',
     grpcStatus: GrpcStatus.OUT_OF_RANGE,
     httpStatus: 409,
     callerFault: true,
-    sentence: 'A replicated transaction does not directly follow the last stored one.',
-    remedy: 'The replica fetches the missing data by itself. Read its log if this repeats.'
+    sentence:
+      'Data received from another node is incomplete, is corrupt, or does not directly follow the last stored transaction.',
+    remedy:
+      'The replica fetches the missing data automatically. If the error recurs, check the log of that node.'
   },
   'AXONIQ-7000': {
     name: 'NODE_NOT_READY_FOR_BACKUP',
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
     callerFault: false,
-    sentence: 'The node cannot make a backup at the moment.',
-    remedy: 'Repeat later, or use another node.'
+    sentence: 'The node cannot complete the backup or recovery operation at this time.',
+    remedy: 'See the error message for the cause. Unless it says otherwise, retry later or use another node.'
   },
   'AXONIQ-9000': {
     name: 'DATAFILE_READ_ERROR',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'A file with events could not be read, or the read reaches events that retention has deleted.',
+    sentence: 'An event file could not be read, or the requested events have been deleted by retention.',
     remedy:
-      'Check the disk and the server log; restore the file from another node if it is damaged. If the events are deleted, read from a snapshot, or from the position that the message names.'
+      'Check the disk and the server log. If the file is corrupt, restore it from another node. If the events were deleted, read from a snapshot or from the position given in the error message.'
   },
   'AXONIQ-9001': {
     name: 'INDEX_READ_ERROR',
@@ -42,15 +45,15 @@ export const STORAGE_ERRORS = {
     httpStatus: 500,
     callerFault: false,
     sentence: 'An index could not be read.',
-    remedy: 'Check the disk and the server log; an index can be built anew.'
+    remedy: 'Check the disk and the server log. The index can be rebuilt from the events.'
   },
   'AXONIQ-9100': {
     name: 'DATAFILE_WRITE_ERROR',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'Events could not be written.',
-    remedy: 'Check the free space and health of the disk.'
+    sentence: 'Events could not be written to disk.',
+    remedy: 'Check that the disk is healthy and has free space.'
   },
   'AXONIQ-9101': {
     name: 'INDEX_WRITE_ERROR',
@@ -58,55 +61,59 @@ export const STORAGE_ERRORS = {
     httpStatus: 500,
     callerFault: false,
     sentence: 'An index could not be written.',
-    remedy: 'Check the free space and health of the disk.'
+    remedy:
+      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
   'AXONIQ-9102': {
     name: 'DIRECTORY_CREATION_FAILED',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'A folder for data could not be made.',
-    remedy: 'Check the path and its permissions.'
+    sentence: 'A data directory could not be created.',
+    remedy:
+      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
   'AXONIQ-9200': {
     name: 'VALIDATION_FAILED',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'Stored data did not pass its check at start.',
-    remedy: 'Restore the named file from another node or a backup.'
+    sentence: 'Stored data failed validation at startup.',
+    remedy:
+      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
   'AXONIQ-9500': {
     name: 'INTERRUPTED',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'The server stopped before the operation was finished.',
-    remedy: 'Repeat on another node, or when this one is back.'
+    sentence: 'The operation was interrupted, usually because the node is shutting down.',
+    remedy: 'Retry on another node, or on this node after it has restarted.'
   },
   'AXONIQ-9900': {
     name: 'TRANSACTION_ROLLED_BACK',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'The transaction was rolled back; nothing was stored.',
-    remedy: 'Repeat it.'
+    sentence: 'The transaction was rolled back and nothing was stored.',
+    remedy:
+      'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
   'AXONIQ-10001': {
     name: 'SERVER_TOO_SLOW',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'A node is too far behind the leader of the replication group.',
-    remedy: 'Look at the load, disk and network of that node.'
+    sentence: 'A node is lagging too far behind the leader of the replication group.',
+    remedy: 'Check the load, disk and network of that node.'
   },
   'AXONIQ-10002': {
     name: 'UNCOMMITTED_CONFIGURATION',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'An earlier change of the members is not committed yet.',
-    remedy: 'Repeat when that change is committed.'
+    sentence: 'An earlier membership change has not been committed yet.',
+    remedy: 'Retry after that change has been committed.'
   },
   'AXONIQ-10003': {
     name: 'REPLICATION_TIMEOUT',
@@ -114,15 +121,16 @@ export const STORAGE_ERRORS = {
     httpStatus: 500,
     callerFault: false,
     sentence:
-      'Not enough nodes confirmed in time, or the leader was lost before it answered; the write may still take effect.',
-    remedy: 'Find out whether it took effect before you repeat it.'
+      'A quorum did not acknowledge the write in time, or the leader was lost before it responded. The write may still take effect.',
+    remedy: 'Check whether the write took effect before you retry it.'
   },
   'AXONIQ-10007': {
     name: 'UNCOMMITTED_TERM',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'The new leader has not committed anything yet, so members cannot change.',
-    remedy: 'Repeat in a moment.'
+    sentence:
+      'The new leader has not yet committed an entry in its term, so it cannot change the membership.',
+    remedy: 'Retry in a moment.'
   }
 } as const satisfies Record<string, ErrorDescription>

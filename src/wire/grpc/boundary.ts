@@ -4,70 +4,71 @@ import type { Operation } from '../access/operation.js'
 import type { ServerError } from '../server-error.js'
 import type { CallPlace } from './context-places.js'
 
-/**
- * The gRPC boundary: what a service sees of a call. Messages are the bytes of one protobuf message, without the five bytes of
- * gRPC framing. Nothing here depends on an HTTP/2 library.
- */
+/** The request headers of a call. */
 export interface CallMetadata {
-  /** First value of an ASCII header; `name` in lower case. */
+  /** Returns the first value of an ASCII header. `name` must be lowercase. */
   get(name: string): string | undefined
 }
 
+/**
+ * A gRPC call as a service sees it, independent of the HTTP/2 implementation. Each message is one encoded protobuf message, without the
+ * five-byte gRPC prefix.
+ */
 export interface ServerCall {
   readonly path: string
   readonly metadata: CallMetadata
-  /** The context of the call: header `axoniq-context`, else `context`, else `default`. It exists, unless the method is `anyContext`. */
+  /** The `axoniq-context` header, else the `context` header, else `default`. Known to exist unless the method sets `anyContext`. */
   readonly context: string
-  /** What the caller may do, also on the node to which its call was forwarded. Everything while access control is off. */
+  /** The caller's permissions, which are preserved when the call is forwarded. Unrestricted if access control is disabled. */
   readonly rights: CallRights
-  /** Address of the caller, for logs. */
+  /** Network address of the caller, for logging. */
   readonly peer: string
-  /** True once the caller cancelled or the transport broke. Nothing written afterwards arrives. */
+  /** Whether the caller has cancelled or the connection was lost. Later writes are discarded. */
   readonly cancelled: boolean
-  /** Ends the call with an error: a `ServerError` by its code, anything else as AXONIQ-0001. No effect after `end` or `fail`. */
+  /** Fails the call with the code of a `ServerError`, or with AXONIQ-0001 for any other error. No effect after `end` or `fail`. */
   fail(error: unknown): void
 }
 
 export interface UnaryCall extends ServerCall {
   reply(message: Buffer): void
-  /** Runs once if the caller goes away before the reply. */
+  /** Registers a listener that runs once if the call is cancelled before the reply. */
   onCancel(listener: () => void): void
 }
 
 export interface StreamCall extends ServerCall {
-  /** Sends one message. False: the send buffer is full, so write no more until `onDrain`. This message is sent all the same. */
+  /** Sends one message. Returns false if the send buffer is full: the message is still sent, but wait for `onDrain` before the next. */
   write(message: Buffer): boolean
-  /** Written bytes that are not sent yet: of this call, or of all calls that the same other node forwards. Undefined: unknown. */
+  /** Bytes written but not yet sent, if known. For a forwarded call, this covers all calls on the same peer connection. */
   readonly unsentBytes?: number | undefined
-  /** Counts bytes that the service keeps for this call towards the memory of its connection; negative: it keeps less. */
+  /** Charges memory that the service retains for this call to the connection's budget. A negative value releases it. */
   occupy?(bytes: number): void
-  /** Half-closes our side with status OK. */
+  /** Completes the call with status OK. */
   end(): void
-  /** Stops taking messages from the caller, so that HTTP/2 flow control holds it back, until `resume`. */
+  /** Stops delivering messages until `resume`, so that HTTP/2 flow control applies backpressure to the caller. */
   pause(): void
   resume(): void
 }
 
 /**
- * Receives what the caller does, in order. Exactly one of `onHalfClose` and `onCancel` ends the inbound side; `onCancel` may also
- * follow `onHalfClose` while the call is not ended. After we have ended the call, the listener is not called any more.
+ * Receives the events of a streaming call, in order. The inbound side ends with either `onHalfClose` or `onCancel`; `onCancel` can also
+ * follow `onHalfClose` while the call is still open. Once the service has ended the call, the listener is not called again.
  */
 export interface StreamListener {
   onMessage(message: Buffer): void
-  /** The caller has finished sending, and the transport has checked that this is no cancellation. */
+  /** Called when the caller has finished sending and the transport has ruled out a cancellation. */
   onHalfClose(): void
   onCancel(): void
   onDrain?(): void
 }
 
 interface MethodBase {
-  /** `/package.Service/Method` */
+  /** The method path, as `/package.Service/Method`. */
   readonly path: string
-  /** True: the context of the call is not checked, because its messages name the contexts. Check the caller's `rights` in each. */
+  /** Skips the check of the call's context because the request names its own contexts. The service must check `rights` for each. */
   readonly anyContext?: boolean
-  /** Which node of the cluster serves it. Absent: the one that was called. */
+  /** Which node of the cluster serves the method. Defaults to the node that received the call. */
   readonly place?: CallPlace
-  /** The operation that the caller must be allowed to do. The server does not start if a method for clients has none. */
+  /** The operation that the caller must be authorized for. The server refuses to start if a client-facing method has none. */
   readonly operation?: Operation
 }
 
@@ -76,50 +77,50 @@ export interface UnaryMethod extends MethodBase {
   handle(request: Buffer, call: UnaryCall): void
 }
 
-/** Server-streaming calls get their request as the first and only message, followed by `onHalfClose`. */
+/** A streaming method. A server-streaming call receives its request as the only message, followed by `onHalfClose`. */
 export interface StreamMethod extends MethodBase {
   readonly kind: 'clientStream' | 'serverStream' | 'bidiStream'
-  /** For methods whose first message may name the context. Unless empty, it replaces that of the headers, also for the rights. */
+  /** Returns the context named in the first message. If non-empty, it overrides the headers, including for authorization. */
   contextOf?(first: Buffer): string
-  /** For methods whose first message decides the place. Takes precedence over `place`. */
+  /** Returns the route for a call based on its first message. Takes precedence over `place`. */
   placeOf?(first: Buffer): CallPlace
-  /** For client streams: the error if the stream is too large. Also asked by a node that collects the stream for another node. */
+  /** Returns an error if a client stream has grown too large. Also called on a node that buffers the stream in order to forward it. */
   refuseSize?(messages: number, bytes: number): ServerError | undefined
-  /** For client streams that may be sent again when their outcome is unknown. Asked when the client's call arrives. */
+  /** Makes a client stream retryable when its outcome is unknown. Called when the client's call arrives. */
   repeatable?(call: ServerCall): Repeatable
-  /** For streams of answers that never end by themselves. They fail when another node should serve them, so that clients open them again. */
+  /** Whether the response stream is unbounded. Such a stream fails when its route changes, so that the client reopens it. */
   readonly isEndless?: boolean
-  /** For endless streams. Asked once for each call, by the node of the client. */
+  /** Tracks the responses that an unbounded stream owes its client. Called once per call, on the node that the client is connected to. */
   finalAnswers?(): FinalAnswers
   open(call: StreamCall): StreamListener
 }
 
-/** What a client must be told before its stream fails, also when the node that has served it is gone. */
+/** The responses that a client must receive before its stream fails, even if the node that was serving the stream is lost. */
 export interface FinalAnswers {
-  /** Sees each answer that the client gets. */
+  /** Observes each response that is sent to the client. */
   note(answer: Buffer): void
   due(): Buffer[]
 }
 
-/** How to repeat a call that may have been executed. Its service must make sure that it has its effect only once. */
+/** Describes how to retry a call that may already have been executed. The service must make the retry idempotent. */
 export interface Repeatable {
-  /** A message that is added to the call, and tells the service that it is a repeat. */
+  /** Returns a message that is appended to the call to tell the service that this is a retry. */
   mark(): Buffer
-  /** True for an error of the repeat that holds for the first attempt too. After any other error the outcome stays unknown. */
+  /** Returns whether an error from the retry also applies to the first attempt. After any other error, the outcome remains unknown. */
   isVerdict(error: unknown): boolean
 }
 
 export type GrpcMethod = UnaryMethod | StreamMethod
 
-/** A gRPC service, contributed by a plugin, served by the `grpc` plugin. */
+/** A gRPC service that a plugin contributes and the `grpc` plugin serves. */
 export interface GrpcService {
   readonly methods: readonly GrpcMethod[]
   /**
-   * Called before the server stops, while connected clients still send calls. The service takes no new work, and resolves when the
-   * work in progress has ended, at the latest after `timeoutMs`.
+   * Starts a graceful shutdown while clients are still connected. The service stops accepting new work and resolves once its in-flight work
+   * has completed, or after `timeoutMs` at the latest.
    */
   leave?(timeoutMs: number): Promise<void>
-  /** Called when the server stops. Ends streams that never end by themselves, so that their clients connect to another node. */
+  /** Ends the service's unbounded streams during shutdown, so that their clients reconnect to another node. */
   drain?(): void
 }
 

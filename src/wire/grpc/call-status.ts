@@ -2,10 +2,10 @@ import { ERROR_CODES, type ErrorCode } from '../error-codes.js'
 import type { GrpcStatus } from '../grpc-status.js'
 import { ServerError } from '../server-error.js'
 
-/** The trailer from which clients read the code; they ignore the one in the description. */
+/** The trailer from which clients read the error code. They ignore the code in the status description. */
 export const ERROR_CODE_TRAILER = 'AxonIQ-ErrorCode'
 
-/** Trailers share the client's header limit, 8 KiB by default, and one character may take nine bytes on the wire. */
+/** Trailers count toward the client's header limit (8 KiB by default), and a percent-encoded character takes up to nine bytes. */
 const DESCRIPTION_CHARACTERS_MAX = 700
 
 export interface CallStatus {
@@ -14,7 +14,7 @@ export interface CallStatus {
   readonly errorCode: ErrorCode
 }
 
-/** The status with which an error ends a call. Malformed messages get AXONIQ-0001, because the table has no code for them. */
+/** Converts an error to the status that ends a call. Anything but a `ServerError`, including a malformed message, is AXONIQ-0001. */
 export function statusOf(error: unknown): CallStatus {
   const errorCode = error instanceof ServerError ? error.code : 'AXONIQ-0001'
   const message = error instanceof Error ? error.message : String(error)
@@ -27,7 +27,7 @@ export function statusOf(error: unknown): CallStatus {
   }
 }
 
-/** Shortens the text for the trailers. Replaces halves of surrogate pairs, which the cut or a handler may leave. */
+/** Truncates the text to fit in the trailers, and replaces lone surrogates left by the truncation or by a handler. */
 function sendable(text: string): string {
   const short =
     text.length <= DESCRIPTION_CHARACTERS_MAX ? text : `${text.slice(0, DESCRIPTION_CHARACTERS_MAX - 1)}…`

@@ -2,18 +2,18 @@ import { token } from '../../kernel/index.js'
 import { ServerError } from '../server-error.js'
 import type { GrpcMethod } from './boundary.js'
 
-/** What a call uses. Backup nodes serve events, but by default no messages. */
+/** The kind of traffic that a call carries. Backup nodes serve events but, by default, not messages. */
 export type ContextUse = 'messages' | 'events'
 
-/** Decides which contexts clients may use on this node. Without a provider: all. */
+/** Decides which contexts clients may use on this node. If no plugin provides it, all contexts are allowed. */
 export interface ContextGate {
-  /** The error for calls that this node refuses. Undefined: this node serves them or forwards them. */
+  /** Returns the error with which to reject the call, or undefined if this node serves or forwards it. */
   refusal(context: string, use: ContextUse): ServerError | undefined
 }
 
 export const ContextGate = token<ContextGate>('wire/ContextGate@2')
 
-/** The error if a call of the method is refused, else undefined. */
+/** Returns the error with which `gate` rejects a call to the method in `context`, or undefined if the call is allowed. */
 export function refusalOf(
   { anyContext, place }: Pick<GrpcMethod, 'anyContext' | 'place'>,
   context: string,
@@ -23,9 +23,10 @@ export function refusalOf(
   return gate?.refusal(context, place === undefined ? 'messages' : 'events')
 }
 
+/** Creates the AXONIQ-1302 error for a context that does not exist. */
 export function unknownContext(context: string): ServerError {
   return new ServerError(
     'AXONIQ-1302',
-    `There is no context "${context}". Create it, or correct the context of the client.`
+    `Context "${context}" does not exist. Create it, or correct the context that the client is configured with.`
   )
 }

@@ -1,18 +1,18 @@
 import { token } from '../../kernel/index.js'
 
-/** Where a call is served: by the leader of its context, or by any node that stores the context. */
+/** Where a call is served: on the leader of its context, or on any node that stores the context. */
 export type CallPlace = 'leader' | 'store'
 
-/** Tells which node serves a context. Without a provider, the node that was called serves everything. */
+/** Resolves the node that serves a context. If no plugin provides it, every call is served locally. */
 export interface ContextPlaces {
   /** Name of this node. */
   readonly node: string
   /**
-   * Name of the node that serves such calls, which may be this node; undefined while there is none. For `store` it is this node if
-   * its copy of the context is up to date, else one of the connected primaries in turn.
+   * Returns the name of the node that serves the route, possibly this node, or undefined if there currently is none. For `store`, that is
+   * this node if its replica is up to date, and otherwise a connected primary chosen round-robin.
    */
   nodeFor(context: string, place: CallPlace): string | undefined
-  /** Resolves when the answer of `nodeFor` for the context may have changed, at the latest after `timeoutMs`. */
+  /** Resolves when the result of `nodeFor` for the context may have changed, or after `timeoutMs`. */
   changed(context: string, timeoutMs: number): Promise<void>
 }
 

@@ -1,8 +1,8 @@
 import { token } from '../../kernel/index.js'
 
-/** Where clients reach this node by gRPC. */
+/** The endpoint at which gRPC clients reach this node. */
 export interface GrpcEndpoint {
-  /** The port that was bound, also when the configured one is 0; 0 before the start. */
+  /** The bound port, even if port 0 was configured. 0 until the server has started. */
   readonly port: number
 }
 

@@ -1,21 +1,22 @@
 import { token } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 
-/** For whom a call is made. An `HttpRequest` fits. */
+/** The caller on whose behalf an in-process call is made. An `HttpRequest` satisfies this interface. */
 export interface LocalCaller {
   readonly context: string
   readonly rights: CallRights
-  /** Address of the caller. */
+  /** Network address of the caller. */
   readonly from: string
-  /** Cancels the call. Its answers then end without an error. */
+  /** Cancels the call. The response iterator then ends without an error. */
   readonly signal: AbortSignal
 }
 
-/** Calls the gRPC methods of this node from inside, with the same rights, interceptors and forwarding as the call of a client. */
+/** Invokes this node's gRPC methods in-process, with the same authorization, interceptors and forwarding as a client's call. */
 export interface LocalCalls {
   /**
-   * Sends the encoded requests when the first answer is asked for, and half-closes unless the method is bidirectional. Yields the encoded
-   * answers; the service is held back while they are not taken. Throws the error of the call. Leaving the loop cancels the call.
+   * Calls a method and yields its encoded responses. The requests are sent when iteration starts, followed by a half-close unless the
+   * method is bidirectional. A slow consumer applies backpressure to the service. Iteration throws if the call fails, and breaking out of
+   * the loop cancels the call.
    */
   call(path: string, requests: readonly Buffer[], caller: LocalCaller): AsyncIterable<Buffer>
 }

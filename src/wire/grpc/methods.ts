@@ -10,15 +10,15 @@ import type {
 import type { CallPlace } from './context-places.js'
 
 export interface MethodOptions {
-  /** True: do not check that the context exists. */
+  /** Skips the check that the call's context exists. */
   readonly anyContext?: boolean
-  /** Which node of the cluster serves it. Absent: the one that was called. */
+  /** Which node of the cluster serves the method. Defaults to the node that received the call. */
   readonly place?: CallPlace
-  /** The operation that the caller must be allowed to do. */
+  /** The operation that the caller must be authorized for. */
   readonly operation?: Operation
 }
 
-/** A unary method whose handler returns the reply. An error that it throws ends the call. */
+/** Creates a unary method from a handler that returns the reply. If the handler throws, the call fails with that error. */
 export function unaryMethod(
   path: string,
   handler: (request: Buffer, call: UnaryCall) => Buffer | Promise<Buffer>,
@@ -36,7 +36,7 @@ export function unaryMethod(
   }
 }
 
-/** A server-streaming method whose handler returns all messages of a bounded answer. They go out as fast as the caller takes them. */
+/** Creates a server-streaming method from a handler that returns a finite list of messages, which are sent with backpressure. */
 export function listMethod(
   path: string,
   handler: (request: Buffer, call: ServerCall) => Iterable<Buffer> | Promise<Iterable<Buffer>>,

@@ -1,8 +1,8 @@
 const SURE_BYTES_MAX = 64 * 1024
 
 /**
- * Limits the bytes that all callers hold together. Each caller may hold a few bytes even at the limit, so that one client that never
- * ends its calls cannot block the others.
+ * A memory limit shared by all callers. Each caller is guaranteed a small allowance even when the limit is reached, so that one client that
+ * never ends its calls cannot starve the others.
  */
 export class SharedBytes {
   #usedBytes = 0
@@ -17,7 +17,7 @@ export class SharedBytes {
     return this.#usedBytes
   }
 
-  /** False: the limit is reached, and nothing is taken. If nothing is held, any size is accepted. */
+  /** Reserves bytes for a caller, or returns false if that would exceed the limit. Any size is accepted while nothing is reserved. */
   take(caller: string, bytes: number): boolean {
     const isFull = this.#usedBytes > 0 && this.#usedBytes + bytes > this.bytesMax
     if (isFull && (this.#held.get(caller) ?? 0) + bytes > this.#sureBytes) return false

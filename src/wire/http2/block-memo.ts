@@ -1,8 +1,8 @@
 import type { RequestHead } from './request-head.js'
 
-/** Longer blocks are decoded each time. */
+/** Larger blocks are not cached. */
 const BLOCK_BYTES_MAX = 256
-/** A client alternates between a few methods. */
+/** A client typically alternates between only a few methods. */
 const ENTRIES_MAX = 4
 
 interface Entry {
@@ -11,8 +11,8 @@ interface Entry {
 }
 
 /**
- * Remembers the last header blocks that did not change the HPACK table. Calls of one method have the same block, a few bytes of
- * indexes, with the same meaning while the table is unchanged. Comparing blocks is several times cheaper than decoding them.
+ * Caches recent header blocks that did not modify the HPACK dynamic table. Calls to the same method send an identical block of a few index
+ * bytes, which decodes to the same fields as long as the table is unchanged. Comparing a block is several times cheaper than decoding it.
  */
 export class BlockMemo {
   readonly #entries: Entry[] = []

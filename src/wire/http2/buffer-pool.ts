@@ -1,7 +1,7 @@
-/** Large enough for four full frames. */
+/** Size of a pooled buffer: enough for four maximum-size frames. */
 export const BUFFER_BYTES = 64 * 1024 + 1024
 
-/** Buffers for outgoing frames. A connection borrows one only while it has something to send. */
+/** A pool of buffers for outgoing frames. A connection holds a buffer only while it has data to send. */
 export class BufferPool {
   readonly #free: Buffer[] = []
 

@@ -22,13 +22,13 @@ import { announceSettings, readSettings } from './settings.js'
 import type { Http2Stream } from './stream.js'
 
 export interface RequestHandler {
-  /** A request has begun. To receive its body, set `stream.listener`. */
+  /** Called when the headers of a request have arrived. Set `stream.listener` to receive the body. */
   onRequest(stream: Http2Stream, head: RequestHead): void
 }
 
 export interface ConnectionOptions extends LivenessOptions {
   readonly limits: Http2Limits
-  /** Shared by the connections of a server. */
+  /** Shared by all connections of a server. */
   readonly counters: Http2Counters
   readonly buffers: BufferPool
   readonly occupancy: Occupancy
@@ -36,12 +36,12 @@ export interface ConnectionOptions extends LivenessOptions {
   readonly nowMs: () => number
 }
 
-/** Below this, a window is tiny. A client that keeps its window tiny cuts one answer into many small frames. */
+/** A window below this size counts as tiny. A client can keep its window tiny to force a response into many small frames. */
 const CRUMB_BYTES = 64
 
 /**
- * The server's side of one HTTP/2 connection (RFC 9113): reads requests from bytes, and writes the bytes of answers. It has no socket
- * and no timer: the owner of both calls `receive`, `flush`, `sent`, `tick` and `lost`.
+ * The server side of one HTTP/2 connection (RFC 9113). It performs no I/O and has no timers: the owner of the socket drives it by calling
+ * `receive`, `flush`, `sent`, `tick` and `lost`.
  */
 export class Http2Connection implements Occupant {
   readonly sending: Sending
@@ -52,7 +52,7 @@ export class Http2Connection implements Occupant {
   readonly #liveness: Liveness
   #isOver = false
   #isDraining = false
-  /** The tasks of the last ping of `afterRoundTrip`, and the value of `#output.writes` when it was queued. */
+  /** The tasks waiting for the latest `afterRoundTrip` ping, and the value of `#output.writes` when that ping was queued. */
   #tasks: (() => void)[] = []
   #askedBefore = -1
   #isDrained = false
@@ -85,11 +85,13 @@ export class Http2Connection implements Occupant {
     return this.#requests.occupiedBytes
   }
 
+  /** Closes the connection with ENHANCE_YOUR_CALM to free its memory. */
   evict(): void {
-    const message = 'open calls and unread answers take too much memory'
+    const message = 'open calls and unread responses use too much memory'
     if (!this.#isOver) this.#fail(new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, message, 'memory'))
   }
 
+  /** Processes bytes read from the socket. A protocol violation sends GOAWAY and closes the connection. */
   receive(chunk: Buffer): void {
     if (this.#isOver) return
     this.#liveness.isHeard = true
@@ -104,25 +106,25 @@ export class Http2Connection implements Occupant {
     this.#endIfDrained()
   }
 
-  /** Sends the frames that were collected since the sink was asked to `schedule` this call. */
+  /** Writes the frames that have been buffered since the sink's `schedule` was called. */
   flush(): void {
     this.#output.flush()
   }
 
-  /** The sink has sent the oldest of the writes that it was given. */
+  /** Reports that the sink has completed its oldest pending write. */
   sent(): void {
     this.#output.sent()
     if (!this.#isOver) this.sending.run()
   }
 
-  /** The socket has closed. The listeners of all open streams are told. */
+  /** Reports that the socket has closed, which aborts all open streams. */
   lost(): void {
     this.options.occupancy.occupants.delete(this)
     this.#isOver = true
     this.#requests.end()
   }
 
-  /** Checks keepalive. Call this several times within the shortest of the times in the options. */
+  /** Runs the keepalive check. Call it several times within the shortest of the configured timeouts. */
   tick(nowMs: number): void {
     if (this.#isOver) return
     const verdict = this.#liveness.check(nowMs)
@@ -132,8 +134,8 @@ export class Http2Connection implements Occupant {
   }
 
   /**
-   * Sends a ping and runs `task` after its answer. By then, everything that the client sent before it received the ping has arrived.
-   * Calls that arrive together share a ping.
+   * Sends a PING and runs `task` when it is acknowledged. By then, everything that the client sent before it received the PING has arrived.
+   * Calls that arrive together share one PING.
    */
   afterRoundTrip(task: () => void): void {
     const { writes } = this.#output
@@ -145,12 +147,12 @@ export class Http2Connection implements Occupant {
     }
   }
 
-  /** Refuses new requests, and closes the connection when the open ones have ended (RFC 9113 6.8). */
+  /** Starts a graceful shutdown: rejects new requests and closes the connection once the open ones have completed (RFC 9113 §6.8). */
   drain(): void {
     if (this.#isOver || this.#isDraining) return
     this.#isDraining = true
     this.#goAway(WINDOW_BYTES_MAX, ErrorCode.NO_ERROR, '')
-    // Requests that the client sent before it received GOAWAY are still served.
+    // Wait one round trip, so that requests the client sent before it received GOAWAY are still served.
     const end = () => {
       if (this.#isOver) return
       this.#requests.lastIdMax = this.#requests.lastId
@@ -163,10 +165,13 @@ export class Http2Connection implements Occupant {
 
   #take(frame: Frame): void {
     if (this.#requests.isInHeaders && frame.type !== FrameType.CONTINUATION)
-      throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'another frame interrupts the headers of a request')
+      throw new ConnectionError(
+        ErrorCode.PROTOCOL_ERROR,
+        'expected a CONTINUATION frame to complete the header block'
+      )
     if (!this.#liveness.hasGreeted) {
       if (frame.type !== FrameType.SETTINGS || frame.flags & Flag.ACK)
-        throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'the first frame is not SETTINGS')
+        throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'the first frame must be SETTINGS')
       this.#liveness.hasGreeted = true
     }
     const requests = this.#requests
@@ -178,7 +183,7 @@ export class Http2Connection implements Occupant {
     else this.#control(frame)
   }
 
-  /** Frames that concern the connection, and frames that we ignore: PRIORITY and unknown types. */
+  /** Handles connection-level frames, and the frames that are ignored: PRIORITY and unknown types. */
   #control(frame: Frame): void {
     const { type, flags, streamId, from, to } = frame
     const isOfStream = type === FrameType.PRIORITY
@@ -209,12 +214,12 @@ export class Http2Connection implements Occupant {
     const { streamWindowBytes } = this.sending
     readSettings(frame, this.sending)
     const change = this.sending.streamWindowBytes - streamWindowBytes
-    // The ACK is sent before more data, so that the client knows that the new windows apply to it (RFC 9113 6.5.3).
+    // Acknowledge before sending more data, so that the client knows the new window size applies to it (RFC 9113 §6.5.3).
     this.#output.begin(0, FrameType.SETTINGS, Flag.ACK, 0)
     if (change !== 0) this.#requests.widenAll(change)
   }
 
-  /** RFC 9113 6.9. */
+  /** Handles a WINDOW_UPDATE frame (RFC 9113 §6.9). */
   #widen(frame: Frame): void {
     const { bytes, from, to, streamId } = frame
     if (to - from !== 4) throw wrongFrame(frame)
@@ -226,13 +231,13 @@ export class Http2Connection implements Occupant {
       return
     }
     this.sending.windowBytes += increment
-    if (increment === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'a window grows by 0')
+    if (increment === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'the window increment is 0')
     if (this.sending.windowBytes > WINDOW_BYTES_MAX)
-      throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'a window is too large')
+      throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'the flow-control window exceeds 2^31-1')
     this.sending.run()
   }
 
-  /** Tiny updates of a large window are harmless: gRPC clients in C, C++ and Python send one for each answer. */
+  /** Returns the current send window. Tiny updates to a large window are harmless: the C, C++ and Python clients send one per response. */
   #windowOf(streamId: number): number {
     if (streamId === 0) return this.sending.windowBytes
     return this.#requests.streams.get(streamId)?.sendWindowBytes ?? WINDOW_BYTES_MAX
@@ -249,7 +254,7 @@ export class Http2Connection implements Occupant {
     bytes.copy(this.#output.bytes, at, from, to)
   }
 
-  /** A client that causes answers and does not read them would fill our memory. */
+  /** Closes the connection if the client triggers acknowledgments without reading them, which would exhaust our memory. */
   #checkUnread(): void {
     const { unsentBytesMax, unreadAnswerBytesMax } = this.options.limits
     if (this.#output.unsentBytes > unsentBytesMax + unreadAnswerBytesMax) this.#close('unread')
@@ -260,7 +265,7 @@ export class Http2Connection implements Occupant {
     this.#output.bytes.writeUInt32BE(increment, at)
   }
 
-  /** RFC 9113 5.4.1. */
+  /** Handles a connection error (RFC 9113 §5.4.1). */
   #fail({ code, message, reason }: ConnectionError): void {
     this.#goAway(this.#requests.lastId, code, message)
     this.#close(reason)
@@ -293,6 +298,6 @@ export class Http2Connection implements Occupant {
 function wrongFrame({ type, from, to }: Frame): ConnectionError {
   return new ConnectionError(
     ErrorCode.FRAME_SIZE_ERROR,
-    `a frame of type ${type} may not have ${to - from} bytes`
+    `invalid length ${to - from} for a frame of type ${type}`
   )
 }

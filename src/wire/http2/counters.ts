@@ -1,16 +1,20 @@
 import type { Nuisance } from './limits.js'
 
 /**
- * Why we ended a connection. `protocol`: the client broke the rules of HTTP/2. `headers`: its headers were too large, or had no end.
- * `unread`: it does not read our answers. `greeting`: it never began to speak HTTP/2. `silence`: it did not answer a ping.
- * `memory`: it held most when the memory for requests was used up.
+ * Why the server closed a connection. The values are metric labels. Besides the kinds of flood:
+ * - `protocol`: the client violated HTTP/2.
+ * - `headers`: a header block was too large or never ended.
+ * - `unread`: the client stopped reading acknowledgments.
+ * - `greeting`: the client did not send the connection preface in time.
+ * - `silence`: the client did not acknowledge a keepalive PING.
+ * - `memory`: the connection was the largest consumer when the memory budget was exhausted.
  */
 export type EndReason = Nuisance | 'protocol' | 'headers' | 'unread' | 'greeting' | 'silence' | 'memory'
 
-/** Why a request was refused. */
+/** Why a request was rejected. The values are metric labels. */
 export type RefusalReason = 'tooMany' | 'memory' | 'malformed' | 'headers'
 
-/** Counts for the metrics, shared by all connections of a server. */
+/** Metric counters shared by all connections of a server. */
 export class Http2Counters {
   readonly ended: Record<EndReason, number> = {
     resets: 0,

@@ -1,6 +1,6 @@
 import { ConnectionError, ErrorCode, FRAME_BYTES_MAX, FRAME_HEAD_BYTES, PREFACE } from './protocol.js'
 
-/** One frame: its payload is what `bytes` has between `from` and `to` (RFC 9113 4.1). */
+/** An HTTP/2 frame (RFC 9113 §4.1). Its payload is the range [`from`, `to`) of `bytes`. */
 export interface Frame {
   readonly type: number
   readonly flags: number
@@ -13,8 +13,8 @@ export interface Frame {
 const NOTHING = Buffer.alloc(0)
 
 /**
- * Cuts the bytes of a client into frames. The reader itself is the `Frame` that was read last, so that frames need no objects.
- * Payloads are views; only a frame that arrives in several pieces is copied, into a buffer of its size.
+ * Splits a client's byte stream into frames. To avoid allocating an object per frame, the reader itself represents the current `Frame`.
+ * Payloads are views of the input; only a frame that spans several chunks is copied.
  */
 export class FrameReader implements Frame {
   type = 0
@@ -25,18 +25,18 @@ export class FrameReader implements Frame {
   to = 0
   #chunk: Buffer = NOTHING
   #at = 0
-  /** A buffer for the whole of a frame, or of its head, that has arrived in part. `#begunBytes` also counts the preface. */
+  /** Buffer for a partially received frame or frame header. `#partialBytes` also tracks progress through the preface. */
   #begun: Buffer | undefined
   #begunBytes = 0
   #hasPreface = false
 
-  /** Takes the next bytes. Call `next` until it returns false before you give more. */
+  /** Supplies the next chunk of input. Call `next` until it returns false before supplying another. */
   give(chunk: Buffer): void {
     this.#chunk = chunk
     this.#at = 0
   }
 
-  /** Reads the next frame, if it has arrived completely. */
+  /** Advances to the next frame. Returns false if no complete frame is available. */
   next(): boolean {
     if (!this.#hasPreface && !this.#takePreface()) return false
     if (this.#begun !== undefined) return this.#finishBegun(this.#begun)
@@ -68,13 +68,13 @@ export class FrameReader implements Frame {
     return this.#show(begun, FRAME_HEAD_BYTES, length)
   }
 
-  /** Stores the rest of the chunk until the missing bytes arrive. */
+  /** Buffers the rest of the chunk until the missing bytes arrive. */
   #begin(length: number): void {
     this.#begun = Buffer.allocUnsafe(length)
     this.#fill(this.#begun)
   }
 
-  /** Whether `begun` is full now. */
+  /** Copies input into `partial` and returns whether it is now full. */
   #fill(begun: Buffer): boolean {
     const copied = this.#chunk.copy(begun, this.#begunBytes, this.#at)
     this.#begunBytes += copied
@@ -84,7 +84,7 @@ export class FrameReader implements Frame {
     return false
   }
 
-  /** Releases the last chunk, which is large: the connection may now be idle for long. */
+  /** Drops the reference to the last chunk, which is large, because the connection may now be idle for a long time. */
   #forget(): void {
     this.#chunk = NOTHING
     this.#at = 0
@@ -98,13 +98,13 @@ export class FrameReader implements Frame {
     return true
   }
 
-  /** Returns the length of the payload. */
+  /** Parses a frame header and returns the payload length. */
   #readHead(bytes: Buffer, at: number): number {
     const length = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!
     if (length > FRAME_BYTES_MAX)
       throw new ConnectionError(
         ErrorCode.FRAME_SIZE_ERROR,
-        `a frame has ${length} bytes, ${FRAME_BYTES_MAX} are allowed`
+        `frame length ${length} exceeds the maximum of ${FRAME_BYTES_MAX} bytes`
       )
     this.type = bytes[at + 3]!
     this.flags = bytes[at + 4]!
@@ -113,13 +113,15 @@ export class FrameReader implements Frame {
     return length
   }
 
-  /** Throws at the first wrong byte, because clients of other protocols may wait for an answer before they send more. */
+  /**
+   * Consumes the preface. Throws at the first wrong byte, because a client of another protocol may wait for a reply before sending more.
+   */
   #takePreface(): boolean {
     while (this.#at < this.#chunk.length) {
       if (this.#chunk[this.#at] !== PREFACE[this.#begunBytes])
         throw new ConnectionError(
           ErrorCode.PROTOCOL_ERROR,
-          'this port speaks HTTP/2 only, and the client does not'
+          'invalid connection preface; this port only accepts HTTP/2'
         )
       this.#at++
       this.#begunBytes++

@@ -1,20 +1,20 @@
 import { ConnectionError, ErrorCode, Flag } from './protocol.js'
 
 const NOTHING: Buffer = Buffer.alloc(0)
-/** The most frames of one header block. Only an attacker sends more. */
+/** Maximum number of frames in one header block. Only an attacker sends more. */
 const FRAMES_MAX = 32
 
-/** Joins header blocks that arrive in several frames (RFC 9113 6.10). */
+/** Reassembles a header block from a HEADERS frame and its CONTINUATION frames (RFC 9113 §6.10). */
 export class HeaderBlocks {
   #streamId = 0
-  /** Flags of the HEADERS frame: only they tell whether the client has ended the stream. */
+  /** Flags of the HEADERS frame, which is the only one that can carry END_STREAM. */
   #flags = 0
   #frames = 0
   #bytes: Buffer = NOTHING
 
   constructor(private readonly bytesMax: number) {}
 
-  /** A block is incomplete. Until it ends, no other frame is allowed on the connection. */
+  /** Whether a block is incomplete. No other frame is allowed on the connection until it ends. */
   get isOpen(): boolean {
     return this.#streamId !== 0
   }
@@ -30,10 +30,10 @@ export class HeaderBlocks {
     this.#add(part)
   }
 
-  /** Returns the whole block when its last frame has arrived. */
+  /** Adds a CONTINUATION frame. Returns the complete block if the frame has END_HEADERS. */
   continue(streamId: number, flags: number, part: Buffer): Buffer | undefined {
     if (streamId !== this.#streamId || streamId === 0)
-      throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'a CONTINUATION frame that continues no headers')
+      throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'unexpected CONTINUATION frame')
     this.#add(part)
     if ((flags & Flag.END_HEADERS) === 0) return undefined
     const block = this.#bytes
@@ -47,7 +47,7 @@ export class HeaderBlocks {
     if (this.#bytes.length + part.length > this.bytesMax || this.#frames > FRAMES_MAX)
       throw new ConnectionError(
         ErrorCode.ENHANCE_YOUR_CALM,
-        'the headers of a request have no end',
+        'the header block is too large or has too many frames',
         'headers'
       )
     this.#bytes = Buffer.concat([this.#bytes, part])

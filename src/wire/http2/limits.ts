@@ -1,21 +1,21 @@
 import { defaultNumber } from '../../kernel/index.js'
 
-/** Limits for one client. README.md says which attack each of them stops. */
+/** Per-connection limits. README.md lists the attack that each one mitigates. */
 export interface Http2Limits {
-  /** SETTINGS_MAX_CONCURRENT_STREAMS; requests whose work goes on after a reset count too. */
+  /** SETTINGS_MAX_CONCURRENT_STREAMS. Streams that were reset but whose work is still running count too. */
   readonly streamsMax: number
-  /** SETTINGS_INITIAL_WINDOW_SIZE. With HTTP/2's default of 64 KiB, a round trip of 2 ms would limit a stream to 32 MB/s. */
+  /** SETTINGS_INITIAL_WINDOW_SIZE. With the HTTP/2 default of 64 KiB, a 2 ms round trip would cap a stream at 32 MB/s. */
   readonly streamWindowBytes: number
   readonly connectionWindowBytes: number
   /** SETTINGS_MAX_HEADER_LIST_SIZE. */
   readonly headerBytesMax: number
-  /** Header fields of one request. The client can send a field as one byte, while it takes eight bytes of our memory. */
+  /** Maximum number of header fields in a request. An indexed field costs the client one byte but takes eight bytes of our memory. */
   readonly headerFieldsMax: number
-  /** When one stream has this many unsent bytes, its writer has to wait. */
+  /** Number of unsent bytes on one stream at which its writer gets backpressure. */
   readonly streamBufferBytes: number
-  /** When one connection has written this many bytes that are not sent yet, further data waits in its stream. */
+  /** Number of unsent bytes on the connection at which further data is queued in its stream. */
   readonly unsentBytesMax: number
-  /** Unsent answers of one connection to pings, settings and wrong frames, in addition to `unsentBytesMax`. */
+  /** Allowance on top of `unsentBytesMax` for unsent replies to PING, SETTINGS and invalid frames. */
   readonly unreadAnswerBytesMax: number
 }
 
@@ -30,14 +30,14 @@ export const DEFAULT_LIMITS: Http2Limits = {
   unreadAnswerBytesMax: 64 * 1024
 }
 
-/** How many requests and frames that achieve nothing a client may send: `atOnce` in a burst, `perSecond` in the long run. */
+/** Rate limits for unproductive requests and frames: the size of a `burst`, and the sustained rate `perSecond`. */
 export const ALLOWANCES = {
-  /** Requests that the client cancelled before their answer began, or that we refused. */
+  /** Requests that the client cancelled before the response started, or that the server rejected. */
   resets: { atOnce: 20_000, perSecond: 2_000 },
   settings: { atOnce: 200, perSecond: 20 },
-  /** Frames that change nothing: pings, priorities, empty data, window updates, unknown types. */
+  /** Frames that carry no request data: PING, PRIORITY, empty DATA, WINDOW_UPDATE and unknown types. */
   idleFrames: { atOnce: 100_000, perSecond: 50_000 },
-  /** Tiny window updates while the window is tiny: they cut an answer into many small frames. */
+  /** Tiny updates to a tiny window, which force a response into many small frames. */
   crumbs: { atOnce: 20_000, perSecond: 2_000 }
 } as const
 export type Nuisance = keyof typeof ALLOWANCES

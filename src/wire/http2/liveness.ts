@@ -1,31 +1,31 @@
 import type { EndReason } from './counters.js'
 
 export interface LivenessOptions {
-  /** After this silence the client gets a ping; 0: never. */
+  /** Idle time after which the client is sent a PING. 0 disables keepalive. */
   readonly keepAliveMs: number
-  /** How long the client may take to answer the ping. */
+  /** How long the client has to acknowledge the PING. */
   readonly keepAliveTimeoutMs: number
-  /** How long the client may take to send its first HTTP/2 frame. */
+  /** How long the client has to send the connection preface, including its SETTINGS frame. */
   readonly greetingMs: number
 }
 
 /**
- * If this process was suspended, it has not read either. So at most `STEP_MS_MAX` between two checks counts as silence of the client, and
- * the connection ends only after `CHECKS_MIN` silent checks in a row: between them the process reads what has arrived.
+ * A suspended process reads nothing, which must not be mistaken for a silent client. So each check counts at most `STEP_MS_MAX` of idle
+ * time, and a timeout requires `CHECKS_MIN` consecutive idle checks, between which pending input is read.
  */
 const STEP_MS_MAX = 200
 const CHECKS_MIN = 4
 
-/** Decides whether the client is still there, by what has arrived between two checks. */
+/** Detects dead clients based on whether any data has arrived between periodic checks. */
 export class Liveness {
-  /** The first frame of the client has arrived. */
+  /** Whether the client's connection preface has arrived. */
   hasGreeted = false
-  /** Something has arrived since the last check. */
+  /** Whether any data has arrived since the last check. */
   isHeard = false
   #silentMs = 0
   #silentChecks = 0
   #isAsked = false
-  /** For each unanswered ping, the oldest first, the tasks that run when the answer arrives. */
+  /** The tasks waiting for each unacknowledged PING, oldest first. */
   readonly #pings: (() => void)[][] = []
 
   constructor(
@@ -33,7 +33,7 @@ export class Liveness {
     private checkedMs: number
   ) {}
 
-  /** What to do now: send a ping, or end the connection for the returned reason. Undefined: nothing. */
+  /** Returns `ping` if a keepalive PING is due, the reason if the connection must be closed, and otherwise undefined. */
   check(nowMs: number): 'ping' | EndReason | undefined {
     const { greetingMs, keepAliveMs, keepAliveTimeoutMs } = this.options
     if (this.isHeard && this.hasGreeted) {
@@ -53,12 +53,12 @@ export class Liveness {
     return 'ping'
   }
 
-  /** A ping is sent. When it is answered, `tasks` run, also those that were added after this call. */
+  /** Records that a PING was sent. `tasks` run when it is acknowledged, including any that are added to the array later. */
   asked(tasks: (() => void)[]): void {
     this.#pings.push(tasks)
   }
 
-  /** Pings are answered in their order. */
+  /** Handles a PING acknowledgment. Clients acknowledge PINGs in order. */
   pong(): void {
     for (const task of this.#pings.shift() ?? []) task()
   }

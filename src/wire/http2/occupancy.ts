@@ -1,21 +1,21 @@
-/** Estimated memory of an open request, without its headers. */
+/** Estimated memory of an open request, excluding its headers. */
 const REQUEST_BYTES = 1024
-/** How far answers to open requests may grow beyond `bytesMax`. */
+/** How far the responses to open requests may push usage beyond `bytesMax` before eviction starts immediately. */
 const CEILING_FACTOR = 4 / 3
-/** How long the memory may stay used up. */
+/** How long the budget may stay exhausted before eviction starts. */
 const FULL_MS_MAX = 2000
 
-/** A connection, as far as its memory is concerned. */
+/** A connection that is charged to the memory budget. */
 export interface Occupant {
   readonly occupiedBytes: number
-  /** Ends the connection, which releases all its bytes. */
+  /** Closes the connection, which releases all of its memory. */
   evict(): void
 }
 
 /**
- * Counts the memory of all open requests of a server: their headers and messages, and answers that wait because a client does not read
- * them. Beyond `bytesMax`, a connection gets new requests only up to `guaranteedBytes`. If the memory stays used up, or grows by another
- * third, the connections that hold most are ended.
+ * Limits the memory of all open requests on a server: their headers, their messages, and responses that clients have not read. Above
+ * `bytesMax`, each connection can open requests only up to `guaranteedBytes`. If the budget stays exhausted or is exceeded by a third, the
+ * connections that use the most memory are closed.
  */
 export class Occupancy {
   readonly occupants = new Set<Occupant>()
@@ -32,7 +32,7 @@ export class Occupancy {
     return this.#bytes
   }
 
-  /** Counts a new request and returns its bytes; 0: no memory is left for it. `connectionBytes`: what its connection has already. */
+  /** Charges a new request and returns its size, or 0 if the budget is exhausted. `connectionBytes` is its connection's current usage. */
   enter(headerBytes: number, connectionBytes: number): number {
     const bytes = REQUEST_BYTES + headerBytes
     if (this.isUsedUp(connectionBytes + bytes)) return 0
@@ -40,22 +40,22 @@ export class Occupancy {
     return bytes
   }
 
-  /** An open request holds more or less than before. */
+  /** Adjusts the memory in use. A negative value releases it. */
   change(bytes: number): void {
     this.#bytes += bytes
     if (this.#bytes <= this.bytesMax * CEILING_FACTOR || this.#isEvicting) return
     this.#isEvicting = true
-    // Not at once: a service that is writing does not expect its calls to end meanwhile.
+    // Deferred, because a service that is in the middle of a write does not expect its calls to end.
     queueMicrotask(() => this.#evict())
   }
 
-  /** Call this several times a second. */
+  /** Evicts connections if the budget has been exhausted for too long. Call it several times per second. */
   tick(nowMs: number): void {
     this.#fullSinceMs = this.#bytes < this.bytesMax ? undefined : (this.#fullSinceMs ?? nowMs)
     if (nowMs - (this.#fullSinceMs ?? nowMs) >= FULL_MS_MAX) this.#evict()
   }
 
-  /** Whether a connection that has `connectionBytes` gets no more. */
+  /** Returns whether a connection that already uses `connectionBytes` must be denied more memory. */
   isUsedUp(connectionBytes: number): boolean {
     return this.#bytes >= this.bytesMax && connectionBytes > this.guaranteedBytes
   }

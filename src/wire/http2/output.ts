@@ -1,31 +1,31 @@
 import { BUFFER_BYTES, type BufferPool } from './buffer-pool.js'
 import { FRAME_BYTES_MAX, FRAME_HEAD_BYTES, FrameType } from './protocol.js'
 
-/** Where the bytes of a connection go. */
+/** The destination for a connection's outgoing bytes, usually a socket. */
 export interface ByteSink {
-  /** There is something to send: call `flush` at the end of this turn of the event loop. */
+  /** Requests a call to `Http2Connection.flush` at the end of the current event loop iteration. */
   schedule(): void
-  /** Sends the bytes. Call `Http2Connection.sent` after each write, in order: until then the bytes do not change. */
+  /** Sends bytes. Call `Http2Connection.sent` as each write completes, in order; the buffer is not reused until then. */
   write(bytes: Buffer): void
-  /** Closes the connection when all that was written has left. */
+  /** Closes the connection after all written bytes have been sent. */
   end(): void
 }
 
-/** While earlier writes are unsent, a smaller write than this is copied, so that its large buffer goes back to the pool. */
+/** While earlier writes are pending, a write below this size is copied so that its large buffer can return to the pool. */
 const SMALL_BYTES = 4096
 
-/** Collects the frames of one turn, so that they leave with one write. */
+/** Buffers the frames produced in one event loop iteration, so that they are sent in a single write. */
 export class Output {
-  /** The buffer in which `begin` has reserved space. */
+  /** The current buffer, in which `begin` reserves space. */
   bytes: Buffer = NOTHING
-  /** How often the sink was given bytes. */
+  /** Number of writes to the sink so far. */
   writes = 0
   #length = 0
-  /** Offset of the last frame if more data can be added to it, else -1; and its stream. */
+  /** Offset of the last frame if it is a DATA frame that can be extended, otherwise -1; and that frame's stream. */
   #dataAt = -1
   #dataStreamId = 0
   #isScheduled = false
-  /** Bytes that the sink was given and has not sent yet. */
+  /** Bytes passed to the sink but not yet sent. */
   #writtenBytes = 0
   readonly #written: Buffer[] = []
   #writtenLengths: number[] = []
@@ -39,7 +39,7 @@ export class Output {
     return this.#writtenBytes + this.#length
   }
 
-  /** Writes the head of a frame, and returns where in `bytes` its payload has to go (RFC 9113 4.1). */
+  /** Writes a frame header (RFC 9113 §4.1) and returns the offset in `bytes` at which to write the payload. */
   begin(length: number, type: number, flags: number, streamId: number): number {
     if (this.#length + FRAME_HEAD_BYTES + length > this.bytes.length) this.#turn()
     if (!this.#isScheduled) {
@@ -62,7 +62,7 @@ export class Output {
     return at + FRAME_HEAD_BYTES
   }
 
-  /** Like `begin`, for data. Consecutive data of one stream goes into one frame, which costs the client less than many. */
+  /** Like `begin`, for DATA. Consecutive writes to one stream are merged into a single frame, which is cheaper for the client. */
   beginData(length: number, streamId: number): number {
     const begun = this.#dataAt
     const at = this.#length
@@ -86,7 +86,7 @@ export class Output {
     this.#write()
   }
 
-  /** The sink has sent the oldest write. */
+  /** Reports that the sink has completed its oldest pending write. */
   sent(): void {
     const buffer = this.#written.shift()
     this.#writtenBytes -= this.#writtenLengths.shift() ?? 0

@@ -6,18 +6,19 @@ interface Account {
   sinceMs: number
 }
 
-/** Counts requests and frames of a client that achieve nothing, and ends its connection when there are too many. */
+/** Rate-limits a client's unproductive requests and frames with one leaky bucket per kind of flood. */
 export class Patience {
   readonly #accounts: Partial<Record<Nuisance, Account>> = {}
 
   constructor(private readonly nowMs: () => number) {}
 
+  /** Counts one occurrence. Throws a `ConnectionError` with ENHANCE_YOUR_CALM if the client has exceeded the limit. */
   strain(nuisance: Nuisance): void {
     const account = this.#accounts[nuisance]
     const { atOnce, perSecond } = ALLOWANCES[nuisance]
     if (account === undefined) this.#accounts[nuisance] = { spent: 1, sinceMs: this.nowMs() }
     else if (++account.spent > atOnce) {
-      // Reads the clock only when the burst is used up, because that costs time.
+      // Reading the clock is expensive, so do it only once the burst is exhausted.
       const nowMs = this.nowMs()
       account.spent = Math.max(0, account.spent - ((nowMs - account.sinceMs) / 1000) * perSecond)
       account.sinceMs = nowMs
@@ -28,8 +29,8 @@ export class Patience {
 }
 
 const WORDS_FOR: Readonly<Record<Nuisance, string>> = {
-  resets: 'too many requests were cancelled or refused',
-  settings: 'too many changes of settings',
-  idleFrames: 'too many frames without effect',
+  resets: 'too many cancelled or rejected requests',
+  settings: 'too many SETTINGS frames',
+  idleFrames: 'too many frames without request data',
   crumbs: 'too many tiny window updates'
 }

@@ -1,9 +1,9 @@
 import type { EndReason } from './counters.js'
 
-/** What a client sends first (RFC 9113 3.4). */
+/** The client connection preface (RFC 9113 §3.4). */
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
-/** RFC 9113 6. */
+/** Frame types (RFC 9113 §6). */
 export const FrameType = {
   DATA: 0,
   HEADERS: 1,
@@ -19,7 +19,7 @@ export const FrameType = {
 
 export const Flag = { ACK: 0x1, END_STREAM: 0x1, END_HEADERS: 0x4, PADDED: 0x8, PRIORITY: 0x20 } as const
 
-/** RFC 9113 7. */
+/** Error codes for RST_STREAM and GOAWAY (RFC 9113 §7). */
 export const ErrorCode = {
   NO_ERROR: 0,
   PROTOCOL_ERROR: 1,
@@ -35,7 +35,7 @@ export const ErrorCode = {
 } as const
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode]
 
-/** RFC 9113 6.5.2. */
+/** Setting identifiers (RFC 9113 §6.5.2). */
 export const Setting = {
   HEADER_TABLE_SIZE: 1,
   ENABLE_PUSH: 2,
@@ -46,13 +46,13 @@ export const Setting = {
 } as const
 
 export const FRAME_HEAD_BYTES = 9
-/** The frame size that every peer accepts (RFC 9113 4.2). We neither accept nor send larger frames. */
+/** The payload size that every endpoint must accept (RFC 9113 §4.2). This server neither accepts nor sends larger frames. */
 export const FRAME_BYTES_MAX = 16_384
-/** The initial size of flow-control windows (RFC 9113 6.9.2), and the largest (6.9.1). */
+/** The initial (RFC 9113 §6.9.2) and maximum (§6.9.1) size of a flow-control window. */
 export const FIRST_WINDOW_BYTES = 65_535
 export const WINDOW_BYTES_MAX = 2 ** 31 - 1
 
-/** A breach of the protocol after which the connection cannot go on (RFC 9113 5.4.1). */
+/** An error that makes the whole connection unusable (RFC 9113 §5.4.1). */
 export class ConnectionError extends Error {
   override readonly name = 'ConnectionError'
 

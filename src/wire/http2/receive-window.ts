@@ -1,14 +1,14 @@
-/** How much a client may send before we allow it more: the flow-control window of a stream or the connection (RFC 9113 5.2). */
+/** The inbound flow-control window of a stream or a connection (RFC 9113 §5.2). */
 export class ReceiveWindow {
   #left: number
-  /** Bytes that have arrived and were not given back to the client yet. */
+  /** Bytes received but not yet returned to the client in a WINDOW_UPDATE. */
   #spent = 0
 
   constructor(readonly bytesMax: number) {
     this.#left = bytesMax
   }
 
-  /** False: the client has sent more than it may. */
+  /** Deducts received bytes from the window. Returns false if the client has exceeded it. */
   take(bytes: number): boolean {
     this.#left -= bytes
     this.#spent += bytes
@@ -16,8 +16,8 @@ export class ReceiveWindow {
   }
 
   /**
-   * Gives bytes back to the client, except `heldBytes`, which wait for a paused listener. Returns how many. 0 if they are less than
-   * half of the window that is not held: a WINDOW_UPDATE frame would cost more than it gains.
+   * Restores the window, except for the `heldBytes` that are buffered for a paused listener, and returns the increment to send. Returns 0
+   * if the increment is less than half of the usable window or a sixteenth of the whole, which is not worth a WINDOW_UPDATE frame.
    */
   give(heldBytes: number): number {
     const bytes = this.#spent - heldBytes

@@ -1,25 +1,25 @@
 import type { HeaderField } from './hpack/header-field.js'
 
-/** The header fields of a request. Requests with the same fields can share one object. */
+/** The validated header fields of a request. Requests with identical fields can share one instance. */
 export class RequestHead {
-  /** As SETTINGS_MAX_HEADER_LIST_SIZE counts it (RFC 9113 6.5.2). */
+  /** Size of the header list, counted as for SETTINGS_MAX_HEADER_LIST_SIZE (RFC 9113 §6.5.2). */
   readonly bytes: number
-  /** Header `content-length`; -1 without it. */
+  /** Value of the `content-length` header, or -1 if it is absent. */
   readonly contentLength: number
-  /** Set by the request handler: what it has derived from the fields, once for all requests that share them. */
+  /** A slot in which the request handler caches whatever it derives from the fields. */
   note: unknown
 
   private constructor(
     readonly method: string,
     readonly path: string,
-    /** Without the pseudo-header fields. */
+    /** The fields, excluding pseudo-headers. */
     readonly fields: readonly HeaderField[]
   ) {
     this.bytes = fields.reduce((sum, { size }) => sum + size, path.length)
     this.contentLength = Number(this.get('content-length') ?? -1)
   }
 
-  /** Undefined: the fields are not a valid request (RFC 9113 8.2 and 8.3). */
+  /** Validates the fields. Returns undefined if the request is malformed (RFC 9113 §8.2 and §8.3). */
   static of(fields: readonly HeaderField[]): RequestHead | undefined {
     let method: string | undefined
     let path: string | undefined
@@ -38,19 +38,19 @@ export class RequestHead {
     }
     const regular = fields.slice(at)
     if (!areRegular(regular) || !method) return undefined
-    // RFC 9113 8.5: CONNECT has neither scheme nor path. No handler here serves it.
+    // A CONNECT request has neither a scheme nor a path (RFC 9113 §8.5). It is well-formed, although no handler serves it.
     if (method !== 'CONNECT' && !(scheme && path)) return undefined
     return new RequestHead(method, path ?? '', regular)
   }
 
-  /** First value of a header; `name` in lower case. */
+  /** Returns the first value of a header. `name` must be lowercase. */
   get(name: string): string | undefined {
     for (const field of this.fields) if (field.name === name) return field.value
     return undefined
   }
 }
 
-/** Whether the fields may follow the pseudo-header fields, or be trailers. */
+/** Returns whether all fields are well-formed and none is a pseudo-header, as required for regular headers and trailers. */
 export function areRegular(fields: readonly HeaderField[]): boolean {
   for (const field of fields) if (field.isPseudo || !field.isWellFormed) return false
   return true

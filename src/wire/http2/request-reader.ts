@@ -4,13 +4,13 @@ import type { HeaderField } from './hpack/header-field.js'
 import type { Http2Limits } from './limits.js'
 import { areRegular, RequestHead } from './request-head.js'
 
-/** The default of SETTINGS_HEADER_TABLE_SIZE, which we do not change. */
+/** The default SETTINGS_HEADER_TABLE_SIZE, which this server does not change. */
 export const TABLE_BYTES_MAX = 4096
 
-/** A header block is a request, its trailers, against the protocol, or larger than we accept. */
+/** The result of decoding a header block: request headers, trailers, or the reason why the block is unacceptable. */
 export type Headers = RequestHead | 'trailers' | 'malformed' | 'tooLarge'
 
-/** Reads the header blocks of a connection in the order of their arrival. */
+/** Decodes and classifies the header blocks of a connection, in order of arrival. */
 export class RequestReader {
   readonly #decoder: FieldDecoder
   readonly #memo = new BlockMemo()

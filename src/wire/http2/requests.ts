@@ -11,22 +11,22 @@ import { type Headers, RequestReader } from './request-reader.js'
 import type { Sending } from './sending.js'
 import { Http2Stream, type StreamOwner } from './stream.js'
 
-/** `:status: 431`. The name is index 8 of the static table, the value a literal (RFC 7541 6.2.2). */
+/** `:status: 431`, encoded as a literal whose name is static index 8 (RFC 7541 §6.2.2). */
 const HEADERS_TOO_LARGE = Buffer.from('\x08\x03431', 'latin1')
-/** How many streams we remember that the client has ended. A frame for one of them is wrong, for others it may just be late. */
+/** How many client-closed streams to remember. A frame on one of them is an error; on any other closed stream it may just be late. */
 const ENDED_MAX = 32
 
-/** The requests of one connection: turns HEADERS, CONTINUATION, DATA and RST_STREAM frames into streams and calls of their listeners. */
+/** Manages the streams of one connection, and dispatches HEADERS, CONTINUATION, DATA and RST_STREAM frames to their listeners. */
 export class Requests implements StreamOwner {
   readonly streams = new Map<number, Http2Stream>()
-  /** Requests with a higher stream id are refused (RFC 9113 6.8). */
+  /** After GOAWAY, streams with a higher identifier are refused (RFC 9113 §6.8). */
   lastIdMax = 2 ** 31 - 1
   lastId = 0
-  /** As counted by Occupancy. */
+  /** Bytes that this connection has charged to the `MemoryBudget`. */
   occupiedBytes = 0
   readonly #received: ReceiveWindow
   #heldBytes = 0
-  /** How many streams have ended while the work for them goes on. */
+  /** Number of closed streams whose work is still running. */
   #abandoned = 0
   readonly #blocks: HeaderBlocks
   readonly #reader: RequestReader
@@ -47,14 +47,14 @@ export class Requests implements StreamOwner {
     this.#reader = new RequestReader(limits)
   }
 
-  /** A header block has begun: only its CONTINUATION may follow. */
+  /** Whether a header block is incomplete, in which case only a CONTINUATION frame may follow. */
   get isInHeaders(): boolean {
     return this.#blocks.isOpen
   }
 
   headers(frame: Frame): void {
     const { streamId, flags, bytes } = frame
-    if (streamId % 2 === 0) throw protocolError(`a client may not open stream ${streamId}`)
+    if (streamId % 2 === 0) throw protocolError(`a client cannot open even-numbered stream ${streamId}`)
     this.#strip(frame)
     if (flags & Flag.PRIORITY) {
       checkPriority(frame, this.#from, this.#to)
@@ -75,7 +75,10 @@ export class Requests implements StreamOwner {
     const { streamId, flags, bytes, from, to } = frame
     const hasEnded = (flags & Flag.END_STREAM) !== 0
     if (!this.#received.take(to - from))
-      throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'more data than the connection allows')
+      throw new ConnectionError(
+        ErrorCode.FLOW_CONTROL_ERROR,
+        'the client exceeded the connection flow-control window'
+      )
     this.#strip(frame)
     const stream = this.streams.get(streamId)
     if (stream === undefined) this.#late(streamId)
@@ -93,9 +96,10 @@ export class Requests implements StreamOwner {
     this.#allow(0, this.#received, this.#heldBytes)
   }
 
-  /** RFC 9113 6.4. */
+  /** Handles a RST_STREAM frame (RFC 9113 §6.4). */
   resetByClient({ streamId, from, to }: Frame): void {
-    if (to - from !== 4) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, 'a reset has 4 bytes')
+    if (to - from !== 4)
+      throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, 'a RST_STREAM frame must be 4 bytes long')
     this.checkKnown(streamId)
     const stream = this.streams.get(streamId)
     if (stream === undefined) return
@@ -105,7 +109,7 @@ export class Requests implements StreamOwner {
     stream.gone()
   }
 
-  /** RFC 9113 6.9. */
+  /** Handles a WINDOW_UPDATE frame for a stream (RFC 9113 §6.9). */
   widen(streamId: number, bytes: number): void {
     this.checkKnown(streamId)
     const stream = this.streams.get(streamId)
@@ -114,20 +118,20 @@ export class Requests implements StreamOwner {
     else if (!stream.widen(bytes)) this.#refuse(stream, ErrorCode.FLOW_CONTROL_ERROR)
   }
 
-  /** RFC 9113 6.9.2: SETTINGS_INITIAL_WINDOW_SIZE changes the windows of all streams. They may become negative. */
+  /** Applies a change of SETTINGS_INITIAL_WINDOW_SIZE to all stream windows, which may become negative (RFC 9113 §6.9.2). */
   widenAll(bytes: number): void {
     for (const stream of this.streams.values())
       if (!stream.widen(bytes))
-        throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'a window is too large')
+        throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'the flow-control window exceeds 2^31-1')
   }
 
-  /** Before the client has opened a stream, only HEADERS and PRIORITY are allowed on it (RFC 9113 5.1). */
+  /** Throws if the stream is idle. Only HEADERS and PRIORITY frames are allowed on an idle stream (RFC 9113 §5.1). */
   checkKnown(streamId: number): void {
     if (streamId === 0 || streamId > this.lastId || streamId % 2 === 0)
-      throw protocolError(`a frame for stream ${streamId}, which was not opened`)
+      throw protocolError(`received a frame for idle stream ${streamId}`)
   }
 
-  /** The connection is over. */
+  /** Aborts all streams because the connection has closed. */
   end(): void {
     for (const stream of this.streams.values()) stream.gone()
   }
@@ -137,7 +141,7 @@ export class Requests implements StreamOwner {
     this.#heldBytes -= stream.heldBytes
     this.occupiedBytes -= stream.occupiedBytes
     this.options.occupancy.change(-stream.occupiedBytes)
-    // Its held bytes may have used up the connection's window. Then no frame would arrive that makes us enlarge it.
+    // The stream's buffered bytes may have exhausted the connection window, and then no frame would arrive to trigger an update.
     if (stream.heldBytes > 0) this.#allow(0, this.#received, this.#heldBytes)
   }
 
@@ -174,11 +178,11 @@ export class Requests implements StreamOwner {
     else if (headers === 'trailers') this.#late(streamId)
     else {
       const code = this.#ended.includes(streamId) ? ErrorCode.STREAM_CLOSED : ErrorCode.PROTOCOL_ERROR
-      throw new ConnectionError(code, `a request opens stream ${streamId}, which is closed`)
+      throw new ConnectionError(code, `received request headers on closed stream ${streamId}`)
     }
   }
 
-  /** RFC 9113 8.1: trailers end a request. */
+  /** Handles trailers, which must end the request (RFC 9113 §8.1). */
   #trailers(stream: Http2Stream, headers: Headers, hasEnded: boolean): void {
     if (stream.hasEnded) this.#refuse(stream, ErrorCode.STREAM_CLOSED)
     else if (headers !== 'trailers' || !hasEnded) this.#refuse(stream, ErrorCode.PROTOCOL_ERROR)
@@ -225,7 +229,7 @@ export class Requests implements StreamOwner {
   #deliver(stream: Http2Stream, bytes: Buffer): void {
     const length = this.#to - this.#from
     if (stream.expectedBytes >= 0) {
-      // RFC 9113 8.1.1
+      // A body that is longer than its `content-length` is malformed (RFC 9113 §8.1.1).
       if (length > stream.expectedBytes) {
         this.#refuse(stream, ErrorCode.PROTOCOL_ERROR)
         return
@@ -245,14 +249,14 @@ export class Requests implements StreamOwner {
     stream.listener?.onEnd()
   }
 
-  /** The client has broken the rules of one stream (RFC 9113 5.4.2). */
+  /** Handles a stream error (RFC 9113 §5.4.2). */
   #refuse(stream: Http2Stream, code: ErrorCode): void {
     this.patience.strain('resets')
     this.reset(stream.id, code)
     stream.gone()
   }
 
-  /** Memory was free when the request began, and is used up when its body arrives. None of the body was read, so a retry is safe. */
+  /** Refuses a stream because memory ran out between its headers and its body. No body was processed, so the client can safely retry. */
   #turnAway(stream: Http2Stream): void {
     this.#reject(stream.id, 'memory', ErrorCode.REFUSED_STREAM)
     stream.gone()
@@ -265,8 +269,8 @@ export class Requests implements StreamOwner {
   }
 
   /**
-   * A frame for a closed stream: sent before the client knew that we had closed it, or wrong. For some wrong ones RFC 9113 5.1 demands
-   * the end of the connection, but gRPC for Java still sends pending data after it has cancelled a call.
+   * Handles a frame on a closed stream, which is either still in flight or invalid. RFC 9113 §5.1 requires a connection error in some
+   * invalid cases, but grpc-java sends pending data after cancelling a call, so only the stream is reset.
    */
   #late(streamId: number): void {
     this.checkKnown(streamId)
@@ -286,13 +290,13 @@ export class Requests implements StreamOwner {
     output.bytes.writeUInt32BE(bytes, at)
   }
 
-  /** Sets `#from` and `#to` to the payload without its padding (RFC 9113 6.1). */
+  /** Sets `#from` and `#to` to the payload without its padding (RFC 9113 §6.1). */
   #strip({ flags, bytes, from, to }: Frame): void {
     this.#from = from
     this.#to = to
     if ((flags & Flag.PADDED) === 0) return
     this.#from++
     this.#to -= from < to ? bytes[from]! : 0
-    if (this.#to < this.#from) throw protocolError('a frame has more padding than bytes')
+    if (this.#to < this.#from) throw protocolError('the padding is longer than the frame payload')
   }
 }

@@ -1,14 +1,14 @@
-/** Pieces up to this size are copied. As views they could keep large buffers in memory while the client reads slowly. */
+/** Chunks up to this size are copied, because as views they could pin large buffers in memory while the client reads slowly. */
 const COPIED_BYTES_MAX = 8 * 1024
 const BLOCK_BYTES = 4 * 1024
 
-/** Data that one stream cannot send yet. Large pieces are kept as they are, small ones are joined in blocks. */
+/** Data that a stream cannot send yet. Large chunks are queued by reference; small ones are coalesced into blocks. */
 export class SendQueue {
   bytes = 0
   readonly #pieces: Buffer[] = []
-  /** How much of the first piece has been taken. */
+  /** Number of bytes already consumed from the first chunk. */
   #taken = 0
-  /** The last piece, while more fits into it. */
+  /** The block at the tail of the queue, while it is being filled. */
   #block: Buffer | undefined
   #blockLength = 0
 

@@ -3,36 +3,36 @@ import { PeerTable } from './hpack/peer-table.js'
 import type { Output } from './output.js'
 import { FIRST_WINDOW_BYTES, FRAME_BYTES_MAX, FrameType } from './protocol.js'
 
-/** A stream that has something to send. */
+/** A stream with frames to send. */
 export interface Sender {
-  /** Data that waits to be sent. It is subject to flow control. */
+  /** Bytes of queued data, which is subject to flow control. */
   readonly queuedBytes: number
-  /** Sends one frame. False: nothing is left, or the client's window is used up. */
+  /** Sends one frame. Returns false if nothing is left to send or the flow-control window is exhausted. */
   sendNext(): boolean
 }
 
-/** What the streams of a connection share for sending: its window, its output, and the order of their turns. */
+/** Schedules the streams of a connection round-robin, and holds their shared send state: the connection window and the frame writer. */
 export class Sending {
-  /** Window of the connection (RFC 9113 6.9). */
+  /** The connection's send window (RFC 9113 §6.9). */
   windowBytes = FIRST_WINDOW_BYTES
-  /** Initial window of a new stream. */
+  /** The initial send window of a new stream. */
   streamWindowBytes = FIRST_WINDOW_BYTES
   readonly table = new PeerTable()
   /** Streams that have data to send. */
   readonly #waiting = new Set<Sender>()
-  /** Streams that have only the end of an answer to send, which is not subject to flow control. */
+  /** Streams that only have to end their response, which is not subject to flow control. */
   readonly #ending = new Set<Sender>()
   #isRunning = false
 
   constructor(
     readonly output: Output,
-    /** While this many bytes are unsent, further data waits in its streams. */
+    /** Number of unsent bytes on the connection at which further data is queued in its stream. */
     private readonly unsentBytesMax: number,
-    /** When one stream has this many unsent bytes, its writer has to wait. */
+    /** Number of unsent bytes on one stream at which its writer gets backpressure. */
     readonly streamBufferBytes: number
   ) {}
 
-  /** The client reads more slowly than we send. */
+  /** Whether the client is reading more slowly than the server is sending. */
   get isBehind(): boolean {
     return this.output.unsentBytes >= this.unsentBytesMax
   }
@@ -48,7 +48,7 @@ export class Sending {
     this.#ending.delete(sender)
   }
 
-  /** Lets waiting streams send a frame each, in turn, until too many bytes are unsent or the window is used up. */
+  /** Sends one frame per waiting stream, round-robin, until the output is backpressured or the connection window is exhausted. */
   run(): void {
     if (this.#isRunning || this.#waiting.size + this.#ending.size === 0) return
     this.#isRunning = true
@@ -58,7 +58,7 @@ export class Sending {
         this.#ending.delete(sender)
         sender.sendNext()
       }
-      // A stream that is added again goes to the end of the set, so the streams take turns.
+      // Re-adding a stream moves it to the end of the set, which makes the loop round-robin.
       for (const sender of this.#waiting) {
         if (this.isBehind || this.windowBytes <= 0) return
         this.#waiting.delete(sender)
@@ -74,14 +74,15 @@ export class Sending {
     const fields = typeof block === 'function' ? block(table) : block
     const prefix = table.takePrefix()
     const length = prefix.length + fields.length
-    if (length > FRAME_BYTES_MAX) throw new RangeError(`the headers of an answer have ${length} bytes`)
+    if (length > FRAME_BYTES_MAX)
+      throw new RangeError(`response headers of ${length} bytes do not fit in one frame`)
     const at = output.begin(length, FrameType.HEADERS, flags, streamId)
     copy(prefix, output.bytes, at)
     copy(fields, output.bytes, at + prefix.length)
   }
 }
 
-/** Most sources have only a few bytes. For these a loop is faster than `set` and `Buffer.copy`. */
+/** Copies `source` into `target`. Most sources are only a few bytes long, and for those a loop beats `set` and `Buffer.copy`. */
 export function copy(source: Buffer, target: Buffer, at: number): void {
   const { length } = source
   if (length > 64) target.set(source, at)

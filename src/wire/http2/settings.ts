@@ -12,10 +12,10 @@ import {
 import type { Sending } from './sending.js'
 
 const SETTING_BYTES = 6
-/** RFC 9113 6.5.2. */
+/** The upper bound for SETTINGS_MAX_FRAME_SIZE (RFC 9113 §6.5.2). */
 const LARGEST_FRAME_BYTES = 2 ** 24 - 1
 
-/** Sends our settings, which have to be the first frame (RFC 9113 3.4). */
+/** Writes the server's SETTINGS, which must be the first frame on the connection (RFC 9113 §3.4). */
 export function announceSettings(output: Output, limits: Http2Limits): void {
   const settings = [
     [Setting.MAX_CONCURRENT_STREAMS, limits.streamsMax],
@@ -29,10 +29,10 @@ export function announceSettings(output: Output, limits: Http2Limits): void {
   }
 }
 
-/** Applies those settings of the client that concern how we send (RFC 9113 6.5.2). */
+/** Validates the client's SETTINGS and applies those that affect sending (RFC 9113 §6.5.2). */
 export function readSettings({ bytes, from, to }: Frame, sending: Sending): void {
   if ((to - from) % SETTING_BYTES !== 0)
-    throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, `settings have ${to - from} bytes`)
+    throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, `invalid SETTINGS frame length ${to - from}`)
   for (let at = from; at < to; at += SETTING_BYTES) {
     const value = bytes.readUInt32BE(at + 2)
     switch (bytes.readUInt16BE(at)) {
@@ -48,7 +48,7 @@ export function readSettings({ bytes, from, to }: Frame, sending: Sending): void
         sending.streamWindowBytes = value
         break
       case Setting.MAX_FRAME_SIZE:
-        // Only checked: we never send frames above the minimum that every client accepts, because larger ones gain nothing.
+        // Validated but unused: frames larger than the default gain nothing, so the server never sends them.
         if (value < FRAME_BYTES_MAX || value > LARGEST_FRAME_BYTES)
           throw wrongSetting('MAX_FRAME_SIZE', value)
     }
@@ -60,5 +60,5 @@ function wrongSetting(
   value: number,
   code: ErrorCode = ErrorCode.PROTOCOL_ERROR
 ): ConnectionError {
-  return new ConnectionError(code, `the setting ${name} may not be ${value}`)
+  return new ConnectionError(code, `invalid value ${value} for setting ${name}`)
 }

@@ -4,54 +4,54 @@ import { ReceiveWindow } from './receive-window.js'
 import { SendQueue } from './send-queue.js'
 import { copy, type Sender, type Sending } from './sending.js'
 
-/** Receives what a client sends on one stream. No data follows `onEnd`, and no call at all follows `onGone`. */
+/** Receives what a client sends on one stream. No data follows `onEnd`, and nothing at all follows `onAbort`. */
 export interface StreamListener {
-  /** A part of the body: `bytes` from `from` to `to`, a view whose bytes do not change later. */
+  /** Delivers a chunk of the body as the range [`from`, `to`) of `bytes`. The buffer is never overwritten. */
   onData(bytes: Buffer, from: number, to: number): void
-  /** The client has ended its side. */
+  /** Called when the client has sent END_STREAM. */
   onEnd(): void
   /**
-   * The stream ended before we ended it: the client reset it or broke the protocol, or the connection was lost. Return true if work
-   * for it goes on, and call `release` of the stream when that is done.
+   * Called when the stream ends before the response is complete, because of a reset, a protocol error or a lost connection. Return true if
+   * work for the stream continues, and call the stream's `release` once it is done.
    */
   onGone(): boolean
-  /** After `write` has returned false: the buffer is at most half full, so the listener may write again. */
+  /** Called after `write` returned false, once the buffer is at most half full. */
   onDrain(): void
 }
 
 /** What a stream needs from its connection. */
 export interface StreamOwner {
   readonly sending: Sending
-  /** The stream has ended on both sides, or was reset. */
+  /** Called when the stream has closed on both sides or was reset. */
   closed(stream: Http2Stream): void
-  /** The unsent part of an answer has grown or shrunk. False: its writer has to wait, because the memory for answers is used up. */
+  /** Reports a change in the stream's memory use. Returns false if the memory budget is exhausted and the writer must wait. */
   queued(stream: Http2Stream, changeBytes: number): boolean
-  /** The received data that waits for a paused listener has grown or shrunk. */
+  /** Reports a change in the number of received bytes that are buffered for a paused listener. */
   held(stream: Http2Stream, changeBytes: number): void
   reset(streamId: number, code: ErrorCode): void
-  /** The number of ended streams whose work goes on has changed. */
+  /** Reports a change in the number of closed streams whose work is still running. */
   abandoned(change: 1 | -1): void
 }
 
 const END_OF_DATA = Buffer.alloc(0)
 
-/** One request and its answer (RFC 9113 5.1). */
+/** One HTTP/2 stream: a request and its response (RFC 9113 §5.1). */
 export class Http2Stream implements Sender {
   listener: StreamListener | undefined
-  /** The client has sent all that it will send. */
+  /** Whether the client has finished sending. */
   hasEnded = false
-  /** We have ended the answer, or the stream was reset: nothing more is sent. */
+  /** Whether the response is complete or the stream was reset, so that nothing more is sent. */
   isClosed = false
   sendWindowBytes: number
   readonly received: ReceiveWindow
-  /** Bytes of the body that are still missing, by header `content-length`; -1 without it. */
+  /** Body bytes still expected according to `content-length`, or -1 if that header is absent. */
   expectedBytes = -1
   heldBytes = 0
-  /** A part of the body has arrived. */
+  /** Whether any DATA frame has arrived. */
   hasBegun = false
-  /** As counted by Occupancy. */
+  /** Bytes that this stream has charged to the `MemoryBudget`. */
   occupiedBytes = 0
-  /** Something of the answer has been sent. */
+  /** Whether any of the response has been sent. */
   hasAnswer = false
   readonly #sending: Sending
   #headers: FieldBlock | undefined
@@ -74,12 +74,12 @@ export class Http2Stream implements Sender {
     return this.#queue?.bytes ?? 0
   }
 
-  /** Begins the answer. Its headers are sent together with the first data or the end. */
+  /** Sets the response headers. They are sent together with the first data or the trailers. */
   respond(headers: FieldBlock): void {
     this.#headers = headers
   }
 
-  /** Sends `head` and `body` as one piece of data. False: write no more until `onDrain`. */
+  /** Sends `head` followed by `body` as contiguous data. Returns false if the writer must wait for `onDrain`. */
   write(head: Buffer, body: Buffer): boolean {
     if (this.isClosed || this.#end !== undefined) return true
     const sending = this.#sending
@@ -102,13 +102,13 @@ export class Http2Stream implements Sender {
     this.#queue.add(body)
     const hasRoom = this.owner.queued(this, length)
     sending.wait(this)
-    // Once a write has returned false, all others do until `onDrain`, even if there is space again before it.
+    // After one write has returned false, all writes do until `onDrain`, even if space frees up in the meantime.
     this.#isDrainAwaited ||=
       this.queuedBytes >= sending.streamBufferBytes || (!hasRoom && this.queuedBytes > 0)
     return !this.#isDrainAwaited
   }
 
-  /** Ends the answer, with trailers if there are any. */
+  /** Ends the response, optionally with trailers. */
   end(trailers: FieldBlock = END_OF_DATA): void {
     if (this.isClosed || this.#end !== undefined) return
     this.#end = trailers
@@ -119,19 +119,19 @@ export class Http2Stream implements Sender {
     }
   }
 
-  /** Ends the stream at once; the client gets the error code. */
+  /** Closes the stream immediately by sending RST_STREAM with `code`. */
   reset(code: ErrorCode): void {
     if (this.isClosed) return
     this.owner.reset(this.id, code)
     this.#close()
   }
 
-  /** Counts bytes that the listener keeps until the stream ends. */
+  /** Charges memory that the listener retains until the stream closes. */
   occupy(bytes: number): void {
     if (!this.isClosed) this.owner.queued(this, bytes)
   }
 
-  /** Sets how many received bytes wait for a paused listener. The client may send that much less. */
+  /** Sets the number of received bytes that are buffered for a paused listener. They are withheld from the client's window. */
   hold(bytes: number): void {
     if (bytes === this.heldBytes || this.isClosed) return
     const change = bytes - this.heldBytes
@@ -139,27 +139,27 @@ export class Http2Stream implements Sender {
     this.owner.held(this, change)
   }
 
-  /** The client, or the connection, has ended it before we did. */
+  /** Closes the stream and notifies the listener, because the client or the connection ended it prematurely. */
   gone(): void {
     if (this.isClosed) return
     this.#close()
     if (this.listener?.onGone()) this.abandon()
   }
 
-  /** The stream is over, but work for it goes on until `release`. */
+  /** Keeps counting this closed stream toward the concurrency limit until `release`, because its work is still running. */
   abandon(): void {
     this.#isAbandoned = true
     this.owner.abandoned(1)
   }
 
-  /** The work that went on has ended. */
+  /** Reports that the work of an abandoned stream has finished. */
   release(): void {
     if (!this.#isAbandoned) return
     this.#isAbandoned = false
     this.owner.abandoned(-1)
   }
 
-  /** The client has enlarged its window by `bytes`. False: beyond the maximum. */
+  /** Adjusts the send window by `bytes`. Returns false if the window now exceeds the maximum. */
   widen(bytes: number): boolean {
     this.sendWindowBytes += bytes
     if (this.#queue !== undefined) this.#sending.wait(this)
@@ -170,7 +170,7 @@ export class Http2Stream implements Sender {
     const queue = this.#queue
     if (queue === undefined) return false
     const sending = this.#sending
-    // Headers are not subject to flow control, and a client may wait for them before it enlarges its window.
+    // Headers are not subject to flow control, and a client may wait for them before it opens its window.
     this.#sendHeaders()
     if (queue.bytes > 0) {
       const length = Math.min(queue.bytes, this.sendWindowBytes, sending.windowBytes, FRAME_BYTES_MAX)
@@ -212,7 +212,7 @@ export class Http2Stream implements Sender {
     this.#sendHeaders()
     if (this.#end === END_OF_DATA) sending.output.begin(0, FrameType.DATA, Flag.END_STREAM, this.id)
     else sending.headers(this.id, Flag.END_HEADERS | Flag.END_STREAM, this.#end!)
-    // A client that still sends, or never ends its side, would keep the stream open (RFC 9113 8.1).
+    // Reset the stream, or a client that is still sending or never half-closes would keep it open (RFC 9113 §8.1).
     if (!this.hasEnded) this.owner.reset(this.id, ErrorCode.NO_ERROR)
     this.#close()
   }

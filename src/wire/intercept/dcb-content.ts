@@ -4,8 +4,8 @@ import { withEmbeddedMessage } from '../scan/splice.js'
 import { type ContentFormat, KEY_FIELD, tagOf, textField, VALUE_FIELD } from './editable-message.js'
 
 /**
- * The content of an `Event` or `Snapshot` of dcb.proto. Name, version and payload are three fields in a row, and all values of metadata
- * are texts.
+ * Returns the content format of an `Event` or `Snapshot` in dcb.proto. Name, version and payload have consecutive field numbers, starting
+ * at `nameField`, and all metadata values are strings.
  */
 export function dcbContent(nameField: number, metaDataField: number): ContentFormat {
   const versionField = nameField + 1

@@ -9,37 +9,37 @@ import { replaceFields, withEmbeddedMessage, wrapMessage } from '../scan/splice.
 import { ServerError } from '../server-error.js'
 import type { InterceptedMessage, Payload } from './interceptor.js'
 
-/** What differs between events, commands and queries. */
+/** The details in which events, commands and queries differ for interception. */
 export interface MessageKind<Head> {
   readonly content: ContentFormat
   readonly refusalCode: ErrorCode
   scanHead(bytes: Buffer): Head
 }
 
-/** How a message holds its payload and its metadata. */
+/** How a message type encodes its payload and metadata. */
 export interface ContentFormat {
   readonly metaDataField: number
   readPayload(message: Buffer): Payload
   withPayload(message: Buffer, payload: Payload): Buffer
   readMetaData(message: Buffer): MetaDataText
-  /** The value of an entry of the metadata. */
+  /** Encodes the value of a metadata entry. */
   encodeValue(value: string | number | boolean): Buffer
 }
 
-/** The gRPC call or HTTP request that has brought a message. */
+/** The gRPC call or HTTP request that a message arrived on. */
 export interface MessageOrigin {
   readonly context: string
   readonly rights: CallRights
 }
 
-/** The fields of an entry of a protobuf map. */
+/** Field numbers of a map entry (protobuf encoding guide, "Maps"). */
 export const KEY_FIELD = 1
 export const VALUE_FIELD = 2
 const EMPTY = Buffer.alloc(0)
-/** JavaScript has no `ReadonlyMap`, and a change of the map would never reach the message. */
+/** `ReadonlyMap` is not enforced at run time, and changes to the map would silently fail to reach the message. */
 const READ_ONLY = { set: refuseChange, delete: refuseChange, clear: refuseChange }
 
-/** Changes a message by replacing single fields in a copy, so that unknown fields and 64-bit numbers stay exact. */
+/** A message that is edited by replacing individual fields in a copy, which preserves unknown fields and 64-bit integers exactly. */
 export class EditableMessage<Head> implements InterceptedMessage<Head> {
   #bytes: Buffer
   #head: Head | undefined
@@ -92,7 +92,7 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
 
   setPayload(changes: Partial<Payload>): void {
     const { type = this.payload.type, revision = this.payload.revision, data = this.payload.data } = changes
-    if (!Buffer.isBuffer(data)) throw new TypeError('The data of a payload must be a Buffer')
+    if (!Buffer.isBuffer(data)) throw new TypeError('The payload data must be a Buffer')
     this.#payload = { type, revision, data }
     this.#bytes = this.kind.content.withPayload(this.#bytes, this.#payload)
   }
@@ -102,7 +102,7 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
   }
 }
 
-/** The content of a message whose payload is a `SerializedObject`, and whose metadata are `MetaDataValue`s. */
+/** Returns the content format of a message with a `SerializedObject` payload and a map of `MetaDataValue`s. */
 export function serializedContent(payloadField: number, metaDataField: number): ContentFormat {
   return {
     metaDataField,
@@ -114,7 +114,7 @@ export function serializedContent(payloadField: number, metaDataField: number): 
   }
 }
 
-/** The last value of a string field; empty if there is none. */
+/** Returns the last value of a string field, or an empty string if the field is absent. */
 export function textField(reader: FieldReader, field: number): string {
   let text = ''
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
@@ -124,12 +124,13 @@ export function textField(reader: FieldReader, field: number): string {
   return text
 }
 
+/** Returns the tag of a length-delimited field. */
 export function tagOf(field: number): number {
   return (field << 3) | WireType.lengthDelimited
 }
 
 function refuseChange(): never {
-  throw new TypeError('metaData is for reading: change the message with setMetaData(key, value)')
+  throw new TypeError('metaData is read-only; use setMetaData(key, value) to change the message')
 }
 
 function entryOf(key: string, encoded: Buffer): Buffer {
@@ -141,5 +142,5 @@ function dataOf(value: unknown): MetaDataValue['data'] {
   if (typeof value === 'boolean') return { $case: 'booleanValue', value }
   if (typeof value === 'number')
     return { $case: Number.isSafeInteger(value) ? 'numberValue' : 'doubleValue', value }
-  throw new TypeError('A value of metadata must be a string, a number or a boolean')
+  throw new TypeError('A metadata value must be a string, a number or a boolean')
 }

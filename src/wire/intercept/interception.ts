@@ -20,12 +20,12 @@ import {
 } from './editable-message.js'
 import { type InterceptedEventHead, type InterceptedMessage, Interceptor } from './interceptor.js'
 
-/** Runs the interceptors, and returns the message to go on with. Throws a `ServerError` if one refuses it or fails. */
+/** Runs the interceptors and returns the possibly modified message. Throws a `ServerError` if one of them rejects it or fails. */
 export type Intercept = (message: Buffer, origin: MessageOrigin) => Buffer
 
 /**
- * What a service has to run for each message that it takes from a client. A member is undefined if no interceptor wants that kind of
- * message, so that it costs nothing: `interception.event?.(event, call) ?? event`.
+ * The interceptor chains that services must run on client messages. A chain is undefined if no interceptor handles that kind of message, so
+ * that the common case costs nothing: `interception.event?.(event, call) ?? event`.
  */
 export type Interception = {
   readonly [Kind in
@@ -44,7 +44,7 @@ export interface InterceptionOptions {
   readonly log: Logger
 }
 
-/** The field numbers are those of event.proto, command.proto, query.proto and dcb.proto. */
+/** Field numbers are from event.proto, command.proto, query.proto and dcb.proto. */
 const EVENT = {
   content: serializedContent(6, 7),
   refusalCode: 'AXONIQ-3004',
@@ -72,12 +72,12 @@ const DCB_SNAPSHOT = {
 } as const
 const EVENT_FIELDS = { messageIdentifier: 1, aggregateType: 4 }
 const SUBSCRIPTION_FIELDS = { instructionId: 0, subscribe: 1, getInitialResult: 3, queryRequest: 3 }
-/** Room for what the server puts around a message before a client gets it. */
+/** Headroom for the envelope that the server wraps around a message before delivering it to a client. */
 const ENVELOPE_BYTES = 256
-/** A faulty interceptor may fail for every message. */
+/** Rate-limits the error log, because a buggy interceptor may fail on every message. */
 const FAILURE_LOG_INTERVAL_MS = 10_000
 
-/** The interceptors of all plugins. */
+/** Builds the interceptor chains from the interceptors of all plugins. */
 export function interceptionOf(services: Services, settings: Settings): Interception {
   return chainInterceptors(services.all(Interceptor), {
     messageBytesMax: messageBytesMax(settings),
@@ -86,6 +86,7 @@ export function interceptionOf(services: Services, settings: Settings): Intercep
   })
 }
 
+/** Builds one chain per kind of message, which runs the interceptors in order. Throws if an interceptor has no hook method. */
 export function chainInterceptors(
   interceptors: readonly Interceptor[],
   options: InterceptionOptions
@@ -113,7 +114,7 @@ export function chainInterceptors(
   }
 }
 
-/** An interceptor whose method is misspelt would let every message pass unseen. */
+/** Rejects an interceptor without hooks: a misspelled method name would otherwise let every message through unchecked. */
 function refuseIdle({ name, event, snapshot, command, query }: Interceptor): void {
   if (!(event || snapshot || command || query))
     throw new Error(`The interceptor ${name} needs a method named event, snapshot, command or query`)
@@ -129,7 +130,7 @@ function chain<Head>(kind: MessageKind<Head>, steps: readonly Hook<Head>[]): Int
   }
 }
 
-/** A faulty interceptor fails the message. To skip it could store what it was meant to remove. */
+/** Wraps a hook so that its failure fails the message. Skipping the hook instead could store data that it was meant to remove. */
 function guarded<Head>(
   name: string,
   hook: Hook<Head>,
@@ -142,7 +143,7 @@ function guarded<Head>(
       refusePromise(hook(message))
       if (message.bytes.length > bytesMax)
         message.refuse(
-          `With the changes of ${name}, the message is larger than ${bytesMax} bytes (axoniq.axonserver.max-message-size)`
+          `After the changes by interceptor ${name}, the message exceeds ${bytesMax} bytes (axoniq.axonserver.max-message-size)`
         )
     } catch (error) {
       if (error instanceof ServerError || error instanceof MalformedMessageError) throw error
@@ -150,10 +151,10 @@ function guarded<Head>(
         loggedMs = clock.monotonicMs()
         log.error(
           { interceptor: name, context: message.context, error },
-          'an interceptor failed, and so did its message'
+          'interceptor failed; rejecting the message'
         )
       }
-      throw new ServerError('AXONIQ-6100', `The interceptor ${name} failed: see the log of the server`, {
+      throw new ServerError('AXONIQ-6100', `The interceptor ${name} failed; see the server log for details`, {
         cause: error
       })
     }
@@ -162,12 +163,12 @@ function guarded<Head>(
 
 function refusePromise(result: unknown): void {
   if (!(result instanceof Promise)) return
-  // An unhandled rejection would end the process.
+  // An unhandled rejection would crash the process.
   result.catch(() => {})
-  throw new Error('The method returned a promise, but interceptors are synchronous: remove "async"')
+  throw new Error('The method returned a promise, but interceptors must be synchronous; remove "async"')
 }
 
-/** Intercepts the query in a `SubscriptionQueryRequest`. Builds the request anew, so that it cannot carry a second query unseen. */
+/** Intercepts the query in a `SubscriptionQueryRequest`. The request is re-encoded so that it cannot smuggle in a second query. */
 function inSubscriptionRequest(intercept: Intercept): Intercept {
   const { instructionId, subscribe, getInitialResult, queryRequest } = SUBSCRIPTION_FIELDS
   return (request, origin) => {
@@ -191,7 +192,7 @@ function scanEventHead(event: Buffer): InterceptedEventHead {
   }
 }
 
-/** Events and snapshots of a DCB context belong to no aggregate. */
+/** Returns the header fields of a DCB event or snapshot, which has no aggregate. */
 function dcbHead({
   identifier = '',
   timestamp

@@ -4,54 +4,54 @@ import type { MetaDataText } from '../scan/meta-data-scan.js'
 import type { CommandHead, QueryRequestHead } from '../scan/request-scan.js'
 
 /**
- * Sees the messages of clients before they are stored or routed, and may change or refuse them. Its methods are synchronous and hold up
- * the node while they run. If one throws or returns a promise, the message fails with AXONIQ-6100.
+ * Inspects client messages before they are stored or routed, and can modify or reject them. The methods are synchronous and block the event
+ * loop while they run. If one throws or returns a promise, the message fails with AXONIQ-6100.
  */
 export interface Interceptor {
-  /** For errors and the log. */
+  /** Identifies the interceptor in errors and logs. */
   readonly name: string
-  /** Each event that is appended or scheduled, on the leader of its context. The append may still fail afterwards. */
+  /** Called on the context's leader for each event that is appended or scheduled. The append can still fail afterwards. */
   event?(message: InterceptedMessage<InterceptedEventHead>): void
   snapshot?(message: InterceptedMessage<InterceptedEventHead>): void
-  /** On the node that the sender is connected to. */
+  /** Called for each command, on the node that the sender is connected to. */
   command?(message: InterceptedMessage<CommandHead>): void
-  /** Like `command`. Also gets the query of a subscription, and that of each request for its initial result. */
+  /** Like `command`, for queries. Also called for the query of a subscription and for each request for its initial result. */
   query?(message: InterceptedMessage<QueryRequestHead>): void
 }
 
 export const Interceptor = token<Interceptor>('wire/Interceptor@1')
 
-/** A message with the changes so far. `head`, `payload` and `metaData` are read from the bytes when they are first used. */
+/** A message, including the changes made so far. `head`, `payload` and `metaData` are decoded lazily. */
 export interface InterceptedMessage<Head> {
   readonly context: string
-  /** Of the sender, whose name is `rights.identity.name`. */
+  /** The sender's permissions. The sender's name is `rights.identity.name`. */
   readonly rights: CallRights
   /**
-   * The protobuf message `Event`, `Command` or `QueryRequest`; in a DCB context, `Event` or `Snapshot` of dcb.proto. Do not write to it, and
-   * copy what you keep.
+   * The encoded `Event`, `Command` or `QueryRequest`, or in a DCB context the `Event` or `Snapshot` of dcb.proto. Do not modify the buffer,
+   * and copy any bytes that you retain.
    */
   readonly bytes: Buffer
   readonly head: Head
   readonly payload: Payload
   readonly metaData: MetaDataText
-  /** Adds or replaces an entry; undefined removes it. */
+  /** Adds or replaces a metadata entry, or removes it if `value` is undefined. */
   setMetaData(key: string, value: string | number | boolean | undefined): void
-  /** Replaces the given parts of the payload. */
+  /** Replaces the given fields of the payload. */
   setPayload(changes: Partial<Payload>): void
-  /** Throws, so that the sender gets an error with this reason. A refused event fails its whole transaction. */
+  /** Rejects the message by throwing an error that reports `reason` to the sender. Rejecting an event fails its whole transaction. */
   refuse(reason: string): never
 }
 
 export interface InterceptedEventHead {
   readonly messageIdentifier: string
-  /** Empty for an event that belongs to no aggregate. */
+  /** Empty if the event does not belong to an aggregate. */
   readonly aggregateType: string
   readonly aggregateIdentifier: string
   readonly sequenceNumber: number
   readonly timestampMs: number
 }
 
-/** common.proto, `SerializedObject`. All parts are empty if the message has no payload. */
+/** A `SerializedObject` (common.proto). All fields are empty if the message has no payload. */
 export interface Payload {
   readonly type: string
   readonly revision: string

@@ -264,7 +264,7 @@ else {
       '_.ssl.client-auth': 'none',
       '_.ssl.internal-client-auth': 'none'
     })
-    await plain.waitFor(/If it has TLS, set axoniq\.axonserver\.ssl\.enabled here, too/, 30_000)
+    await plain.waitFor(/If it uses TLS, set axoniq\.axonserver\.ssl\.enabled on this node too/, 30_000)
     await plain.stop()
     const foreign = await start(4, 'otherCA')
     await foreign.waitFor(/is not accepted .*rootCA\.crt does not hold its authority/, 30_000)

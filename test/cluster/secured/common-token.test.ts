@@ -62,7 +62,7 @@ t.test(
     t.equal(await nodes.server('node-3').stop(), 0)
     const stranger = await start('node-3', 'a token of its own')
     await until('another token is refused, and the log says why', () =>
-      /does not have the common token/.test(nodes.server('node-1').output)
+      /does not have this node's internal token/.test(nodes.server('node-1').output)
     )
     t.match(stranger.output, /Started/)
   }

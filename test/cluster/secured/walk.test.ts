@@ -81,7 +81,7 @@ t.test('only open methods and routes work without access rights', { timeout: 120
     const [, port = ''] = /listening for other nodes port=(\d+)/.exec(server.output) ?? []
     const joined = await runMyelin(['register-node', '-S', other.url, '-h', 'localhost', '-p', port])
     t.not(joined.exitCode, 0)
-    t.match(joined.errors, /common token/)
+    t.match(joined.errors, /internal token/)
     t.match(server.output, /access control/)
   })
 

@@ -131,7 +131,7 @@ t.test('a context that does not exist is refused before the handler runs', async
   t.strictSame(seen, ['default', 'old', 'orders'])
   const refused = await call('/test.Service/Note', { 'axoniq-context': 'lost' })
   t.match(refused, { status: '5', errorCode: 'AXONIQ-1302' })
-  t.match(refused.text, /There is no context "lost"/)
+  t.match(refused.text, /Context "lost" does not exist/)
   t.match(await call('/test.Service/Chat', { 'axoniq-context': 'lost' }), { errorCode: 'AXONIQ-1302' })
   t.equal(seen.length + chat.calls.length, 3)
   t.match(await call('/test.Service/Any', { 'axoniq-context': 'lost' }), { status: '0' })
@@ -175,7 +175,7 @@ t.test('two services with the same path are refused with a reason', async t => {
   await t.rejects(serve(t, [echo, echo]), {
     message: /Two plugins serve the gRPC method \/test.Service\/Echo/
   })
-  await t.rejects(serve(t, [unaryMethod('Echo', message => message)]), { message: /not a gRPC path/ })
+  await t.rejects(serve(t, [unaryMethod('Echo', message => message)]), { message: /not a valid gRPC path/ })
 })
 
 t.test('a call ends at its deadline, and its service is told', async t => {

@@ -185,7 +185,7 @@ t.test('a stop without calls is immediate', async t => {
 t.test('a port that is in use ends the start with a reason', async t => {
   const server = await serve(t, [])
   await t.rejects(serve(t, [], { port: server.port }), {
-    message: `Port ${server.port} for gRPC is taken by another process. Stop that process, or set axoniq.axonserver.port to a free port.`
+    message: `Port ${server.port} for gRPC is already in use by another process. Stop that process, or set axoniq.axonserver.port to a free port.`
   })
   const other = new GrpcServer({ ...defaults, host: '203.0.113.1', services: [] })
   await t.rejects(other.start(), { message: /cannot be opened/ })

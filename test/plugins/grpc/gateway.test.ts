@@ -201,7 +201,10 @@ t.test('watchers share the health checks, and too many of them keep no other cal
     )
   runs = 0
   clock.advance(5000)
-  t.match(await exchange(session, check, [asking('')]), { status: '8', text: /without a token/ })
+  t.match(await exchange(session, check, [asking('')]), {
+    status: '8',
+    text: /Too many unauthenticated calls/
+  })
   t.equal(runs, 1)
   t.match(await exchange(connect(t, port), check, [asking('')]), { status: '0' })
   session.destroy()
@@ -213,6 +216,9 @@ t.test('methods that need no token take only small messages, compressed or not',
     answer(request(session, check, { 'grpc-encoding': 'gzip' }).end(frame(gzipSync(asking(service)), 1)))
   const long = 'x'.repeat(13_000)
   t.match(await compressed(eventStore), { status: '0' })
-  t.match(await compressed(long), { status: '8', text: /12288 bytes when decompressed/ })
-  t.match(await exchange(session, watch, [asking(long)]), { status: '8', text: /allowed for this method/ })
+  t.match(await compressed(long), { status: '8', text: /decompressed message exceeds 12288 bytes/ })
+  t.match(await exchange(session, watch, [asking(long)]), {
+    status: '8',
+    text: /maximum of 12288 for this method/
+  })
 })

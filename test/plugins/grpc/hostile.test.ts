@@ -27,7 +27,10 @@ t.test('a message of 5 MiB is refused, and the connection stays open', async t =
   const big = Buffer.alloc(5 * megabyte)
   const refused = await exchange(session, '/test.Service/Echo', [big])
   t.match(refused, { status: '8' })
-  t.match(refused.text, /5242880 bytes, more than the 4194304 .* axoniq\.axonserver\.max-message-size/)
+  t.match(
+    refused.text,
+    /5242880 bytes exceeds the maximum of 4194304; .* axoniq\.axonserver\.max-message-size/
+  )
   t.match(await exchange(session, '/test.Service/Take', [Buffer.of(1), big]), { status: '8' })
   t.strictSame(take.calls[0]?.told, ['cancel'])
   const fits = await exchange(session, '/test.Service/Echo', [Buffer.alloc(4 * megabyte)])
@@ -153,8 +156,11 @@ t.test('a unary call needs exactly one message, and so does a server-streaming o
   const server = await serve(t, [echo, feed.method])
   const session = connect(t, server.port)
   for (const path of ['/test.Service/Echo', '/test.Service/Feed']) {
-    t.match(await exchange(session, path, []), { status: '13', text: /none came/ })
-    t.match(await exchange(session, path, [Buffer.of(1), Buffer.of(2)]), { status: '13', text: /second one/ })
+    t.match(await exchange(session, path, []), { status: '13', text: /received none/ })
+    t.match(await exchange(session, path, [Buffer.of(1), Buffer.of(2)]), {
+      status: '13',
+      text: /more than one/
+    })
   }
   t.equal(activeCalls(server), 0)
 })

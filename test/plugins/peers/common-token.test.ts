@@ -35,9 +35,9 @@ t.test('while the token is changed, each node accepts the old and the new one', 
 
 t.test('a node without the common token is refused, and the listening side logs why', async t => {
   for (const [callers, listeners, words] of [
-    [['wrong'], ['secret'], /caller does not have the common token/],
-    [[], ['secret'], /this node has access control off/],
-    [['secret'], [], /listener has not shown the common token/]
+    [['wrong'], ['secret'], /caller does not have this node's internal token/],
+    [[], ['secret'], /access control is disabled on this node/],
+    [['secret'], [], /listener did not prove that it has the internal token/]
   ] as const) {
     const { hasArrived, lines } = await meeting(t, [...callers], [...listeners])
     t.notOk(hasArrived)
@@ -66,5 +66,5 @@ t.test('a node that has not proved the common token can not answer calls', async
   const addresses: Addresses = new Map([['other', { host: '127.0.0.1', port }]])
   const { network } = await startNode(t, 'caller', addresses, { tokens: ['secret'] })
   const call = callNode(network.calls, 'other', { path: '/a/b' }, Buffer.from('x'), { timeoutMs: 5000 })
-  await t.rejects(call, { message: /before it has shown who it is/ })
+  await t.rejects(call, { message: /before completing the handshake/ })
 })

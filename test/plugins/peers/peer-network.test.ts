@@ -82,9 +82,9 @@ t.test('a newcomer calls an address, and the called node can call it back by nam
     { node: 'newcomer', address: newcomer.address, cluster: undefined, target: '' }
   ])
   t.equal(await first.call('newcomer'), 'hello')
-  await t.rejects(first.call('nobody'), { code: 'AXONIQ-1500', isCertain: true, message: /no address/ })
+  await t.rejects(first.call('nobody'), { code: 'AXONIQ-1500', isCertain: true, message: /no known address/ })
   await t.rejects(first.call('first'), { code: 'AXONIQ-1500', isCertain: true })
-  await t.rejects(first.call(first.address), { isCertain: true, message: /called itself/ })
+  await t.rejects(first.call(first.address), { isCertain: true, message: /connected to itself/ })
 })
 
 t.test('a node that is called by two of its addresses answers both calls', async t => {
@@ -125,7 +125,7 @@ t.test('nodes of two clusters refuse each other with a reason on both sides', as
   const b = await start(t, 'b')
   a.network.belongTo('one')
   b.network.belongTo('two')
-  const words = /Node a belongs to cluster one, and node b to cluster two/
+  const words = /Node a belongs to cluster one, but node b belongs to cluster two/
   await t.rejects(a.call(b.address), { code: 'AXONIQ-1500', isCertain: true, message: words })
   t.match(JSON.stringify(b.warnings), words)
   t.match(b.greetings, [{ node: 'a', cluster: 'one' }], 'the greeting is reported all the same')
@@ -227,7 +227,7 @@ t.test('methods for nodes are refused with certainty until their plugins have st
   await t.rejects(a.call(b.address), {
     code: 'AXONIQ-1500',
     isCertain: true,
-    message: /does not serve calls yet/
+    message: /is not serving calls/
   })
   isReady = true
   t.equal(await a.call(b.address), 'hello')

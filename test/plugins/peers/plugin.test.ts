@@ -94,8 +94,8 @@ t.test('an internal port that is in use causes a warning that says what to do', 
   await start(t, 'a', port)
   const output: string[] = []
   const b = await start(t, 'b', port, { output })
-  t.match(b.kernel.services.get(PeerLink).problem, /is taken by another process/)
-  t.match(output.join(''), /other nodes cannot reach this one/)
+  t.match(b.kernel.services.get(PeerLink).problem, /is already in use by another process/)
+  t.match(output.join(''), /peers cannot reach this node/)
   t.equal(await b.call(port, forNodes.path), 'b', 'the node can still call others')
 })
 
@@ -117,5 +117,5 @@ t.test('an empty common token is ignored, and does not admit a node', async t =>
     )
   }
   t.equal(await ask('member', 'the common token'), 'member')
-  await t.rejects(ask('stranger', ''), { message: /common token/ })
+  await t.rejects(ask('stranger', ''), { message: /internal token/ })
 })

@@ -44,9 +44,9 @@ t.test('a connection that does not begin with a greeting is refused with a reaso
   const b = await startNode(t, 'b', new Map())
   const cases: [Buffer, RegExp][] = [
     [Buffer.from('nonsense'), /malformed/],
-    [Buffer.alloc(0), /ends too early/],
-    [encodeWelcome({ node: 'x', incarnation: 1 }), /no greeting/],
-    [Buffer.alloc(1100 * 1024), /no node of a cluster/]
+    [Buffer.alloc(0), /unexpected end of frame/],
+    [encodeWelcome({ node: 'x', incarnation: 1 }), /not a hello/],
+    [Buffer.alloc(1100 * 1024), /not a cluster node/]
   ]
   for (const [frame, words] of cases) {
     const { heard, connection } = callerOf(t, b.network.port)
@@ -104,7 +104,7 @@ t.test('a connection without a greeting is closed after five seconds', async t =
   await until('the other is accepted', () => other.heard.kinds.length === 1)
   clock.advance(5000)
   await until('ended', () => heard.ended)
-  t.match(heard.reason, /did not begin with a greeting/)
+  t.match(heard.reason, /handshake was not completed in time/)
   t.equal(other.heard.ended, false)
 })
 

@@ -79,9 +79,9 @@ t.test('a broken connection ends reading and writing with an error on both sides
   const reading = collect(b.recorder.streams[0]!.stream)
   const answers = collect(out)
   proxy.breakAll()
-  await t.rejects(reading, /broke/)
-  await t.rejects(answers, /lost|broke/)
-  await t.rejects(out.write(Buffer.from('two')), /lost|broke/)
+  await t.rejects(reading, /was interrupted/)
+  await t.rejects(answers, /lost|was interrupted/)
+  await t.rejects(out.write(Buffer.from('two')), /lost|was interrupted/)
   const again = a.transport.openStream('b', Buffer.from('again'))
   again.end()
   await until('a new stream opens', () => b.recorder.streams.length === 2)
@@ -93,7 +93,7 @@ t.test('an abort on either side is an error on the other', async t => {
   await until('opened', () => b.recorder.streams.length === 1)
   const reading = collect(b.recorder.streams[0]!.stream)
   first.abort(new Error('changed my mind'))
-  await t.rejects(reading, /broke/)
+  await t.rejects(reading, /was interrupted/)
   await t.rejects(first.write(Buffer.alloc(1)), /changed my mind/)
   const second = a.transport.openStream('b', Buffer.alloc(0))
   await until('opened', () => b.recorder.streams.length === 2)
@@ -105,18 +105,21 @@ t.test('an abort on either side is an error on the other', async t => {
 t.test('a stream to an unknown node, or to one that has ended, fails', async t => {
   const addresses: Addresses = new Map()
   const a = await startNode(t, 'a', addresses)
-  await t.rejects(a.transport.openStream('nobody', Buffer.alloc(0)).write(Buffer.alloc(1)), /has no address/)
+  await t.rejects(
+    a.transport.openStream('nobody', Buffer.alloc(0)).write(Buffer.alloc(1)),
+    /has no known address/
+  )
   const b = await startNode(t, 'b', addresses)
   await b.network.close()
   const out = a.transport.openStream('b', Buffer.alloc(0))
-  await t.rejects(out.write(Buffer.alloc(1)), /refused|lost|broke/)
+  await t.rejects(out.write(Buffer.alloc(1)), /refused|lost|was interrupted/)
   await t.rejects(out.write(Buffer.alloc(2 * MiB)), /too large/)
 })
 
 t.test('the number of streams to one node is limited, and messages do not wait for them', async t => {
   const { a, b } = await pair(t)
   const streams = Array.from({ length: 17 }, () => a.transport.openStream('b', Buffer.alloc(0)))
-  await t.rejects(streams[16]!.write(Buffer.alloc(1)), /too many/)
+  await t.rejects(streams[16]!.write(Buffer.alloc(1)), /Too many state transfers/)
   await until('opened', () => b.recorder.streams.length === 16)
   for (const stream of streams.slice(0, 16))
     for (let i = 0; i < 4; i++) stream.write(Buffer.alloc(MiB)).catch(() => {})

@@ -105,7 +105,9 @@ t.test('TLS on one side only is refused with a reason', async t => {
   const authority = new TestAuthority(t.testdir())
   const [node, plain] = await Promise.all([start(t, authority), start(t, authority, { isPlain: true })])
   t.match(await node.call(plain), /speaks no TLS.* on all nodes/)
-  t.match(await plain.call(node), /If it has TLS, set .*ssl\.enabled here, too/)
+  t.match(await plain.call(node), /If it uses TLS, set .*ssl\.enabled on this node too/)
   await until('the node logs it', () => node.warnings.some(line => /speaks no TLS/.test(line)))
-  await until('so does the node without TLS', () => plain.warnings.some(line => /speaks TLS/.test(line)))
+  await until('so does the node without TLS', () =>
+    plain.warnings.some(line => /the peer uses TLS/.test(line))
+  )
 })

@@ -248,7 +248,7 @@ t.test('without settings there is no TLS, and a port refuses to start without th
   for (const plugin of ['grpc', 'peers']) {
     const start = TestKernel.start({ plugins: [plugin], properties: { [`${ssl}.enabled`]: true } })
     await t.rejects(start, {
-      message: /ssl\.enabled asks for TLS, and no plugin provides it.* Add tls to myelin\.plugins/
+      message: /ssl\.enabled requires TLS, but no plugin provides it.* Add tls to myelin\.plugins/
     })
   }
 })

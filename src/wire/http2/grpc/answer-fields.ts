@@ -2,13 +2,13 @@ import type { GrpcStatus } from '../../grpc-status.js'
 import { type FieldBlock, literalFields, literalText, type PeerTable } from '../hpack/peer-table.js'
 
 /**
- * The header fields of answers. All successful calls have the same two fields. The first answer on a connection adds them to the
- * client's HPACK table, and later answers refer to them with one byte each. Nothing else is ever added to that table.
+ * Precomputed response headers and trailers. Every successful call has the same two fields. The first response on a connection adds them to
+ * the client's HPACK dynamic table, and later responses reference each with a single byte. Nothing else is ever added to that table.
  */
 const CONTENT_TYPE = ['content-type', 'application/grpc'] as const
 const STATUS_OK = ['grpc-status', '0'] as const
 
-/** `:status` 200 has the index 8, `content-type` 31; the client's own table begins at 62 (RFC 7541 appendix A and 2.3.3). */
+/** `:status: 200` is static index 8 and `content-type` is 31; dynamic indexes start at 62 (RFC 7541 Appendix A and §2.3.3). */
 const HTTP_OK = 0x88
 const CONTENT_TYPE_INDEX = 31
 const FIRST_INDEX = 62
@@ -20,7 +20,7 @@ const FIRST_HEADERS = Buffer.concat([
   literalText(CONTENT_TYPE[1])
 ])
 const FIRST_TRAILERS = Buffer.concat([Buffer.of(0x40), ...STATUS_OK.map(literalText)])
-/** The headers by the number of fields that we have added to the table. The newest field has the lowest index. */
+/** Response headers, indexed by the number of entries added to the dynamic table so far. The newest entry has the lowest index. */
 const KNOWN_HEADERS = [
   FIRST_HEADERS,
   Buffer.of(HTTP_OK, 0x80 | FIRST_INDEX),
@@ -28,7 +28,7 @@ const KNOWN_HEADERS = [
 ]
 const KNOWN_TRAILERS = Buffer.of(0x80 | FIRST_INDEX)
 
-/** Begins an answer. */
+/** The header block that starts a response ("Response-Headers" in gRPC over HTTP2). */
 export const answerHeaders: FieldBlock = (table: PeerTable) => {
   if (!table.isUsed) return PLAIN_HEADERS
   const block = KNOWN_HEADERS[table.added]!
@@ -36,7 +36,7 @@ export const answerHeaders: FieldBlock = (table: PeerTable) => {
   return block
 }
 
-/** Ends an answer with OK. It always follows `answerHeaders`, so the table has at least one field. */
+/** The trailers of a successful response. They always follow `responseHeaders`, so the table already has at least one entry. */
 export const okTrailers: FieldBlock = (table: PeerTable) => {
   if (!table.isUsed) return PLAIN_TRAILERS
   if (table.added === 2) return KNOWN_TRAILERS
@@ -44,10 +44,10 @@ export const okTrailers: FieldBlock = (table: PeerTable) => {
   return FIRST_TRAILERS
 }
 
-/** Clients take 8 KiB of trailers by default, and one character may become nine bytes. */
+/** Clients accept 8 KiB of trailers by default, and a percent-encoded character takes up to nine bytes. */
 const DESCRIPTION_CHARACTERS_MAX = 700
 
-/** Ends an answer with an error. `isWhole`: no headers were sent before, so these fields are the whole answer. */
+/** Encodes the trailers of a failed call. Set `isTrailersOnly` if no headers have been sent ("Trailers-Only" in gRPC over HTTP2). */
 export function failureFields(
   status: GrpcStatus,
   description: string,
@@ -63,12 +63,12 @@ export function failureFields(
   return isWhole ? Buffer.concat([PLAIN_HEADERS, block]) : block
 }
 
-/** An answer of HTTP, for requests that are not gRPC. Index 8 of the static table is `:status`. */
+/** Encodes a plain HTTP status for a request that is not gRPC. Static index 8 supplies the name `:status`. */
 export function httpStatus(status: number): Buffer {
   return Buffer.concat([Buffer.of(8), literalText(`${status}`)])
 }
 
-/** Header values may not begin or end with a space (RFC 9113 8.2.1). The rest follows "Responses" in "gRPC over HTTP2". */
+/** Percent-encodes a status message (gRPC over HTTP2, "Responses"), including a leading or trailing space (RFC 9113 §8.2.1). */
 function percentEncoded(text: string): string {
   return text.replace(/[^ -$&-~]+|^ | $/gu, part => {
     const hex = Buffer.from(part).toString('hex').toUpperCase()

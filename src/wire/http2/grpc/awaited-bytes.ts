@@ -1,20 +1,20 @@
-/** Each connection may hold this much even if all together hold too much, so that one client cannot block the others. */
+/** Each connection may buffer this much even when the global limit is exceeded, so that one client cannot starve the others. */
 const SURE_BYTES = 64 * 1024
 
 /**
- * Counts received bytes that cannot be processed yet, because the rest of the message is missing, or the half-close after the
- * message of a unary call. Each call may hold one message; this limits what all calls hold together.
+ * Accounts for received bytes that cannot be processed yet: incomplete messages, and unary requests that are waiting for their half-close.
+ * A call buffers at most one message; this class limits the total across calls.
  */
 export class AwaitedBytes {
   #bytes = 0
 
   constructor(
     readonly bytesMax: number,
-    /** The counter for all connections, if this one is for a single connection. */
+    /** The server-wide budget, if this one belongs to a single connection. */
     private readonly whole?: AwaitedBytes
   ) {}
 
-  /** A counter for one connection, which adds to this one as well. */
+  /** Creates a budget for one connection, whose bytes also count toward this one. */
   ofConnection(): AwaitedBytes {
     return new AwaitedBytes(SURE_BYTES, this)
   }
@@ -23,7 +23,7 @@ export class AwaitedBytes {
     return this.#bytes
   }
 
-  /** Bytes of all connections, also if this counter is for one. */
+  /** Bytes buffered by all connections, even if this budget belongs to a single one. */
   get allBytes(): number {
     return this.whole?.allBytes ?? this.#bytes
   }
@@ -32,7 +32,7 @@ export class AwaitedBytes {
     return this.#bytes > this.bytesMax && (this.whole?.isOver ?? true)
   }
 
-  /** A call holds this many bytes more; negative: less. */
+  /** Adjusts the number of buffered bytes. A negative value releases them. */
   change(bytes: number): void {
     this.#bytes += bytes
     this.whole?.change(bytes)

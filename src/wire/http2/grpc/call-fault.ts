@@ -1,6 +1,6 @@
 import type { GrpcStatus } from '../../grpc-status.js'
 
-/** An error of gRPC itself, not of a service. It ends the call with a gRPC status, without an AXONIQ code. */
+/** An error in the gRPC layer rather than in a service. It ends the call with a gRPC status but no AXONIQ code. */
 export class CallFault extends Error {
   override readonly name = 'CallFault'
 

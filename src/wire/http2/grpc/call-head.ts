@@ -3,15 +3,15 @@ import type { RequestHead } from '../request-head.js'
 
 const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 }
 
-/** The gRPC headers of a request, parsed once for all requests that share them. */
+/** The gRPC headers of a request (gRPC over HTTP2, "Requests"), parsed once and shared by all requests with identical headers. */
 export class CallHead implements CallMetadata {
   readonly path: string
   readonly encoding: string
-  /** Infinity without header `grpc-timeout`; NaN if it cannot be read. */
+  /** The `grpc-timeout` in milliseconds: Infinity if the header is absent, NaN if it is malformed. */
   readonly timeoutMs: number
-  /** See `mayBeOnNode`. */
+  /** Whether the user agent may be a Node.js client; see `mayBeOnNode`. */
   readonly mayBeOnNode: boolean
-  /** 200 for gRPC; otherwise the HTTP status that refuses the request. */
+  /** 200 for a gRPC request, otherwise the HTTP status with which to reject it. */
   readonly httpStatus: 200 | 405 | 415
 
   constructor(private readonly request: RequestHead) {
@@ -23,15 +23,15 @@ export class CallHead implements CallMetadata {
     this.httpStatus = request.method !== 'POST' ? 405 : isGrpc ? 200 : 415
   }
 
-  /** Headers whose name ends in `-bin` contain bytes, which no service reads. */
+  /** Returns the first value of a header. Binary (`-bin`) headers are not exposed, because no service reads them. */
   get(name: string): string | undefined {
     return name.endsWith('-bin') ? undefined : this.request.get(name)
   }
 }
 
 /**
- * Whether a client may run on Node's HTTP/2, which half-closes a cancelled call before it resets it. Such clients can have any user
- * agent, so only those are excluded that name gRPC for another language (`grpc-java`, `grpc-go`).
+ * Returns whether the client may be using the Node.js HTTP/2 stack, which half-closes a cancelled call before resetting it. Such clients
+ * can send any user agent, so only those that name another gRPC implementation (`grpc-java`, `grpc-go`) are ruled out.
  */
 export function mayBeOnNode(userAgent: string | undefined): boolean {
   return userAgent === undefined || !/grpc-(?!node)/.test(userAgent)

@@ -13,14 +13,14 @@ export interface CallOwner {
   readonly peer: string
   readonly options: CutterOptions
   afterRoundTrip(task: () => void): void
-  /** The call is over. */
+  /** Called when the call has ended. */
   ended(call: GrpcCall): void
 }
 
-/** The five bytes before each message. All calls share this buffer, because a stream copies it when it is written. */
+/** The five-byte message prefix. All calls can share this buffer because a stream copies it on write. */
 const PREFIX = Buffer.alloc(5)
 
-/** One gRPC call on a stream of HTTP/2. */
+/** One gRPC call on an HTTP/2 stream. */
 export class GrpcCall implements TransportCall, StreamListener, MessageSink {
   readonly #cutter: MessageCutter
   #listener: CallListener | undefined
@@ -96,15 +96,15 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
     this.stream.release()
   }
 
-  /** The deadline that the caller has set has passed. */
+  /** Fails the call with DEADLINE_EXCEEDED. */
   expire(): void {
     const listener = this.#listener
-    this.finish(GrpcStatus.DEADLINE_EXCEEDED, 'The deadline of the call has passed')
+    this.finish(GrpcStatus.DEADLINE_EXCEEDED, 'The call exceeded its deadline')
     if (listener?.onGone()) this.stream.abandon()
   }
 
   onData(bytes: Buffer, from: number, to: number): void {
-    // These messages may wait long for the half-close. As small views they would keep the whole read buffer in memory.
+    // These messages may wait a long time for the half-close, and a small view would pin the entire read buffer in memory.
     const isWaiting = !this.stream.hasEnded && (this.#kind === 'unary' || this.#kind === 'clientStream')
     if (isWaiting) {
       const own = keepable(bytes, from, to)
@@ -119,14 +119,14 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
   }
 
   onMessage(message: Buffer): void {
-    // A service may keep the only message of a call until it has answered.
+    // A service may retain the call's single request until it has responded.
     if (this.#kind === 'unary' || this.#kind === 'serverStream') this.stream.occupy(message.length)
     this.#listener?.onMessage(message)
   }
 
-  /** All messages have been delivered, and END_STREAM has come. */
+  /** Called when END_STREAM has arrived and all messages have been delivered. */
   onWhole(): void {
-    // This half-close commits. A client on Node also half-closes before it cancels, so a reset may follow: wait for it.
+    // This half-close commits the call. A Node.js client also half-closes when it cancels, so wait for a possible RST_STREAM.
     if (this.#kind === 'clientStream' && this.head.mayBeOnNode)
       this.owner.afterRoundTrip(() => this.#listener?.onEnd())
     else this.#listener?.onEnd()

@@ -9,17 +9,17 @@ import { type CallOwner, GrpcCall } from './grpc-call.js'
 import type { CutterOptions } from './message-cutter.js'
 
 export interface GrpcOptions extends CutterOptions, ConnectionOptions {
-  /** A call has begun. Call its `start` to serve it, or `finish` to refuse it. */
+  /** Called for each new call. Invoke `start` on the call to serve it, or `finish` to reject it. */
   readonly onCall: (call: GrpcCall, path: string) => void
 }
 
-/** The server's side of one gRPC connection: turns HTTP/2 requests into calls, and ends calls whose deadline has passed. */
+/** The server side of one gRPC connection. Turns HTTP/2 requests into calls and enforces their deadlines. */
 export class GrpcConnection implements RequestHandler, CallOwner {
   readonly http2: Http2Connection
   readonly options: GrpcOptions
-  /** The deadlines of the calls that have one, on the clock of `nowMs`. */
+  /** Deadlines of the calls that have one, on the `nowMs` clock. */
   readonly #deadlines = new Map<GrpcCall, number>()
-  /** Tasks of `afterRoundTrip` whose ping is answered. */
+  /** `afterRoundTrip` tasks whose PING has been acknowledged. */
   #answered: (() => void)[] = []
 
   constructor(
@@ -31,7 +31,7 @@ export class GrpcConnection implements RequestHandler, CallOwner {
     this.http2 = new Http2Connection(sink, this, options)
   }
 
-  /** See Http2Connection.tick. Also ends calls whose deadline has passed, so deadlines are only as exact as this is frequent. */
+  /** Expires overdue calls and runs `Http2Connection.tick`. The tick interval determines how precise deadlines are. */
   tick(nowMs: number): void {
     for (const [call, deadlineMs] of this.#deadlines) if (deadlineMs <= nowMs) call.expire()
     this.http2.tick(nowMs)
@@ -45,8 +45,7 @@ export class GrpcConnection implements RequestHandler, CallOwner {
       return
     }
     const call = new GrpcCall(stream, head, this)
-    if (Number.isNaN(head.timeoutMs))
-      call.finish(GrpcStatus.INTERNAL, 'The header grpc-timeout cannot be read')
+    if (Number.isNaN(head.timeoutMs)) call.finish(GrpcStatus.INTERNAL, 'The grpc-timeout header is malformed')
     else {
       if (head.timeoutMs !== Number.POSITIVE_INFINITY)
         this.#deadlines.set(call, this.options.nowMs() + head.timeoutMs)
@@ -55,8 +54,8 @@ export class GrpcConnection implements RequestHandler, CallOwner {
   }
 
   /**
-   * Node sends the answer to a ping before other frames of the same write, so a reset may be right behind it: that is read first. Tasks
-   * that share a ping run together, so that their appends share a batch.
+   * Runs `task` after a PING round trip. Node.js sends a PING acknowledgment ahead of the other frames in the same write, so the task is
+   * deferred until a RST_STREAM right behind it has been read. Tasks that share a PING run together, so that their appends share a batch.
    */
   afterRoundTrip(task: () => void): void {
     this.http2.afterRoundTrip(() => {

@@ -3,33 +3,36 @@ import type { AwaitedBytes } from './awaited-bytes.js'
 import { CallFault } from './call-fault.js'
 import { decompress } from './decompress.js'
 
-/** Receives the messages of a MessageCutter. Nothing follows `onWhole` or `onFault`. */
+/** Receives the output of a `MessageCutter`. Nothing follows `onComplete` or `onError`. */
 export interface MessageSink {
   onMessage(message: Buffer): void
-  /** All messages have been delivered, and no more will come. */
+  /** Called when the stream has ended and all messages have been delivered. */
   onWhole(): void
   onFault(fault: CallFault): void
 }
 
 export interface CutterOptions {
   readonly messageBytesMax: number
-  /** Counts the bytes of unfinished messages, together with those of other calls. */
+  /** The budget that incomplete messages are charged to, shared with other calls. */
   readonly awaited?: AwaitedBytes | undefined
 }
 
 const PREFIX_BYTES = 5
 const COMPRESSED_FLAG = 1
-/** Small parts are joined in one buffer up to this size: a Buffer object for each would take hundreds of bytes. */
+/** Small chunks are coalesced up to this size, because each Buffer object has hundreds of bytes of overhead. */
 const JOINED_BYTES_MAX = 8 * 1024
 
-/** Cuts the bytes of a caller into messages, which are views of these bytes. While paused, it stores what arrives. */
+/**
+ * Splits a request body into messages ("Length-Prefixed-Message" in gRPC over HTTP2), which are views of the input where possible. Input is
+ * buffered while the deframer is paused.
+ */
 export class MessageCutter {
-  /** The beginning of a message, or all bytes that arrived during a pause. */
+  /** The start of an incomplete message, or everything that arrived while paused. */
   readonly #chunks: Buffer[] = []
-  /** The buffer of the last chunk if that was joined from several parts. It may have free space at the end. */
+  /** Backing buffer of the last chunk, if that chunk was coalesced. It may have spare capacity at the end. */
   #joined: Buffer | undefined
   #bufferedBytes = 0
-  /** How many of the buffered bytes are counted in `awaited`. */
+  /** Number of buffered bytes that are charged to the reassembly budget. */
   #countedBytes = 0
   #neededBytes = PREFIX_BYTES
   #isPaused = false
@@ -42,23 +45,23 @@ export class MessageCutter {
   constructor(
     private readonly sink: MessageSink,
     private readonly options: CutterOptions,
-    /** Header `grpc-encoding`. */
+    /** Value of the `grpc-encoding` header. */
     private readonly encoding: string
   ) {
     this.#messageBytesMax = options.messageBytesMax
   }
 
-  /** Lowers the size that a message may have. */
+  /** Lowers the maximum message size. */
   limit(bytesMax: number): void {
     this.#messageBytesMax = Math.min(this.#messageBytesMax, bytesMax)
   }
 
-  /** Bytes that wait because of a pause. */
+  /** Number of bytes that are buffered because the deframer is paused. */
   get heldBytes(): number {
     return this.#isPaused ? this.#bufferedBytes : 0
   }
 
-  /** Takes what `bytes` has between `from` and `to`. */
+  /** Consumes the range [`from`, `to`) of `bytes` and delivers any complete messages. */
   take(bytes: Buffer, from: number, to: number): void {
     if (this.#isDone) return
     let at = from
@@ -76,13 +79,13 @@ export class MessageCutter {
     this.#deliver()
   }
 
-  /** The caller will send no more. */
+  /** Signals the end of the input. */
   end(): void {
     this.#hasEnded = true
     this.#deliver()
   }
 
-  /** See `TransportCall.pause`. */
+  /** Stops delivering messages until `resume`. See `TransportCall.pause`. */
   pause(isStranger = false): void {
     this.#isStranger = isStranger
     this.#isPaused = true
@@ -94,7 +97,7 @@ export class MessageCutter {
     this.#deliver()
   }
 
-  /** Drops the stored bytes, and all that arrive from now on. */
+  /** Discards the buffered bytes and all further input. */
   close(): void {
     if (this.#isDone) return
     this.#isDone = true
@@ -124,7 +127,7 @@ export class MessageCutter {
     chunks[chunks.length - 1] = joined.subarray(start, start + length)
   }
 
-  /** A client that adds to an unfinished message beyond the limit is refused. Paused data is limited by the flow-control window. */
+  /** Updates the budget, and fails the call if it adds bytes over the limit. While paused, flow control bounds the data instead. */
   #count(): void {
     const { awaited } = this.options
     const change = this.#bufferedBytes - this.#countedBytes
@@ -135,14 +138,14 @@ export class MessageCutter {
       this.#fail(tooManyAwaited(awaited))
   }
 
-  /** Stops counting the bytes of a message that is complete. Its receiver may count them again. */
+  /** Releases the bytes of a complete message from the budget. The sink may charge them again. */
   #letGo(bytes: number): void {
     const counted = Math.min(bytes, this.#countedBytes)
     this.#countedBytes -= counted
     this.options.awaited?.change(-counted)
   }
 
-  /** Not reentrant: if a sink calls `resume` while it receives a message, the outer call delivers the next ones. */
+  /** Delivers buffered messages. Not reentrant: if the sink calls `resume` from `onMessage`, the outer invocation continues. */
   #deliver(): void {
     if (this.#isDelivering) return
     this.#isDelivering = true
@@ -168,7 +171,7 @@ export class MessageCutter {
     if (this.#chunks.length === 0) this.#joined = undefined
   }
 
-  /** The next message, or its prefix, in one buffer. Bytes are copied only if they are spread over several chunks. */
+  /** Returns the next message, or its prefix, as one buffer. Copies only if the bytes span several chunks. */
   #front(): Buffer {
     const first = this.#chunks[0]!
     if (first.length >= this.#neededBytes) return first
@@ -184,7 +187,7 @@ export class MessageCutter {
     return joined
   }
 
-  /** Delivers the whole messages in `bytes`; returns where the rest begins. */
+  /** Delivers the complete messages in the range and returns the offset of the remainder. */
   #cut(bytes: Buffer, from: number, to: number): number {
     let offset = from
     this.#neededBytes = PREFIX_BYTES
@@ -210,7 +213,7 @@ export class MessageCutter {
     try {
       if (flag === COMPRESSED_FLAG) message = decompress(body, this.encoding, this.#messageBytesMax)
       else if (flag !== 0)
-        throw new CallFault(GrpcStatus.INTERNAL, `A message has the flag ${flag}, which gRPC does not know`)
+        throw new CallFault(GrpcStatus.INTERNAL, `The message has an invalid compressed flag: ${flag}`)
     } catch (error) {
       if (!(error instanceof CallFault)) throw error
       this.#fail(error)
@@ -233,7 +236,7 @@ export class MessageCutter {
         : '; raise axoniq.axonserver.max-message-size to allow it'
     return new CallFault(
       GrpcStatus.RESOURCE_EXHAUSTED,
-      `A message has ${length} bytes, more than the ${this.#messageBytesMax} that are allowed${advice}`
+      `The message size of ${length} bytes exceeds the maximum of ${this.#messageBytesMax}${advice}`
     )
   }
 
@@ -243,14 +246,14 @@ export class MessageCutter {
   }
 }
 
-/** Views of buffers up to this size are kept: a copy would save too little memory. */
+/** Buffers up to this size are never copied, because a copy would save too little memory. */
 const SMALL_BUFFER_BYTES = 4096
 
-/** The bytes in a form that may be kept for long. A small part of a large buffer is copied: a view would keep the whole buffer. */
+/** Returns a slice that is safe to retain. A small slice of a large buffer is copied, because a view would pin the whole buffer. */
 export function keepable(bytes: Buffer, from = 0, to = bytes.length): Buffer {
   const { byteLength } = bytes.buffer
   if (byteLength <= SMALL_BUFFER_BYTES || (to - from) * 4 >= byteLength) return bytes.subarray(from, to)
-  // `allocUnsafe` puts small buffers into a shared pool of 8 KiB, which is much cheaper than separate ones.
+  // `allocUnsafe` carves small buffers out of a shared 8 KiB pool, which is much cheaper than allocating each separately.
   const copy = Buffer.allocUnsafe(to - from)
   bytes.copy(copy, 0, from, to)
   return copy
@@ -259,6 +262,6 @@ export function keepable(bytes: Buffer, from = 0, to = bytes.length): Buffer {
 export function tooManyAwaited({ allBytes }: AwaitedBytes): CallFault {
   return new CallFault(
     GrpcStatus.RESOURCE_EXHAUSTED,
-    `The server holds ${allBytes} bytes of unfinished messages, which is its limit; send the message again later`
+    `The server is buffering ${allBytes} bytes of incomplete messages and has reached its limit; retry later`
   )
 }

@@ -3,45 +3,45 @@ import type { GrpcStatus } from '../../grpc-status.js'
 import type { AwaitedBytes } from './awaited-bytes.js'
 import type { CallFault } from './call-fault.js'
 
-/** Receives the events of a call from its transport, in order. None follows `onFault`, `onGone` or our own `finish`. */
+/** Receives the events of a call from its transport, in order. No event follows `onError`, `onAbort` or a call to `finish`. */
 export interface CallListener {
-  /** One message, a view of what was read. */
+  /** Delivers one message, as a view of the read buffer. */
   onMessage(message: Buffer): void
-  /** The caller has half-closed. Where that commits, the transport has first checked that no cancellation follows it. */
+  /** Called when the client half-closes. If that commits the call, the transport has first verified that no cancellation follows. */
   onEnd(): void
-  /** The caller sent invalid gRPC, or more than is allowed. The listener has to finish the call. */
+  /** Called when the client violates the gRPC protocol or exceeds a limit. The listener must finish the call. */
   onFault(fault: CallFault): void
-  /** The caller or its connection is gone, or its deadline has passed. Return true if work goes on, and call `release` after it. */
+  /** Called on cancellation, connection loss or deadline expiry. Return true if work continues, and call `release` once it is done. */
   onGone(): boolean
-  /** After `write` has returned false: the listener may write again. */
+  /** Called when the listener may write again after `write` returned false. */
   onDrain(): void
 }
 
-/** A call as a transport carries it: messages both ways, and one status. */
+/** A call as both transports expose it: messages in each direction, followed by one status. */
 export interface TransportCall {
   readonly metadata: CallMetadata
   readonly peer: string
-  /** Counts messages that wait for the half-close. Undefined: they are not limited. */
+  /** The budget for messages that are waiting for their half-close, or undefined if there is no limit. */
   readonly awaited: AwaitedBytes | undefined
-  /** What is written from now on does not arrive. */
+  /** Whether the stream has closed, so that further writes are discarded. */
   readonly isGone: boolean
-  /** Before `start`: lowers the size that a message of this call may have, compressed or not. */
+  /** Lowers the maximum message size for this call, both compressed and decompressed. Must be called before `start`. */
   limitMessages(bytesMax: number): void
-  /** Begins to deliver messages. */
+  /** Starts delivering messages. */
   start(listener: CallListener, kind: GrpcMethod['kind']): void
   /**
-   * Delivers no messages until `resume`. Meanwhile flow control stops the caller. `isStranger`: the caller is not identified yet, so
-   * its call also fails if it adds to `awaited` beyond the limit.
+   * Stops delivering messages until `resume`, so that flow control applies backpressure to the client. Set `isUnauthenticated` while the
+   * client is still being authenticated: the call then also fails if it buffers data beyond the reassembly budget.
    */
   pause(isStranger?: boolean): void
   resume(): void
-  /** False: write no more until `onDrain`. This message is sent all the same. */
+  /** Sends one message. Returns false if the send buffer is full: the message is still sent, but wait for `onDrain` before the next. */
   write(message: Buffer): boolean
-  /** Written bytes that are not sent yet; undefined: unknown. */
+  /** Bytes written but not yet sent, if known. */
   readonly unsentBytes?: number | undefined
-  /** See StreamCall.occupy. Absent: the transport does not count memory. */
+  /** See `StreamCall.occupy`. Not implemented by transports without memory accounting. */
   occupy?(bytes: number): void
-  /** Ends the call after the messages that were written. `errorCode` goes into the trailer AxonIQ-ErrorCode. */
+  /** Ends the call after all written messages. `errorCode` is sent in the `AxonIQ-ErrorCode` trailer. */
   finish(status: GrpcStatus, description: string, errorCode?: string): void
   release(): void
 }

@@ -1,17 +1,17 @@
 import type { HeaderField } from './header-field.js'
 
-/** The fields that the client has added to our HPACK table, the newest first (RFC 7541 2.3.2). */
+/** The HPACK dynamic table for decoding request headers (RFC 7541 §2.3.2). */
 export class DynamicTable {
-  /** Oldest first; those before `#first` are evicted. */
+  /** The entries, oldest first. Those before `#first` have been evicted. */
   #fields: HeaderField[] = []
   #first = 0
   #size = 0
   #sizeMax: number
-  /** Changes whenever an index may mean something else than before. */
+  /** Incremented whenever the meaning of an index may have changed. */
   version = 0
 
   constructor(
-    /** The largest size that the client may choose: our SETTINGS_HEADER_TABLE_SIZE. */
+    /** The maximum size that the client may select: our SETTINGS_HEADER_TABLE_SIZE. */
     readonly sizeLimit: number
   ) {
     this.#sizeMax = sizeLimit
@@ -25,12 +25,12 @@ export class DynamicTable {
     return this.#fields.length - this.#first
   }
 
-  /** 0 is the newest. */
+  /** Returns the entry at `age`, where 0 is the newest. */
   at(age: number): HeaderField | undefined {
     return age < this.length ? this.#fields[this.#fields.length - 1 - age] : undefined
   }
 
-  /** RFC 7541 4.4: a field larger than the table empties it. */
+  /** Inserts a field, evicting old entries as needed. A field larger than the table empties it (RFC 7541 §4.4). */
   add(field: HeaderField): void {
     const { size } = field
     this.version++
@@ -48,7 +48,7 @@ export class DynamicTable {
 
   #evictTo(size: number): void {
     while (this.#size > size && this.length > 0) this.#size -= this.#fields[this.#first++]!.size
-    // Evicted fields are removed only when they are at least half of the array, so that each field is moved about once.
+    // Compact only once at least half of the array is evicted, so that each entry is moved about once.
     if (this.#first < 16 || this.#first < this.length) return
     this.#fields = this.#fields.slice(this.#first)
     this.#first = 0

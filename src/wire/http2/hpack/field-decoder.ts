@@ -5,10 +5,10 @@ import { decodeHuffman } from './huffman.js'
 import { STATIC_TABLE } from './static-table.js'
 
 const NOTHING = Buffer.alloc(0)
-/** The most bytes of a number after its first one. Larger numbers exceed every index, length and table size that we accept. */
+/** Maximum number of continuation bytes in an integer. Anything longer exceeds every index, length and table size that we accept. */
 const NUMBER_BYTES_MAX = 4
 
-/** Decodes the header blocks of one connection, in their order (RFC 7541 3 and 6). */
+/** Decodes the HPACK header blocks of one connection, which must be passed in order (RFC 7541 §3 and §6). */
 export class FieldDecoder {
   readonly table: DynamicTable
   #bytes: Buffer = NOTHING
@@ -23,8 +23,8 @@ export class FieldDecoder {
   }
 
   /**
-   * The fields in `bytes` from `from` to `to`; undefined if they are too many or larger than `listBytesMax`. The table is updated in
-   * both cases, so that it stays equal to the client's.
+   * Decodes the block in the range [`from`, `to`) of `bytes`. Returns undefined if it has too many fields or exceeds `listBytesMax`. The
+   * dynamic table is updated in either case, so that it stays in sync with the client's.
    */
   decode(bytes: Buffer, from: number, to: number, listBytesMax: number): HeaderField[] | undefined {
     this.#bytes = bytes
@@ -40,17 +40,17 @@ export class FieldDecoder {
       isTooLarge ||= listBytes > listBytesMax || fields.length === this.fieldsMax
       if (!isTooLarge) fields.push(field)
     }
-    // Releases the read buffer, which is large: the connection may now be idle for long.
+    // Drop the reference to the large read buffer, because the connection may now be idle for a long time.
     this.#bytes = NOTHING
     return isTooLarge ? undefined : fields
   }
 
-  /** RFC 7541 4.2: the table size changes only at the beginning of a block, at most twice (to the smallest and to the last size). */
+  /** Reads dynamic table size updates. At most two are allowed, and only at the start of a block (RFC 7541 §4.2). */
   #takeTableSizes(): void {
     for (let count = 0; this.#at < this.#to && this.#bytes[this.#at]! >> 5 === 1; count++) {
       const size = this.#number(5)
       if (count === 2 || size > this.table.sizeLimit)
-        throw compressionError('a change of the table size that is not allowed')
+        throw compressionError('an invalid dynamic table size update')
       this.table.resize(size)
     }
   }
@@ -58,7 +58,7 @@ export class FieldDecoder {
   #field(): HeaderField {
     const first = this.#bytes[this.#at]!
     if (first >= 0x80) return this.#entry(this.#number(7))
-    if (first >> 5 === 1) throw compressionError('a change of the table size after a field')
+    if (first >> 5 === 1) throw compressionError('a dynamic table size update after a field')
     const isRemembered = first >= 0x40
     const index = this.#number(isRemembered ? 6 : 4)
     const name = index === 0 ? this.#string() : this.#entry(index).name
@@ -70,11 +70,11 @@ export class FieldDecoder {
   #entry(index: number): HeaderField {
     const field =
       index <= STATIC_TABLE.length ? STATIC_TABLE[index - 1] : this.table.at(index - STATIC_TABLE.length - 1)
-    if (field === undefined) throw compressionError(`there is no field with the index ${index}`)
+    if (field === undefined) throw compressionError(`an invalid table index ${index}`)
     return field
   }
 
-  /** Reads a number that begins in the lowest `bits` bits of the next byte (RFC 7541 5.1). */
+  /** Reads an integer with a prefix of `bits` bits (RFC 7541 §5.1). */
   #number(bits: number): number {
     const mask = (1 << bits) - 1
     let value = this.#byte() & mask
@@ -84,29 +84,29 @@ export class FieldDecoder {
       value += (byte & 0x7f) << (7 * count)
       if (byte < 0x80) return value
     }
-    throw compressionError('a number that is too large')
+    throw compressionError('an integer that is too large')
   }
 
-  /** RFC 7541 5.2. */
+  /** Reads a string literal (RFC 7541 §5.2). */
   #string(): string {
     const isHuffman = this.#at < this.#to && this.#bytes[this.#at]! >= 0x80
     const length = this.#number(7)
     const from = this.#at
     const end = from + length
-    if (end > this.#to) throw compressionError('a text that goes beyond its block')
+    if (end > this.#to) throw compressionError('a truncated string literal')
     this.#at = end
     const text = isHuffman ? decodeHuffman(this.#bytes, from, end) : this.#bytes.toString('latin1', from, end)
-    if (text === undefined) throw compressionError('a text whose Huffman code is wrong')
+    if (text === undefined) throw compressionError('an invalid Huffman code')
     return text
   }
 
   #byte(): number {
-    if (this.#at >= this.#to) throw compressionError('a block that ends too early')
+    if (this.#at >= this.#to) throw compressionError('a truncated field')
     return this.#bytes[this.#at++]!
   }
 }
 
-/** Our table may now differ from the client's, so the connection has to end (RFC 9113 4.3). */
+/** A decoding error is a connection error, because the dynamic table may no longer match the client's (RFC 9113 §4.3). */
 function compressionError(what: string): ConnectionError {
-  return new ConnectionError(ErrorCode.COMPRESSION_ERROR, `the headers have ${what}`)
+  return new ConnectionError(ErrorCode.COMPRESSION_ERROR, `the header block contains ${what}`)
 }

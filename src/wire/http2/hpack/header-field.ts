@@ -1,10 +1,10 @@
-/** Added to the length of name and value for the size of an entry (RFC 7541 4.1). */
+/** Per-entry overhead that is added to the lengths of the name and the value (RFC 7541 §4.1). */
 const OVERHEAD_BYTES = 32
 
-/** RFC 9113 8.2.1: no capitals, spaces, control characters, colons, or characters beyond ASCII. */
+/** Field names must not contain uppercase letters, spaces, control characters, colons or non-ASCII characters (RFC 9113 §8.2.1). */
 const WELL_FORMED_NAME = /^[!-9;-@[-~]+$/
 const WELL_FORMED_VALUE = /^(?![ \t])[^\0\r\n]*(?<![ \t])$/
-/** RFC 9113 8.2.2: headers that concern an HTTP/1 connection are not allowed. */
+/** Connection-specific header fields, which HTTP/2 forbids (RFC 9113 §8.2.2). */
 const OF_CONNECTION = new Set([
   'connection',
   'keep-alive',
@@ -13,7 +13,7 @@ const OF_CONNECTION = new Set([
   'upgrade'
 ])
 
-/** One header field. It is checked only when it is created, because requests reuse the fields of a table. */
+/** One header field. It is validated once, on construction, because requests reuse the fields in the HPACK tables. */
 export class HeaderField {
   readonly isPseudo: boolean
   readonly isWellFormed: boolean
@@ -30,7 +30,7 @@ export class HeaderField {
       (name !== 'te' || value === 'trailers')
   }
 
-  /** As tables and SETTINGS_MAX_HEADER_LIST_SIZE count it (RFC 7541 4.1). */
+  /** The size that counts toward the dynamic table and SETTINGS_MAX_HEADER_LIST_SIZE (RFC 7541 §4.1). */
   get size(): number {
     return this.name.length + this.value.length + OVERHEAD_BYTES
   }

@@ -1,6 +1,6 @@
 /**
- * The characters of RFC 7541 appendix B, by the length of their code in bits. Codes of one length follow each other in the order of
- * the characters, and shorter codes come first, so the lengths define the codes.
+ * The symbols of RFC 7541 Appendix B, grouped by code length in bits. The Huffman code is canonical (shorter codes come first, and codes of
+ * equal length are in symbol order), so the lengths determine the codes.
  */
 const CHARACTERS_BY_BITS: Readonly<Record<number, string>> = {
   5: '012aceiost',
@@ -25,25 +25,25 @@ const CHARACTERS_BY_BITS: Readonly<Record<number, string>> = {
   28: '\x02\x03\x04\x05\x06\x07\x08\x0b\x0c\x0e\x0f\x10\x11\x12\x13\x14\x15\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f\x7f\xdc\xf9',
   30: '\x0a\x0d\x16'
 }
-/** Length of the longest code. It belongs to EOS, which must not occur in a string (RFC 7541 5.2). */
+/** Length of the longest code. It belongs to EOS, which must not appear in a string (RFC 7541 §5.2). */
 const END_BITS = 30
 
 /**
- * The decoder is a table. A state is an inner node of the code tree. For each state and the next four bits, the table has the next
- * state and the character that was completed. There is at most one, because no code is shorter than five bits.
+ * The decoder is a table-driven state machine whose states are the internal nodes of the code tree. For each state and the next four bits,
+ * the table holds the next state and the symbol emitted, if any. No code is shorter than five bits, so a step emits at most one.
  */
 const IS_FAILURE = 0x0100_0000
 const HAS_CHARACTER = 0x0001_0000
 const STATES = 256
 const steps = new Uint32Array(STATES * 16)
-/** Whether a string may end in a state: its padding is at most seven bits, all of them 1. */
+/** Whether a string may end in each state, which requires padding of at most seven 1 bits. */
 const isEnd = new Uint8Array(STATES)
 buildTables()
 
-/** Buffer for one decoded string; grows with the longest string. */
+/** Scratch buffer for decoding. Grows to fit the longest string. */
 let text = Buffer.allocUnsafeSlow(1024)
 
-/** The string in `bytes` from `from` to `to`, or undefined if its coding is wrong. */
+/** Decodes the Huffman-coded string in the range [`from`, `to`) of `bytes`. Returns undefined if the encoding is invalid. */
 export function decodeHuffman(bytes: Uint8Array, from: number, to: number): string | undefined {
   const lengthMax = Math.floor(((to - from) * 8) / 5)
   if (text.length < lengthMax) text = Buffer.allocUnsafeSlow(lengthMax)
@@ -73,7 +73,7 @@ function buildTables(): void {
   }
 }
 
-/** A number is an inner node, a string is the character whose code ends there, undefined is EOS. */
+/** A node of the code tree: the index of an internal node, the symbol at a leaf, or undefined for EOS. */
 type Node = number | string | undefined
 
 function buildTree(): [Node, Node][] {

@@ -1,16 +1,16 @@
-/** The default of SETTINGS_HEADER_TABLE_SIZE (RFC 9113 6.5.2). */
+/** The default SETTINGS_HEADER_TABLE_SIZE (RFC 9113 §6.5.2). */
 const FIRST_BYTES = 4096
 
-/** Tells the client that we no longer use the table: its size becomes 0 (RFC 7541 6.3). */
+/** A dynamic table size update to 0, which tells the client that the table is no longer used (RFC 7541 §6.3). */
 const EMPTIED = Buffer.of(0x20)
 const NOTHING = Buffer.alloc(0)
 
 /**
- * The client's HPACK table for our answers. We use it only while it has at least the default size; once the client makes it smaller,
- * all fields are sent as literals.
+ * Tracks the HPACK dynamic table for response headers. The table is used only while the client allows at least the default size; once the
+ * client lowers that, all fields are sent as literals.
  */
 export class PeerTable {
-  /** Fields that we have added. */
+  /** Number of entries added to the table. */
   added = 0
   #isUsed = true
   #prefix = NOTHING
@@ -19,14 +19,14 @@ export class PeerTable {
     return this.#isUsed
   }
 
-  /** The client has announced another SETTINGS_HEADER_TABLE_SIZE. */
+  /** Applies the client's SETTINGS_HEADER_TABLE_SIZE. */
   limit(bytes: number): void {
     if (bytes >= FIRST_BYTES || !this.#isUsed) return
     this.#isUsed = false
     this.#prefix = EMPTIED
   }
 
-  /** What the next block has to begin with (RFC 7541 4.2). */
+  /** Returns and clears the pending table size update, which must start the next header block (RFC 7541 §4.2). */
   takePrefix(): Buffer {
     const prefix = this.#prefix
     this.#prefix = NOTHING
@@ -34,17 +34,17 @@ export class PeerTable {
   }
 }
 
-/** The encoded fields of a HEADERS frame, or a function that encodes them when they are sent, because that depends on the table. */
+/** An encoded header block, or a function that encodes it at send time because the encoding depends on the state of the table. */
 export type FieldBlock = Buffer | ((table: PeerTable) => Buffer)
 
-/** Encodes fields as literals that are not added to a table, without Huffman coding (RFC 7541 6.2.2). Names are in lower case. */
+/** Encodes fields as literals without indexing or Huffman coding (RFC 7541 §6.2.2). Names must be lowercase. */
 export function literalFields(fields: Iterable<readonly [string, string]>): Buffer {
   const parts: Buffer[] = []
   for (const [name, value] of fields) parts.push(Buffer.of(0), literalText(name), literalText(value))
   return Buffer.concat(parts)
 }
 
-/** RFC 7541 5.2, and 5.1 for the length. */
+/** Encodes a string literal without Huffman coding (RFC 7541 §5.2; §5.1 for the length). */
 export function literalText(text: string): Buffer {
   const bytes = Buffer.from(text, 'latin1')
   const length: number[] = []

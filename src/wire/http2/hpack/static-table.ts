@@ -1,6 +1,6 @@
 import { HeaderField } from './header-field.js'
 
-/** RFC 7541 appendix A: `name` or `name=value`, in the order of their indexes, which begin at 1. */
+/** The static table (RFC 7541 Appendix A) as `name` or `name=value`, in index order starting at 1. */
 const ENTRIES = `
 :authority :method=GET :method=POST :path=/ :path=/index.html :scheme=http :scheme=https :status=200 :status=204 :status=206
 :status=304 :status=400 :status=404 :status=500 accept-charset accept-encoding=gzip,_deflate accept-language accept-ranges accept

@@ -118,13 +118,13 @@ for (const [name, { tableBytes, blocks }] of Object.entries(examples)) {
 
 t.test('invalid HPACK is refused with a reason', t => {
   const wrong: Readonly<Record<string, readonly [hex: string, reason: RegExp]>> = {
-    'the index 0': ['80', /no field with the index 0/],
-    'an index beyond both tables': ['be', /no field with the index 62/],
-    'a name beyond both tables': ['7f0001', /no field with the index 63/],
-    'a number without end': ['ffffffffffffffffff', /number/],
-    'a number that is cut off': ['ff', /too early/],
-    'a text beyond the end of the block': ['000561', /beyond its block/],
-    'a missing text': ['00', /too early/],
+    'the index 0': ['80', /invalid table index 0/],
+    'an index beyond both tables': ['be', /invalid table index 62/],
+    'a name beyond both tables': ['7f0001', /invalid table index 63/],
+    'a number without end': ['ffffffffffffffffff', /integer that is too large/],
+    'a number that is cut off': ['ff', /truncated field/],
+    'a text beyond the end of the block': ['000561', /truncated string literal/],
+    'a missing text': ['00', /truncated field/],
     'a table larger than allowed': ['3fe21f', /table size/],
     'a third change of the table size': ['202020', /table size/],
     'a change of the table size after a field': ['8220', /table size/],
