@@ -4,7 +4,7 @@ import { waitForLeaderMs } from '../../src/wire/grpc/index.js'
 
 const PREFIX = 'axoniq.axonserver.replication'
 
-/** Reads the replication settings from the properties. Throws an error if they contradict each other. */
+/** Reads the replication settings from the properties. Throws if the election and heartbeat timeouts are inconsistent. */
 export function consensusSettings(
   settings: Settings
 ): Pick<
@@ -30,11 +30,13 @@ function timingOf(settings: Settings): Partial<Timing> {
   const maxElectionMs = settings.number(`${PREFIX}.max-election-timeout`)
   const heartbeatMs = settings.number(`${PREFIX}.heartbeat-timeout`)
   if (maxElectionMs < minElectionMs) {
-    refuse(`max-election-timeout is ${maxElectionMs} ms, less than min-election-timeout, ${minElectionMs} ms`)
+    refuse(
+      `max-election-timeout (${maxElectionMs} ms) must not be less than min-election-timeout (${minElectionMs} ms)`
+    )
   }
   if (heartbeatMs >= minElectionMs) {
     refuse(
-      `heartbeat-timeout is ${heartbeatMs} ms; it must be less than min-election-timeout, ${minElectionMs} ms`
+      `heartbeat-timeout (${heartbeatMs} ms) must be less than min-election-timeout (${minElectionMs} ms)`
     )
   }
   return {

@@ -1,7 +1,7 @@
 import type { Consensus } from '../../src/consensus/index.js'
 import type { HealthCheck } from '../../src/kernel/index.js'
 
-/** Component `consensus` of /actuator/health: the state of each replication group on this node. */
+/** Creates the `consensus` component of /actuator/health, which reports the state of each replication group on this node. */
 export function consensusHealth(consensus: Consensus): HealthCheck {
   return {
     name: 'consensus',

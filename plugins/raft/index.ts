@@ -15,7 +15,7 @@ import { consensusSettings } from './consensus-options.js'
 import { consensusHealth } from './health.js'
 import { raftMetrics } from './metrics.js'
 
-/** Orders the entries of all replication groups: alone on a single node, together with the other nodes in a cluster. */
+/** Provides Raft consensus, which orders the entries of every replication group, on a single node as well as in a cluster. */
 export default definePlugin({
   name: 'raft',
   version: '1.0.0',
@@ -36,7 +36,7 @@ export default definePlugin({
         random: Math.random,
         logger: log,
         onFatal: error =>
-          bound.get(Fatal).end('the process ends, because it can no longer store entries reliably', error)
+          bound.get(Fatal).end('exiting because log entries can no longer be stored reliably', error)
       })
     })
     services.bind(Sequencer, bound => bound.get(ConsensusToken))

@@ -5,31 +5,27 @@ const ROLES = ['follower', 'candidate', 'leader', 'preCandidate', 'fatal', 'remo
 
 const COUNTERS: readonly (readonly [keyof ConsensusMetrics, string, string])[] = [
   ['proposals', 'proposals', 'Entries proposed on this node'],
-  ['refusedProposals', 'proposals.refused', 'Proposals that were refused at once'],
+  ['refusedProposals', 'proposals.refused', 'Proposals rejected immediately'],
   ['appliedEntries', 'applied', 'Entries applied'],
-  ['leaderChanges', 'leader.changes', 'Changes of leader that this node has seen'],
-  ['commitNotices', 'commit.notices', 'Messages that told another node only the commit index'],
-  ['failedGroups', 'groups.failed', 'Groups that have stopped on this node'],
-  [
-    'droppedMessages',
-    'messages.dropped',
-    'Messages of other nodes that were dropped because a queue was full'
-  ],
-  ['misdirectedMessages', 'messages.misdirected', 'Messages for groups or members that are not on this node'],
-  ['missedTicks', 'ticks.missed', 'Ticks that were skipped because the process was blocked'],
-  ['stalls', 'stalls', 'Times that the process was blocked'],
-  ['transfersStarted', 'transfers', 'Leadership transfers that this node has started'],
-  ['transfersFailed', 'transfers.failed', 'Leadership transfers that have failed'],
-  ['forks', 'forks', 'Replicas that stopped because their history is not the leader’s'],
-  ['digestComparisons', 'digest.comparisons', 'Comparisons of a replica’s applied state with the leader’s'],
+  ['leaderChanges', 'leader.changes', 'Leader changes seen by this node'],
+  ['commitNotices', 'commit.notices', 'Messages sent only to announce the commit index'],
+  ['failedGroups', 'groups.failed', 'Replication groups that have failed on this node'],
+  ['droppedMessages', 'messages.dropped', 'Incoming messages dropped because a queue was full'],
+  ['misdirectedMessages', 'messages.misdirected', 'Messages addressed to an unknown group or member'],
+  ['missedTicks', 'ticks.missed', 'Ticks skipped because the event loop was blocked'],
+  ['stalls', 'stalls', 'Number of times the event loop was blocked'],
+  ['transfersStarted', 'transfers', 'Leadership transfers started by this node'],
+  ['transfersFailed', 'transfers.failed', 'Failed leadership transfers'],
+  ['forks', 'forks', 'Replicas stopped because their history diverged from the leader’s'],
+  ['digestComparisons', 'digest.comparisons', 'Comparisons of a replica’s state digest with the leader’s'],
   [
     'digestMismatches',
     'digest.mismatches',
-    'Comparisons in which the applied state differed from the leader’s'
+    'Comparisons in which the state digest differed from the leader’s'
   ]
 ]
 
-/** Metrics per replication group, per other node, and of the whole process. */
+/** Creates the Raft metrics: per replication group, per peer, and for the whole process. */
 export function raftMetrics(consensus: Consensus): MetricsSource {
   return {
     *measurements() {
@@ -43,16 +39,16 @@ export function raftMetrics(consensus: Consensus): MetricsSource {
       yield* transferMeasurements(consensus.transfers.stats)
       yield gauge(
         'myelin.raft.states.waiting',
-        'Groups that wait until they may send their state',
+        'Groups waiting to start an outgoing state transfer',
         consensus.transfers.waiting
       )
       yield gauge(
         'myelin.raft.groups.resting',
-        'Idle groups with fewer heartbeats',
+        'Quiescent groups, which are idle and send fewer heartbeats',
         consensus.metrics.restingGroups
       )
       const { queuedBytes } = consensus
-      yield gauge('myelin.raft.proposals.queued', 'Proposals without an answer', queuedBytes, {}, 'bytes')
+      yield gauge('Total size of pending proposals', 'Proposals without an answer', queuedBytes, {}, 'bytes')
     }
   }
 }
@@ -68,9 +64,9 @@ function* groupMeasurements(status: GroupStatus): Generator<Measurement> {
   yield gauge('myelin.raft.term', 'Term', status.term, tags)
   yield gauge('myelin.raft.commit', 'Index of the last committed entry', status.commit, tags)
   yield gauge('myelin.raft.applied.index', 'Index of the last applied entry', status.applied, tags)
-  yield gauge('myelin.raft.proposals.pending', 'Proposals without an answer', status.pendingProposals, tags)
+  yield gauge('Proposals awaiting a result', 'Proposals without an answer', status.pendingProposals, tags)
   for (const { id, node = String(id), match } of status.peers) {
-    yield gauge('myelin.raft.lag', 'Entries that another member does not have yet', status.last - match, {
+    yield gauge('myelin.raft.lag', 'Replication lag of a peer, in entries', status.last - match, {
       ...tags,
       node
     })
@@ -79,11 +75,11 @@ function* groupMeasurements(status: GroupStatus): Generator<Measurement> {
 
 function* transferMeasurements(stats: Consensus['transfers']['stats']): Generator<Measurement> {
   const { sending, receiving, sentBytes, receivedBytes, completed, failures } = stats
-  yield gauge('myelin.raft.states.sending', 'States that are being sent to other nodes', sending)
-  yield gauge('myelin.raft.states.receiving', 'States that this node is receiving', receiving)
-  yield counter('myelin.raft.states.sent.bytes', 'Bytes of states sent', sentBytes, {}, 'bytes')
-  yield counter('myelin.raft.states.received.bytes', 'Bytes of states received', receivedBytes, {}, 'bytes')
-  yield counter('myelin.raft.states.completed', 'State transfers that have succeeded', completed)
+  yield gauge('myelin.raft.states.sending', 'Outgoing state transfers in progress', sending)
+  yield gauge('myelin.raft.states.receiving', 'Incoming state transfers in progress', receiving)
+  yield counter('Bytes sent in state transfers', 'Bytes of states sent', sentBytes, {}, 'bytes')
+  yield counter('Bytes received in state transfers', 'Bytes of states received', receivedBytes, {}, 'bytes')
+  yield counter('myelin.raft.states.completed', 'Successful state transfers', completed)
   const failed = Object.values(failures).reduce((sum, count) => sum + count, 0)
-  yield counter('myelin.raft.states.failed', 'State transfers that have failed', failed)
+  yield counter('myelin.raft.states.failed', 'Failed state transfers', failed)
 }

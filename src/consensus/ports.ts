@@ -1,84 +1,85 @@
 import type { ConfState, Index, MemberId, Message } from './core/index.js'
 
 /**
- * A node's role in a group. Only primaries vote and lead; backups and secondaries are learners in Raft. A MESSAGING_ONLY member
- * has no log: the leader tells it who the members are.
+ * A node's role in a group. Only primaries vote and can become leader; backups and secondaries are Raft learners. A MESSAGING_ONLY member
+ * has no log, and is only notified of the leader and the members.
  */
 export type GroupRole = 'PRIMARY' | 'ACTIVE_BACKUP' | 'PASSIVE_BACKUP' | 'SECONDARY' | 'MESSAGING_ONLY'
 
 export interface Member {
-  /** Each join gets a new id. Ids are never used again. */
+  /** Assigned on each join, and never reused. */
   readonly id: MemberId
-  /** The node's name, by which the transport finds it. */
+  /** The node's name, which the transport uses as its address. */
   readonly node: string
   readonly role: GroupRole
-  /** 0-255; a healthy member with a higher one gets the leadership after a while. */
+  /** Leader priority, from 0 to 255. Leadership eventually moves to the healthy member with the highest priority. */
   readonly priority: number
 }
 
-/** The members of a group at one position of its log; stored with every checkpoint (JSON). */
+/** The membership of a group at one log position. Stored as JSON with every checkpoint. */
 export interface Membership {
-  /** This node's own id in the group. */
+  /** This node's member id in the group. */
   readonly self: MemberId
   readonly conf: ConfState
   readonly members: readonly Member[]
-  /** Members of the commit gate. While the configuration is joint, these are still the previous ones. */
+  /** The members of the commit gate. During joint consensus, these are still the members from before the change. */
   readonly gate?: readonly MemberId[]
-  /** Ids of removed members. Messages from them are refused forever. */
+  /** Ids of removed members, whose messages are rejected permanently. */
   readonly removed?: readonly MemberId[]
-  /** Version of the rules of apply in force; absent: 1. */
+  /** The feature version in effect, which determines how entries are applied. Defaults to 1. */
   readonly rules?: number
-  /** The secondaries have the events of all entries up to this index, so primaries may delete them. Absent: none may be deleted. */
+  /** Index up to which the secondaries have all events, so that primaries may delete them. If absent, nothing may be deleted. */
   readonly purgeFloor?: number
-  /** Identity of the log in which each member stored its votes and confirmed entries, as far as the members have agreed on it. */
+  /** The replicated disk identities, by member id. Each identifies the journal that holds the member's votes and acknowledged entries. */
   readonly disks?: Readonly<Record<MemberId, number>>
 }
 
-/** A position in a group's log, and the configuration in force there. */
+/** A position in a group's log, with the membership in effect at that position. */
 export interface GroupPosition {
   readonly index: number
   readonly term: number
   readonly membership?: Membership
-  /** Checksum chain over the log up to here, equal on all members. */
+  /** The checksum chain over the log up to this position. It is the same on all members. */
   readonly digest?: number
-  /** The newest terms, oldest first and without a gap. They identify the history after the log is compacted. */
+  /** The most recent terms, oldest first and without gaps. They identify the history once the log has been compacted. */
   readonly terms?: readonly TermStart[]
-  /** The digests of the entries right before this one, oldest first (`StateTransfer.recentDigestsMax`). */
+  /** The log digests of the entries immediately before this one, oldest first. See `StateTransfer.recentDigestsMax`. */
   readonly recentDigests?: readonly number[]
-  /** Checksum over the effects of the entries up to here. */
+  /** The checksum over the effects of all entries up to this position. */
   readonly stateDigest?: StateDigestValue
 }
 
-/** A term, the index of its first known entry, and the digests of the log from that entry on. */
+/** A term, the index of its first known entry, and the log digests starting at that entry. */
 export type TermStart = readonly [term: number, index: number, ...digests: number[]]
 
 export interface StateDigestValue {
-  /** The value covers the entries after this index. Only values with the same start can be compared. */
+  /** The digest covers the entries after this index. Two digests are only comparable if they start at the same index. */
   readonly since: number
-  /** Unsigned 32 bits. */
+  /** An unsigned 32-bit checksum. */
   readonly value: number
 }
 
-/** How far a log is known to reach, and in which term. */
+/** The last known index of a log, and its term. */
 export interface LogHead {
   readonly index: number
   readonly term: number
 }
 
-/** Two members disagree about what the group has stored, because a node was restored from an older copy of its disk. */
+/** A conflict between the histories of two members, caused by restoring a node from an older copy of its disk. */
 export interface Fork {
   /**
-   * `diverged`: this member has entries that the leader's history lacks, and has stopped. `rolledBack`: it has lost entries that it had
-   * acknowledged to the leader, and has stopped. `blockedElection`: the group has no leader, and this member and the peer do not vote for
-   * each other.
+   * How the fork was detected.
+   * - `diverged`: this member has entries that are not in the leader's history, and has stopped.
+   * - `rolledBack`: this member has lost entries that it acknowledged to the leader, and has stopped.
+   * - `blockedElection`: the group has no leader, and this member and the peer will not vote for each other.
    */
   readonly kind: 'diverged' | 'rolledBack' | 'blockedElection'
   readonly head: LogHead
-  /** Name of the other member's node. */
+  /** The peer's node name. */
   readonly peer: string
-  /** Its member id. A node that has lost its data joins again with another. */
+  /** The peer's member id. A node that has lost its data rejoins with a new one. */
   readonly peerId: number
-  /** As of the detection. */
+  /** The head of the peer's log at the time the fork was detected. */
   readonly peerHead: LogHead
 }
 
@@ -88,78 +89,79 @@ export interface CommittedEntry {
   readonly data: Buffer
 }
 
-/** The replicated state of one group. `apply` is deterministic: the same entries give the same state and answers anywhere. */
+/**
+ * The replicated state machine of one group. It must be deterministic: the same entries produce the same state and results on every node.
+ */
 export interface StateMachine {
-  /** Loads the data that `apply` will read. Undefined: everything is in memory. Called right before the entry is applied. */
+  /** Loads the data that `apply` will read, immediately before the entry is applied. Returns undefined if it is already in memory. */
   prepare(data: Buffer): Promise<void> | undefined
-  /** Its result answers the proposer. A throw stops the group on this node. */
+  /** Applies a committed entry and returns the result for the proposer. Throwing stops the group on this node. */
   apply(entry: CommittedEntry): unknown
-  /** Called after each round of applies. The next round waits for the returned promise. */
+  /** Called after each round of applied entries. The next round waits for the returned promise. */
   endRound(): Promise<void> | undefined
-  /** Told when this node begins to lead the group, and when it no longer does. */
+  /** Called whenever the leader changes, with whether this node is now the leader. */
   leads?(isLeader: boolean): void
-  /** True while this node refuses proposals because its disk is nearly full. A member that has space should lead then. */
+  /** Whether this node is rejecting proposals because its disk is nearly full. If so, leadership should move to another member. */
   readonly isShortOfSpace?: boolean
   /**
-   * If true, the commit index is fsynced before an entry is applied, so that the next start applies it again without a leader. This costs
-   * one more fsync per batch. Otherwise a crash may take the state back to its last checkpoint until a leader is heard.
+   * Whether to fsync the commit index before applying an entry, so that a restart can replay the entry without a leader. This costs an
+   * extra fsync per batch. Otherwise, a crash may roll the state back to its last checkpoint until a leader makes contact.
    */
   readonly needsDurableCommit?: boolean
-  /** The newest version of the rules of apply that this build knows; absent: 1. */
+  /** The highest feature version that this build supports. Defaults to 1. */
   readonly rulesMax?: number
-  /** From the next entry on, these rules are in force; also called at the start, before anything is applied. */
+  /** Sets the feature version for all subsequent entries. Also called at startup, before anything is applied. */
   useRules?(version: number): void
   /**
-   * A 32-bit checksum of what the last `apply` did, or of the whole state after it. It must be equal on all members, also on those of
-   * other releases, and cheap: it is called after each `apply`. Absent: the members do not compare their states.
+   * Returns a 32-bit checksum of the effect of the last `apply`, or of the whole state after it. It must be the same on all members, across
+   * releases, and cheap, because it is called after every `apply`. If absent, members do not compare their states.
    */
   stateDigest?(): number
-  /** For peers that need more than the log has. Without it, a new member needs the log from its beginning. */
+  /** Transfers the state to peers that cannot catch up from the log. If absent, a new member needs the entire log. */
   readonly transfer?: StateTransfer
 }
 
-/** Moves a state machine's checkpointed state to a peer. */
+/** Transfers a state machine's checkpoint to a peer. This is the data of a Raft snapshot (Raft §7). */
 export interface StateTransfer {
-  /** Pins the newest checkpoint until released; takes a new one when the newest does not contain `atLeast`. */
+  /** Pins the latest checkpoint until the source is released. Takes a new checkpoint first if the latest one is below `atLeast`. */
   openSource(atLeast?: Index): Promise<StateSource>
-  /** Opens a sink that replaces this node's state. Only one at a time. */
+  /** Opens a sink that replaces this node's state. Only one sink may be open at a time. */
   openSink(): Promise<StateSink>
   /**
-   * True if the transfer of this node's state, or of the one in the manifest, mostly waits for syncs and answers. Many of these run at
-   * the same time. Absent: false.
+   * Returns whether this node's state, or the one described by `manifest`, is small enough that fsyncs and round trips dominate its
+   * transfer. Many small transfers run concurrently. Defaults to false.
    */
   isSmall?(manifest?: Buffer): boolean
   /**
-   * For a state from which a sink cannot tell whether it continues the receiver's own: how many log digests before its position each
-   * checkpoint carries instead. Absent: 0.
+   * Number of preceding log digests to store with each checkpoint. Set it if the sink cannot verify by itself that an incoming state
+   * continues the receiver's history. Defaults to 0.
    */
   readonly recentDigestsMax?: number
 }
 
 export interface StateSource {
   readonly position: GroupPosition
-  /** Lists the content of the state, so that the receiver can compare it with what it has. */
+  /** Describes the contents of the state, so that the receiver can determine what it is missing. */
   readonly manifest: Buffer
   /**
-   * The pieces that the receiver lacks, according to `have`, its answer to the manifest. At most 1 MiB each, in an order that the
-   * sink accepts. Can be iterated once.
+   * Yields the chunks that the receiver is missing according to `have`, its response to the manifest. Chunks are at most 1 MiB, in an order
+   * that the sink accepts. Can only be iterated once.
    */
   pieces(have: Buffer): AsyncIterable<Buffer>
   release(): void
 }
 
 export interface StateSink {
-  /** Returns which data is already here and verified, also from an earlier transfer that was interrupted. */
+  /** Returns a description of the data that is already present and verified, including data from an interrupted transfer. */
   begin(manifest: Buffer): Promise<Buffer>
-  /** Resolves when the piece is durable enough to be left out after a reconnect. */
+  /** Writes a chunk. Resolves once it is durable enough that a resumed transfer can skip it. */
   write(piece: Buffer): Promise<void>
   /**
-   * Replaces the old state with the new one, at this position, in one synced step. The state machine neither prepares nor applies
-   * meanwhile. If the promise rejects, the old state stays in use. Rejects with `ForkedStateError` if the new state does not continue
-   * the old one.
+   * Atomically and durably replaces the old state with the new one. The state machine neither prepares nor applies entries meanwhile. If
+   * the promise rejects, the old state remains in use. Rejects with `ForkedStateError` if the new state does not continue the old one.
    */
   commit(position: GroupPosition): Promise<void>
-  /** Keeps the old state. Does nothing after a commit. */
+  /** Abandons the transfer and keeps the old state. Does nothing after a commit. */
   abort(): Promise<void>
 }
 
@@ -168,36 +170,36 @@ export interface GroupMessage {
   readonly message: Message
 }
 
-/** Carries messages between nodes; may lose them, and never blocks. */
+/** Carries Raft messages between nodes. It may lose messages, and never blocks. */
 export interface Transport {
-  /** Sets the receiver of everything that arrives. Called once, before anything is sent. */
+  /** Registers the receiver for all incoming traffic. Called once, before anything is sent. */
   receive(receiver: TransportReceiver): void
   /**
-   * Sends all messages of one round of the driver to a node. Messages that do not fit into the queue are dropped and reported as
-   * unreachable.
+   * Sends the messages from one round of the driver's loop to a node. If the send queue is full, messages are dropped and the node is
+   * reported as unreachable.
    */
   send(node: string, messages: readonly GroupMessage[]): void
-  /** A stream of pieces to a node, with back-pressure; for state transfers. */
+  /** Opens a stream with backpressure to a node, for a state transfer. */
   openStream(node: string, header: Buffer): PeerStream
   close(): Promise<void>
 }
 
 export interface TransportReceiver {
   received(node: string, messages: readonly GroupMessage[]): void
-  /** Messages to the node were lost: those of this group, or of all groups if it is undefined. */
+  /** Reports that messages to the node were lost, for one group or, if `group` is undefined, for all groups. */
   unreachable(node: string, group: number | undefined): void
-  /** The process of the node is known to have ended (connection refused or reset). */
+  /** Reports that the node's process is known to have exited, because a connection was refused or reset. */
   ended(node: string): void
   streamOpened(node: string, header: Buffer, stream: PeerStream): void
-  /** False: this node is not that member of the group, and the sender of the message is told so. Absent: all messages are accepted. */
+  /** Returns whether this node is member `id` of the group. If not, the transport notifies the sender. If absent, all are accepted. */
   isMember?(group: number, id: MemberId): boolean
 }
 
-/** An ordered stream in both directions. */
+/** An ordered, bidirectional stream of chunks. */
 export interface PeerStream {
-  /** Resolves when the stream accepts more. Rejects when the stream broke. */
+  /** Writes a chunk. Resolves when the stream can accept more, and rejects if the stream has failed. */
   write(piece: Buffer): Promise<void>
-  /** Ends after the other side's `end`; throws when the stream broke. */
+  /** Yields incoming chunks until the peer calls `end`. Throws if the stream has failed. */
   [Symbol.asyncIterator](): AsyncIterator<Buffer>
   end(): void
   abort(error: Error): void

@@ -5,14 +5,14 @@ import { Progress } from './progress.js'
 import { ProgressTracker } from './tracker.js'
 import type { Index, MemberId } from './types.js'
 
-/** The current configuration does not allow this change. The configuration stays as it was. */
+/** Thrown when a change is invalid for the current configuration. The configuration is left unchanged. */
 export class ConfChangeError extends Error {
   override readonly name = 'ConfChangeError'
 }
 
 /**
- * Computes the next configuration and leaves the current one unchanged (Raft §6; dissertation §4.3). Members that stay keep their
- * progress.
+ * Computes the next configuration without modifying the current one (Raft §6, dissertation §4.3; `confchange.Changer` in etcd). Members
+ * that remain keep their progress. All methods throw `ConfChangeError` for an invalid change.
  */
 export class Changer {
   readonly #config: GroupConfig
@@ -27,7 +27,7 @@ export class Changer {
     this.#progress = new Map([...tracker.progress].map(([id, progress]) => [id, progress.clone()]))
   }
 
-  /** Allows at most one voter to change, so that old and new majorities always overlap. */
+  /** Applies a change without joint consensus. At most one voter may change, so the old and new majorities always overlap. */
   simple(changes: readonly ConfChangeStep[]): ProgressTracker {
     if (this.#config.isJoint) throw new ConfChangeError("can't apply simple config change in joint config")
     this.#apply(changes)
@@ -38,7 +38,7 @@ export class Changer {
     return this.#finish()
   }
 
-  /** From here on decisions need a majority of the old and of the new voters. */
+  /** Enters a joint configuration, in which decisions need separate majorities of the old and the new voters. */
   enterJoint(change: Pick<ConfChange, 'transition' | 'changes'>): ProgressTracker {
     if (this.#config.isJoint) throw new ConfChangeError('config is already joint')
     if (this.#config.voters.size === 0) throw new ConfChangeError("can't make a zero-voter config joint")
@@ -48,6 +48,7 @@ export class Changer {
     return this.#finish()
   }
 
+  /** Leaves the joint configuration: outgoing voters are removed, or become learners if they were demoted. */
   leaveJoint(): ProgressTracker {
     const config = this.#config
     if (!config.isJoint) throw new ConfChangeError("can't leave a non-joint config")
@@ -98,7 +99,7 @@ export class Changer {
     if (progress.isLearner) return
     this.#remove(id)
     this.#progress.set(id, progress)
-    // An outgoing voter becomes a learner only when the group leaves the joint configuration. Until then, its vote counts.
+    // An outgoing voter keeps its vote, and only becomes a learner when the group leaves the joint configuration.
     if (this.#config.outgoing.has(id)) {
       this.#config.learnersNext.add(id)
       return
@@ -117,7 +118,7 @@ export class Changer {
 
   #addProgress(id: MemberId, isLearner: boolean): void {
     const progress = new Progress(Math.max(this.lastIndex, 1), isLearner, this.tracker.limits)
-    // A new member counts as active at the next quorum check: adding a voter must not make the leader step down.
+    // Treat a new member as recently active, or the next quorum check could depose the leader before the member has responded.
     progress.recentActive = true
     this.#progress.set(id, progress)
   }
@@ -135,7 +136,7 @@ function differing(before: ReadonlySet<MemberId>, after: ReadonlySet<MemberId>):
   return count
 }
 
-/** Every member has progress and exactly one role. Only a joint configuration has outgoing voters and voters that will become learners. */
+/** Asserts that every member has a `Progress` and exactly one role, and that only a joint configuration has joint-only fields set. */
 function checkConfig(config: GroupConfig, progress: ReadonlyMap<MemberId, Progress>): void {
   const { voters, outgoing, learners, learnersNext, autoLeave } = config
   for (const id of [...voters, ...outgoing, ...learners, ...learnersNext]) {

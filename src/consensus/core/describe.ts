@@ -2,7 +2,6 @@ import type { Message } from './message.js'
 import { messageName } from './names.js'
 import type { Raft } from './raft.js'
 
-/** The log texts of etcd's Raft library, so that traces can be compared with its scenario files line by line. */
 export function describeStart({ hex, tracker, term, log }: Raft): string {
   const peers = tracker.voterIds().map(id => id.toString(16))
   const { committed, applied, lastIndex, lastTerm } = log

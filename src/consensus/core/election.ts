@@ -7,10 +7,10 @@ import { broadcastAppend } from './replication.js'
 import { type MemberId, NONE, Role } from './types.js'
 import { attachCommit, learnCommit } from './vote-commit.js'
 
-/** `transfer`: the leader asked for this election, so voters ignore its lease and no pre-vote is needed. */
+/** The type of a campaign. `transfer` is requested by the leader, so it skips the pre-vote and voters ignore the leader's lease. */
 export type Campaign = 'preElection' | 'election' | 'transfer'
 
-/** Starts a campaign, after an election timeout or because the leader transfers its leadership. */
+/** Starts a campaign if this node is eligible. Called after an election timeout, or when the leader transfers leadership to this node. */
 export function hup(raft: Raft, campaign: Campaign): void {
   if (raft.role === Role.leader) {
     raft.trace.debug(() => `${raft.hex} ignoring MsgHup because already leader`)
@@ -31,7 +31,7 @@ export function hup(raft: Raft, campaign: Campaign): void {
   startCampaign(raft, campaign)
 }
 
-/** Raft §5.2. A pre-election (dissertation §9.6) asks for votes at the next term, but does not change this node's term. */
+/** Requests votes from all voters (Raft §5.2). A pre-vote (dissertation §9.6) uses the next term without incrementing this node's term. */
 export function startCampaign(raft: Raft, campaign: Campaign): void {
   const isPreElection = campaign === 'preElection'
   if (isPreElection) raft.becomePreCandidate()
@@ -43,7 +43,7 @@ export function startCampaign(raft: Raft, campaign: Campaign): void {
   }
 }
 
-/** This node's own vote is a message like every other vote, so that it counts only once term and vote are on disk. */
+/** Sends this node's own vote as a message, so that it only counts once the term and the vote are durable. */
 function voteForSelf(raft: Raft, isPreElection: boolean, term: number): void {
   const vote = new Message(isPreElection ? MessageType.preVoteResponse : MessageType.voteResponse, raft.id)
   vote.term = term
@@ -70,7 +70,10 @@ function requestVote(
   raft.send(request)
 }
 
-/** Raft figure 2, RequestVote. Learners answer too: the candidate may know a newer configuration. */
+/**
+ * Grants or rejects a vote or pre-vote (Raft figure 2, RequestVote). Learners vote too, because they may have been promoted in a
+ * configuration that they have not seen yet.
+ */
 export function handleVoteRequest(raft: Raft, request: Message): void {
   learnCommit(raft, request)
   const { type, from, term, index, logTerm } = request
@@ -80,7 +83,7 @@ export function handleVoteRequest(raft: Raft, request: Message): void {
   const response = new Message(isPreVote ? MessageType.preVoteResponse : MessageType.voteResponse, from)
   if (isFree && raft.log.isUpToDate(index, logTerm)) {
     raft.trace.info(() => describeCast(raft, request))
-    // A granted pre-vote carries the term that the candidate would have, not this node's term.
+    // A granted pre-vote carries the candidate's future term, not this node's term.
     response.term = term
     raft.send(response)
     if (!isPreVote) {
@@ -96,12 +99,12 @@ export function handleVoteRequest(raft: Raft, request: Message): void {
   raft.send(response)
 }
 
-/** An answer to this node's own campaign. */
+/** Records a vote or a rejection, and ends the campaign once the result is known. */
 export function handleVoteResponse(raft: Raft, response: Message): void {
   const { from, type, reject } = response
   if (reject) {
     learnCommit(raft, response)
-    // `learnCommit` made this node a follower: it must apply a configuration change before it can campaign.
+    // The rejection may have revealed a committed configuration change. This node is then a follower again until it has applied it.
     if (raft.role !== Role.candidate && raft.role !== Role.preCandidate) return
   }
   const verdict = reject ? ' rejection' : ''

@@ -1,14 +1,14 @@
 import { type Index, type MemberId, UNLIMITED } from './types.js'
 
-/** The learners that must have an entry before it is committed, and how many of them are required. */
+/** Configures the commit gate: `required` of the learners in `members` must have stored an entry before it is committed. */
 export interface GateRule {
   readonly members: readonly MemberId[]
   readonly required: number
 }
 
 /**
- * The commit gate: an entry is committed only when a majority of the voters and `required` of these learners have it on disk. The
- * gate can only lower the commit index that Raft allows, so the proofs of Raft stay valid. Only the leader uses it.
+ * The commit gate, which is used only on the leader. An entry is committed once a majority of the voters and `required` of the gate's
+ * learners have stored it. The gate can only lower the commit index that Raft allows, so Raft's safety proof still holds.
  */
 export class Gate implements GateRule {
   members: readonly MemberId[] = []
@@ -19,7 +19,7 @@ export class Gate implements GateRule {
     this.required = required
   }
 
-  /** The highest index that enough learners have. Unlimited when no learner is required. */
+  /** Returns the highest index that `required` learners have stored, or `UNLIMITED` if none are required. */
   index(match: (id: MemberId) => Index): Index {
     const needed = Math.min(this.required, this.members.length)
     if (needed <= 0) return UNLIMITED

@@ -1,11 +1,11 @@
 import type { ConfState, MemberId } from './types.js'
 
-/** The members of a group and their roles. The configuration is joint while `outgoing` is not empty (Raft §6). */
+/** The voters and learners of a group (`tracker.Config` in etcd). The configuration is joint while `outgoing` is not empty (Raft §6). */
 export class GroupConfig {
   voters = new Set<MemberId>()
   outgoing = new Set<MemberId>()
   learners = new Set<MemberId>()
-  /** Demoted voters. They still vote, and become learners when the joint configuration ends. */
+  /** Demoted voters. They keep voting until the group leaves the joint configuration, and then become learners. */
   learnersNext = new Set<MemberId>()
   autoLeave = false
 

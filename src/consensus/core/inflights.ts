@@ -1,7 +1,7 @@
 import { invariant } from './invariant.js'
 import type { Index } from './types.js'
 
-/** Appends that a peer has not acknowledged yet, by the index of their last entry: bounded in number and in bytes. */
+/** The flow control window for one peer: its unacknowledged appends, each identified by its last index. Bounded by count and by bytes. */
 export class Inflights {
   #indexes: Index[] = []
   #sizes: number[] = []
@@ -33,7 +33,7 @@ export class Inflights {
     this.#bytes += bytes
   }
 
-  /** Releases all appends up to `index`, because an acknowledgement also covers the appends before it. */
+  /** Frees all appends up to and including `index`. Acknowledgements are cumulative. */
   freeTo(index: Index): void {
     while (this.#head < this.#indexes.length && this.#indexes[this.#head]! <= index) {
       this.#bytes -= this.#sizes[this.#head]!

@@ -1,8 +1,9 @@
-/** A rule of the algorithm does not hold: the group must stop on this node, and its data must be kept as it is. */
+/** Thrown when a Raft invariant is violated. The group must stop on this node and leave its data untouched. */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError'
 }
 
+/** Throws `InvariantError` unless the condition holds. Pass a function to build the message lazily. */
 export function invariant(holds: boolean, words: string | (() => string)): asserts holds {
   if (!holds) throw new InvariantError(typeof words === 'string' ? words : words())
 }

@@ -1,7 +1,7 @@
 import { majorityCommitted, majorityVote, VoteResult } from './majority.js'
 import type { Index, MemberId } from './types.js'
 
-/** While a configuration is joint, decisions need a majority of each half (Raft §6). */
+/** Returns the highest index that both majorities of a joint configuration have acknowledged (Raft §6). */
 export function jointCommitted(
   incoming: ReadonlySet<MemberId>,
   outgoing: ReadonlySet<MemberId>,
@@ -10,6 +10,7 @@ export function jointCommitted(
   return Math.min(majorityCommitted(incoming, acknowledged), majorityCommitted(outgoing, acknowledged))
 }
 
+/** Tallies a vote in a joint configuration. It is won only with both majorities, and lost as soon as either is lost (Raft §6). */
 export function jointVote(
   incoming: ReadonlySet<MemberId>,
   outgoing: ReadonlySet<MemberId>,

@@ -1,20 +1,20 @@
 import type { Entry, Index, SnapshotMeta, Term } from './types.js'
 
 /**
- * The core's view of the stored log, which answers without waiting. A write must be visible here by the time its response is
- * delivered. The core itself keeps the entries whose write is not confirmed yet.
+ * The core's synchronous, read-only view of the stored log (`Storage` in etcd). A write must be visible here by the time its response is
+ * delivered. Until then, the core keeps the entries in its unstable log.
  */
 export interface LogView {
-  /** Index after the last compacted entry. */
+  /** Returns the index that follows the last compacted entry. */
   firstIndex(): Index
   lastIndex(): Index
-  /** From `firstIndex() - 1` (the compacted entry's own term) up to `lastIndex()`; undefined elsewhere. */
+  /** Returns the term of an entry in [firstIndex() - 1, lastIndex()], or undefined outside that range. */
   term(index: Index): Term | undefined
   /**
-   * Entries in [from, to): at least one, further ones only within `bytesMax` (measured by `entrySize`). Undefined: the entries
-   * are not in memory. The view starts to load them, and the core asks again after `entriesLoaded`.
+   * Returns the entries in [from, to), limited to `bytesMax` as measured by `entrySize`, but at least one. Returns undefined if they are
+   * not in memory. The view then starts loading them, and the core retries after `entriesLoaded`.
    */
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] | undefined
-  /** The newest snapshot to send to `peer`; undefined: not available at the moment. */
+  /** Returns the latest snapshot to send to `peer`, or undefined if it is temporarily unavailable. */
   snapshot(peer: number): SnapshotMeta | undefined
 }

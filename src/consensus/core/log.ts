@@ -16,21 +16,21 @@ export interface LogOptions {
   readonly view: LogView
   readonly trace: Trace
   readonly applyBytesMax: number
-  /** Indexes of configuration entries that the stored log holds above the applied index. */
+  /** Indexes of the stored configuration entries above the applied index. */
   readonly confIndexes: readonly Index[]
 }
 
 /**
- * One group's log: the stored part, read through `LogView`, and above it the tail whose write is not confirmed yet.
- * Invariant: first <= applied + 1, applied <= applying <= committed <= last (Raft §5.3).
+ * The log of one group (Raft §5.3): the stable entries, read through `LogView`, followed by the unstable entries that are not durable yet.
+ * Invariant: firstIndex - 1 <= applied <= applying <= committed <= lastIndex.
  */
 export class RaftLog {
   readonly unstable: Unstable
   committed: Index
-  /** Index of the last entry that was handed out to be applied. */
+  /** Index of the last entry that was handed to the driver to be applied. */
   applying: Index
   applied: Index
-  /** Configuration entries above `applied`, ascending. */
+  /** Indexes of the configuration entries above `applied`, in ascending order. */
   confIndexes: Index[]
   #applyingBytes = 0
   #applyPaused = false
@@ -56,7 +56,7 @@ export class RaftLog {
 
   get lastTerm(): Term {
     const term = this.term(this.lastIndex)
-    invariant(term !== undefined, 'the term of the last entry is not known')
+    invariant(term !== undefined, 'the term of the last entry is unknown')
     return term
   }
 
@@ -68,7 +68,7 @@ export class RaftLog {
     return this.unstable.snapshot !== undefined
   }
 
-  /** Undefined if the entry does not exist or is compacted. The term of the last compacted entry is still known. */
+  /** Returns the term of an entry, or undefined if it is missing or compacted. The term of the last compacted entry is retained. */
   term(index: Index): Term | undefined {
     const unstable = this.unstable.term(index)
     if (unstable !== undefined) return unstable
@@ -80,15 +80,15 @@ export class RaftLog {
     return this.term(index) === term
   }
 
-  /** Raft §5.4.1: the later term wins, then the longer log. */
+  /** Returns whether a candidate's log is at least as up-to-date as this one: the later term wins, then the longer log (Raft §5.4.1). */
   isUpToDate(lastIndex: Index, lastTerm: Term): boolean {
     const own = this.lastTerm
     return lastTerm > own || (lastTerm === own && lastIndex >= this.lastIndex)
   }
 
   /**
-   * Appends a leader's entries to a follower's log (Raft figure 2, AppendEntries 2-5). Returns the index of the last new entry,
-   * or undefined when `prev` does not match.
+   * Appends the leader's entries to a follower's log (Raft figure 2, AppendEntries steps 2-5). Returns the index of the last new entry, or
+   * undefined if the log does not contain `prev`.
    */
   maybeAppend(
     prev: { index: Index; term: Term },
@@ -123,7 +123,7 @@ export class RaftLog {
     return this.lastIndex
   }
 
-  /** Index of the first entry that is not in the log with the same term; 0 when all are. */
+  /** Returns the index of the first of `entries` that is missing from the log or has a different term there, or 0 if all match. */
   findConflict(entries: readonly Entry[]): Index {
     for (const { index, term } of entries) {
       if (this.matches(index, term)) continue
@@ -139,8 +139,8 @@ export class RaftLog {
   }
 
   /**
-   * The largest index at or below `index` whose term is at most `term`. After a rejected append, leader and follower use it to
-   * skip whole terms (Raft §5.3, faster backtracking). The returned term is 0 if the log no longer knows it.
+   * Returns the largest index at or below `index` whose term is at most `term`, along with that entry's term (0 if it is unknown). After a
+   * rejected append, the leader and the follower use it to backtrack by whole terms (Raft §5.3).
    */
   findConflictByTerm(index: Index, term: Term): { index: Index; term: Term } {
     for (let at = index; at > 0; at--) {
@@ -159,7 +159,9 @@ export class RaftLog {
     this.committed = index
   }
 
-  /** A committed configuration entry waits to be applied. Until then this node must not campaign: it may not know the voters. */
+  /**
+   * Whether a committed configuration change has not been applied yet. If so, this node's voters may be stale, and it must not campaign.
+   */
   get hasUnappliedConfChange(): boolean {
     const first = this.confIndexes[0]
     return first !== undefined && first <= this.committed
@@ -170,7 +172,10 @@ export class RaftLog {
     return this.applying < this.appliableIndex(allowUnstable)
   }
 
-  /** The next entries to apply, limited by the bytes that are handed out and not yet applied. Empty while a snapshot is being installed. */
+  /**
+   * Returns the next committed entries to apply, keeping the bytes being applied within `applyBytesMax`. Returns none while a snapshot is
+   * pending or the entries are being loaded.
+   */
   nextCommitted(allowUnstable: boolean): readonly Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return []
     const bytesMax = this.options.applyBytesMax - this.#applyingBytes
@@ -189,7 +194,7 @@ export class RaftLog {
     })
     this.applying = index
     this.#applyingBytes += bytes
-    // If the limit has cut this slice, the next one waits until this one is applied, even if a few bytes are left.
+    // If the size limit truncated this batch, pause until it is applied, even if a few bytes of the budget remain.
     this.#applyPaused =
       this.#applyingBytes >= this.options.applyBytesMax || index < this.appliableIndex(allowUnstable)
   }
@@ -205,12 +210,12 @@ export class RaftLog {
     while (this.confIndexes.length > 0 && this.confIndexes[0]! <= index) this.confIndexes.shift()
   }
 
-  /** The view has loaded the entries that it was asked for. */
+  /** Resumes applying after the view has loaded the requested entries. */
   entriesLoaded(): void {
     this.#applyLoading = false
   }
 
-  /** Entries from `from` on, within the limit. Undefined: they must be loaded first. The caller must not ask for compacted entries. */
+  /** Returns the entries starting at `from`, up to `bytesMax`, or undefined if they must be loaded first. `from` must not be compacted. */
   entries(from: Index, bytesMax: number): readonly Entry[] | undefined {
     return from > this.lastIndex ? [] : this.slice(from, this.lastIndex + 1, bytesMax)
   }

@@ -4,8 +4,8 @@ export const VoteResult = { pending: 0, lost: 1, won: 2 } as const
 export type VoteResult = (typeof VoteResult)[keyof typeof VoteResult]
 
 /**
- * The highest index that a majority of the voters has acknowledged (Raft §5.3). A voter without an acknowledgement counts as 0.
- * Without voters the result is unlimited, so that an empty `outgoing` half has no effect.
+ * Returns the highest index that a majority of the voters has acknowledged (Raft §5.3). A missing acknowledgement counts as 0. Returns
+ * `UNLIMITED` if there are no voters, so that an empty `outgoing` set does not constrain a joint quorum.
  */
 export function majorityCommitted(
   voters: ReadonlySet<MemberId>,
@@ -18,7 +18,7 @@ export function majorityCommitted(
   return indexes[indexes.length - majority(indexes.length)]!
 }
 
-/** Won once a majority has granted its vote, lost once a majority is no longer possible (Raft §5.2). Without voters it is won. */
+/** Tallies a vote (Raft §5.2). It is won once a majority has granted it, and lost once that is impossible. An empty voter set wins. */
 export function majorityVote(
   voters: ReadonlySet<MemberId>,
   votes: (id: MemberId) => boolean | undefined

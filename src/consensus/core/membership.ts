@@ -8,18 +8,18 @@ import { broadcastAppend, maybeCommit, maybeSendAppend } from './replication.js'
 import { restoreConfig } from './restore.js'
 import { type ConfState, EntryKind, type Index, isMember, NONE, Role, type SnapshotMeta } from './types.js'
 
-/** For configurations that are only computed. Nothing is sent to their members, so the limits have no effect. */
+/** Placeholder limits for a configuration that is only computed and never used to send messages. */
 const NO_LIMITS = { inflightMessagesMax: 1, inflightBytesMax: 0 }
 
 export interface AppliedChange {
   readonly change: ConfChange
-  /** Absent: the gate stays as it is. */
+  /** Computes the commit gate for the new configuration. If undefined, the gate is unchanged. */
   readonly gateOf: ((conf: ConfState) => GateRule) | undefined
 }
 
 /**
- * Applies a configuration entry. An entry that an installed snapshot already contains is skipped: on top of the newer
- * configuration, it could fail or undo a later change.
+ * Applies the configuration change at `index` and returns the resulting configuration. Skips a change that an installed snapshot already
+ * covers, because applying it to the newer configuration could fail or undo a later change.
  */
 export function applyConfChange(raft: Raft, index: Index, { change, gateOf }: AppliedChange): ConfState {
   if (index <= raft.confIndex) return raft.tracker.config.toConfState()
@@ -27,13 +27,13 @@ export function applyConfChange(raft: Raft, index: Index, { change, gateOf }: Ap
   if (isLeave(change)) raft.tracker = changer.leaveJoint()
   else if (entersJoint(change)) raft.tracker = changer.enterJoint(change)
   else raft.tracker = changer.simple(change.changes)
-  // Set the gate before entries are counted again: the old gate does not know the new members.
+  // Update the gate before the commit index is recomputed, because the old gate does not include the new members.
   if (gateOf !== undefined) raft.gate.set(gateOf(raft.tracker.config.toConfState()))
   raft.confIndex = index
   return switchToConfig(raft)
 }
 
-/** Adapts this node to the new configuration in `raft.tracker`: its role, and as leader also commits, reads and transfers. */
+/** Activates the configuration in `raft.tracker`. A leader also re-evaluates its commit index, pending reads and leadership transfer. */
 export function switchToConfig(raft: Raft): ConfState {
   const { tracker } = raft
   raft.trace.info(() => `${raft.hex} switched to configuration ${tracker.config}`)
@@ -42,12 +42,12 @@ export function switchToConfig(raft: Raft): ConfState {
   raft.isLearner = own?.isLearner ?? false
   if (raft.role !== Role.leader) return conf
   if (own === undefined || own.isLearner) {
-    // This node was removed or demoted: it would lead although its own vote no longer counts (etcd #11038).
+    // This node was removed or demoted, and must not keep leading a group in which it has no vote (etcd #11038).
     if (raft.options.stepDownOnRemoval) raft.becomeFollower(raft.term, NONE)
     return conf
   }
   if (conf.voters.length === 0) return conf
-  // The new configuration may need fewer acknowledgements, so that waiting entries can be committed at once.
+  // The new quorum may be smaller, in which case pending entries can be committed immediately.
   if (maybeCommit(raft)) {
     releaseEarlyReads(raft)
     broadcastAppend(raft)
@@ -59,7 +59,7 @@ export function switchToConfig(raft: Raft): ConfState {
   return conf
 }
 
-/** The node that leads when the joint entry is applied proposes to leave the joint configuration. */
+/** Proposes to leave an auto-leave joint configuration, if this node is the leader and has applied the joint entry. */
 export function completeAutoLeave(raft: Raft): void {
   const { config } = raft.tracker
   if (!config.autoLeave || raft.role !== Role.leader || raft.log.applied < raft.pendingConfIndex) return
@@ -75,7 +75,10 @@ export function completeAutoLeave(raft: Raft): void {
   }
 }
 
-/** Replaces log and configuration with those of a snapshot. False: the snapshot was not needed, or this node is not a member in it. */
+/**
+ * Replaces the log and the configuration with those of a snapshot (Raft §7). Returns false if the snapshot is obsolete, the log already
+ * contains it, or this node is not in its configuration.
+ */
 export function restoreSnapshot(raft: Raft, snapshot: SnapshotMeta): boolean {
   const { index, term, conf } = snapshot
   if (index <= raft.log.committed) return false
@@ -119,7 +122,7 @@ export function describeConfState(conf: ConfState): string {
   return `Voters:[${voters.join(' ')}] VotersOutgoing:[${outgoing.join(' ')}] Learners:[${learners.join(' ')}] LearnersNext:[${learnersNext.join(' ')}] AutoLeave:${autoLeave}`
 }
 
-/** Computes the configuration after a change, without applying the change to a group. */
+/** Returns the configuration that results from applying `change` to `conf`. Has no side effects. */
 export function confStateAfter(conf: ConfState, change: ConfChange): ConfState {
   const changer = new Changer(restoreConfig(conf, 0, NO_LIMITS), 0)
   if (isLeave(change)) return changer.leaveJoint().config.toConfState()

@@ -1,6 +1,6 @@
 import { type Entry, type Index, type MemberId, NONE, type SnapshotMeta, type Term } from './types.js'
 
-/** Numbers are part of the peer protocol: never renumber. */
+/** The message types, numbered as in etcd. The values are part of the peer protocol: never renumber them. */
 export const MessageType = {
   hup: 0,
   beat: 1,
@@ -26,7 +26,7 @@ export const MessageType = {
   storageApply: 21,
   storageApplyResponse: 22,
   forgetLeader: 23,
-  // The drivers exchange these, and the core never gets them. Earlier releases skip them.
+  // Exchanged between drivers and never passed to the core. Older releases ignore them.
   forkNotice: 24,
   stateDigest: 25
 } as const
@@ -35,7 +35,7 @@ export type MessageType = (typeof MessageType)[keyof typeof MessageType]
 export const NO_ENTRIES: readonly Entry[] = []
 export const NO_MESSAGES: readonly Message[] = []
 
-/** All messages have one shape, with all fields set, so that the hot path stays monomorphic. */
+/** A Raft message. All types share one shape, with every field initialized, so that the hot path stays monomorphic. */
 export class Message {
   term: Term = 0
   logTerm: Term = 0
@@ -43,20 +43,20 @@ export class Message {
   commit: Index = 0
   vote: MemberId = NONE
   reject = false
-  /** On a rejected append response: where the logs may agree (its term is `logTerm`). */
+  /** In a rejected append response: the highest index at which the logs may match. `logTerm` is the term at that index. */
   hint: Index = 0
-  /** On heartbeats and their responses: the newest read request that the answer confirms. */
+  /** In heartbeats and their responses: the number of the heartbeat round, which identifies the reads that the response confirms. */
   readSequence = 0
-  /** On read requests and their answers: the requester's own number. */
+  /** In ReadIndex requests and responses: an id chosen by the requester. */
   context = 0
-  /** On vote requests: the leader transfers its leadership to the sender, so the lease does not count. */
+  /** In vote requests: whether the campaign is part of a leadership transfer, which overrides the leader's lease. */
   force = false
-  /** On vote requests and rejections: index and term of a committed entry of the sender. */
+  /** In vote requests and rejections: the sender's commit index, and the term of that entry. */
   voteCommit: Index = 0
   voteCommitTerm: Term = 0
   entries: readonly Entry[] = NO_ENTRIES
   snapshot: SnapshotMeta | undefined = undefined
-  /** On storage requests: the messages to deliver once the request is done. */
+  /** In storage requests: the messages to deliver once the request has completed. */
   responses: readonly Message[] = NO_MESSAGES
 
   constructor(
@@ -90,7 +90,7 @@ const RESPONSES: ReadonlySet<number> = new Set([
   MessageType.storageApplyResponse
 ])
 
-/** True for messages that never come from another node. */
+/** Returns whether messages of this type are local to a node and never cross the network. */
 export function isLocal(type: MessageType): boolean {
   return LOCAL.has(type)
 }
@@ -103,7 +103,7 @@ export function isVoteRequest(type: MessageType): boolean {
   return type === MessageType.vote || type === MessageType.preVote
 }
 
-/** True for messages that promise that something is on disk. They are sent only after the write that contains it. */
+/** Returns whether messages of this type acknowledge durable state, and must therefore wait for the write that stores it. */
 export function isAfterAppend(type: MessageType): boolean {
   return (
     type === MessageType.appendResponse ||

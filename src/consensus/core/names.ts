@@ -28,11 +28,12 @@ const ROLE_NAMES: Record<Role, string> = {
   [Role.preCandidate]: 'StatePreCandidate'
 }
 
-/** The names that etcd's Raft library uses, so that traces can be compared with its scenario files line by line. */
+/** Returns etcd's name for a message type, such as `MsgAppResp`. */
 export function messageName(type: MessageType): string {
   return MESSAGE_NAMES[type] ?? `Msg${type}`
 }
 
+/** Returns etcd's name for a role, such as `StateFollower`. */
 export function roleName(role: Role): string {
   return ROLE_NAMES[role]
 }

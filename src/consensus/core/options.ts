@@ -4,34 +4,34 @@ import type { TraceSink } from './trace.js'
 import { type ConfState, type HardState, type Index, type MemberId, UNLIMITED } from './types.js'
 
 /**
- * Times are in ticks. Sizes are in bytes: of `entrySize` for `messageBytesMax` and `applyBytesMax`, of `payloadSize` for the
- * others. Limits are at least 1: with 0, the group would stall without an error.
+ * Configures a Raft core (`Config` in etcd). Times are in ticks. Sizes are in bytes, measured by `entrySize` for `messageBytesMax` and
+ * `applyBytesMax`, and by `payloadSize` otherwise. Limits must be at least 1, because 0 would silently stall the group.
  */
 export interface RaftOptions {
   readonly id: MemberId
   readonly log: LogView
   readonly hardState: HardState
-  /** Last entry that the state machine contains, and the configuration at that entry. */
+  /** Index of the last entry applied to the state machine. `conf` is the configuration at that index. */
   readonly applied: Index
   readonly conf: ConfState
-  /** Indexes of the configuration entries that the stored log holds above `applied`, ascending. */
+  /** Indexes of the stored configuration entries above `applied`, in ascending order. */
   readonly confIndexes?: readonly Index[]
-  /** Numbers in [0, 1), from a seed. */
+  /** Returns a random number in [0, 1). Seed it to make a run reproducible. */
   readonly random: () => number
   readonly trace?: TraceSink
-  /** A follower without messages from a leader campaigns after a random number of ticks in [electionTicks, electionTicksMax]. */
+  /** A follower campaigns if it has no contact with a leader for a random number of ticks in [electionTicks, electionTicksMax]. */
   readonly electionTicks: number
   readonly electionTicksMax: number
   readonly heartbeatTicks: number
-  /** How often a leader checks whether a majority still answers. A leadership transfer is limited by `electionTicks`. */
+  /** Interval at which a leader checks that a quorum is still active. Leadership transfers time out after `electionTicks` instead. */
   readonly checkQuorumTicks: number
   readonly messageBytesMax: number
   readonly messageEntriesMax: number
   readonly inflightMessagesMax: number
   readonly inflightBytesMax: number
-  /** Proposals above this limit are refused while other entries of this leader wait to be applied. */
+  /** Maximum size of this leader's unapplied entries. Further proposals are dropped, but one is always accepted if none are pending. */
   readonly uncommittedBytesMax: number
-  /** Limit for entries that are handed out and not yet reported as applied. */
+  /** Maximum size of the entries that were handed to the driver and are not yet reported as applied. */
   readonly applyBytesMax: number
   readonly asyncStorageWrites: boolean
   readonly preVote: boolean
@@ -39,20 +39,20 @@ export interface RaftOptions {
   readonly stepDownOnRemoval: boolean
   readonly proposalForwarding: boolean
   readonly validateConfChanges: boolean
-  /** The driver may report that the leader is gone. This would be unsafe if leaders answered reads by lease; here they never do. */
+  /** Whether the driver may call `forgetLeader`. That would be unsafe with lease-based reads, which this core does not implement. */
   readonly forgetsLeader: boolean
-  /** Reads that wait for their confirmation; more are refused. */
+  /** Maximum number of reads awaiting confirmation. Further reads are dropped. */
   readonly waitingReadsMax: number
-  /** Vote messages contain a committed position. Otherwise a member that may not lead can block all elections (raft-rs #411). */
+  /** Whether vote messages carry the sender's commit index. Without it, a demoted leader can block every election (raft-rs #411). */
   readonly commitInVotes: boolean
   /**
-   * Vote requests are sent only after the candidate's term and vote are on disk. Otherwise the candidate could win by the votes
-   * of others, crash before its own vote is on disk, and be elected again in the same term with another log.
+   * Whether vote requests wait until the candidate's term and vote are durable. Otherwise a candidate could win with the other members'
+   * votes, crash before its own vote is stored, and be elected again in the same term with a different log.
    */
   readonly votesAfterAppend: boolean
   /**
-   * True: peers learn the commit of a single entry with the next append or heartbeat, or by `tellCommit`. False: each commit is
-   * sent at once, which costs a message to every peer and its answer.
+   * Whether the commit of a single entry is piggybacked on the next append or heartbeat, or sent later by `sendCommitIndex`. If false,
+   * every commit is broadcast immediately, at the cost of a round trip to each peer.
    */
   readonly holdsCommits: boolean
 }
@@ -62,7 +62,7 @@ export type RaftDefaults = Omit<
   'id' | 'log' | 'hardState' | 'applied' | 'conf' | 'confIndexes' | 'random' | 'trace'
 >
 
-/** The production settings. Pre-vote, check-quorum and step-down on removal each prevent a known outage. */
+/** The production settings. Pre-vote, CheckQuorum and step-down on removal each prevent a known type of outage. */
 export const RAFT_DEFAULTS: RaftDefaults = {
   electionTicks: 10,
   electionTicksMax: 25,
@@ -87,8 +87,9 @@ export const RAFT_DEFAULTS: RaftDefaults = {
   holdsCommits: false
 }
 
+/** Throws `InvariantError` if an option is out of range. */
 export function checkOptions(options: RaftOptions): void {
-  invariant(Number.isInteger(options.id) && options.id > 0, `${options.id} is no node id`)
+  invariant(Number.isInteger(options.id) && options.id > 0, `${options.id} is not a valid member id`)
   const positive = [
     'electionTicks',
     'heartbeatTicks',

@@ -3,8 +3,10 @@ import { invariant } from './invariant.js'
 import type { Index } from './types.js'
 
 /**
- * probe: one append at a time, to find where the logs agree. replicate: appends follow each other without waiting. snapshot:
- * nothing is sent but heartbeats until the peer has the snapshot.
+ * How the leader replicates to a peer.
+ * - `probe`: one append at a time, to find the last index at which the logs match.
+ * - `replicate`: appends are pipelined.
+ * - `snapshot`: only heartbeats are sent until the peer has installed the snapshot.
  */
 export const ProgressState = { probe: 0, replicate: 1, snapshot: 2 } as const
 export type ProgressState = (typeof ProgressState)[keyof typeof ProgressState]
@@ -16,21 +18,21 @@ export interface ProgressLimits {
   readonly inflightBytesMax: number
 }
 
-/** What a leader knows of one member (Raft figure 2: nextIndex, matchIndex). Invariant: match < next. */
+/** The leader's view of one member's replication progress (Raft figure 2: nextIndex, matchIndex). Invariant: match < next. */
 export class Progress {
   match: Index = 0
   state: ProgressState = ProgressState.probe
-  /** In state `snapshot`: the index of the snapshot that the peer is getting. */
+  /** In the `snapshot` state: the index of the snapshot being sent to the peer. */
   pendingSnapshot: Index = 0
-  /** Answered since the last check of the quorum. */
+  /** Whether the peer has responded since the last quorum check. */
   recentActive = false
-  /** Nothing may be sent until the peer answers. */
+  /** Whether appends are paused until the peer responds. */
   paused = false
-  /** The next entries for this peer are being read from disk. */
+  /** Whether the next entries for this peer are being loaded from disk. */
   loading = false
-  /** The peer gets a snapshot first, even if the log has all entries that it needs. */
+  /** Whether the peer must receive a snapshot first, even if the log has all the entries it needs. */
   needsState = false
-  /** The last commit index that was sent to the peer. Lowered when the peer turns out to lack entries. */
+  /** The last commit index sent to the peer. It regresses if the peer turns out to be missing entries. */
   sentCommit: Index = 0
   readonly inflights: Inflights
 
@@ -47,7 +49,7 @@ export class Progress {
     return this.state === ProgressState.snapshot || this.paused
   }
 
-  /** Copy and original share `inflights`, so only one of them may be used afterwards. */
+  /** Returns a shallow copy. Both objects share `inflights`, so only one of them may be used afterwards. */
   clone(): Progress {
     const copy = new Progress(this.next, this.isLearner, this.limits, this.inflights)
     copy.match = this.match
@@ -62,7 +64,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // The peer may have installed the snapshot that was sent, so probing starts after it.
+    // The peer may have installed the pending snapshot, so start probing after it.
     const pending = this.state === ProgressState.snapshot ? this.pendingSnapshot : 0
     this.#become(ProgressState.probe)
     this.next = Math.max(this.match, pending) + 1
@@ -90,7 +92,7 @@ export class Progress {
       return
     }
     if (count > 0) {
-      // Optimistic: assumes that the append arrives.
+      // Advance optimistically, assuming that the append will arrive.
       this.next += count
       this.inflights.add(this.next - 1, bytes)
     }
@@ -101,12 +103,12 @@ export class Progress {
     this.sentCommit = commit
   }
 
-  /** True if the peer could commit more entries with this commit index. */
+  /** Returns whether sending this commit index could advance the peer's commit index. */
   canBumpCommit(commit: Index): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1
   }
 
-  /** The peer has acknowledged all entries up to `index`. False: this was already known. */
+  /** Records that the peer has acknowledged all entries up to `index`. Returns false if the acknowledgement is stale. */
   maybeUpdate(index: Index): boolean {
     if (index <= this.match) return false
     this.match = index
@@ -115,7 +117,10 @@ export class Progress {
     return true
   }
 
-  /** The peer rejected an append that follows index `rejected`; the logs may agree at `hint`. False: the rejection is outdated. */
+  /**
+   * Lowers `next` after the peer has rejected the append following index `rejected`. `hint` is the highest index at which the logs may
+   * match. Returns false if the rejection is stale.
+   */
   maybeDecreaseTo(rejected: Index, hint: Index): boolean {
     if (this.state === ProgressState.snapshot) return false
     if (this.state === ProgressState.replicate) {

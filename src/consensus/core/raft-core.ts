@@ -26,12 +26,12 @@ import {
   sameHardState
 } from './types.js'
 
-/** The driver's interface to the core of one group: methods for all input, and `ready` for all output (`RawNode` in etcd). */
+/** The driver's interface to the Raft core of one group (`RawNode` in etcd). Input arrives through methods, and output through `ready`. */
 export class RaftCore {
   readonly raft: Raft
   #soft: SoftState
   #hard: HardState
-  /** Without asynchronous storage writes: the messages that `advance` delivers. */
+  /** With synchronous storage writes: the messages that the next `advance` steps. */
   #onAdvance: Message[] = []
 
   constructor(private readonly options: RaftOptions) {
@@ -56,7 +56,7 @@ export class RaftCore {
     this.raft.tick()
   }
 
-  /** Handles a message of a peer or a storage response. A response of a node that is not a member is refused as 'unknownPeer'. */
+  /** Processes a peer message or a storage response. Returns 'unknownPeer' for a response from a node that is not a member. */
   step(message: Message): StepError | undefined {
     const { type, from } = message
     const isFromStorage = from === APPEND_THREAD || from === APPLY_THREAD
@@ -69,6 +69,7 @@ export class RaftCore {
     this.raft.step(new Message(MessageType.hup))
   }
 
+  /** Proposes one entry for each payload. Returns 'dropped' if the proposal was not accepted. */
   propose(data: readonly Buffer[]): StepError | undefined {
     return this.#propose(data.map(payload => ({ index: 0, term: 0, kind: EntryKind.normal, data: payload })))
   }
@@ -77,6 +78,7 @@ export class RaftCore {
     return this.#propose([{ index: 0, term: 0, kind, data: encodeConfChange(change) }])
   }
 
+  /** Requests a linearizable read (dissertation §6.4). The result appears in `Ready.reads`, with the same `context`. */
   readIndex(context: number): StepError | undefined {
     const request = new Message(MessageType.readIndex)
     request.context = context
@@ -87,6 +89,7 @@ export class RaftCore {
     this.raft.step(new Message(MessageType.transferLeader, NONE, to))
   }
 
+  /** Makes a follower forget its leader, so that it grants pre-votes without waiting for the lease to expire. */
   forgetLeader(): void {
     this.raft.step(new Message(MessageType.forgetLeader))
   }
@@ -101,34 +104,34 @@ export class RaftCore {
     this.raft.step(status)
   }
 
-  /** Changes configuration and gate in one step, so that waiting entries are never counted with a new one and an old one. */
+  /** Applies a configuration change and updates the gate atomically, so that a commit never combines a new quorum with an old gate. */
   applyConfChange(index: Index, change: ConfChange, gateOf?: (conf: ConfState) => GateRule): ConfState {
     return applyConfChange(this.raft, index, { change, gateOf })
   }
 
-  /** Sets whether the peer must get a snapshot before it gets log entries. Forgotten when the leader changes. */
+  /** Sets whether the peer must receive a snapshot before any log entries. The flag is reset when the leader changes. */
   giveState(peer: MemberId, isNeeded: boolean): void {
     const progress = this.raft.tracker.progress.get(peer)
     if (progress !== undefined) progress.needsState = isNeeded
   }
 
-  /** The log view may now have a snapshot that it did not have when it was asked. */
+  /** Signals that a snapshot that was temporarily unavailable may be available now. */
   snapshotReady(): void {
     if (this.raft.role === Role.leader) resumeSnapshots(this.raft)
   }
 
-  /** The entries that the log view was asked for and did not have are in memory now. */
+  /** Signals that the log view has loaded the requested entries into memory. */
   entriesLoaded(): void {
     this.raft.log.entriesLoaded()
     if (this.raft.role === Role.leader) resumeLoaded(this.raft)
   }
 
-  /** Sends a commit index that was held back to the peers that do not know it yet. Returns the number of these peers. */
+  /** Sends a deferred commit index to the peers that have not received it yet. Returns the number of peers notified. */
   tellCommit(index: Index): number {
     return this.raft.role === Role.leader ? tellCommit(this.raft, index) : 0
   }
 
-  /** Has an effect only while this node leads. With a lower requirement, waiting entries are committed at once. */
+  /** Sets the commit gate, which applies only while this node is the leader. Relaxing it may commit pending entries immediately. */
   setGate(rule: GateRule): void {
     this.raft.gate.set(rule)
     if (this.raft.role !== Role.leader || !maybeCommit(this.raft)) return
@@ -153,6 +156,7 @@ export class RaftCore {
     )
   }
 
+  /** Returns the outstanding work and marks it as accepted. The caller must handle all of it. */
   ready(): Ready {
     const { raft } = this
     invariant(this.#onAdvance.length === 0, 'two accepted Ready structs without call to Advance')
@@ -163,7 +167,7 @@ export class RaftCore {
     const hard = this.#changedHard()
     const mustSync = entries.length > 0 || (hard !== undefined && this.#differsInPromise(hard))
     const { asyncStorageWrites } = this.options
-    // One literal with all fields, for speed: each batch creates such an object.
+    // This runs for every batch. A single literal with all fields keeps it fast.
     const ready: Ready = {
       soft,
       hard,
@@ -180,7 +184,7 @@ export class RaftCore {
     return ready
   }
 
-  /** Without asynchronous storage writes: everything of the last `ready` is stored and applied. */
+  /** Signals that the last `Ready` has been stored and applied. Only used with synchronous storage writes. */
   advance(): void {
     const steps = this.#onAdvance
     this.#onAdvance = []
@@ -207,7 +211,7 @@ export class RaftCore {
     return term !== this.#hard.term || vote !== this.#hard.vote
   }
 
-  /** Also collects the messages that `advance` delivers. */
+  /** Returns the outgoing messages for synchronous storage writes, and queues the self-addressed ones for `advance`. */
   #syncMessages(snapshot: SnapshotMeta | undefined, committed: readonly Entry[]): readonly Message[] {
     const { afterAppend, messages, id } = this.raft
     this.#onAdvance = afterAppend.filter(({ to }) => to === id)
@@ -246,12 +250,12 @@ export class RaftCore {
     return apply
   }
 
-  /** Also true if only earlier writes are unconfirmed: each response confirms the newest log position. */
+  /** A response is needed whenever unstable entries exist, even from earlier writes, because each response covers the whole log. */
   #needsStorageResponse(snapshot: SnapshotMeta | undefined): boolean {
     return snapshot !== undefined || this.raft.log.unstable.entries.length > 0
   }
 
-  /** Carries the current term: when the response arrives, entries of another leader may have replaced these (the ABA problem). */
+  /** The response carries the current term, because another leader may overwrite the entries before it arrives (the ABA problem). */
   #storageAppendResponse(snapshot: SnapshotMeta | undefined): Message {
     const { raft } = this
     const response = new Message(MessageType.storageAppendResponse, raft.id, APPEND_THREAD)

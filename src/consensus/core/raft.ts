@@ -31,12 +31,12 @@ import {
   type Term
 } from './types.js'
 
-/** An expected refusal: the message or proposal had no effect. */
+/** The reason why a message or proposal was ignored. These are expected conditions, and leave the state unchanged. */
 export type StepError = 'dropped' | 'unknownPeer' | 'localMessage'
 
 /**
- * The state of one group on one node (Raft figure 2). Input arrives by `step` and `tick`. Messages to send wait in `messages`, or
- * in `afterAppend` if they promise that something is on disk. Has no clock, disk, socket, random source or promise of its own.
+ * The Raft state machine of one group on one node (Raft figure 2), driven by `step` and `tick`. Outgoing messages are queued in `messages`,
+ * or in `afterAppend` if they depend on durable state. It is deterministic and performs no I/O.
  */
 export class Raft {
   readonly id: MemberId
@@ -50,21 +50,21 @@ export class Raft {
   isLearner = false
   tracker: ProgressTracker
   reads = new ReadQueue()
-  /** Read requests that came before this leader had committed an entry of its term. */
+  /** ReadIndex requests that are postponed until this leader has committed an entry in its own term. */
   earlyReads: Message[] = []
   readStates: ReadState[] = []
   messages: Message[] = []
   afterAppend: Message[] = []
-  /** The peer that is to become leader while a transfer runs; proposals are refused meanwhile. */
+  /** The target of the leadership transfer in progress, or `NONE`. Proposals are dropped during a transfer. */
   leadTransferee: MemberId = NONE
   /**
-   * No configuration change is accepted before all entries up to this index are applied: with two changes under way, old and new
-   * majorities might not overlap.
+   * No configuration change is accepted until this index is applied. With two changes in progress, the old and new majorities might not
+   * overlap (dissertation §4.1).
    */
   pendingConfIndex: Index = 0
-  /** The log index that the active configuration comes from. */
+  /** The log index at which the active configuration took effect. */
   confIndex: Index
-  /** Payload of entries appended in this term and not yet applied; may be too small, never too large. */
+  /** Payload size of the entries appended in this term and not yet applied. May underestimate, but never overestimates. */
   uncommittedBytes = 0
   electionElapsed = 0
   heartbeatElapsed = 0
@@ -101,7 +101,7 @@ export class Raft {
     return { leader: this.leader, role: this.role }
   }
 
-  /** True if this node may campaign: it is a voter in its own configuration, and no snapshot is being installed. */
+  /** Whether this node may campaign: it is a voter in its own configuration and has no pending snapshot. */
   get isPromotable(): boolean {
     const own = this.tracker.progress.get(this.id)
     return own !== undefined && !own.isLearner && !this.log.hasPendingSnapshot
@@ -126,7 +126,7 @@ export class Raft {
     return this.#dispatch(message)
   }
 
-  /** Queues a message. If it promises that something is on disk, it waits for the write that contains this. */
+  /** Queues an outgoing message. A message that depends on durable state is held back until the corresponding write has completed. */
   send(message: Message): void {
     if (message.from === NONE) message.from = this.id
     const { type } = message
@@ -134,7 +134,7 @@ export class Raft {
       invariant(message.term !== 0, () => `term should be set when sending ${messageName(type)}`)
     } else {
       invariant(message.term === 0, () => `term should not be set when sending ${messageName(type)}`)
-      // Forwarded requests keep term 0, so that a node at another term does not drop them.
+      // Forwarded requests keep term 0, so that a node in a different term does not drop them.
       if (type !== MessageType.propose && type !== MessageType.readIndex) message.term = this.term
     }
     if (isAfterAppend(type) || (type === MessageType.vote && this.options.votesAfterAppend)) {
@@ -163,7 +163,7 @@ export class Raft {
     this.trace.info(() => `${this.hex} became candidate at term ${this.term}`)
   }
 
-  /** Term and vote stay as they are: a pre-candidate only asks. */
+  /** Becomes a pre-candidate without changing the term or the vote (dissertation §9.6). */
   becomePreCandidate(): void {
     invariant(this.role !== Role.leader, 'invalid transition [leader -> pre-candidate]')
     this.tracker.resetVotes()
@@ -175,21 +175,21 @@ export class Raft {
 
   becomeLeader(): void {
     invariant(this.role !== Role.follower, 'invalid transition [follower -> leader]')
-    invariant(this.isPromotable, 'only a voter can lead')
+    invariant(this.isPromotable, 'only a voter can become leader')
     this.#reset(this.term)
     this.leader = this.id
     this.role = Role.leader
     const own = this.tracker.progress.get(this.id)!
     own.becomeReplicate()
     own.recentActive = true
-    // Any entry in the log may be a configuration change that is not applied yet, so wait for all of them.
+    // Conservatively assume that any entry in the log may be an unapplied configuration change.
     this.pendingConfIndex = this.log.lastIndex
     const empty = { kind: EntryKind.normal, data: Buffer.alloc(0) }
     invariant(this.appendEntries([empty]), 'empty entry was dropped')
     this.trace.info(() => `${this.hex} became leader at term ${this.term}`)
   }
 
-  /** False if the proposal would exceed `uncommittedBytesMax`. One proposal is always accepted when no other waits. */
+  /** Appends proposals to the leader's log. Returns false if they would exceed `uncommittedBytesMax`, unless no others are pending. */
   appendEntries(proposed: readonly { kind: number; data: Buffer }[]): boolean {
     const last = this.log.lastIndex
     const entries: Entry[] = proposed.map(({ kind, data }, i) => ({
@@ -206,7 +206,7 @@ export class Raft {
       return false
     }
     const index = this.log.append(entries)
-    // The leader acknowledges its own entries by a message, like each follower, so that they count only once they are on disk.
+    // The leader acknowledges its own entries with a message, as followers do, so that they only count once they are durable.
     const own = new Message(MessageType.appendResponse, this.id)
     own.index = index
     this.send(own)
@@ -256,7 +256,7 @@ export class Raft {
 
   #reset(term: Term): void {
     if (this.term !== term) {
-      invariant(term > this.term, () => `term ${term} is lower than the own term ${this.term}`)
+      invariant(term > this.term, () => `term ${term} is lower than the current term ${this.term}`)
       this.term = term
       this.vote = NONE
     }

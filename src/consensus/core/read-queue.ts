@@ -2,27 +2,27 @@ import { invariant } from './invariant.js'
 import type { Index, MemberId } from './types.js'
 
 export interface ReadRequest {
-  /** The round of heartbeats that confirms it. */
+  /** Number of the heartbeat round that confirms this request. */
   readonly sequence: number
-  /** The commit index when the request arrived. */
+  /** The commit index at the time the request arrived. */
   readonly index: Index
   readonly from: MemberId
   readonly context: number
 }
 
 /**
- * Reads that wait until a quorum confirms that this node was still the leader when they arrived (Raft dissertation §6.4).
- * Heartbeat rounds are numbered per term, and each answer contains the number of its round. So an answer confirms the requests
- * that arrived before its round, and no later ones.
+ * ReadIndex requests waiting for a quorum to confirm that this node was still the leader when they arrived (dissertation §6.4; `readOnly`
+ * in etcd). Heartbeat rounds are numbered within a term and responses echo the number, so a response confirms only the requests that
+ * arrived before its round was sent.
  */
 export class ReadQueue {
   #requests: ReadRequest[] = []
   #lastSequence = 0
-  /** The heartbeats of the newest round are queued, but not sent yet. */
+  /** Whether the heartbeats of the latest round are queued but not sent yet. */
   #isLeaving = false
   readonly #confirmed = new Map<MemberId, number>()
 
-  /** Number of the newest round. */
+  /** Number of the latest round. */
   get lastSequence(): number {
     return this.#lastSequence
   }
@@ -31,13 +31,13 @@ export class ReadQueue {
     return this.#requests.length
   }
 
-  /** Requests wait, and no round is under way for any of them. */
+  /** Whether requests are waiting and no round is in flight for any of them. */
   get isRoundDue(): boolean {
     const oldest = this.#requests[0]
     return oldest !== undefined && oldest.sequence > this.#lastSequence
   }
 
-  /** Starts a round for all waiting requests. If there are no new requests, the heartbeats repeat the number of the last round. */
+  /** Starts a round for all waiting requests. If there are no new requests, heartbeats keep the previous round's number. */
   startRound(): void {
     const newest = this.#requests.at(-1)
     if (newest === undefined || newest.sequence <= this.#lastSequence) return
@@ -45,12 +45,12 @@ export class ReadQueue {
     this.#isLeaving = true
   }
 
-  /** The driver has taken the queued heartbeats. */
+  /** Records that the driver has taken the queued heartbeats, so later requests need a new round. */
   roundsLeft(): void {
     this.#isLeaving = false
   }
 
-  /** A round that was sent before the request arrived can't confirm the request. */
+  /** Queues a request for the next round to be sent. A round that was sent before the request arrived cannot confirm it. */
   add(index: Index, from: MemberId, context: number): void {
     const sequence = this.#isLeaving ? this.#lastSequence : this.#lastSequence + 1
     this.#requests.push({ sequence, index, from, context })
@@ -65,7 +65,7 @@ export class ReadQueue {
     return this.#confirmed.get(peer) ?? 0
   }
 
-  /** Takes out the requests up to `sequence`, oldest first. */
+  /** Removes and returns the requests of all rounds up to and including `sequence`, oldest first. */
   take(sequence: number): ReadRequest[] {
     let count = 0
     while (count < this.#requests.length && this.#requests[count]!.sequence <= sequence) count++

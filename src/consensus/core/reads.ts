@@ -5,15 +5,16 @@ import type { ReadRequest } from './read-queue.js'
 import { broadcastHeartbeat } from './replication.js'
 import { NONE, UNLIMITED } from './types.js'
 
-/** A read request at the leader (Raft dissertation §6.4). */
+/** Handles a ReadIndex request on the leader (dissertation §6.4). Returns 'dropped' if too many reads are pending. */
 export function handleReadIndex(raft: Raft, request: Message): StepError | undefined {
   if (raft.earlyReads.length + raft.reads.length >= raft.options.waitingReadsMax) return 'dropped'
-  // Until an entry of its own term is committed, a leader does not know which entries are committed. This is true for a sole voter too.
+  // A leader, even a sole voter, does not know the true commit index until it has committed an entry in its own term (Raft §8).
   if (!raft.hasCommittedInTerm) raft.earlyReads.push(request)
   else startRead(raft, request)
   return undefined
 }
 
+/** Starts the postponed reads once the leader has committed an entry in its own term. */
 export function releaseEarlyReads(raft: Raft): void {
   if (raft.earlyReads.length === 0 || !raft.hasCommittedInTerm) return
   const requests = raft.earlyReads
@@ -33,20 +34,21 @@ function startRead(raft: Raft, { from, context }: Message): void {
 }
 
 /**
- * Only one round runs at a time. Requests that arrive meanwhile share the next one, which starts when this one is confirmed, or
- * with the next heartbeat.
+ * Only one round is in flight at a time. Requests that arrive meanwhile share the next round, which starts when the current one is
+ * confirmed or the next heartbeat is due.
  */
 function sendRoundIfDue(raft: Raft): void {
   if (raft.reads.isRoundDue) broadcastHeartbeat(raft)
 }
 
+/** Records a peer's response to a heartbeat round, and releases the reads that now have a quorum. */
 export function confirmReads(raft: Raft, peer: number, sequence: number): void {
   if (raft.reads.length === 0) return
   raft.reads.confirm(peer, sequence)
   answerConfirmed(raft)
 }
 
-/** Also called after a configuration change, because fewer confirmations may be needed then. */
+/** Responds to the reads that a quorum has confirmed. Also called after a configuration change, which may shrink the quorum. */
 export function answerConfirmed(raft: Raft): void {
   if (raft.reads.length === 0) return
   for (const request of raft.reads.take(confirmedSequence(raft))) answer(raft, request)

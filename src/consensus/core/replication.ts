@@ -9,9 +9,9 @@ export function broadcastAppend(raft: Raft): void {
 }
 
 /**
- * The commit of a single entry may be held back. Commits of several entries are sent at once, so that peers apply them while they
- * wait for more. Configuration changes are sent at once too: a leader that removes itself must not be the only node that knows of
- * the commit.
+ * Broadcasts a new commit index, unless it can be deferred. Only the commit of a single entry is deferred. Larger commits are sent
+ * immediately, so that peers can apply them while waiting for more. So are configuration changes, because a leader that removes itself must
+ * not be the only node that knows about the commit.
  */
 export function announceCommit(raft: Raft, before: Index): void {
   const { options, log } = raft
@@ -19,7 +19,7 @@ export function announceCommit(raft: Raft, before: Index): void {
   if (!options.holdsCommits || !isLone || log.hasUnappliedConfChange) broadcastAppend(raft)
 }
 
-/** Sends the commit index to the peers that could commit more with it. Returns the number of these peers. */
+/** Sends the commit index to the peers whose commit index it could advance. Returns the number of peers notified. */
 export function tellCommit(raft: Raft, index: Index): number {
   let told = 0
   for (const [id, progress] of raft.tracker.progress) {
@@ -32,14 +32,14 @@ export function sendAppend(raft: Raft, to: MemberId): void {
   maybeSendAppend(raft, to, true)
 }
 
-/** Sends appends until the peer has all entries or its window is full. */
+/** Sends appends until the peer has been sent all entries or its flow control window is full. */
 export function sendAllAppends(raft: Raft, to: MemberId): void {
   while (maybeSendAppend(raft, to, false)) {}
 }
 
 /**
- * Sends the entries that the peer lacks, or the snapshot when they are gone (Raft §5.3, §7). An empty append tells it the commit
- * index, or asks where the logs agree. False: nothing was sent.
+ * Sends the peer its next entries, or a snapshot if they have been compacted (Raft §5.3, §7). An empty append conveys the commit index or
+ * probes the peer's log. Returns whether a message was sent.
  */
 export function maybeSendAppend(raft: Raft, to: MemberId, sendIfEmpty: boolean): boolean {
   const progress = raft.tracker.progress.get(to)
@@ -71,7 +71,7 @@ function nextEntries(raft: Raft, progress: Progress): readonly Entry[] {
   return entries.length > messageEntriesMax ? entries.slice(0, messageEntriesMax) : entries
 }
 
-/** Continues with the peers whose entries had to be read from disk. */
+/** Resumes replication to the peers whose entries had to be loaded from disk. */
 export function resumeLoaded(raft: Raft): void {
   for (const id of raft.tracker.ids) {
     const progress = raft.tracker.progress.get(id)!
@@ -81,7 +81,7 @@ export function resumeLoaded(raft: Raft): void {
   }
 }
 
-/** Continues with the peers that wait for a snapshot. */
+/** Resumes replication to the peers that are waiting for a snapshot. */
 export function resumeSnapshots(raft: Raft): void {
   for (const [id, { next, needsState }] of raft.tracker.progress) {
     if (id !== raft.id && (needsState || next < raft.log.firstIndex)) sendAppend(raft, id)
@@ -94,7 +94,7 @@ function maybeSendSnapshot(raft: Raft, to: MemberId, progress: Progress): boolea
     return false
   }
   const snapshot = raft.log.snapshot(to)
-  // The peer would refuse a snapshot that is older than its own membership, and the group could wait for it forever.
+  // The peer would reject a snapshot taken before it joined, and the group could then wait for it forever.
   if (snapshot === undefined || !isMember(snapshot.conf, to)) {
     raft.trace.debug(
       () =>
@@ -118,7 +118,10 @@ function maybeSendSnapshot(raft: Raft, to: MemberId, progress: Progress): boolea
   return true
 }
 
-/** A heartbeat's commit index is never above the peer's `match`: beyond it, the peer may hold entries of another leader. */
+/**
+ * Sends a heartbeat to every peer. The commit index is capped at the peer's `match`, because beyond it the peer may still have entries from
+ * another leader.
+ */
 export function broadcastHeartbeat(raft: Raft): void {
   raft.reads.startRound()
   for (const id of raft.tracker.ids) {
@@ -133,9 +136,9 @@ export function broadcastHeartbeat(raft: Raft): void {
 }
 
 /**
- * Raft §5.4.2: only an entry of this leader's term is committed by counting; the entries before it are committed with it. The
- * term is checked at the index that the quorum has, before the gate lowers it. Otherwise, a gate that is still at entries of
- * older terms would block commits without need.
+ * Advances the commit index if possible, and returns whether it did. Only an entry from the current term is committed by counting replicas;
+ * earlier entries are committed indirectly (Raft §5.4.2). The term is checked at the quorum index, before the gate lowers it, so that a
+ * gate that is still at entries from earlier terms does not block commits needlessly.
  */
 export function maybeCommit(raft: Raft): boolean {
   const quorum = raft.tracker.committed()

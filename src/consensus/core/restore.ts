@@ -6,7 +6,7 @@ import type { Raft } from './raft.js'
 import { ProgressTracker } from './tracker.js'
 import type { ConfState, Index, MemberId } from './types.js'
 
-/** The tracker of a stored configuration. Nothing is known of the members yet. */
+/** Creates a progress tracker for a stored configuration, with every member in the probe state. */
 export function restoreConfig(conf: ConfState, lastIndex: Index, limits: ProgressLimits): ProgressTracker {
   const config = new GroupConfig()
   config.voters = new Set(conf.voters)
@@ -26,13 +26,13 @@ export function restoreConfig(conf: ConfState, lastIndex: Index, limits: Progres
 }
 
 /**
- * All that the state machine contains is committed. The stored commit index may be lower, because it is written only with the
- * next entries.
+ * Restores the hard state and the applied index. Applied entries are always committed, but the stored commit index may lag behind them
+ * because it is only written along with new entries.
  */
 export function restoreState(raft: Raft, { hardState: hard, applied }: RaftOptions): void {
   const { log, hex } = raft
   invariant(applied >= log.applied, () => {
-    return `${hex} applied ${applied} is below the first index ${log.firstIndex}: entries that the state needs are missing`
+    return `${hex} applied index ${applied} is below the first index ${log.firstIndex}: the log is missing entries that the state machine needs`
   })
   const commit = Math.max(hard.commit, applied)
   invariant(commit <= log.lastIndex, () => {

@@ -2,17 +2,19 @@ import type { Message } from './message.js'
 import type { Raft } from './raft.js'
 import { type Entry, entrySize, payloadSize, type SnapshotMeta } from './types.js'
 
-/** A log write, or an installed snapshot, is on disk. */
+/** Marks the entries and the snapshot of a completed write as stable. */
 export function stored(raft: Raft, { index, logTerm, snapshot }: Message): void {
   if (index !== 0) raft.log.stableTo(index, logTerm)
   if (snapshot !== undefined) installed(raft, snapshot)
 }
 
+/** Marks a snapshot as stable and applied. */
 export function installed(raft: Raft, { index }: SnapshotMeta): void {
   raft.log.stableSnapshotTo(index)
   raft.appliedTo(index, 0)
 }
 
+/** Advances the applied index, and releases the entries' share of the apply and uncommitted size limits. */
 export function applied(raft: Raft, entries: readonly Entry[]): void {
   const last = entries.at(-1)
   if (last === undefined) return

@@ -6,16 +6,15 @@ import { installed } from './storage-responses.js'
 import { NONE } from './types.js'
 import { attachCommit, learnCommit } from './vote-commit.js'
 
-/** Handles a message of a higher term (Raft §5.1). False: the message must be ignored completely. */
+/** Handles a message with a higher term, usually by becoming a follower (Raft §5.1). Returns false if the message must be ignored. */
 export function meetHigherTerm(raft: Raft, message: Message): boolean {
   const { type, term, from } = message
   if (isVoteRequest(type) && !message.force && hearsLeader(raft)) {
-    // This node has received a message from its leader within the shortest election timeout, so it ignores candidates (Raft
-    // dissertation §4.2.3).
+    // Ignore candidates within the minimum election timeout of the last contact with the leader (dissertation §4.2.3).
     raft.trace.info(() => `${describeVote(raft, 'ignored', message)}: ${describeLease(raft)}`)
     return false
   }
-  // Pre-votes do not change a term, neither as a request nor when granted: the candidate raises its term once a majority agrees.
+  // Neither a pre-vote request nor a granted pre-vote changes the term. The candidate increments it once it has a quorum.
   if (type === MessageType.preVote || (type === MessageType.preVoteResponse && !message.reject)) return true
   raft.trace.info(
     () =>
@@ -28,15 +27,15 @@ export function meetHigherTerm(raft: Raft, message: Message): boolean {
 }
 
 /**
- * Handles a message of a lower term (Raft §5.1). The sender learns this node's term where that helps. Only facts in the message
- * still count: a committed position, or an installed snapshot.
+ * Handles a message with a stale term (Raft §5.1), replying with the current term where that is useful. Only information that holds in any
+ * term is still used: the sender's commit index, or an installed snapshot.
  */
 export function answerLowerTerm(raft: Raft, message: Message): void {
   const { checkQuorum, preVote } = raft.options
   const { type, from } = message
   learnCommit(raft, message)
   if ((checkQuorum || preVote) && (type === MessageType.heartbeat || type === MessageType.append)) {
-    // The answer makes the old leader step down. Otherwise a node that reached a higher term, but can't win an election, would stay stuck.
+    // The response makes the stale leader step down. Otherwise a node that has a higher term but cannot win an election would be stuck.
     raft.send(new Message(MessageType.appendResponse, from))
   } else if (type === MessageType.preVote) {
     raft.trace.info(() => describeVote(raft, 'rejected', message))
@@ -46,7 +45,7 @@ export function answerLowerTerm(raft: Raft, message: Message): void {
     attachCommit(raft, denial)
     raft.send(denial)
   } else if (type === MessageType.storageAppendResponse) {
-    // The write belongs to an earlier term: since then, other entries may have replaced those that it stored.
+    // The write is from an earlier term, so its entries may have been overwritten since.
     if (message.index !== 0) {
       raft.trace.info(
         () =>

@@ -3,11 +3,12 @@ import { Message, MessageType } from './message.js'
 import type { Raft } from './raft.js'
 import { NONE, Role } from './types.js'
 
-/** Raft §5.2: random timeouts make it unlikely that several followers campaign at the same time. */
+/** Returns a random election timeout in [electionTicks, electionTicksMax]. Randomization makes split votes unlikely (Raft §5.2). */
 export function drawElectionTimeout({ electionTicks, electionTicksMax, random }: Raft['options']): number {
   return electionTicks + Math.floor(random() * (electionTicksMax - electionTicks + 1))
 }
 
+/** Advances the election timer of a follower or candidate, and starts a campaign when it expires. */
 export function tickElection(raft: Raft): void {
   raft.electionElapsed++
   if (!raft.isPromotable || raft.electionElapsed < raft.randomizedElectionTimeout) return
@@ -15,6 +16,7 @@ export function tickElection(raft: Raft): void {
   raft.step(new Message(MessageType.hup, NONE, raft.id))
 }
 
+/** Advances the leader's timers: CheckQuorum, the leadership transfer timeout and heartbeats. */
 export function tickLeader(raft: Raft): void {
   const { options } = raft
   raft.heartbeatElapsed++
@@ -26,9 +28,9 @@ export function tickLeader(raft: Raft): void {
   }
   if (raft.electionElapsed >= options.electionTicks) {
     raft.electionElapsed = 0
-    // A transfer that did not succeed within an election timeout is given up (Raft dissertation §3.10).
+    // Abort a transfer that has not completed within an election timeout (dissertation §3.10).
     if (raft.role === Role.leader) raft.abortTransfer()
-    // The transfer refused all proposals, also the one that leaves a joint configuration: propose it now.
+    // The transfer may have dropped the proposal to leave a joint configuration, so retry it.
     completeAutoLeave(raft)
   }
   if (raft.role !== Role.leader || raft.heartbeatElapsed < options.heartbeatTicks) return

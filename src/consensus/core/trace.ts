@@ -1,7 +1,7 @@
 export const TraceLevel = { debug: 0, info: 1, warn: 2, error: 3 } as const
 export type TraceLevel = (typeof TraceLevel)[keyof typeof TraceLevel]
 
-/** Receives texts about what a group does. A text is built only if the sink's level includes it. */
+/** Receives the core's log output. Messages below `level` are never formatted. */
 export interface TraceSink {
   readonly level: TraceLevel
   write(level: TraceLevel, text: string): void

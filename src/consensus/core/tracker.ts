@@ -4,9 +4,9 @@ import { VoteResult } from './majority.js'
 import { Progress, type ProgressLimits } from './progress.js'
 import type { Index, MemberId } from './types.js'
 
-/** The active configuration, the progress of each member, and the votes of a running campaign. */
+/** Tracks the active configuration, each member's progress, and the votes in the current campaign. */
 export class ProgressTracker {
-  /** All members, ascending. Messages to them are sent in this order. */
+  /** Ids of all members, in ascending order. Broadcasts follow this order. */
   readonly ids: readonly MemberId[]
   readonly #voterIds: readonly MemberId[]
   readonly #votes = new Map<MemberId, boolean>()
@@ -24,7 +24,7 @@ export class ProgressTracker {
     return new ProgressTracker(new GroupConfig(), new Map(), limits)
   }
 
-  /** Voters of both halves, ascending. */
+  /** Returns the ids of the incoming and outgoing voters, in ascending order. */
   voterIds(): readonly MemberId[] {
     return this.#voterIds
   }
@@ -33,12 +33,12 @@ export class ProgressTracker {
     return this.config.voters.size === 1 && !this.config.isJoint
   }
 
-  /** The highest index that a quorum has on disk. */
+  /** Returns the highest index that a quorum has stored durably. */
   committed(): Index {
     return jointCommitted(this.config.voters, this.config.outgoing, id => this.progress.get(id)?.match)
   }
 
-  /** Whether a quorum has answered since the last check; learners do not count. */
+  /** Returns whether a quorum of voters has responded since the last check. */
   quorumActive(): boolean {
     return this.#result(id => this.progress.get(id)?.recentActive) === VoteResult.won
   }
@@ -47,7 +47,7 @@ export class ProgressTracker {
     this.#votes.clear()
   }
 
-  /** Only the first answer of a voter counts. */
+  /** Records a voter's response. Only its first response counts. */
   recordVote(id: MemberId, isGranted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, isGranted)
   }
@@ -63,7 +63,7 @@ export class ProgressTracker {
     return { granted, rejected, result: this.#result(id => this.#votes.get(id)) }
   }
 
-  /** Forgets the progress of all other members. The own match is `lastIndex`. */
+  /** Resets the progress of all members. This node's own `match` is set to `lastIndex`. */
   resetProgress(lastIndex: Index, self: MemberId): void {
     for (const id of this.ids) {
       const fresh = new Progress(lastIndex + 1, this.progress.get(id)!.isLearner, this.limits)

@@ -1,17 +1,18 @@
-/** Identifies one membership of a node in a group: 1 to 2^32-1. An id is never used again, also not after a removal. */
+/** Identifies a member of a group, from 1 to 2^32-1. Ids are never reused: a node that rejoins gets a new one. */
 export type MemberId = number
 export type Index = number
 export type Term = number
 
+/** The placeholder id for "no member", as in no leader or no vote. */
 export const NONE: MemberId = 0
-/** Receivers of the messages that ask for storage writes and for applying (raft with asynchronous storage writes). */
+/** Pseudo ids that address storage append and apply requests (`LocalAppendThread` and `LocalApplyThread` in etcd). */
 export const APPEND_THREAD: MemberId = -1
 export const APPLY_THREAD: MemberId = -2
 
-/** No limit, for numbers of bytes and entries. */
+/** Disables a limit on bytes or entries. */
 export const UNLIMITED = Number.MAX_SAFE_INTEGER
 
-/** Part of the log's format: never renumber. */
+/** The type of a log entry. The values are stored in the log: never renumber them. */
 export const EntryKind = { normal: 0, confChangeV1: 1, confChange: 2 } as const
 
 export interface Entry {
@@ -22,39 +23,40 @@ export interface Entry {
   readonly data: Buffer
 }
 
-/** State that must be on disk before messages that depend on it are sent (Raft §5.1, figure 2: persistent state). */
+/** The state that must be durable before any message that depends on it is sent (Raft figure 2, persistent state). */
 export interface HardState {
   readonly term: Term
   readonly vote: MemberId
   readonly commit: Index
 }
 
+/** Volatile state, which is never persisted. */
 export interface SoftState {
   readonly leader: MemberId
   readonly role: Role
 }
 
-/** A group's configuration as it is stored; `outgoing` is not empty while the configuration is joint. */
+/** The stored form of a group's configuration. `outgoing` is empty unless the configuration is joint. */
 export interface ConfState {
   readonly voters: readonly MemberId[]
   readonly outgoing: readonly MemberId[]
   readonly learners: readonly MemberId[]
-  /** Voters of the outgoing half that become learners when the joint configuration is left. */
+  /** Outgoing voters that become learners when the group leaves the joint configuration. */
   readonly learnersNext: readonly MemberId[]
   readonly autoLeave: boolean
 }
 
-/** Describes a state that replaces a prefix of the log. The driver transfers its content, which it finds by the position. */
+/** Metadata of a snapshot, which replaces the log up to and including `index`. The driver transfers the data separately. */
 export interface SnapshotMeta {
   readonly index: Index
   readonly term: Term
   readonly conf: ConfState
 }
 
-/** The answer to a read request: all entries committed before the request are at or below `index`. */
+/** The result of a ReadIndex request. The read is linearizable once `index` has been applied. */
 export interface ReadState {
   readonly index: Index
-  /** The requester's own number. */
+  /** The id that the requester passed to `readIndex`. */
   readonly context: number
 }
 
@@ -70,7 +72,7 @@ export const EMPTY_CONF_STATE: ConfState = {
   autoLeave: false
 }
 
-/** True for members of both halves of a joint configuration, voters and learners. */
+/** Returns whether `id` is a voter, an outgoing voter or a learner. */
 export function isMember({ voters, outgoing, learners }: ConfState, id: MemberId): boolean {
   return voters.includes(id) || outgoing.includes(id) || learners.includes(id)
 }
@@ -83,20 +85,20 @@ export function sameHardState(a: HardState, b: HardState): boolean {
   return a.term === b.term && a.vote === b.vote && a.commit === b.commit
 }
 
-/** Size of an entry in the protobuf encoding of etcd's Raft library. */
+/** Returns the size of an entry in etcd's protobuf encoding, in bytes. */
 export function entrySize({ index, term, data }: Entry): number {
   const payload = data.length === 0 ? 0 : 1 + varintSize(data.length) + data.length
   return 4 + varintSize(term) + varintSize(index) + payload
 }
 
-/** Data bytes of the entries, as counted by the limits of uncommitted and in-flight bytes. */
+/** Returns the total size of the entries' data, in bytes. The limits on uncommitted and in-flight bytes use this measure. */
 export function payloadSize(entries: readonly Entry[]): number {
   let bytes = 0
   for (const { data } of entries) bytes += data.length
   return bytes
 }
 
-/** The longest prefix within `bytesMax`, at least one entry. */
+/** Returns the longest prefix of `entries` that fits in `bytesMax`, but at least one entry. */
 export function limitSize(entries: readonly Entry[], bytesMax: number): readonly Entry[] {
   if (bytesMax >= UNLIMITED) return entries
   let bytes = 0

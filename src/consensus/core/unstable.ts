@@ -3,11 +3,11 @@ import type { Trace } from './trace.js'
 import type { Entry, Index, SnapshotMeta, Term } from './types.js'
 
 /**
- * The tail of the log that storage has not yet confirmed. `entries[i]` has index `offset + i`. Entries below `offsetInProgress`
- * were handed out to be written and wait for their confirmation.
+ * The tail of the log that is not known to be durable yet (`unstable` in etcd). `entries[i]` has index `offset + i`. Entries below
+ * `offsetInProgress` are being written.
  */
 export class Unstable {
-  /** A snapshot that replaces all of the stored log, until storage confirms it. */
+  /** An incoming snapshot that replaces the entire stored log, held here until it is durable. */
   snapshot: SnapshotMeta | undefined
   snapshotInProgress = false
   entries: Entry[] = []
@@ -22,7 +22,7 @@ export class Unstable {
     this.offsetInProgress = offset
   }
 
-  /** Defined only while a snapshot is pending. Otherwise storage knows the first index. */
+  /** The first index after the pending snapshot. Undefined if there is none, in which case storage has the first index. */
   get firstIndex(): Index | undefined {
     return this.snapshot === undefined ? undefined : this.snapshot.index + 1
   }
@@ -41,7 +41,7 @@ export class Unstable {
     return this.offset + this.entries.length > this.offsetInProgress
   }
 
-  /** Entries that have not been handed out. */
+  /** Returns the entries that are not being written yet. */
   nextEntries(): Entry[] {
     const inProgress = this.offsetInProgress - this.offset
     if (inProgress === 0) return this.entries.slice()
@@ -52,15 +52,15 @@ export class Unstable {
     return this.snapshotInProgress ? undefined : this.snapshot
   }
 
-  /** Marks all entries and the snapshot as handed out. */
+  /** Marks all entries and the snapshot as being written. */
   acceptInProgress(): void {
     if (this.entries.length > 0) this.offsetInProgress = this.offset + this.entries.length
     if (this.snapshot !== undefined) this.snapshotInProgress = true
   }
 
   /**
-   * Storage has written all entries up to this one. The call has no effect if the entry was replaced while it was being written:
-   * its index now holds another term, or no entry.
+   * Marks the entries up to and including (`index`, `term`) as durable, and removes them from the unstable log. Does nothing if that entry
+   * was truncated or overwritten while it was being written.
    */
   stableTo(index: Index, term: Term): void {
     if (index < this.offset) {
@@ -99,7 +99,7 @@ export class Unstable {
     this.snapshotInProgress = false
   }
 
-  /** Replaces all entries from the first new index on. Entries from there on are written again, even if they were handed out before. */
+  /** Appends entries, truncating any existing ones from the first new index onward. Writes in progress for those indexes are redone. */
   truncateAndAppend(entries: readonly Entry[]): void {
     const first = entries[0]!.index
     if (first === this.offset + this.entries.length) {
@@ -116,7 +116,7 @@ export class Unstable {
     }
   }
 
-  /** Entries in [from, to). */
+  /** Returns the entries in [from, to). */
   slice(from: Index, to: Index): Entry[] {
     const end = this.offset + this.entries.length
     invariant(

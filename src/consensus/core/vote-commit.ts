@@ -3,9 +3,9 @@ import type { Raft } from './raft.js'
 import { Role } from './types.js'
 
 /**
- * Vote requests and rejections contain a committed position. Otherwise elections can block: a member that may no longer lead, but
- * has the longer log, rejects every candidate, and the member that could lead never learns of the configuration that allows it
- * (etcd #10563, raft-rs #411).
+ * Adds this node's commit index to a vote request or rejection. Without it, elections can deadlock: a demoted leader with a longer log
+ * rejects every candidate, and the member that could win never learns that the configuration that allows it to is committed (etcd #10563,
+ * raft-rs #411).
  */
 export function attachCommit(raft: Raft, message: Message): void {
   if (!raft.options.commitInVotes) return
@@ -14,9 +14,9 @@ export function attachCommit(raft: Raft, message: Message): void {
 }
 
 /**
- * A committed entry is committed in every term, and if this log has the same entry, all entries before it are equal too (Raft
- * §5.3). So the position counts even from a lower term: a node that raised its term in vain may need it to learn of the
- * configuration in which it can lead.
+ * Advances the commit index from a vote message, if this log has the same entry. By the Log Matching Property, all earlier entries then
+ * match too (Raft §5.3). A commit holds in every term, so stale messages count as well: a node that incremented its term in a failed
+ * campaign may need one to learn of the configuration in which it can win.
  */
 export function learnCommit(raft: Raft, { voteCommit, voteCommitTerm }: Message): void {
   const { log } = raft

@@ -30,28 +30,32 @@ import { Supervisor } from './scheduling/supervisor.js'
 import { Ticker } from './scheduling/ticker.js'
 import { createShared, type Shared } from './shared.js'
 
+/** A group found in the log at startup. */
 export interface OpenedGroup {
   readonly group: number
   readonly lastIndex: number
   readonly damage?: string
 }
 
-const NOT_HERE = 'it does not run on this node'
+const NOT_HERE = 'it is not running on this node'
 
-/** All replication groups of a process. They share one loop, one write at a time to the log, and one call per peer and round. */
+/**
+ * Runs all replication groups of a process (Multi-Raft). The groups share one loop, group commit to the log, and one transport call per
+ * peer and round.
+ */
 export class Consensus {
   readonly metrics: ConsensusMetrics
   readonly loop: Loop
   readonly cache: LogCache
   readonly transfers: StateTransfers
-  /** Groups in which this node has the role MESSAGING_ONLY. */
+  /** The groups in which this node has the MESSAGING_ONLY role. */
   readonly observed: ObservedGroups
   readonly found: FoundLog
   readonly #groups = new Map<number, Group>()
   readonly #shared: Shared
   readonly #ticker: Ticker
   readonly #supervisor: Supervisor
-  /** Leaderships are being handed over. Groups in which this node is the sole voter accept no more proposals. */
+  /** Whether `close` is transferring leadership. Groups in which this node is the sole voter already reject proposals. */
   #isClosing = false
   #isClosed = false
 
@@ -80,22 +84,22 @@ export class Consensus {
     options.transport?.receive(new Inbound(this.#groups, this.observed, this.metrics, shared.heardNodes))
   }
 
-  /** The listener gets the events of all groups from now on. */
+  /** Registers a listener for the events of all groups. */
   subscribe(listener: ConsensusEvents): void {
     this.#shared.events.add(listener)
   }
 
-  /** Log bytes that a restart would have to read again. */
+  /** Number of log bytes that a restart would have to replay. */
   get replayBytes(): number {
     return this.options.log.stats.liveBytes
   }
 
-  /** Bytes of proposals without an answer. */
+  /** Total size of the pending proposals, in bytes. */
   get queuedBytes(): number {
     return this.#shared.budget.bytes
   }
 
-  /** Opens the log; `checkpoints` says per group which prefix is already contained in its state. */
+  /** Opens and recovers the log. `checkpoints` gives, for each group, the position that its state already covers. */
   async open(checkpoints: ReadonlyMap<number, GroupPosition>): Promise<OpenedGroup[]> {
     const recovered = await this.options.log.open(checkpoints)
     return recovered.map(({ group, lastIndex, damage }) => ({
@@ -105,21 +109,21 @@ export class Consensus {
     }))
   }
 
-  /** Sends the messages for these member ids to these nodes, in all groups, whatever name a group still has for the node. */
+  /** Sets the node name for each of these member ids in all groups, overriding any stale name in a group's membership. */
   locateMembers(nodes: ReadonlyMap<number, string>): void {
     const { locatedNodes } = this.#shared
     locatedNodes.clear()
     for (const [id, node] of nodes) locatedNodes.set(id, node)
   }
 
-  /** Makes this node the only member of a group whose majority is lost for good (`survivor.ts`). Must be called before `start`. */
+  /** Recovers from quorum loss by making this node the group's only member (`quorum-recovery.ts`). Must be called before `start`. */
   surviveAlone(group: number, applied: GroupPosition, dropped: readonly number[] = []): Promise<void> {
     return surviveAlone({ group, position: applied, dropped }, this.#shared)
   }
 
-  /** Applies the entries of the log that are known to be committed, then accepts proposals. */
+  /** Starts a group from the position `applied`. Resolves once it has replayed the entries known to be committed and accepts proposals. */
   async start(group: number, machine: StateMachine, applied: GroupPosition): Promise<void> {
-    if (this.#groups.has(group)) throw new GroupFailedError(`replication group ${group} is running already`)
+    if (this.#groups.has(group)) throw new GroupFailedError(`replication group ${group} is already running`)
     await this.options.log.beginGroup(group)
     const foundation = await foundationOf(group, applied, this.#shared, machine.transfer?.recentDigestsMax)
     const started = new Group({ id: group, machine, foundation }, this.#shared)
@@ -127,7 +131,7 @@ export class Consensus {
     this.observed.forget(group)
     this.#shared.events.created(group, started.parts.replica.core)
     this.#ticker.start()
-    // The group's log contains the kept entries now, and counts their bytes.
+    // The group's log now accounts for the cached entries, so release the reservation.
     this.cache.release(group)
     try {
       await startGroup(started, this.options.log, machine)
@@ -137,7 +141,10 @@ export class Consensus {
     }
   }
 
-  /** Resolves with the result of `apply`. When it rejects, the class of the error tells whether the entry may be stored (`errors.ts`). */
+  /**
+   * Proposes an entry, and resolves with the result of `apply`. On rejection, the error class indicates whether the entry may have been
+   * stored (`errors.ts`).
+   */
   propose(group: number, data: Buffer): Promise<unknown> {
     const target = this.#groups.get(group)?.parts
     const refusal = this.#refusalOf(group, data.length)
@@ -153,23 +160,26 @@ export class Consensus {
     })
   }
 
-  /** Resolves when everything that was confirmed before the call is applied here. */
+  /**
+   * Resolves once this node has applied everything that was committed before the call, which makes a subsequent read linearizable
+   * (dissertation §6.4). Rejects with `RetryReadError` or `NotLeaderError` if that cannot be confirmed.
+   */
   readBarrier(group: number): Promise<void> {
     const target = this.#groups.get(group)?.parts
     if (target === undefined) return Promise.reject(new RetryReadError(group, NOT_HERE))
-    if (this.#isClosed) return Promise.reject(new RetryReadError(group, 'this node is being stopped'))
+    if (this.#isClosed) return Promise.reject(new RetryReadError(group, 'this node is shutting down'))
     const { failure, isSoleVoter } = target.replica
     if (failure !== undefined) return Promise.reject(readRefusal(group, failure, isSoleVoter))
     if (target.replica.isCurrent) return Promise.resolve()
     return target.reader.wait()
   }
 
-  /** True on a backup that has been without a leader for as long as a read waits for one. */
+  /** Returns whether this node is a backup that has had no leader for at least `wait-for-leader-timeout`. */
   isLeftAlone(group: number): boolean {
     return this.#groups.get(group)?.parts.reader.isLeftAlone ?? false
   }
 
-  /** Lets the writes of a group end before it halts, so that it can be started again. */
+  /** Stops a group after its pending writes have completed, so that it can be started again. */
   async stop(group: number): Promise<void> {
     const stopped = this.#groups.get(group)
     if (stopped === undefined) return
@@ -178,7 +188,7 @@ export class Consensus {
     await this.#shared.writer.written()
   }
 
-  /** Like `stop`, but a leader first hands over, so that the other members need not wait for an election timeout. */
+  /** Like `stop`, but transfers leadership first, so that the other members do not have to wait for an election timeout. */
   async resign(group: number): Promise<void> {
     const target = this.#groups.get(group)
     if (target !== undefined) await handOverAll([target], this.#shared)
@@ -191,7 +201,7 @@ export class Consensus {
     this.options.log.removeGroup(group)
   }
 
-  /** Stops a group at once. Its log stays readable until `remove`. */
+  /** Stops a group immediately. Its log remains readable until `remove` is called. */
   halt(group: number): void {
     const removed = this.#groups.get(group)
     this.#groups.delete(group)
@@ -199,7 +209,7 @@ export class Consensus {
     this.observed.forget(group)
   }
 
-  /** The checkpoint is durable: entries up to it are not needed any more. */
+  /** Compacts the group's log up to a checkpoint that has become durable. */
   checkpointed(group: number, position: GroupPosition): void {
     const target = this.#groups.get(group)?.parts
     if (target === undefined)
@@ -212,37 +222,43 @@ export class Consensus {
     return this.options.log.beginErasure?.(group)
   }
 
-  /** The applied position. The caller stores it with each checkpoint, and passes it to `start` after a restart. */
+  /** Returns the applied position. The caller stores it with each checkpoint, and passes it to `start` after a restart. */
   applied(group: number): GroupPosition {
     return this.#groups.get(group)?.parts.replica.position ?? { index: 0, term: 0 }
   }
 
-  /** True while a founder with peers has not stored the founding entries, for example on a full disk. They count as applied before. */
+  /**
+   * Returns whether this node is an initial member with peers that has not stored the bootstrap entries yet, for example because the disk
+   * is full. Those entries count as applied before they are stored.
+   */
   isUnwritten(group: number): boolean {
     return this.found.hasLost(group, this.applied(group))
   }
 
-  /** Hands the leadership over, to the best member unless one is named. Resolves with the name of the new leader's node. */
+  /** Transfers leadership to `node`, or to the best candidate if it is omitted. Resolves with the new leader's node name. */
   transferLeadership(group: number, node?: string): Promise<string> {
     return this.#running(group).leadership.transfer(node)
   }
 
-  /** Works only on the leader. New members catch up first. Resolves when the change is applied here. */
+  /**
+   * Changes the membership, letting new members catch up first. Resolves once the change is applied locally. Rejects with `NotLeaderError`
+   * on a follower, and with `MembershipError` if the change is invalid or fails.
+   */
   async proposeMembership(group: number, changes: readonly MemberChange[]): Promise<Membership> {
     return this.#running(group).membershipChange.run(changes)
   }
 
-  /** Lets entries be committed with fewer active backups than configured, for `forMs` or until this node no longer leads. */
+  /** Lowers the number of active backups required for a commit, for `forMs` or until this node loses leadership. */
   relaxGate(
     group: number,
     { required, reason, forMs }: { required: number; reason: string; forMs: number }
   ): void {
     const target = this.#running(group)
-    this.options.logger.warn({ group, required, reason, forMs }, 'the commit gate was relaxed by an operator')
+    this.options.logger.warn({ group, required, reason, forMs }, 'commit gate relaxed by an operator')
     target.gate.relax({ required, untilMs: this.#shared.now() + forMs })
   }
 
-  /** For tests and operators. */
+  /** Starts an election immediately. Intended for tests and operators. */
   campaign(group: number): void {
     this.#running(group).replica.tell(core => core.campaign())
   }
@@ -252,17 +268,17 @@ export class Consensus {
     return target === undefined ? undefined : statusOf(group, target)
   }
 
-  /** Name of the node that leads the group, as far as this node knows. Called for every client request, for which `status` is too slow. */
+  /** Returns the node name of the group's leader, if known. Unlike `status`, it is cheap enough to call for every client request. */
   leaderOf(group: number): string | undefined {
     const target = this.#groups.get(group)?.parts
-    // A group that has stopped on this node does not learn of new leaders, and does not lead.
+    // A group that has stopped on this node is not the leader, and no longer learns of leader changes.
     if (target?.replica.failure !== undefined) return undefined
-    // The member table may still contain an earlier name of this node.
+    // The membership table may still have this node's previous name.
     if (target?.replica.isLeader === true) return this.options.node
     return target?.peers.leaderNode ?? this.observed.get(group)?.leader
   }
 
-  /** This node's copy of the group does not advance, so that reads of it would wait. */
+  /** Returns whether this node's replica of the group is making no progress, so that reads from it would block. */
   isStuck(group: number): boolean {
     return this.#groups.get(group)?.isStuck ?? false
   }
@@ -275,12 +291,12 @@ export class Consensus {
     return [...this.#groups.keys()]
   }
 
-  /** Access to the internal state, for the simulator and tests. */
+  /** Returns the group's Raft core. Intended for the simulator and tests. */
   raftOf(group: number): RaftCore | undefined {
     return this.#groups.get(group)?.parts.replica.core
   }
 
-  /** Hands leaderships over, finishes what is under way, closes the log. */
+  /** Transfers leadership of all groups, drains pending work, and closes the transport and the log. */
   async close(): Promise<void> {
     if (this.#isClosing) return
     this.#isClosing = true
@@ -304,17 +320,17 @@ export class Consensus {
   #notRunning(group: number): Error {
     const leader = this.observed.get(group)?.leader
     if (leader !== undefined) return new NotLeaderError(group, leader)
-    // This member was just removed, or has not started yet: another member may accept the proposal.
+    // This member was just removed or has not started yet, so another member may accept the proposal.
     if (!this.#groups.has(group)) return new NotStoredError(group, NOT_HERE)
     return new GroupFailedError(`replication group ${group} is not running`)
   }
 
-  /** Why a proposal of this size is refused now. Undefined: it is accepted. */
+  /** Returns the error with which to reject a proposal of this size, or undefined to accept it. */
   #refusalOf(group: number, bytes: number): Error | undefined {
     const target = this.#groups.get(group)?.parts
     if (target === undefined || (this.#isClosing && target.replica.isSoleVoter))
       return this.#notRunning(group)
-    // While this node stops or starts, another node may accept the proposal.
+    // While this node is starting or shutting down, another node may accept the proposal.
     if (this.#isClosed) return beingStopped(group)
     if (target.replica.failure === undefined && !target.replica.isRunning) return beingStarted(group)
     return target.proposer.refusal() ?? this.#refusalForRoom(bytes)
@@ -324,7 +340,7 @@ export class Consensus {
     const { budget, limits } = this.#shared
     if (budget.bytes === 0 || budget.bytes + bytes <= limits.queueBytesMax) return undefined
     return new StorageBusyError(
-      `${budget.bytes} bytes wait for the journal (myelin.journal.queue-bytes-max): try again later`
+      `${budget.bytes} bytes are already queued for the journal (myelin.journal.queue-bytes-max): try again later`
     )
   }
 }

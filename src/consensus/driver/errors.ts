@@ -2,54 +2,57 @@ import { REJOIN_ADVICE, StorageFullError } from '../../storage/index.js'
 import { type ErrorCode, ServerError } from '../../wire/index.js'
 import type { Fork, LogHead } from '../ports.js'
 
-/** Why a replica has stopped at a fork, and what to do. */
+/** Returns an operator-facing explanation of why a fork stopped the replica, and what to do about it. */
 export function describeFork({ kind, head, peer, peerHead }: Fork): string {
   const at = ({ index, term }: LogHead) => `entry ${index} (term ${term})`
   return kind === 'rolledBack'
-    ? `this node has lost entries that it had acknowledged: its log ends at ${at(head)}, and the leader ${peer} counts on ${at(peerHead)}. It was restored from an older copy, or its journal was lost or exchanged. ${REJOIN_ADVICE}`
-    : `its history has forked. This node is at ${at(head)}, and the leader ${peer} is at ${at(peerHead)} of another history, because a node was restored from an older copy. This node may have the only copy of acknowledged events, and its files are unchanged: delete nothing, and see "A forked history" in docs/recovery.md`
+    ? `this node has lost entries that it had acknowledged: its log ends at ${at(head)}, but the leader ${peer} expects it to have ${at(peerHead)}. The node was restored from an older copy, or its journal was lost or replaced. ${REJOIN_ADVICE}`
+    : `its history has forked. This node is at ${at(head)}, but the leader ${peer} is at ${at(peerHead)} of a different history, because a node was restored from an older copy. This node may hold the only copy of some acknowledged events, and its files are unchanged: do not delete anything, and see "A forked history" in docs/recovery.md`
 }
 
-/** A replication group does not run on this node, or has stopped. The message says why. */
+/** The replication group is not running on this node, or has stopped after a failure (AXONIQ-9100). */
 export class GroupFailedError extends ServerError {
   constructor(message: string, cause?: unknown) {
     super('AXONIQ-9100', message, cause === undefined ? {} : { cause })
   }
 }
 
-/** The proposal was not accepted here: it is certainly not stored, and may be repeated at the leader. */
+/** This node is not the leader (AXONIQ-1100), or there is no leader (AXONIQ-2100). Nothing was stored, so it is safe to retry. */
 export class NotLeaderError extends ServerError {
   constructor(
     group: number,
-    /** Name of the leader's node, when it is known. */
+    /** The leader's node name, if known. */
     readonly leader: string | undefined
   ) {
     super(
       leader === undefined ? 'AXONIQ-2100' : 'AXONIQ-1100',
       leader === undefined
-        ? `replication group ${group} has no leader at the moment`
+        ? `replication group ${group} currently has no leader`
         : `replication group ${group} is led by ${leader}`
     )
   }
 }
 
-/** The entry is certainly not stored, and the proposal may be repeated. */
+/** The entry was definitely not stored, so it is safe to retry the proposal (AXONIQ-1100). */
 export class NotStoredError extends ServerError {
   constructor(group: number, reason: string) {
     super('AXONIQ-1100', `the entry was not stored in replication group ${group}: ${reason}`)
   }
 }
 
-/** The proposal is not stored: the client may repeat it at another node. */
+/** Creates the error for a proposal that arrives during shutdown. The client may retry on another node. */
 export function beingStopped(group: number): NotStoredError {
-  return new NotStoredError(group, 'this node is being stopped')
+  return new NotStoredError(group, 'this node is shutting down')
 }
 
 export function beingStarted(group: number): NotStoredError {
-  return new NotStoredError(group, 'this node is being started')
+  return new NotStoredError(group, 'this node is still starting')
 }
 
-/** The entry may or may not be stored, now or later. A client that repeats it must be able to detect a duplicate. */
+/**
+ * The entry may or may not be committed, now or later (AXONIQ-10003, or AXONIQ-9100 if the disk is full). A client that retries must be
+ * able to detect a duplicate.
+ */
 export class OutcomeUnknownError extends ServerError {
   constructor(group: number, reason: string, cause?: unknown) {
     super(
@@ -60,19 +63,22 @@ export class OutcomeUnknownError extends ServerError {
   }
 }
 
-/** The leader could not confirm in time that the read shows everything committed before it. The read may be repeated. */
+/** The read could not be confirmed as linearizable. It is safe to retry (AXONIQ-1100). */
 export class RetryReadError extends ServerError {
   constructor(group: number, reason: string) {
-    super('AXONIQ-1100', `the read of replication group ${group} was not confirmed, try again: ${reason}`)
+    super(
+      'AXONIQ-1100',
+      `the read from replication group ${group} could not be confirmed, try again: ${reason}`
+    )
   }
 }
 
-/** The group has stopped on this node. If it has other members, the caller may repeat the read there. */
+/** Returns the error for a read from a group that has stopped on this node. It is retryable unless this node is the sole voter. */
 export function readRefusal(group: number, failure: Error, isSoleVoter: boolean): Error {
   return isSoleVoter ? failure : new RetryReadError(group, failure.message)
 }
 
-/** A change of members or leader was refused, or has failed. */
+/** A membership change or leadership transfer was rejected or has failed. */
 export class MembershipError extends ServerError {
   constructor(code: ErrorCode, message: string) {
     super(code, message)

@@ -1,7 +1,7 @@
 import type { RaftCore } from '../core/index.js'
 import type { ConsensusEvents } from './options.js'
 
-/** Passes the events of all groups to all listeners. */
+/** Fans out the events of all groups to every listener. */
 export class EventHub implements Required<ConsensusEvents> {
   readonly #listeners: ConsensusEvents[]
 

@@ -1,18 +1,18 @@
-/** Counters since the start, and gauges, as plain numbers. */
+/** Process-wide consensus statistics: counters since startup, and a few gauges. */
 export class ConsensusMetrics {
   proposals = 0
   refusedProposals = 0
   appliedEntries = 0
   leaderChanges = 0
-  /** Messages that told a peer nothing but a commit index. */
+  /** Messages sent only to announce the commit index. */
   commitNotices = 0
   failedGroups = 0
-  /** At the last tick. */
+  /** Number of quiescent groups as of the last tick. */
   restingGroups = 0
   droppedMessages = 0
   misdirectedMessages = 0
   receivedMessages = 0
-  /** Ticks that were skipped because the process had been blocked. */
+  /** Ticks skipped because the event loop was blocked. */
   missedTicks = 0
   stalls = 0
   longestStallMs = 0
@@ -21,9 +21,9 @@ export class ConsensusMetrics {
   snapshotsSent = 0
   snapshotsReceived = 0
   snapshotsFailed = 0
-  /** Replicas that have stopped because their history is not the leader's. */
+  /** Replicas stopped because their history diverged from the leader's. */
   forks = 0
-  /** Comparisons of a replica's applied state with the leader's, and those that failed. */
+  /** Comparisons of a replica's state digest with the leader's, and how many of them were mismatches. */
   digestComparisons = 0
   digestMismatches = 0
 }

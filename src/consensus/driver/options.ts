@@ -5,33 +5,33 @@ import type { Transport } from '../ports.js'
 import type { TransferLimits } from '../transfer/index.js'
 import { TIMING_DEFAULTS, type Ticks, type Timing, ticksOf } from './timing.js'
 
-/** Turns of the event loop as a port, so that a simulator decides when they come. */
+/** Abstracts event loop scheduling, so that a simulator can control it. */
 export interface Runtime {
-  /** Runs `task` in a later turn of the event loop, after the data in the sockets was read. */
+  /** Runs `task` in a later iteration of the event loop, after pending socket I/O. */
   defer(task: () => void): void
 }
 
 export interface Limits {
-  /** Bytes of unanswered proposals, of all groups. More proposals are refused. */
+  /** Maximum total size of pending proposals across all groups. Further proposals are rejected. */
   readonly queueBytesMax: number
-  /** A batch to the log accepts new proposals up to this size. */
+  /** Size at which a log batch stops accepting new proposals. */
   readonly batchBytesMax: number
-  /** Log bytes read at a time. */
+  /** Maximum size of a single log read. */
   readonly loadBytesMax: number
-  /** Reads of the log that run at the same time. */
+  /** Maximum number of concurrent log reads. */
   readonly loadsMax: number
-  /** Bytes of entries in memory, of all groups. Entries that are not yet stored and applied are kept in any case. */
+  /** Maximum size of the cached entries across all groups. Entries are never evicted before they are stored and applied. */
   readonly cacheBytesMax: number
-  /** Messages from peers that wait for their turn, per group; more are dropped, and Raft sends again. */
+  /** Maximum number of queued peer messages per group. Further messages are dropped, and Raft resends them. */
   readonly inboxMessagesMax: number
-  /** Messages that one group may handle before the next one has its turn. */
+  /** Maximum number of messages that a group handles before yielding to the next group. */
   readonly sliceMessagesMax: number
   readonly sliceMs: number
-  /** Reads that wait for a confirmation, per group. */
+  /** Maximum number of pending reads per group. */
   readonly readsMax: number
-  /** How many committed entries the target of a leadership transfer may still have to apply. */
+  /** Maximum number of committed entries that the target of a leadership transfer may still have to apply. */
   readonly applyLagMax: number
-  /** Of the groups that this node leads, so many never rest, for each node with followers. */
+  /** Number of groups led by this node that never quiesce, per follower node. */
   readonly awakeGroupsMin: number
 }
 
@@ -50,10 +50,10 @@ export const LIMITS_DEFAULTS: Limits = {
 }
 
 export interface ConsensusEvents {
-  /** Called before the core gets any input. */
+  /** Called before the core receives any input. */
   created?(group: number, core: RaftCore): void
   leaderChanged?(group: number, leader: string | undefined, term: number): void
-  /** This node is no member of the group any more. */
+  /** Called when this node has been removed from the group. */
   removed?(group: number): void
   failed?(group: number, error: Error): void
 }
@@ -64,28 +64,28 @@ export interface ConsensusOptions {
   readonly log: LogStorage
   readonly clock: Clock
   readonly runtime: Runtime
-  /** Numbers in [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number
   readonly logger: Logger
-  /** Must end the process, because its state can't be trusted any more. */
+  /** Called on an unrecoverable error. Must exit the process, because its state can no longer be trusted. */
   readonly onFatal: (error: unknown) => void
-  /** Absent on a node without peers. */
+  /** Omitted on a node without peers. */
   readonly transport?: Transport
   readonly timing?: Partial<Timing>
   readonly limits?: Partial<Limits>
-  /** min-active-backups */
+  /** Number of active backups that must store an entry before it is committed (`min-active-backups`). */
   readonly minActiveBackups?: number
-  /** max-replication-round */
+  /** Maximum number of catch-up rounds for a new member (`max-replication-round`). */
   readonly replicationRoundsMax?: number
-  /** force-snapshot-on-join */
+  /** Whether new members receive a state transfer even if they could catch up from the log (`force-snapshot-on-join`). */
   readonly stateOnJoin?: boolean
   readonly transfer?: Partial<TransferLimits>
-  /** For tests and the simulator. */
+  /** Overrides for the core's options, mainly for tests and the simulator. */
   readonly raft?: Partial<RaftDefaults>
   readonly events?: ConsensusEvents
 }
 
-/** The values among the options, with their defaults. */
+/** The settings in `ConsensusOptions`, with defaults applied. */
 export interface DriverSettings {
   readonly node: string
   readonly limits: Limits

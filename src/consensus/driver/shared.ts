@@ -15,7 +15,7 @@ import type { ProposalBudget } from './requests/pending-proposals.js'
 import { HeardNodes } from './scheduling/heard-nodes.js'
 import { Loop } from './scheduling/loop.js'
 
-/** What the groups of a process share. Only `Consensus` and `Group` know all of it, and hand each part what it needs. */
+/** The resources shared by all groups of a process. Only `Consensus` and `Group` see all of them; each component gets what it needs. */
 export interface Shared extends DriverSettings {
   readonly log: LogStorage
   readonly transport: Transport | undefined
@@ -29,7 +29,7 @@ export interface Shared extends DriverSettings {
   readonly watchdog: DiskWatchdog
   readonly cache: LogCache
   readonly budget: ProposalBudget
-  /** By member id; see `Consensus.locateMembers`. */
+  /** Node names by member id. See `Consensus.locateMembers`. */
   readonly locatedNodes: Map<number, string>
   readonly heardNodes: HeardNodes
   readonly outbox: Outbox
@@ -58,7 +58,7 @@ export function createShared(options: ConsensusOptions): Shared {
     now,
     sliceMs: limits.sliceMs,
     flush: () => {
-      // The leader sends its appends before its own write begins (Raft dissertation §10.2.1).
+      // Send first, so that the leader's write runs in parallel with replication (dissertation §10.2.1).
       outbox.flush()
       writer.submit()
       if (writer.fillingBytes === 0) batchRoom.opened()

@@ -1,39 +1,39 @@
 import { defaultNumber } from '../../kernel/index.js'
 
-/** Times in milliseconds. Comments name the configuration property, where there is one. */
+/** The driver's timeouts and intervals, in milliseconds. The corresponding property, if there is one, is given in parentheses. */
 export interface Timing {
-  /** min-election-timeout */
+  /** Minimum election timeout (`min-election-timeout`). */
   readonly minElectionMs: number
-  /** max-election-timeout; also how long a leader stays leader without answers from a majority */
+  /** Maximum election timeout, and the interval at which a leader checks its quorum (`max-election-timeout`). */
   readonly maxElectionMs: number
-  /** heartbeat-timeout */
+  /** Interval between heartbeats (`heartbeat-timeout`). */
   readonly heartbeatMs: number
-  /** myelin.raft.commit-notice-delay: how long a commit may wait for an append that tells peers of it; 0 does not wait. */
+  /** How long a commit may wait to be piggybacked on an append, or 0 to announce it immediately (`myelin.raft.commit-notice-delay`). */
   readonly commitNoticeMs: number
-  /** initial-election-timeout: added to the first wait after a start */
+  /** Extra delay before the first election after startup (`initial-election-timeout`). */
   readonly initialElectionMs: number
-  /** wait-for-leader-timeout: how long a proposal or a read waits for a leader */
+  /** How long a proposal or a read waits for a leader (`wait-for-leader-timeout`). */
   readonly waitForLeaderMs: number
-  /** How long a proposal waits for its result in a group of several voters. */
+  /** How long a proposal waits for its result if the commit depends on other members. */
   readonly proposalTimeoutMs: number
-  /** How long a read waits for its confirmation. */
+  /** How long a read waits for confirmation. */
   readonly readTimeoutMs: number
-  /** How long the leader waits until the target of a transfer has caught up, and then for the transfer itself. */
+  /** How long the leader waits for a transfer target to catch up, and then again for the transfer itself. */
   readonly transferTimeoutMs: number
-  /** How long a joining member may make no progress. */
+  /** How long a joining member may go without making progress. */
   readonly catchUpTimeoutMs: number
-  /** How long close may take to hand leaderships over and to see pending proposals answered. */
+  /** How long shutdown waits for leadership transfers, and then again for pending proposals. */
   readonly closeTimeoutMs: number
-  /** The process ends if a write takes longer: the disk has probably failed. */
+  /** The process exits if a write takes longer than this, because the disk has probably failed. */
   readonly diskTimeoutMs: number
-  /** How often a write that found no space is repeated. */
+  /** Interval for retrying a write while the disk is full. */
   readonly fullRetryMs: number
-  /** How long a member of higher priority must be up to date before it gets the leadership, and the pause after a transfer. */
+  /** How long a higher-priority member must keep up before it becomes leader, and the cooldown after such a transfer. */
   readonly preferAfterMs: number
   readonly preferPauseMs: number
-  /** myelin.raft.leader-balance-interval: how often a node that leads too many groups hands one over; 0: never. */
+  /** Interval for rebalancing leadership across nodes, or 0 to disable it (`myelin.raft.leader-balance-interval`). */
   readonly balanceMs: number
-  /** How often the leader tells the primaries which events all secondaries have, and which may thus be deleted. */
+  /** Interval at which the leader advances the purge floor (`Membership.purgeFloor`). */
   readonly purgeFloorMs: number
 }
 
@@ -68,6 +68,7 @@ export interface Ticks {
 const TICK_MS_MIN = 10
 const TICK_MS_MAX = 100
 
+/** Derives the tick length, between 10 and 100 ms, and converts the timeouts to ticks. */
 export function ticksOf({ minElectionMs, maxElectionMs, heartbeatMs }: Timing): Ticks {
   const tickMs = Math.max(TICK_MS_MIN, Math.min(TICK_MS_MAX, heartbeatMs, minElectionMs / 5))
   const heartbeatTicks = Math.max(1, Math.floor(heartbeatMs / tickMs))

@@ -1,20 +1,20 @@
 import { isBusy, type TransferResult } from './state-transfers.js'
 
-/** The transfers to one peer that have failed in a row. */
+/** Consecutive failed state transfers to one peer. */
 export interface FailureStreak {
   readonly count: number
-  /** Of the last failure. */
+  /** The error message of the most recent failure. */
   readonly message: string
-  /** The fewest bytes that one of these attempts has sent. */
+  /** The fewest bytes sent by any of the failed attempts. */
   readonly bytes: number
 }
 
-/** The next attempt continues where a broken one has ended, so one that has sent this much is progress. */
+/** Transfers resume where they were interrupted, so an attempt that has sent this many bytes counts as progress. */
 const PROGRESS_BYTES = 256 * 1024 * 1024
-/** Attempts that fail at the same point differ by the pieces that were in flight. */
+/** Attempts that fail at the same point can differ by this many bytes, because of the chunks in flight. */
 const IN_FLIGHT_BYTES = 64 * 1024 * 1024
 
-/** The streak after an attempt that has sent `bytes`. Having to wait for other transfers is no failure. */
+/** Returns the streak after an attempt that sent `bytes`, or undefined if the streak is over. A busy node does not count as a failure. */
 export function streakAfter(
   streak: FailureStreak | undefined,
   result: TransferResult,
@@ -29,7 +29,7 @@ export function streakAfter(
   }
 }
 
-/** Whether the running attempt, which has sent `bytes`, is past the point where the others have failed. */
+/** Returns whether the current attempt, which has sent `bytes`, is past the point at which the previous attempts failed. */
 export function isOvercome(streak: FailureStreak, bytes: number): boolean {
   return bytes > streak.bytes + IN_FLIGHT_BYTES
 }

@@ -3,7 +3,7 @@ import type { PeerStream } from '../ports.js'
 import { decodeBlob, encodeBlob } from './frames.js'
 import { asFailure, TransferFailure } from './transfer-failure.js'
 
-/** A stream to a peer with a time limit for every wait. */
+/** Reads and writes frames on a peer stream, with a timeout on every operation. */
 export class FrameStream {
   readonly #frames: AsyncIterator<Buffer>
 
@@ -26,7 +26,7 @@ export class FrameStream {
   async read(withinMs = this.stallMs): Promise<Buffer> {
     const next = await this.within(this.#guard(this.#frames.next()), withinMs, 'the peer sent nothing')
     if (next.done === true || next.value.length === 0)
-      throw new TransferFailure('broken', 'The peer ended the stream of a state before it was complete')
+      throw new TransferFailure('broken', 'The peer closed the stream before the state transfer was complete')
     return next.value
   }
 
@@ -34,11 +34,11 @@ export class FrameStream {
     return decodeBlob(first, () => this.read())
   }
 
-  /** Rejects when the promise does not settle in time. Its later result is ignored. */
+  /** Rejects with a `timeout` failure if the promise does not settle within `ms`. A later result is ignored. */
   async within<T>(promise: Promise<T>, ms: number, what: string): Promise<T> {
     const result = await withTimeout({ clock: this.clock, timeoutMs: ms }, () => promise)
     if (result !== TIMED_OUT) return result
-    throw new TransferFailure('timeout', `The transfer of a state was stopped: ${what} for ${ms} ms`)
+    throw new TransferFailure('timeout', `The state transfer timed out: ${what} for ${ms} ms`)
   }
 
   async #guard<T>(promise: Promise<T>): Promise<T> {

@@ -2,9 +2,9 @@ import { crc32 } from 'node:zlib'
 import { TransferFailure } from './transfer-failure.js'
 
 /**
- * The frames of a state transfer. The first byte is the kind. The sender sends `begin` (position, then manifest), `piece`s and
- * `end`. The receiver answers with `have`, an `ack` for each piece, and `installed`. Both may send `refused` at any point. Large
- * frames continue in `part`s.
+ * The frame types of a state transfer, stored in the first byte. The sender sends two `begin` frames (position, then manifest), the `chunk`
+ * frames and `end`. The receiver responds with `have`, an `ack` for each chunk, and `installed`. Either side may send `refused` at any
+ * time. Large payloads are split across `continuation` frames.
  */
 export const FrameKind = {
   begin: 1,
@@ -25,7 +25,7 @@ export interface PieceFrame {
 const BLOB_HEADER_BYTES = 9
 const PIECE_HEADER_BYTES = 9
 const PART_BYTES = 512 * 1024
-/** More than the manifest of a state with 100,000 segments. */
+/** Large enough for the manifest of a state with 100,000 segments. */
 const BLOB_BYTES_MAX = 64 * 1024 * 1024
 
 export function encodeNumber(kind: number, number = 0): Buffer {
@@ -39,6 +39,7 @@ export function decodeNumber(frame: Buffer): number {
   return frame.readUInt32BE(1)
 }
 
+/** Encodes a chunk as `u8 kind, u32 number, u32 CRC-32, bytes`. */
 export function encodePieceFrame({ number, bytes }: PieceFrame): Buffer {
   const header = Buffer.allocUnsafe(PIECE_HEADER_BYTES)
   header.writeUInt8(FrameKind.piece, 0)
@@ -47,14 +48,15 @@ export function encodePieceFrame({ number, bytes }: PieceFrame): Buffer {
   return Buffer.concat([header, bytes])
 }
 
+/** Decodes a chunk frame. Throws `TransferFailure` on a checksum mismatch. */
 export function decodePieceFrame(frame: Buffer): PieceFrame {
   const bytes = frame.subarray(PIECE_HEADER_BYTES)
   const number = decodeNumber(frame)
   if (crc32(bytes) === frame.readUInt32BE(5)) return { number, bytes }
-  throw new TransferFailure('broken', `Piece ${number} of a state does not match its checksum`)
+  throw new TransferFailure('broken', `Checksum mismatch in chunk ${number} of the state transfer`)
 }
 
-/** `u8 kind, u32 length, u32 checksum`, then the first bytes. The rest follows in `part` frames. */
+/** Encodes a payload as `u8 kind, u32 length, u32 CRC-32` and its first 512 KiB. The rest follows in `continuation` frames. */
 export function* encodeBlob(kind: number, bytes: Buffer): Iterable<Buffer> {
   const header = Buffer.allocUnsafe(BLOB_HEADER_BYTES)
   header.writeUInt8(kind, 0)
@@ -65,13 +67,13 @@ export function* encodeBlob(kind: number, bytes: Buffer): Iterable<Buffer> {
     yield Buffer.concat([Buffer.from([FrameKind.part]), bytes.subarray(at, at + PART_BYTES)])
 }
 
-/** Reads the bytes that `encodeBlob` has written, from the first frame and those that `next` returns. */
+/** Reassembles a payload written by `encodeBlob`. Throws `TransferFailure` if it is larger than 64 MiB or its checksum does not match. */
 export async function decodeBlob(first: Buffer, next: () => Promise<Buffer>): Promise<Buffer> {
   const length = decodeNumber(first)
   if (length > BLOB_BYTES_MAX)
     throw new TransferFailure(
       'broken',
-      `A peer announces ${length} bytes, more than the limit of ${BLOB_BYTES_MAX}`
+      `The peer announced ${length} bytes, which exceeds the limit of ${BLOB_BYTES_MAX}`
     )
   const parts = [first.subarray(BLOB_HEADER_BYTES)]
   let bytes = parts[0]!.length
@@ -83,9 +85,12 @@ export async function decodeBlob(first: Buffer, next: () => Promise<Buffer>): Pr
   }
   const blob = Buffer.concat(parts)
   if (blob.length === length && crc32(blob) === first.readUInt32BE(5)) return blob
-  throw new TransferFailure('broken', 'The description of a state from a peer does not match its checksum')
+  throw new TransferFailure(
+    'broken',
+    'Checksum mismatch in the state transfer metadata received from the peer'
+  )
 }
 
 export function unexpected(frame: Buffer): TransferFailure {
-  return new TransferFailure('broken', `A peer sent an unexpected frame of kind ${frame[0]}`)
+  return new TransferFailure('broken', `The peer sent an unexpected frame of kind ${frame[0]}`)
 }

@@ -11,7 +11,7 @@ export interface StateReceiverOptions {
   readonly onPiece: (bytes: number) => void
 }
 
-/** Receives a state from a peer. This node's own state stays unchanged until the new one is installed as a whole. */
+/** Runs the receiving side of one state transfer. This node's state is unchanged until the new one is installed atomically. */
 export class StateReceiver {
   pieces = 0
   bytes = 0
@@ -35,7 +35,7 @@ export class StateReceiver {
     } finally {
       if (!isCommitted) await sink.abort()
     }
-    // A failure is ignored: the state is installed, and later messages tell the peer.
+    // Ignore a failure here: the state is installed, and the peer will learn that from later Raft messages.
     await frames.write(encodeNumber(FrameKind.installed)).catch(() => {})
     return position
   }
@@ -50,7 +50,10 @@ export class StateReceiver {
       if (frame[0] !== FrameKind.piece) throw unexpected(frame)
       const { number, bytes } = decodePieceFrame(frame)
       if (number !== this.pieces + 1)
-        throw new TransferFailure('broken', `Piece ${number} of a state follows piece ${this.pieces}`)
+        throw new TransferFailure(
+          'broken',
+          `Chunk ${number} of the state transfer arrived out of order, after chunk ${this.pieces}`
+        )
       await this.#here(() => sink.write(bytes))
       this.pieces = number
       this.bytes += bytes.length
@@ -65,7 +68,7 @@ export class StateReceiver {
     return this.options.frames.readBlob(first)
   }
 
-  /** The position as it will be stored here: with this node's own id. */
+  /** Parses the sender's position, and replaces its member id with this node's. */
   #ownPosition(bytes: Buffer): GroupPosition {
     const position = JSON.parse(bytes.toString('utf8')) as GroupPosition
     const { membership } = position
@@ -74,7 +77,7 @@ export class StateReceiver {
       : { ...position, membership: { ...membership, self: this.options.self } }
   }
 
-  /** Runs a step on this node. If it fails, the peer gets the error message. */
+  /** Runs a local step of the transfer. If the step fails, sends the error message to the peer. */
   async #here<T>(task: () => Promise<T>): Promise<T> {
     try {
       return await task()

@@ -14,7 +14,7 @@ export interface StateSenderOptions {
   readonly onPiece: (bytes: number) => void
 }
 
-/** Offers a state to a peer and sends the pieces that it lacks, at most `windowPieces` ahead of the last confirmed one. */
+/** Runs the sending side of one state transfer. Sends the chunks that the peer is missing, with at most `windowChunks` unacknowledged. */
 export class StateSender {
   pieces = 0
   bytes = 0
@@ -22,7 +22,7 @@ export class StateSender {
   #installed = false
   #wake: () => void = () => {}
   #fail: (failure: TransferFailure) => void = () => {}
-  /** Rejects when the peer refuses or its side of the stream breaks. */
+  /** Rejects when the peer rejects the transfer or the incoming side of the stream fails. */
   readonly #failing: Promise<never>
 
   constructor(private readonly options: StateSenderOptions) {
@@ -47,7 +47,7 @@ export class StateSender {
     const position = Buffer.from(JSON.stringify(source.position), 'utf8')
     await frames.writeBlob(FrameKind.begin, position)
     await frames.writeBlob(FrameKind.begin, source.manifest)
-    // The peer may need time to check the data that it already has.
+    // The peer may need time to verify the data that it already has.
     const answer = await frames.read(installMs)
     if (answer[0] === FrameKind.have) return frames.readBlob(answer)
     throw answer[0] === FrameKind.refused ? await this.#refusal(answer) : unexpected(answer)
@@ -69,12 +69,12 @@ export class StateSender {
         onPiece(next.value.length)
       }
     } finally {
-      // Not awaited: it may hang in the same read that took too long.
+      // Not awaited, because the iterator may still be stuck in the read that timed out.
       pieces.return?.().catch(() => {})
     }
   }
 
-  /** Reads the peer's answers until it has installed the state, or until the stream breaks. */
+  /** Reads the peer's responses until it has installed the state or the stream fails. */
   async #listen(): Promise<void> {
     const { frames, installMs } = this.options
     try {
@@ -92,17 +92,20 @@ export class StateSender {
 
   #acknowledge(number: number): void {
     if (number < this.#acknowledged || number > this.pieces)
-      throw new TransferFailure('broken', `A peer confirms piece ${number} of ${this.pieces}`)
+      throw new TransferFailure(
+        'broken',
+        `The peer acknowledged chunk ${number} out of sequence (${this.pieces} sent)`
+      )
     this.#acknowledged = number
   }
 
-  /** Waits until an answer of the peer makes the condition true. Each answer restarts the time limit. */
+  /** Waits until a response from the peer satisfies the condition. Each response resets the timeout. */
   async #until(condition: () => boolean, ms = this.options.stallMs): Promise<void> {
     while (!condition()) {
       const woken = new Promise<void>(resolve => {
         this.#wake = resolve
       })
-      await this.#orFailing(this.options.frames.within(woken, ms, 'the peer confirmed nothing'))
+      await this.#orFailing(this.options.frames.within(woken, ms, 'the peer acknowledged nothing'))
     }
   }
 

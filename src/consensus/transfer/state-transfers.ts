@@ -12,19 +12,19 @@ import { encodeTransferHeader, type TransferHeader } from './transfer-header.js'
 import { TransferPlaces } from './transfer-places.js'
 
 export interface TransferLimits {
-  /** Large states that are sent, and received, at the same time. */
+  /** Maximum number of concurrent outgoing and incoming transfers of large states. */
   readonly outMax: number
   readonly inMax: number
-  /** The same for small states. Each one that is sent holds a connection, and an iteration of the state store for each kind of key. */
+  /** The same limits for small states. Each outgoing transfer holds a connection, and one state store iterator per kind of key. */
   readonly smallOutMax: number
   readonly smallInMax: number
-  /** axoniq.axonserver.replication.snapshot-flow-buffer */
+  /** Maximum number of unacknowledged chunks (`axoniq.axonserver.replication.snapshot-flow-buffer`). */
   readonly windowPieces: number
-  /** Of all streams together; 0: no limit. */
+  /** Combined rate limit for all outgoing transfers, or 0 for no limit. */
   readonly bytesPerSecondMax: number
-  /** A transfer is stopped when the peer neither accepts nor sends anything for this time. */
+  /** A transfer is aborted if the peer neither accepts nor sends data for this long. */
   readonly stallMs: number
-  /** Time for checking the data that is already there, and for installing. */
+  /** Time that the receiver is given to verify its existing data, and to install the state. */
   readonly installMs: number
 }
 
@@ -56,11 +56,11 @@ export type TransferResult =
 
 export interface SendRequest {
   readonly header: TransferHeader
-  /** Released in every case. */
+  /** Always released, whether or not the transfer succeeds. */
   readonly source: StateSource
   readonly isSmall?: boolean
   open(header: Buffer): PeerStream
-  /** Called for each piece that was sent. */
+  /** Called after each chunk is sent. */
   onPiece?(bytes: number): void
 }
 
@@ -68,9 +68,9 @@ export interface ReceiveRequest {
   readonly header: TransferHeader
   readonly stream: PeerStream
   isSmall?(manifest: Buffer): boolean
-  /** Throws an error to refuse the state; the peer gets its message. */
+  /** Opens the sink for an offered state. Throw to reject the state; the error message is sent to the peer. */
   accept(position: GroupPosition): Promise<StateSink>
-  /** Calls `commit` when nothing of the group is being applied, and tells the core; throws to refuse. */
+  /** Pauses applying, calls `commit` and notifies the core. Throw to reject the state. */
   install(commit: () => Promise<void>, position: GroupPosition): Promise<void>
 }
 
@@ -79,7 +79,7 @@ interface Running {
   readonly done: Promise<unknown>
 }
 
-/** All state transfers of a node, for all its groups. Bounds the number of streams and the total rate of outgoing ones. */
+/** Runs the state transfers of all groups on a node. Limits the number of concurrent streams and the total outgoing rate. */
 export class StateTransfers {
   readonly stats: TransferStats = {
     sending: 0,
@@ -95,7 +95,7 @@ export class StateTransfers {
   readonly #rate: RateLimit
   readonly #sources = new Set<{ readonly group: number; readonly index: Index }>()
   readonly #running = new Set<Running>()
-  /** A failed transfer is repeated after a second, again and again while its cause lasts: only the first failure is logged. */
+  /** A failed transfer is retried every second for as long as the cause persists, so only the first failure is logged. */
   readonly #failures: RefusalLog
   readonly #withoutOffer: RefusalLog
   readonly #places: Readonly<Record<'small' | 'large', TransferPlaces>>
@@ -115,23 +115,25 @@ export class StateTransfers {
     const { smallOutMax, outMax } = this.#limits
     this.#places = { small: new TransferPlaces(smallOutMax), large: new TransferPlaces(outMax) }
     const { log, clock } = options
-    this.#failures = new RefusalLog(log, clock, 'the state of a group was not transferred')
-    this.#withoutOffer = new RefusalLog(log, clock, 'no state can be offered to a peer')
+    this.#failures = new RefusalLog(log, clock, 'state transfer failed')
+    this.#withoutOffer = new RefusalLog(log, clock, 'failed to prepare a state transfer')
   }
 
-  /** Groups that wait until they may send their state. */
+  /** Number of groups waiting to start an outgoing transfer. */
   get waiting(): number {
     return this.#places.small.waiting + this.#places.large.waiting
   }
 
-  /** A group takes one of these before it opens its state. Small states have their own, so that they never wait for a large one. */
+  /**
+   * Returns the slots that a group must acquire before opening its state. Small states have their own, so they never wait for large ones.
+   */
   places(isSmall: boolean): TransferPlaces {
     return this.#places[isSmall ? 'small' : 'large']
   }
 
   /**
-   * Offers the state to the peer and sends the pieces that it lacks. Resolves when the peer has installed it, or when the
-   * transfer has failed.
+   * Offers the state to the peer and sends the chunks that it is missing. Resolves when the peer has installed the state or the transfer
+   * has failed. Never rejects.
    */
   async send(request: SendRequest): Promise<TransferResult> {
     const { header, source } = request
@@ -153,7 +155,7 @@ export class StateTransfers {
     }
   }
 
-  /** Receives the state that a peer offers on this stream. If it fails before the commit, this node's state is unchanged. */
+  /** Receives the state that a peer offers on a stream. If the transfer fails before the commit, this node's state is unchanged. */
   async receive(request: ReceiveRequest): Promise<TransferResult> {
     const { header, stream } = request
     this.stats.receiving++
@@ -167,11 +169,12 @@ export class StateTransfers {
     }
   }
 
+  /** Logs that no state could be opened for a peer, suppressing repeats. */
   notOffered(group: number, peer: number, error: unknown): void {
     this.#withoutOffer.refused(`${group} ${peer}`, { group, peer, reason: reasonOf(error) })
   }
 
-  /** The lowest index of a state of this group that is being sent. The receiving peers need the log above it. */
+  /** Returns the lowest index among the group's outgoing transfers, if any. The receivers still need the log above that index. */
   pinnedIndex(group: number): Index | undefined {
     let lowest: Index | undefined
     for (const source of this.#sources)
@@ -179,10 +182,10 @@ export class StateTransfers {
     return lowest
   }
 
-  /** Ends all streams; waits for an install that is under way. */
+  /** Aborts all transfers, and waits for any installation in progress. */
   async close(): Promise<void> {
     this.#closed = true
-    const closing = new TransferFailure('broken', 'This node is being stopped')
+    const closing = new TransferFailure('broken', 'This node is shutting down')
     const running = [...this.#running]
     for (const { stream } of running) stream.abort(closing)
     await Promise.allSettled(running.map(({ done }) => done))
@@ -236,7 +239,7 @@ export class StateTransfers {
     return request.accept(position)
   }
 
-  /** Ends or aborts the stream in every case. */
+  /** Runs a transfer on the stream, and always ends or aborts the stream afterwards. */
   async #run(
     stream: PeerStream,
     task: (frames: FrameStream) => Promise<TransferResult>
@@ -250,7 +253,7 @@ export class StateTransfers {
       return result
     } catch (error) {
       const failure = asFailure(error, 'failed')
-      // The message of a refusal must reach the peer, and an aborted stream may drop it.
+      // End the stream cleanly after a rejection, because aborting it could discard the error message on its way to the peer.
       if (failure.reason === 'broken' || failure.reason === 'timeout') stream.abort(failure)
       else stream.end()
       throw failure
@@ -263,10 +266,7 @@ export class StateTransfers {
     this.stats.completed++
     if (result.ok) {
       const { pieces, bytes, position } = result
-      this.options.log.info(
-        { ...header, index: position.index, pieces, bytes },
-        'the state of a group was transferred'
-      )
+      this.options.log.info({ ...header, index: position.index, pieces, bytes }, 'state transfer completed')
     }
     return result
   }
@@ -278,9 +278,10 @@ export class StateTransfers {
   }
 }
 
+/** Part of the peer protocol: `isBusy` matches this text in rejections from other nodes, so it must not change. */
 const BUSY = 'groups at most at a time, or is being stopped'
 
-/** Whether one of the two nodes had too many transfers. A peer's refusal has only its message to tell. */
+/** Returns whether either node had too many transfers. This matches the message, because a peer's rejection carries nothing else. */
 export function isBusy({ message }: { readonly message: string }): boolean {
   return message.endsWith(BUSY)
 }

@@ -2,12 +2,12 @@ import { reasonOf } from '../../kernel/index.js'
 
 export type FailureReason = 'busy' | 'refused' | 'broken' | 'timeout' | 'failed'
 
-/** Why a transfer failed. `StateTransfers` turns it into a result. */
+/** A failed state transfer. `StateTransfers` converts it into a `TransferResult`. */
 export class TransferFailure extends Error {
   override readonly name = 'TransferFailure'
 
   constructor(
-    /** `busy`: too many transfers. `refused`: by the other side. `broken`: stream or data. `failed`: an error on this side. */
+    /** `busy`: too many transfers. `refused`: rejected by the peer. `broken`: stream error or corrupt data. `failed`: local error. */
     readonly reason: FailureReason,
     message: string,
     options?: ErrorOptions
@@ -16,6 +16,7 @@ export class TransferFailure extends Error {
   }
 }
 
+/** Wraps an error in a `TransferFailure` with the given reason, unless it already is one. */
 export function asFailure(error: unknown, reason: FailureReason): TransferFailure {
   if (error instanceof TransferFailure) return error
   return new TransferFailure(reason, reasonOf(error), { cause: error })

@@ -1,6 +1,6 @@
 import type { MemberId, Term } from '../core/index.js'
 
-/** The header that opens a state transfer. It identifies the snapshot message (MsgSnap) that the transfer stands for (Raft §7). */
+/** The header that opens a state transfer. It holds the envelope of the corresponding snapshot message (MsgSnap, Raft §7). */
 export interface TransferHeader {
   readonly group: number
   readonly from: MemberId
@@ -21,7 +21,7 @@ export function encodeTransferHeader({ group, from, to, term }: TransferHeader):
   return bytes
 }
 
-/** Undefined: the stream is not a state transfer. */
+/** Decodes a stream's header. Returns undefined if the stream is not a state transfer. */
 export function decodeTransferHeader(bytes: Buffer): TransferHeader | undefined {
   if (bytes.length !== HEADER_BYTES || bytes.readUInt32BE(0) !== MAGIC) return undefined
   return {

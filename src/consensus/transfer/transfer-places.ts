@@ -1,6 +1,6 @@
-/** Bounds the states that a node holds open for its peers. Groups that find no place are called in the order in which they asked. */
+/** Limits the number of states that a node holds open for its peers. Waiting groups are served in FIFO order. */
 export class TransferPlaces {
-  /** At most one for each group. */
+  /** At most one callback per group. */
   readonly #waiting = new Set<() => void>()
 
   constructor(private free: number) {}
@@ -9,7 +9,7 @@ export class TransferPlaces {
     return this.#waiting.size
   }
 
-  /** False: all places are taken. `retry` is called when one is free, and must take it at once if it still needs it. */
+  /** Acquires a slot, or returns false if none is free. `retry` is then called when one is released, and must acquire it synchronously. */
   take(retry: () => void): boolean {
     if (this.free === 0) {
       this.#waiting.add(retry)

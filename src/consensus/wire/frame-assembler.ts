@@ -6,14 +6,14 @@ import { readRecord } from './message-record.js'
 import { FRAME_MESSAGES_MAX, Section } from './pack-frames.js'
 
 export interface FrameAssemblerOptions {
-  /** Limit for one message that arrives in chunks. */
+  /** Maximum size of a chunked message, in bytes. */
   readonly messageBytesMax: number
 }
 
-/** If the buffer of a frame is this many times larger than the payloads in it, they are copied, so that it can be released. */
+/** Payloads are copied if the frame's buffer is more than this many times their size, so that the buffer can be garbage collected. */
 const PINNED_FACTOR = 4
 
-/** Turns the frames of one stream into messages again; keeps the beginning of a message that comes in chunks. */
+/** Decodes the frames of one stream into messages, and reassembles messages that arrive in chunks. */
 export class FrameAssembler {
   #partial: Buffer | undefined
   #received = 0
@@ -21,17 +21,17 @@ export class FrameAssembler {
 
   constructor(private readonly options: FrameAssemblerOptions) {}
 
-  /** Bytes of an unfinished message. */
+  /** Bytes received so far of an incomplete chunked message. */
   get partialBytes(): number {
     return this.#received
   }
 
-  /** Messages of a later version, which were skipped. */
+  /** Number of messages skipped because their type is from a newer version. */
   get unknownMessages(): number {
     return this.#unknown
   }
 
-  /** Reads the body of a frame with messages. Payloads are views of the frame, or copies where a view would keep much unused memory. */
+  /** Decodes the body of a message frame. Payloads are views into the frame, unless a view would retain too much unused memory. */
   messages(body: ByteReader, frame: Buffer): GroupMessage[] {
     const messages: GroupMessage[] = []
     while (body.remaining > 0) {
@@ -48,23 +48,23 @@ export class FrameAssembler {
         case Section.records:
           this.#records(part, messages)
           break
-        default: // A section of a later version.
+        default: // Skip sections added by newer versions.
       }
     }
     unpin(messages, frame)
     return messages
   }
 
-  /** Reads the body of a chunk. Returns the message when it is complete. */
+  /** Decodes the body of a chunk frame. Returns the message once it is complete. */
   chunk(body: ByteReader): GroupMessage | undefined {
-    const total = body.integer(1, this.options.messageBytesMax, 'length of a message in chunks')
+    const total = body.integer(1, this.options.messageBytesMax, 'chunked message length')
     const offset = body.varint()
     const bytes = body.bytes(body.varint())
     if (offset !== this.#received || (offset > 0 && total !== this.#partial?.length))
-      body.fail(`a chunk at ${offset} of ${total} does not follow the ${this.#received} bytes received`)
+      body.fail(`chunk at offset ${offset} of ${total} does not follow the ${this.#received} bytes received`)
     if (bytes.length === 0 || offset + bytes.length > total)
-      body.fail(`a chunk of ${bytes.length} bytes at ${offset} of ${total}`)
-    // Not zeroed and not from a pool: memory that is not written to yet costs nothing, so a false length does little harm.
+      body.fail(`invalid chunk of ${bytes.length} bytes at offset ${offset} of ${total}`)
+    // The buffer is neither zeroed nor pooled. Untouched pages use no memory, so a bogus length does little harm.
     this.#partial ??= Buffer.allocUnsafeSlow(total)
     bytes.copy(this.#partial, offset)
     this.#received += bytes.length

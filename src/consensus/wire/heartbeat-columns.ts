@@ -3,8 +3,8 @@ import { Message, MessageType } from '../core/message.js'
 import type { GroupMessage } from '../ports.js'
 
 /**
- * Heartbeats of all groups, or their answers, as columns: a column in which all values are equal is written as one value.
- * 500 groups take about 3 KiB.
+ * The heartbeats of all groups, or their responses, are encoded column by column. A column whose values are all equal is written as a
+ * single value, so 500 groups take about 3 KiB.
  */
 const COLUMNS = [
   'to',
@@ -21,7 +21,7 @@ type Column = (typeof COLUMNS)[number]
 
 const ColumnKind = { zero: 0, constant: 1, values: 2 } as const
 
-/** False for a heartbeat with other fields, which is written as an ordinary record. */
+/** Returns whether a message is a heartbeat or heartbeat response that uses only the column fields. Others are written as records. */
 export function fitsColumns(message: Message): boolean {
   return (
     (message.type === MessageType.heartbeat || message.type === MessageType.heartbeatResponse) &&
@@ -35,7 +35,7 @@ export function fitsColumns(message: Message): boolean {
   )
 }
 
-/** All rows are of one type. They are sorted by group, so that the groups are written as small differences. */
+/** Writes messages of a single type as columns. Rows are sorted by group, so that group ids can be delta encoded. */
 export function writeColumns(writer: ByteWriter, rows: readonly GroupMessage[]): void {
   const sorted = rows.toSorted((a, b) => a.group - b.group)
   writer.varint(sorted.length)
@@ -44,27 +44,28 @@ export function writeColumns(writer: ByteWriter, rows: readonly GroupMessage[]):
     writer.varint(row.group - group)
     group = row.group
   }
-  // Only resting groups need the last column.
+  // Only quiescent groups use the last column.
   const columns = sorted.some(({ message }) => message.logTerm !== 0) ? COLUMNS : COLUMNS.slice(0, -1)
   writer.varint(columns.length)
   for (const column of columns) writeColumn(writer, column, sorted)
 }
 
+/** Reads the output of `writeColumns`. Throws if it is malformed or has more than `rowsMax` rows. */
 export function readColumns(reader: ByteReader, type: MessageType, rowsMax: number): GroupMessage[] {
   const count = reader.integer(0, Math.min(reader.remaining, rowsMax), 'number of groups')
   const rows: GroupMessage[] = []
   let group = 0
   for (let i = 0; i < count; i++) {
     group += reader.varint()
-    if (group > U32_MAX) reader.fail(`${group} is no group`)
+    if (group > U32_MAX) reader.fail(`invalid group id ${group}`)
     rows.push({ group, message: new Message(type) })
   }
-  // A later version adds its columns after the known ones; they are skipped.
+  // Newer versions add their columns after the known ones, where they are ignored.
   const columns = Math.min(reader.varint(), COLUMNS.length)
   for (let i = 0; i < columns; i++) readColumn(reader, COLUMNS[i] as Column, rows)
   for (const { message } of rows) {
-    if (!isMemberId(message.to) || !isMemberId(message.from)) reader.fail('a heartbeat names no member')
-    if (message.vote > U32_MAX) reader.fail(`${message.vote} is no disk`)
+    if (!isMemberId(message.to) || !isMemberId(message.from)) reader.fail('invalid member id in heartbeat')
+    if (message.vote > U32_MAX) reader.fail(`invalid disk identity ${message.vote}`)
   }
   return rows
 }
@@ -94,7 +95,7 @@ function readColumn(reader: ByteReader, column: Column, rows: readonly GroupMess
       for (const { message } of rows) setColumn(message, column, reader.varint())
       return
     default:
-      reader.fail(`${kind} is no kind of column`)
+      reader.fail(`unknown column kind ${kind}`)
   }
 }
 

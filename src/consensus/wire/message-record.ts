@@ -4,8 +4,8 @@ import type { ConfState, Entry, MemberId, SnapshotMeta } from '../core/types.js'
 import type { GroupMessage } from '../ports.js'
 
 /**
- * One message: type, group, to, from, a mask of the fields that are not zero, and their values in the order of the bits. A later
- * version adds bits above the known ones. Their values follow the known values and are skipped.
+ * A message is encoded as type, group, to, from, a bit mask of the non-zero fields, and their values in bit order. Newer versions add
+ * higher bits, whose values follow the known ones and are ignored.
  */
 const Field = {
   term: 1 << 0,
@@ -39,11 +39,11 @@ const NUMBERS = [
 
 const MASK_MAX = 2 ** 31 - 1
 const ENTRY_BYTES_MIN = 3
-/** Limits the memory that a short message can make the receiver allocate. */
+/** Limits how much memory a short message can make the receiver allocate. */
 const ENTRIES_MAX = 1 << 18
 const KNOWN_TYPES: ReadonlySet<number> = new Set(Object.values(MessageType))
 
-/** Upper bound of a message's size, for buffers and for the limits of queues. */
+/** Returns an upper bound on a message's encoded size, in bytes, for sizing buffers and enforcing queue limits. */
 export function recordBytesMax({ message }: GroupMessage): number {
   let bytes = 160
   for (const { data } of message.entries) bytes += data.length + 24
@@ -51,8 +51,9 @@ export function recordBytesMax({ message }: GroupMessage): number {
   return bytes
 }
 
+/** Encodes one message. Throws `RangeError` for a local message type. */
 export function writeRecord(writer: ByteWriter, { group, message }: GroupMessage): void {
-  if (isLocal(message.type)) throw new RangeError(`messages of type ${message.type} do not leave a node`)
+  if (isLocal(message.type)) throw new RangeError(`cannot send local message type ${message.type}`)
   writer.u8(message.type)
   writer.varint(group)
   writer.varint(message.to)
@@ -63,20 +64,20 @@ export function writeRecord(writer: ByteWriter, { group, message }: GroupMessage
   if (message.snapshot !== undefined) writeSnapshot(writer, message.snapshot)
 }
 
-/** Undefined: a message of a later version, which this one does not know. */
+/** Decodes one message. Returns undefined if its type is from a newer version, and throws if it is malformed. */
 export function readRecord(reader: ByteReader): GroupMessage | undefined {
   const type = reader.u8()
   if (!KNOWN_TYPES.has(type)) return undefined
-  if (isLocal(type as MessageType)) reader.fail(`messages of type ${type} do not come from another node`)
+  if (isLocal(type as MessageType)) reader.fail(`received local message type ${type} from a peer`)
   const group = reader.integer(0, U32_MAX, 'group')
   const to = reader.integer(1, U32_MAX, 'member id')
   const from = reader.integer(1, U32_MAX, 'member id')
   const message = new Message(type as MessageType, to, from)
-  const mask = reader.integer(0, MASK_MAX, 'mask of fields')
+  const mask = reader.integer(0, MASK_MAX, 'field mask')
   for (let i = 0; i < NUMBERS.length; i++) {
     if ((mask & (1 << i)) !== 0) message[NUMBERS[i] as (typeof NUMBERS)[number]] = reader.varint()
   }
-  if (message.vote > U32_MAX) reader.fail(`${message.vote} is no member id and no disk`)
+  if (message.vote > U32_MAX) reader.fail(`invalid member id or disk identity ${message.vote}`)
   message.reject = (mask & Field.reject) !== 0
   message.force = (mask & Field.force) !== 0
   if ((mask & Field.entries) !== 0) message.entries = readEntries(reader)
@@ -96,18 +97,18 @@ function maskOf(message: Message): number {
   return mask
 }
 
-/** Indexes follow each other and terms never fall, so an entry needs only the difference to the one before. */
+/** Indexes are consecutive and terms never decrease, so each entry only needs its term delta. */
 function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
   const first = entries[0] as Entry
   if (entries.length > ENTRIES_MAX)
-    throw new RangeError(`${entries.length} entries are too many for a message`)
+    throw new RangeError(`too many entries for one message: ${entries.length}`)
   writer.varint(entries.length)
   writer.varint(first.index)
   writer.varint(first.term)
   let term = first.term
   let index = first.index
   for (const entry of entries) {
-    if (entry.index !== index++) throw new RangeError(`entry ${entry.index} is in the place of ${index - 1}`)
+    if (entry.index !== index++) throw new RangeError(`expected entry ${index - 1}, got ${entry.index}`)
     writer.varint(entry.term - term)
     writer.u8(entry.kind)
     writer.varint(entry.data.length)
@@ -119,12 +120,12 @@ function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
 function readEntries(reader: ByteReader): Entry[] {
   const countMax = Math.min(ENTRIES_MAX, Math.floor(reader.remaining / ENTRY_BYTES_MIN))
   const count = reader.integer(1, countMax, 'number of entries')
-  const first = reader.integer(0, Number.MAX_SAFE_INTEGER - count, 'index of an entry')
+  const first = reader.integer(0, Number.MAX_SAFE_INTEGER - count, 'entry index')
   let term = reader.varint()
   const entries: Entry[] = []
   for (let i = 0; i < count; i++) {
     term += reader.varint()
-    if (!Number.isSafeInteger(term)) reader.fail('a term is beyond the safe integers')
+    if (!Number.isSafeInteger(term)) reader.fail('term exceeds the safe integer range')
     const kind = reader.u8()
     entries.push({ index: first + i, term, kind, data: reader.bytes(reader.varint()) })
   }

@@ -4,20 +4,20 @@ import type { GroupMessage } from '../ports.js'
 import { fitsColumns, writeColumns } from './heartbeat-columns.js'
 import { recordBytesMax, writeRecord } from './message-record.js'
 
-/** The sections of a frame with messages. Unknown sections are skipped. */
+/** The section tags of a message frame. Receivers skip unknown sections. */
 export const Section = { heartbeats: 1, heartbeatResponses: 2, records: 3 } as const
 
-/** Messages in all sections of a frame. Limits the memory that a short frame can make the receiver allocate. */
+/** Maximum number of messages per frame. Limits how much memory a short frame can make the receiver allocate. */
 export const FRAME_MESSAGES_MAX = 1 << 16
 const SECTION_HEAD_BYTES = 5
-/** Bytes of a frame that are reserved for headers. */
+/** Bytes reserved for headers in each frame. */
 const CHUNK_HEAD_BYTES = 64
 const RECORD_HEAD_BYTES = 4096
 const COLUMN_ROW_BYTES = 48
 
 /**
- * Messages as frames of at most `FRAME_BYTES_MAX`: as many as fit into each, heartbeats as columns, and a message that is
- * larger than a frame in chunks, one frame each. Frames are made as the consumer takes them, in the order of the messages.
+ * Packs messages into frames of at most `FRAME_BYTES_MAX`, as many per frame as fit. Heartbeats are encoded as columns, and a message
+ * larger than a frame is split into chunks, one per frame. Frames are generated lazily, in message order.
  */
 export function* packFrames(messages: readonly GroupMessage[]): Generator<Buffer> {
   let from = 0
@@ -34,7 +34,7 @@ export function* packFrames(messages: readonly GroupMessage[]): Generator<Buffer
   }
 }
 
-/** Index behind the last message that goes into the frame that begins at `from`. */
+/** Returns the exclusive end index of the messages that fit in the frame starting at `from`. */
 function endOfFrame(messages: readonly GroupMessage[], from: number): number {
   let bytes = CHUNK_HEAD_BYTES
   let to = from
@@ -76,7 +76,7 @@ function writeRecords(writer: ByteWriter, messages: readonly GroupMessage[]): vo
   }
 }
 
-/** Tag, length in four bytes, content. */
+/** Writes a section as `u8 tag, u32 length, content`. */
 function section(writer: ByteWriter, tag: number, write: () => void): void {
   writer.u8(tag)
   const at = writer.skip(SECTION_HEAD_BYTES - 1)
@@ -84,7 +84,7 @@ function section(writer: ByteWriter, tag: number, write: () => void): void {
   writer.setU32(at, writer.length - at - (SECTION_HEAD_BYTES - 1))
 }
 
-/** Large payloads are copied a chunk at a time, as the chunks are taken. */
+/** Splits a message into chunk frames. Large payloads are copied lazily, one chunk at a time. */
 function* chunksOf(message: GroupMessage): Generator<Buffer> {
   const writer = new ByteWriter(RECORD_HEAD_BYTES, { gathers: true })
   writeRecord(writer, message)

@@ -35,7 +35,7 @@ async function wipe(cluster: TestCluster, node: TestNode): Promise<void> {
   await cluster.restart(node)
 }
 
-const REFUSED = /journal was lost or exchanged/
+const REFUSED = /journal was lost or replaced/
 
 t.test('members agree on the disks that contain their votes and confirmed entries', async t => {
   const cluster = await withNamedLogs()

@@ -35,7 +35,7 @@ async function expectFork(t: Test, world: RollbackCluster, witness: TestNode, ke
   await world.cluster.advance(2500)
   t.match(witness.status, {
     role: 'fatal',
-    failure: /history has forked.*delete nothing/,
+    failure: /history has forked.*do not delete anything/,
     fork: { kind: 'diverged', head: { index: witness.status.last }, peer: world.cluster.leader!.name }
   })
   t.strictSame(witness.machine.applied, ['common', ...kept], 'the witness keeps its own history')

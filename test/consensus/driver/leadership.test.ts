@@ -23,9 +23,9 @@ t.test('an impossible transfer of leadership is refused with the reason', async 
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY', 'PASSIVE_BACKUP'] })
   await cluster.advance(400)
   const refused = (node: string) => outcome(cluster.a.consensus.transferLeadership(GROUP, node))
-  t.match(await refused('z'), { code: 'AXONIQ-2307', message: /z is no member/ })
-  t.match(await refused('c'), { code: 'AXONIQ-2307', message: /PASSIVE_BACKUP.*cannot lead/ })
-  t.match(await refused('a'), { code: 'AXONIQ-2307', message: /leads .* already/ })
+  t.match(await refused('z'), { code: 'AXONIQ-2307', message: /z is not a member/ })
+  t.match(await refused('c'), { code: 'AXONIQ-2307', message: /PASSIVE_BACKUP.*cannot become leader/ })
+  t.match(await refused('a'), { code: 'AXONIQ-2307', message: /is already the leader/ })
   t.ok((await outcome(cluster.b.consensus.transferLeadership(GROUP, 'a'))) instanceof NotLeaderError)
   const alone = await TestCluster.start({ roles: ['PRIMARY'] })
   t.match(await outcome(alone.a.consensus.transferLeadership(GROUP)), {
@@ -44,7 +44,7 @@ t.test('a member that is far behind with applying does not get the leadership', 
   await cluster.advance(700)
   const moved = outcome(cluster.a.consensus.transferLeadership(GROUP, 'b'))
   await cluster.advance(2100)
-  t.match(await moved, { code: 'AXONIQ-10001', message: /too far behind/ })
+  t.match(await moved, { code: 'AXONIQ-10001', message: /too many unapplied entries/ })
   t.equal(cluster.a.status.role, 'leader')
   cluster.b.machine.slow = undefined
   release()
@@ -124,7 +124,7 @@ t.test('if a member does not take over the leadership, close tries the next one'
   t.equal(await proposal, 'result of late', 'accepted between the two attempts')
   t.match(await outcome(cluster.propose(cluster.a, 'too late')), {
     code: 'AXONIQ-1100',
-    message: /being stopped/
+    message: /shutting down/
   })
   t.match(await outcome(cluster.a.consensus.readBarrier(GROUP)), { code: 'AXONIQ-1100' }, 'reads, too')
 })
@@ -184,7 +184,7 @@ t.test('a read that is not confirmed in time fails, and may be repeated', async 
   const read = outcome(cluster.a.consensus.readBarrier(GROUP))
   await cluster.settle()
   const more = [1, 2].map(() => outcome(cluster.a.consensus.readBarrier(GROUP)))
-  t.match(await outcome(cluster.a.consensus.readBarrier(GROUP)), { message: /3 reads wait already/ })
+  t.match(await outcome(cluster.a.consensus.readBarrier(GROUP)), { message: /3 reads are already pending/ })
   await cluster.until(() => cluster.a.status.role !== 'leader')
   for (const error of [await read, ...(await Promise.all(more))]) t.ok(error instanceof RetryReadError)
 })
@@ -251,7 +251,7 @@ t.test('a lost answer to a read does not block later reads forever', async t => 
   cluster.network.filter = (_from, _to, { message }) => message.type !== MessageType.readIndexResponse
   const lost = outcome(cluster.b.consensus.readBarrier(GROUP))
   await cluster.advance(5100)
-  t.match(await lost, { code: 'AXONIQ-1100', message: /did not answer in time/ })
+  t.match(await lost, { code: 'AXONIQ-1100', message: /did not respond in time/ })
   cluster.network.filter = () => true
   const next = cluster.b.consensus.readBarrier(GROUP)
   await cluster.settle()

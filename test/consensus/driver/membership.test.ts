@@ -31,7 +31,7 @@ t.test(
     const add = (id: number, node: string) =>
       ({ kind: 'add', member: { id, node, role: 'PASSIVE_BACKUP', priority } }) as const
     t.match(await change(GROUP, [add(2, 'z')]), { code: 'AXONIQ-2306', message: /each join needs a new id/ })
-    t.match(await change(GROUP, [add(9, 'b')]), { code: 'AXONIQ-2306', message: /b is a member already/ })
+    t.match(await change(GROUP, [add(9, 'b')]), { code: 'AXONIQ-2306', message: /b is already a member/ })
     t.match(await change(GROUP, [{ kind: 'remove', id: 9 }]), { code: 'AXONIQ-2307' })
     t.match(await change(GROUP, []), { code: 'AXONIQ-2311' })
     t.match(await change(GROUP, [{ kind: 'priority', id: 2, priority: 256 }]), { code: 'AXONIQ-2311' })
@@ -112,7 +112,7 @@ t.test('of two primaries the living one cannot remove the dead one, and says why
   const remove = () => outcome(cluster.a.consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 2 }]))
   const tried = remove()
   await cluster.advance(31_000)
-  t.match(await tried, { code: 'AXONIQ-10003', message: /outcome unknown: the change of members/ })
+  t.match(await tried, { code: 'AXONIQ-10003', message: /outcome unknown: the membership change/ })
   t.match(await remove(), { code: 'AXONIQ-2100', message: /has no leader/ })
   t.match(cluster.a.status.membership.conf, { voters: [1, 2] })
 })
@@ -149,7 +149,7 @@ t.test('adding a member that never answers fails, and the member does not count'
     ])
   )
   await cluster.advance(3500)
-  t.match(await changed, { code: 'AXONIQ-10003', message: /nowhere makes no progress/ })
+  t.match(await changed, { code: 'AXONIQ-10003', message: /nowhere is making no progress/ })
   t.equal(await cluster.propose(cluster.a, 'x'), 'result of x')
 })
 
@@ -178,7 +178,7 @@ t.test('an append that waits for a silent active backup is told which, and what 
   await cluster.advance(12_000)
   t.match(await waiting, {
     code: 'AXONIQ-10003',
-    message: /without the active backup c, .* change its role to PASSIVE_BACKUP/
+    message: /commits require the active backup c, .* change its role to PASSIVE_BACKUP/
   })
 })
 

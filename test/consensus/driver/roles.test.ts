@@ -142,5 +142,5 @@ t.test('a sole primary stops although a proposal waits for its lost active backu
     isStopped = true
   })
   await cluster.until(() => isStopped, 8000)
-  t.match(await proposed, { message: /this node stopped before it was committed/ })
+  t.match(await proposed, { message: /this node shut down before it was committed/ })
 })

@@ -232,7 +232,7 @@ t.test('a restart applies the entries above the checkpoint again, and continues 
   const third = consensusOver(log.reopened())
   await third.open(new Map())
   await t.rejects(third.start(1, failing, START), /stopped at log index 5/)
-  t.match(await outcome(propose(third, 1, 'x')), /does not run on this node/)
+  t.match(await outcome(propose(third, 1, 'x')), /is not running on this node/)
 })
 
 t.test('entries that do not fit into memory are read again piece by piece', async t => {
@@ -310,7 +310,7 @@ t.test(
     log.release()
     await first
     await consensus.readBarrier(1)
-    await t.rejects(consensus.readBarrier(9), /does not run on this node/)
+    await t.rejects(consensus.readBarrier(9), /is not running on this node/)
   }
 )
 

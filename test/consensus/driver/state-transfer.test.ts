@@ -140,7 +140,7 @@ t.test('a read times out as usual while a state is being installed', async t => 
   await cluster.advance(5500)
   t.equal(cluster.c.status.pendingReads, 0)
   go()
-  t.match(await read, { code: 'AXONIQ-1100', message: /was not confirmed, try again/ })
+  t.match(await read, { code: 'AXONIQ-1100', message: /could not be confirmed, try again/ })
   await cluster.until(() => cluster.c.machine.applied.length === 50)
 })
 

@@ -36,12 +36,15 @@ t.test('a version that does not know the current rules stops its group, with the
   cluster.crash(cluster.c)
   await t.rejects(
     cluster.restartAt(cluster.c, { position, state: [] }),
-    /uses rules 2.*knows 1: update this node/
+    /requires feature version 2.*supports up to 1: upgrade this node/
   )
   cluster.crash(cluster.c)
   await cluster.restart(cluster.c)
   await cluster.advance(1000)
-  t.match(cluster.c.status, { role: 'fatal', failure: /uses rules 2.*knows 1: update this node/ })
+  t.match(cluster.c.status, {
+    role: 'fatal',
+    failure: /requires feature version 2.*supports up to 1: upgrade this node/
+  })
   t.equal(await cluster.propose(cluster.a, 'x'), 'result of x')
 })
 
@@ -57,7 +60,7 @@ t.test('a stalled disk: leaderships go to other nodes, and later the process end
   await cluster.advance(15_000)
   t.same(cluster.a.events, [])
   await cluster.advance(5000)
-  t.match(cluster.a.events, [/fatal: Error: a write to the log has not ended for \d+ ms/])
+  t.match(cluster.a.events, [/fatal: Error: a log write has been pending for \d+ ms/])
   await proposal
 })
 
@@ -100,7 +103,7 @@ t.test('an append that misses its majority because of full disks names their nod
   await cluster.advance(15_000)
   t.match(await late, {
     code: 'AXONIQ-10003',
-    message: /^outcome unknown.*stalled disk: b, c\. Free some space/
+    message: /^outcome unknown.*stalled disk: b, c\. Free up space/
   })
 })
 
@@ -169,7 +172,7 @@ t.test('a member that lost its journal, or the end of it, does not start', async
     fresh.a.consensus.start(8, new Recorder(), { index: 0, term: 0, membership: membership! }),
     {
       name: 'StorageDamagedError',
-      message: /ends at 1, before 9, which was committed/
+      message: /ends at index 1, before its commit index 9/
     }
   )
 })

@@ -258,7 +258,7 @@ t.test('at most two states are sent and one is received at the same time', async
   t.equal(fourth.released, 1)
   t.equal(nodes.sender.stats.failures.busy, 1)
   await nodes.sender.close()
-  t.match(await first.sent, { ok: false, reason: 'broken', message: /being stopped/ })
+  t.match(await first.sent, { ok: false, reason: 'broken', message: /shutting down/ })
   t.match(await third, { ok: false, reason: 'broken' })
 })
 

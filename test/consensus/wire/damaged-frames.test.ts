@@ -117,7 +117,7 @@ t.test('a few bytes cannot make a receiver allocate much memory', t => {
   chunk.varint(0)
   chunk.varint(1)
   chunk.u8(1)
-  t.throws(() => unpack([chunk.finish()]), /length of a message in chunks/)
+  t.throws(() => unpack([chunk.finish()]), /chunked message length/)
   t.end()
 })
 
@@ -130,7 +130,7 @@ t.test('chunks in a wrong order are refused', t => {
   t.throws(() => unpack([first, first]), /does not follow/, 'one comes twice')
   const empty = beginFrame(FrameKind.chunk, 64)
   for (const number of [10, 0, 0]) empty.varint(number)
-  t.throws(() => unpack([empty.finish()]), /a chunk of 0 bytes/)
+  t.throws(() => unpack([empty.finish()]), /invalid chunk of 0 bytes/)
   t.end()
 })
 

@@ -158,8 +158,8 @@ export const LEADING = [
     ['early reads are never released', 'releaseEarlyReads(raft);', '', 'reads'],
     [
       'an unreachable peer is sent to as before',
-      '// Appends that were sent without waiting for answers are probably lost.\n    if (progress.state === ProgressState.replicate)',
-      'if (false)',
+      'progress.becomeProbe();\n    raft.trace.debug(',
+      'void 0;\n    raft.trace.debug(',
       'progress'
     ],
     [

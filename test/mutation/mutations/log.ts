@@ -145,8 +145,8 @@ export const LOG = [
     ],
     [
       'a restored log keeps the in-progress mark',
-      'this.snapshotInProgress = false;\n    }\n    /** Replaces all',
-      '}\n    /** Replaces all',
+      'this.snapshot = snapshot;\n        this.snapshotInProgress = false;',
+      'this.snapshot = snapshot;',
       'unstable'
     ],
     [

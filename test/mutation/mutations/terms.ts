@@ -62,8 +62,8 @@ export const TERMS = [
     ['the denial of an old pre-vote does not say so', 'denial.reject = true;', '', 'elections-network'],
     [
       'a write of an earlier term counts',
-      '// The write belongs to an earlier term: since then, other entries may have replaced those that it stored.',
-      'raft.log.stableTo(message.index, message.logTerm);',
+      'if (message.index !== 0) {',
+      'raft.log.stableTo(message.index, message.logTerm); if (message.index !== 0) {',
       'storage-async'
     ]
   ]),

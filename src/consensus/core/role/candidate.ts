@@ -5,7 +5,7 @@ import type { Raft, StepError } from '../raft.js'
 import { Role } from '../types.js'
 import { handleAppend, handleHeartbeat, handleSnapshot } from './follower.js'
 
-/** Raft §5.2, Candidates. If another node leads in this term, it has won the election: this node follows it. */
+/** Handles a message as a candidate or pre-candidate (Raft §5.2). A message from the leader of this term makes this node its follower. */
 export function stepCandidate(raft: Raft, message: Message): StepError | undefined {
   const awaited = raft.role === Role.preCandidate ? MessageType.preVoteResponse : MessageType.voteResponse
   switch (message.type) {

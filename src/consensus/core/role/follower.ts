@@ -70,7 +70,7 @@ function forward(raft: Raft, message: Message, verb: string): StepError | undefi
   return undefined
 }
 
-/** The leader is known to be gone: grant pre-votes at once instead of waiting for its lease to end. */
+/** Forgets a leader that is known to be down, so that pre-votes are granted without waiting for its lease to expire. */
 function forgetLeader(raft: Raft): void {
   if (!raft.options.forgetsLeader) {
     raft.trace.error(() => 'ignoring MsgForgetLeader due to ReadOnlyLeaseBased')
@@ -81,12 +81,12 @@ function forgetLeader(raft: Raft): void {
   raft.leader = NONE
 }
 
-/** Raft figure 2, AppendEntries. */
+/** Handles an append from the leader and queues the response (Raft figure 2, AppendEntries). */
 export function handleAppend(raft: Raft, append: Message): void {
   const { log } = raft
   const response = new Message(MessageType.appendResponse, append.from)
   if (append.index < log.committed) {
-    // Committed entries match the leader's log. This answer saves the leader a round of probing.
+    // Committed entries always match the leader's log. Responding with the commit index saves the leader a round of probing.
     response.index = log.committed
     raft.send(response)
     return
@@ -116,7 +116,7 @@ export function handleHeartbeat(raft: Raft, { from, commit, readSequence }: Mess
   raft.send(response)
 }
 
-/** Raft §7, InstallSnapshot. The content of the snapshot was transferred before this message. */
+/** Handles a snapshot message (Raft §7, InstallSnapshot). The driver has already transferred the snapshot's data. */
 export function handleSnapshot(raft: Raft, { from, snapshot }: Message): void {
   if (snapshot === undefined) return
   const { index, term } = snapshot

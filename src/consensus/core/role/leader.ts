@@ -60,7 +60,7 @@ function stepFromPeer(raft: Raft, message: Message): StepError | undefined {
   return undefined
 }
 
-/** If no majority answers, another node may already lead. This one steps down, so that clients do not wait (Raft dissertation §6.2). */
+/** Steps down if no quorum has responded, so that clients do not wait for a leader that may have been deposed (dissertation §6.2). */
 function checkQuorum(raft: Raft): void {
   if (!raft.tracker.quorumActive()) {
     raft.trace.warn(() => `${raft.hex} stepped down to follower since quorum is not active`)
@@ -71,7 +71,7 @@ function checkQuorum(raft: Raft): void {
 
 function handleProposal(raft: Raft, { entries }: Message): StepError | undefined {
   invariant(entries.length > 0, () => `${raft.hex} stepped empty MsgProp`)
-  // A leader that was removed must not add entries to the group's log.
+  // A leader that has been removed from the configuration must not append to the log.
   if (!raft.tracker.progress.has(raft.id)) return 'dropped'
   if (raft.leadTransferee !== NONE) {
     raft.trace.debug(
@@ -92,7 +92,7 @@ function handleProposal(raft: Raft, { entries }: Message): StepError | undefined
   return undefined
 }
 
-/** One change at a time (Raft dissertation §4.1): a change that is not allowed now is replaced by an empty entry. */
+/** Allows one configuration change at a time (dissertation §4.1). A change that is not allowed yet is replaced by an empty entry. */
 function admitConfChange(raft: Raft, entry: Entry, position: number): Pick<Entry, 'kind' | 'data'> {
   const change = decodeConfChange(entry.data)
   const refusal = refuseConfChange(raft, change.changes.length === 0)
@@ -123,7 +123,7 @@ function handleAppendResponse(raft: Raft, response: Message, progress: Progress)
   else acknowledge(raft, response, progress)
 }
 
-/** Raft §5.3: looks further back for the place where the logs agree. */
+/** Handles a rejected append by probing further back for the last index at which the logs match (Raft §5.3). */
 function backtrack(raft: Raft, { from, index, hint, logTerm }: Message, progress: Progress): void {
   raft.trace.debug(
     () =>
@@ -158,7 +158,7 @@ function resumeAfterAcknowledge(raft: Raft, from: number, index: number): void {
   if (progress.state === ProgressState.probe) progress.becomeReplicate()
   else if (progress.state === ProgressState.replicate) progress.inflights.freeTo(index)
   else if (progress.match + 1 >= raft.log.firstIndex) {
-    // Also if the peer is still below the pending snapshot: the leader's log has all entries that the peer lacks now.
+    // The peer can catch up from the log now, even if it is still behind the pending snapshot.
     raft.trace.debug(
       () =>
         `${raft.hex} recovered from needing snapshot, resumed sending replication messages to ${from.toString(16)} [${progress}]`
@@ -171,7 +171,7 @@ function resumeAfterAcknowledge(raft: Raft, from: number, index: number): void {
 function handleHeartbeatResponse(raft: Raft, { from, readSequence }: Message, progress: Progress): void {
   progress.recentActive = true
   progress.paused = false
-  // This also detects lost appends.
+  // This append also recovers from lost ones: the peer rejects it if there is a gap.
   if (progress.match < raft.log.lastIndex || progress.state === ProgressState.probe) sendAppend(raft, from)
   confirmReads(raft, from, readSequence)
 }
@@ -185,12 +185,12 @@ function handleSnapshotStatus(raft: Raft, { from, reject }: Message, progress: P
     () =>
       `${raft.hex} snapshot ${outcome}, resumed sending replication messages to ${from.toString(16)} [${progress}]`
   )
-  // Sending continues after the peer's acknowledgement or its next heartbeat response.
+  // Replication resumes when the peer acknowledges the snapshot or responds to a heartbeat.
   progress.paused = true
 }
 
 function handleUnreachable(raft: Raft, { from }: Message, progress: Progress): void {
-  // Appends that were sent without waiting for answers are probably lost.
+  // The pipelined appends were probably lost.
   if (progress.state === ProgressState.replicate) progress.becomeProbe()
   raft.trace.debug(
     () => `${raft.hex} failed to send message to ${from.toString(16)} because it is unreachable [${progress}]`

@@ -3,7 +3,7 @@ import type { Raft } from '../raft.js'
 import { sendAppend, sendTimeoutNow } from '../replication.js'
 import { type MemberId, NONE } from '../types.js'
 
-/** Raft dissertation §3.10. Proposals are refused until the transfer ends, so that the target can catch up. */
+/** Starts a leadership transfer (dissertation §3.10). Proposals are dropped during the transfer, so that the target can catch up. */
 export function handleTransfer(raft: Raft, target: MemberId, progress: Progress): void {
   if (progress.isLearner) {
     raft.trace.debug(() => `${raft.hex} is learner. Ignored transferring leadership`)
@@ -22,7 +22,7 @@ export function handleTransfer(raft: Raft, target: MemberId, progress: Progress)
   }
   const name = target.toString(16)
   raft.trace.info(() => `${raft.hex} [term ${raft.term}] starts to transfer leadership to ${name}`)
-  // The transfer should end within one election timeout.
+  // The transfer must complete within one election timeout.
   raft.electionElapsed = 0
   raft.leadTransferee = target
   if (progress.match === raft.log.lastIndex) {
@@ -35,7 +35,7 @@ export function handleTransfer(raft: Raft, target: MemberId, progress: Progress)
   }
 }
 
-/** False: a transfer to the same node is already running. Its time limit does not start again. */
+/** Aborts any transfer to a different target. Returns false if a transfer to this target is in progress; its timeout is not reset. */
 function replacePrevious(raft: Raft, target: MemberId): boolean {
   const previous = raft.leadTransferee
   if (previous === NONE) return true
@@ -53,7 +53,7 @@ function replacePrevious(raft: Raft, target: MemberId): boolean {
   return true
 }
 
-/** Asks the target to campaign once it has the whole log. */
+/** Sends MsgTimeoutNow to the transfer target once it has caught up with the leader's log. */
 export function checkTransfer(raft: Raft, from: MemberId, progress: Progress): void {
   if (from !== raft.leadTransferee || progress.match !== raft.log.lastIndex) return
   raft.trace.info(() => `${raft.hex} sent MsgTimeoutNow to ${from.toString(16)} after received MsgAppResp`)

@@ -27,11 +27,11 @@ export interface AppliedStateNeeds {
   readonly gate: Pick<CommitGate, 'rule'>
   readonly logger: Logger
   readonly metrics: ConsensusMetrics
-  /** The configuration entry at `index` is applied. */
+  /** Called after the configuration entry at `index` has been applied. */
   readonly configured: (before: Membership, index: Index) => void
 }
 
-/** What follows from an applied entry: the replica's position, members and digests advance, and waiting callers get their answer. */
+/** Records the effects of each applied entry: advances the replica's position, membership and digests, and resolves waiting callers. */
 export class AppliedState implements ApplyingGroup {
   #seenIndex: Index = 0
   #movedMs = 0
@@ -43,7 +43,7 @@ export class AppliedState implements ApplyingGroup {
     return this.needs.replica.applied.index
   }
 
-  /** How long no entry was applied although committed entries were waiting. */
+  /** How long committed entries have been waiting without any of them being applied. */
   get idleMs(): number {
     return this.#checkedMs - this.#movedMs
   }
@@ -73,7 +73,7 @@ export class AppliedState implements ApplyingGroup {
     const { replica, inbox, view, peers } = this.needs
     const { index } = replica.applied
     inbox.deliver(responses)
-    // Entries that are applied here and stored on every active member will probably not be read soon.
+    // Entries that are applied locally and stored on every active member are unlikely to be read again soon.
     view.settle(index, peers.storedByActive(index))
     replica.wake()
     replica.changed()
@@ -95,7 +95,7 @@ export class AppliedState implements ApplyingGroup {
     this.needs.replica.core.applyConfChange(entry.index, decodeConfChange(entry.data))
   }
 
-  /** The state of another node has replaced this node's state. Entries that it contains are not applied again. */
+  /** Moves the replica to the position of a state received from another node. The entries that it covers are not applied again. */
   installed(position: GroupPosition): void {
     const { replica, machine } = this.needs
     const { index, term, membership, stateDigest } = position
@@ -106,22 +106,25 @@ export class AppliedState implements ApplyingGroup {
     useRules(machine, replica)
   }
 
-  /** If an entry can't be applied, this copy would differ from the others. So the group stops on this node; other groups continue. */
+  /** Stops the group on this node, because skipping the entry would make this replica diverge. Other groups keep running. */
   applyFailed(entry: Entry | undefined, cause: unknown): void {
     const { replica, logger } = this.needs
     const { group } = replica
     const index = entry?.index ?? replica.applied.index
-    logger.error({ group, index, error: cause }, 'replication group stops: an entry cannot be applied')
+    logger.error({ group, index, error: cause }, 'stopping replication group: failed to apply an entry')
     replica.stop(
       new GroupFailedError(
-        `Replication group ${group} has stopped at log index ${index}: ${reasonOf(cause)}. Restart the node; if it stops again, report this with the log`,
+        `Replication group ${group} has stopped at log index ${index}: ${reasonOf(cause)}. Restart the node; if the group stops again, report this error along with the server log`,
         cause
       )
     )
   }
 }
 
-/** The rules change with an entry, so that all members use them from the same entry on. */
+/**
+ * Switches the state machine to the membership's feature version. The version changes through a log entry, so all members switch at the
+ * same index. Throws `GroupFailedError` if this build does not support it.
+ */
 export function useRules(
   machine: Pick<StateMachine, 'rulesMax' | 'useRules'>,
   { group, membership }: Pick<Replica, 'group' | 'membership'>
@@ -130,7 +133,7 @@ export function useRules(
   const { rulesMax = 1 } = machine
   if (rules > rulesMax) {
     throw new GroupFailedError(
-      `Replication group ${group} uses rules ${rules} and this version knows ${rulesMax}: update this node`
+      `Replication group ${group} requires feature version ${rules}, but this node only supports up to ${rulesMax}: upgrade this node`
     )
   }
   machine.useRules?.(rules)

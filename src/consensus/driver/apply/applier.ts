@@ -2,17 +2,17 @@ import { type Entry, EntryKind, type Index, type Message } from '../../core/inde
 import type { StateMachine } from '../../ports.js'
 import type { ApplyTask, Loop } from '../scheduling/loop.js'
 
-/** The part of a group that its applier uses. */
+/** The applier's view of its group. */
 export interface ApplyingGroup {
-  /** The index of the last entry that is applied, or that an installed state contains. */
+  /** Index of the last entry that was applied or is covered by an installed state. */
   readonly index: Index
   /** Applies a configuration entry. */
   configure(entry: Entry): void
-  /** A configuration entry that an installed state contains: only the core may still need it. */
+  /** Passes a configuration entry that an installed state already covers to the core, which may still need it. */
   passConfiguration(entry: Entry): void
-  /** An entry is applied, with the result of the state machine. */
+  /** Called after each entry is applied, with the state machine's result. */
   entryApplied(entry: Entry, result: unknown): void
-  /** A round is applied: its responses go back to the core. */
+  /** Called after each round is applied, with the responses to deliver to the core. */
   roundApplied(responses: readonly Message[]): void
   applyFailed(entry: Entry | undefined, error: unknown): void
 }
@@ -20,16 +20,16 @@ export interface ApplyingGroup {
 export interface ApplierNeeds {
   readonly state: ApplyingGroup
   readonly machine: Pick<StateMachine, 'prepare' | 'apply' | 'endRound' | 'needsDurableCommit'>
-  /** Undefined once a durable commit index covers the entry; otherwise resolves when it is worth asking again. */
+  /** Returns undefined if the durable commit index covers `index`. Otherwise returns a promise, after which the caller should retry. */
   readonly persistCommit: (index: Index) => Promise<void> | undefined
   readonly loop: Pick<Loop, 'wakeApply'>
   readonly now: () => number
 }
 
-/** The clock is read once in this many steps. */
+/** Number of steps between deadline checks. */
 const CHECK_EVERY = 16
 
-/** Applies committed entries in order, each one once. Waits only for promises of the state machine. */
+/** Applies committed entries in order, exactly once. It runs synchronously unless it has to wait for the state machine or an fsync. */
 export class Applier implements ApplyTask {
   #queue: Message[] = []
   #position = 0
@@ -55,7 +55,7 @@ export class Applier implements ApplyTask {
     this.#queue = []
   }
 
-  /** Once the promise resolves, nothing is prepared or applied until `release`. */
+  /** Pauses applying. Once the promise resolves, nothing is prepared or applied until `release` is called. */
   hold(): Promise<void> {
     this.#isHeld = true
     if (!this.#isWaiting) return Promise.resolve()
@@ -69,7 +69,7 @@ export class Applier implements ApplyTask {
     this.needs.loop.wakeApply(this)
   }
 
-  /** One turn. True: the time is over, and work is left. */
+  /** Applies entries until the deadline `untilMs`. Returns true if it ran out of time with work remaining. */
   apply(untilMs: number): boolean {
     if (this.#isStopped) return false
     let steps = 0
@@ -152,7 +152,7 @@ export class Applier implements ApplyTask {
       () => {
         this.#isWaiting = false
         if (!this.#isStopped) then()
-        // Resolves `hold` even if the group was stopped meanwhile.
+        // Resolve `hold` even if the group has stopped in the meantime.
         this.#onHeld()
         if (!this.#isStopped) this.needs.loop.wakeApply(this)
       },

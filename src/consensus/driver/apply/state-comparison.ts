@@ -10,17 +10,17 @@ export interface StateComparisonNeeds {
   readonly sender: Pick<Sender, 'send'>
 }
 
-/** An unchanged digest is repeated, because a message may be lost and a member may start later. */
+/** Interval for resending an unchanged digest, in case a message was lost or a member started later. */
 const REPEAT_MS = 10_000
 
-/** The leader sends its state digest to the other members, which compare it with their own. */
+/** Sends the leader's state digest to the other members, which compare it with their own. */
 export class StateComparison {
   #sentIndex: Index = 0
   #repeatAtMs = 0
 
   constructor(private readonly needs: StateComparisonNeeds) {}
 
-  /** Called once a second. */
+  /** Sends the digest if this node is the leader and the digest is new or due to be resent. Called once a second. */
   send(nowMs: number): void {
     const { replica, machine, sender } = this.needs
     const { index } = replica.applied

@@ -1,20 +1,20 @@
 import type { Index } from '../../core/index.js'
 import type { StateDigestValue } from '../../ports.js'
 
-/** The digest after the entry at `index`. */
+/** The state digest after applying the entry at `index`. */
 export interface DigestAt extends StateDigestValue {
   readonly index: Index
 }
 
 /**
- * A running checksum over the effects of the applied entries (`StateMachine.stateDigest`). Equal logs give equal values unless `apply` is
- * not deterministic, or a replica's state is corrupt.
+ * A running checksum over the effects of the applied entries (`StateMachine.stateDigest`). Identical logs produce identical values, unless
+ * `apply` is nondeterministic or a replica's state is corrupt.
  *
- * A replica whose checkpoint has no value, because an earlier release wrote it, starts counting there. It cannot be compared with a leader
- * that started elsewhere, so it adopts the leader's value once. Members therefore need no log entry to agree on a start.
+ * If a replica's checkpoint was written by an older release and has no digest, the checksum starts at that checkpoint. It is then not
+ * comparable with the leader's, so the replica adopts the leader's value once. This avoids a log entry to agree on a starting index.
  */
 export class StateDigest {
-  /** The index at which the last comparison with the leader failed. Undefined: it succeeded, or there was none. */
+  /** The index at which a mismatch with the leader was first detected. Undefined if the last comparison matched, or none was made. */
   differsAt: Index | undefined
   #since: Index = 0
   #value = 0
@@ -24,7 +24,7 @@ export class StateDigest {
   constructor(
     index: Index,
     stored: StateDigestValue | undefined,
-    /** Called with the result of each comparison, before `differsAt` changes. */
+    /** Called with the result of each comparison, before `differsAt` is updated. */
     private readonly compared: (index: Index, isEqual: boolean) => void
   ) {
     this.reset(index, stored)
@@ -34,7 +34,7 @@ export class StateDigest {
     return { since: this.#since, value: this.#value >>> 0 }
   }
 
-  /** The state is now that of a checkpoint at this index. */
+  /** Resets the digest to that of the checkpoint at `index`. */
   reset(index: Index, stored: StateDigestValue | undefined): void {
     this.#index = index
     this.#since = stored?.since ?? index
@@ -43,9 +43,9 @@ export class StateDigest {
     this.differsAt = undefined
   }
 
-  /** Must be called for each applied entry, in order. `effect` is undefined for an entry that does not reach the state machine. */
+  /** Folds an entry's effect into the digest. Call it for every entry, in order, with undefined if the state machine did not see it. */
   applied(index: Index, effect: number | undefined): void {
-    // Each step is a bijection of the value, so a difference persists through all later equal entries.
+    // Each step is a bijection, so a difference persists no matter how many identical entries follow.
     if (effect !== undefined) this.#value = (Math.imul(this.#value, 0x9e3779b1) + effect) | 0
     this.#index = index
     const expected = this.#expected
@@ -54,10 +54,10 @@ export class StateDigest {
     this.#compare(expected)
   }
 
-  /** Compares with the leader's value, now or when its entry is applied. A value for an entry that is past is ignored. */
+  /** Compares with the leader's digest, either now or once its index is applied. A digest for an earlier index is ignored. */
   expect(leaders: DigestAt): void {
     if (leaders.index === this.#index) this.#compare(leaders)
-    // A replica that lags keeps the older value, or it would never reach one.
+    // Keep the older expectation, or a lagging replica would never reach one.
     else if (leaders.index > this.#index) this.#expected ??= leaders
   }
 

@@ -5,8 +5,8 @@ import type { Shared } from '../shared.js'
 import { createParts, type GroupOrigin, type Parts } from './parts.js'
 
 /**
- * One replication group on this node. It tells its parts (`parts.ts`) what concerns several of them: time, a new leader,
- * new members, a received state, the end. No part knows the group, and entries do not pass through it (`turn.ts`).
+ * One replication group on this node. It dispatches the events that affect several of its components (`components.ts`): ticks, leader and
+ * membership changes, installed states and shutdown. Components never refer to the group, and entries bypass it (`stepper.ts`).
  */
 export class Group {
   readonly id: number
@@ -28,15 +28,15 @@ export class Group {
     })
   }
 
-  /** True while writes, responses or committed entries of this group are pending. */
+  /** Whether the group has pending writes, storage responses or committed entries. */
   get isBusy(): boolean {
     const { inbox, applier, appender } = this.parts
     return !appender.isIdle || !applier.isIdle || inbox.hasResponses
   }
 
   /**
-   * True if this node's copy falls behind and will not recover by itself: the group has stopped here, the disk is stalled or full,
-   * or the state machine applies nothing. Reads should go to another node.
+   * Whether this replica is falling behind and will not recover by itself: the group has stopped, the disk is stalled or full, or the state
+   * machine is making no progress. Reads should then go to another node.
    */
   get isStuck(): boolean {
     const { replica, state } = this.parts
@@ -54,7 +54,7 @@ export class Group {
     if (proposer.waiting > 0 || replica.core.hasReady()) replica.wake()
   }
 
-  /** Called once a second. */
+  /** Runs the periodic maintenance tasks. Called once a second. */
   upkeep(nowMs: number): void {
     const { replica, gate, stateSender, notices, leadership, preference, agreements, stateComparison } =
       this.parts
@@ -69,7 +69,7 @@ export class Group {
     agreements.agreeOnRules()
     agreements.agreeOnDisks()
     if (better !== undefined) leadership.handOver(better)
-    // As leader it would refuse every append, although the others have space.
+    // This leader would reject every append, even though other members may have free space.
     else if (this.#machine.isShortOfSpace === true) leadership.handOverIfDispensable()
   }
 
@@ -79,7 +79,7 @@ export class Group {
     if (failure === undefined && isLeader && isRunning) agreements.agreeOnPurgeFloor()
   }
 
-  /** Releases all resources. Waiting callers get the error. */
+  /** Releases all resources, and rejects pending proposals and reads with the error. */
   close(error: GroupFailedError): void {
     const { view, replica, stateSender, inbox, commits, pending, reads, applier, appender } = this.parts
     replica.failure ??= error

@@ -30,26 +30,29 @@ import { StateSender } from '../snapshots/state-sender.js'
 import { Replica } from './replica.js'
 import { Turn } from './turn.js'
 
-/** What a group is made from. */
+/** The inputs for creating a group. */
 export interface GroupOrigin {
   readonly id: number
   readonly machine: StateMachine
   readonly foundation: Foundation
 }
 
-/** What one part finds out, and several others must hear of. */
+/** Events that one component raises and several others must handle. */
 export interface GroupEvents {
   readonly roleChanged: (now: SoftState) => void
-  /** The configuration entry at `index` is applied. */
+  /** Called after the configuration entry at `index` has been applied. */
   readonly configured: (before: Membership, index: Index) => void
-  /** The state machine now contains the state of another node. */
+  /** Called after a state received from another node has been installed. */
   readonly installed: (position: GroupPosition) => void
   readonly failed: (failure: GroupFailedError) => void
 }
 
 export type Parts = Readonly<ReturnType<typeof createParts>>
 
-/** Who knows whom in a group. A part gets only parts that are made before it; the callbacks here are the only ways back. */
+/**
+ * Creates the components of a group and wires them together. A component only depends on those created before it; the callbacks defined
+ * here are the only back references.
+ */
 export function createParts(
   { id, machine, foundation }: GroupOrigin,
   shared: Shared,
@@ -83,7 +86,7 @@ export function createParts(
     failed
   })
 
-  // The other members, and the messages to and from them.
+  // The other members, and message exchange with them.
   const peers = new Peers({ replica, timing, now, locatedNodes: shared.locatedNodes })
   const gate = new CommitGate({ replica, peers, minActiveBackups, logger, timing, now })
   const disks = new Disks({ replica, peers, log })
@@ -107,13 +110,13 @@ export function createParts(
   const inbox = new Inbox({ rest, replica, notices, forkGuard, sender, peers, limits, now })
   const commits = shared.commitNotices.of(replica)
 
-  // Callers that wait.
+  // Pending proposals and reads.
   const pending = new PendingProposals(id, shared.budget)
   const proposer = new Proposer({ replica, pending, peers, gate, writer, batchRoom, limits, timing })
   const reads = new ReadBarriers(id, limits.readsMax, random)
   const reader = new Reader({ replica, reads, peers, timing, ticks, now })
 
-  // The way of an entry, from its end to its beginning.
+  // The path of an entry, in reverse order.
   const state = new AppliedState({
     replica,
     machine,
@@ -157,7 +160,7 @@ export function createParts(
     roleChanged
   })
 
-  // Tasks that take many turns.
+  // Long-running tasks.
   const leadership = new Leadership({ replica, peers, logger, metrics, limits, timing, now })
   const preference = new Preference({ replica, peers, timing })
   const agreements = new Agreements({ replica, machine, peers, disks, logger })

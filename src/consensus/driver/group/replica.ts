@@ -27,31 +27,31 @@ export interface ReplicaNeeds {
   readonly events: Pick<EventHub, 'removed'>
   readonly logger: Logger
   readonly metrics: ConsensusMetrics
-  /** Asks the loop for a turn of the group. */
+  /** Schedules a step of the group on the loop. */
   readonly wake: () => void
-  /** Must close the group, and with it this replica. */
+  /** Called when the replica fails. Must close the group, including this replica. */
   readonly failed: (failure: GroupFailedError) => void
 }
 
 /**
- * This node's member of one group: its Raft core, what it has applied, and whether it still works. The other parts of the group
- * build on it, and it knows none of them.
+ * This node's replica of one group: its Raft core, its applied position and its failure state. The group's other components depend on it,
+ * and it depends on none of them.
  */
 export class Replica {
   readonly core: RaftCore
-  /** The last applied entry. Only `AppliedState` changes it, and keeps `membership` and `stateDigest` at the same entry. */
+  /** The last applied entry. Only `AppliedState` updates it, keeping `membership` and `stateDigest` at the same index. */
   applied: Position
   membership: Membership
   readonly stateDigest: StateDigest
   readonly history: History
-  /** Why the group has stopped on this node. */
+  /** The reason why the group has stopped on this node, if it has. */
   failure: GroupFailedError | undefined
-  /** Set if the failure is a fork. */
+  /** Set if the failure was caused by a fork. */
   fork: Fork | undefined
-  /** The start is over, and proposals are accepted. */
+  /** Whether startup has completed and proposals are accepted. */
   isRunning = false
   isRemoved = false
-  /** Asks the loop for a turn, in which the core's output is handled. */
+  /** Schedules a step of the group, which handles the core's output. */
   readonly wake: () => void
   readonly #watchers = new Set<() => void>()
 
@@ -69,7 +69,7 @@ export class Replica {
     this.wake = needs.wake
     this.core = new RaftCore({
       id: membership.self,
-      // Not in the first place: V8 would give the options of each group a class of their own, which makes every tick slow.
+      // The spread must not come first. V8 would give each group's options a separate hidden class, which slows down every tick.
       ...needs.raft,
       log: needs.view,
       hardState,
@@ -89,56 +89,58 @@ export class Replica {
     return this.core.raft.leader !== NONE
   }
 
-  /** This node is the only voter: it needs no other voter to commit. */
+  /** Whether this node is the only voter, and so forms a quorum by itself. */
   get isSoleVoter(): boolean {
     return isSoleVoter(this.membership)
   }
 
-  /** All confirmed entries are applied: this sole voter leads, and has applied an entry of its term, which follows all older ones. */
+  /** Whether reads can skip the barrier: this node is the sole voter and leader, and has applied an entry from its current term. */
   get isCurrent(): boolean {
     const { raft } = this.core
     return this.isSoleVoter && this.isLeader && this.applied.term === raft.term
   }
 
-  /** What a checkpoint stores of the group. */
+  /** The position to store with a checkpoint. */
   get position(): GroupPosition {
     const { index, term } = this.applied
     const { membership, history, stateDigest } = this
     return { index, term, membership, ...history.summary(index), stateDigest: stateDigest.current }
   }
 
-  /** The term of an entry, also of a compacted one. Undefined: the log does not reach the index, or the term is forgotten. */
+  /**
+   * Returns the term of an entry, even a compacted one. Returns undefined if the index is beyond the log or the term is no longer known.
+   */
   termAt(index: Index): Term | undefined {
     const term = this.core.raft.log.term(index)
     return term ?? (index <= this.applied.index ? this.history.appliedTermAt(index) : undefined)
   }
 
-  /** Lets `history` cover the entries that the core has appended. Must be called before the core hands them out to be stored. */
+  /** Extends `history` over the core's newly appended entries. Must be called before they are handed to storage. */
   extendHistory(): void {
     this.history.extend(this.core.raft.log.unstable.entries)
   }
 
-  /** Calls the core between two turns, and asks for the next turn. */
+  /** Runs an action on the core outside a step, and schedules a step to handle its output. Does nothing if the group has stopped. */
   tell(action: (core: RaftCore) => void): void {
     if (this.failure !== undefined) return
     this.guarded(action)
     this.wake()
   }
 
-  /** Calls the core. Undefined: an invariant did not hold, and the group has stopped. */
+  /** Runs an action on the core. If it throws, for example on a violated invariant, stops the group and returns undefined. */
   guarded<T>(action: (core: RaftCore) => T): T | undefined {
     try {
       return action(this.core)
     } catch (error) {
       this.fail(
-        `${reasonOf(error)}. Its data is kept as it is; restart the node, and report this error with the log`,
+        `${reasonOf(error)}. Its data is unchanged; restart the node, and report this error along with the server log`,
         error
       )
       return undefined
     }
   }
 
-  /** Leader, term, members, log or applied index may have changed. */
+  /** Notifies the watchers that the leader, term, membership, log or applied index may have changed. */
   changed(): void {
     if (this.#watchers.size > 0) for (const watcher of this.#watchers) watcher()
   }
@@ -150,8 +152,7 @@ export class Replica {
   }
 
   /**
-   * Resolves with true when the condition holds; it is checked whenever the group changes. False: the time is over, or the group
-   * has stopped.
+   * Resolves with true once the condition holds, rechecking it after every change. Resolves with false on timeout, or if the group stops.
    */
   until(withinMs: number, holds: () => boolean): Promise<boolean> {
     if (holds()) return Promise.resolve(true)
@@ -185,22 +186,22 @@ export class Replica {
     this.fail(describeFork(fork), undefined)
   }
 
-  /** The group stops on this node only: it neither votes nor acknowledges any more, and its data stays as it is. */
+  /** Logs the reason and stops the group on this node only. The replica no longer votes or acknowledges, and its data is left untouched. */
   fail(reason: string, cause: unknown): void {
     if (this.failure !== undefined) return
     this.needs.logger.error(
       { group: this.group, reason, error: cause },
-      'replication group stops on this node'
+      'stopping replication group on this node'
     )
     this.stop(new GroupFailedError(`Replication group ${this.group} has stopped: ${reason}`, cause))
   }
 
-  /** Like `fail`, for a caller that has written the reason to the log. */
+  /** Like `fail`, for callers that have already logged the reason. */
   stop(failure: GroupFailedError): void {
     if (this.failure === undefined) this.needs.failed(failure)
   }
 
-  /** A mismatch is only reported: two members cannot tell which of them is wrong. */
+  /** A mismatch is only reported, because two members cannot determine which of them is wrong. */
   #stateCompared(index: Index, isEqual: boolean): void {
     const { metrics, logger } = this.needs
     metrics.digestComparisons++
@@ -215,8 +216,8 @@ export class Replica {
 }
 
 /**
- * Members of the highest priority usually campaign first: their election timeout is in the first third of the range, that of the
- * others in the rest. This is only a preference: no vote is ever refused because of it.
+ * Biases a random number in [0, 1) so that the members with the highest priority usually campaign first. Their election timeout falls in
+ * the first third of the range, and the others' in the remainder. Priority never affects how a member votes.
  */
 function shapedTimeout(drawn: number, membership: Membership): number {
   const own = memberById(membership, membership.self)?.priority ?? 0
@@ -231,7 +232,7 @@ function shapedTimeout(drawn: number, membership: Membership): number {
   return own === highest ? drawn / 3 : (1 + 2 * drawn) / 3
 }
 
-/** Writes errors of a core to the log as errors, and its warnings at debug level. */
+/** Forwards the core's errors to the logger at error level, and its warnings at debug level. */
 function traceTo(logger: Logger, group: number): TraceSink {
   return {
     level: TraceLevel.warn,

@@ -11,6 +11,7 @@ import type { ReadBarriers } from '../requests/read-barriers.js'
 import type { StateSender } from '../snapshots/state-sender.js'
 import type { Replica } from './replica.js'
 
+/** The leader's view of another member. */
 export interface PeerStatus {
   readonly id: MemberId
   readonly node: string | undefined
@@ -19,28 +20,29 @@ export interface PeerStatus {
   readonly state: 'probe' | 'replicate' | 'snapshot'
   readonly isActive: boolean
   readonly isLearner: boolean
-  /** As the member reported last. */
+  /** The applied index that the member last reported. */
   readonly applied: Index | undefined
-  /** When the member last answered a heartbeat, by the monotonic clock. */
+  /** Monotonic time of the member's last heartbeat response. */
   readonly heardMs?: number | undefined
-  /** The state transfers to the member that have failed in a row, and the message of the last one. */
+  /** The number of consecutive failed state transfers to the member, and the last error message. */
   readonly transferFailures?: { readonly count: number; readonly message: string } | undefined
 }
 
+/** The current status of a group on this node. */
 export interface GroupStatus {
   readonly group: number
   readonly self: MemberId
   readonly role: 'leader' | 'follower' | 'candidate' | 'preCandidate' | 'fatal' | 'removed'
   readonly term: Term
   readonly leaderId: MemberId
-  /** Name of the leader's node. */
+  /** The leader's node name. */
   readonly leader: string | undefined
   readonly commit: Index
   readonly applied: Index
   readonly first: Index
   readonly last: Index
   readonly lastTerm: Term
-  /** Data of the entries that were written since the group was started here. */
+  /** Payload bytes written since the group was started on this node. */
   readonly writtenBytes: number
   readonly isTransferring: boolean
   readonly pendingProposals: number
@@ -49,12 +51,13 @@ export interface GroupStatus {
   readonly membership: Membership
   readonly failure: string | undefined
   readonly fork: Fork | undefined
-  /** The log index at which this replica's applied state was found to differ from the leader's. Undefined on the leader. */
+  /** The log index at which this replica's state was found to differ from the leader's. Always undefined on the leader. */
   readonly stateDiffersAt: Index | undefined
-  /** What the leader knows of the other members. Empty if this node does not lead. */
+  /** The status of the other members. Empty unless this node is the leader. */
   readonly peers: readonly PeerStatus[]
 }
 
+/** The components from which a group's status is collected. */
 export interface DescribedGroup {
   readonly replica: Pick<
     Replica,

@@ -25,9 +25,9 @@ export interface TurnNeeds {
   readonly roleChanged: (now: SoftState) => void
 }
 
-/** Drives the core of one group: gives it time, messages, proposals and reads, and passes its output on. */
+/** Drives the core of one group: feeds it ticks, messages, proposals and reads, and dispatches the resulting `Ready`. */
 export class Turn implements StepTask {
-  /** Ticks that the core does not get while it has no leader (initial-election-timeout). */
+  /** Remaining ticks to withhold from the core while it has no leader (`initial-election-timeout`). */
   #idleTicks: number
   #isHeld = false
 
@@ -35,7 +35,7 @@ export class Turn implements StepTask {
     this.#idleTicks = Math.ceil(needs.timing.initialElectionMs / needs.ticks.tickMs)
   }
 
-  /** One turn in the loop. True: messages are left in the inbox. */
+  /** Runs one step, until the deadline `untilMs` at most. Returns true if messages remain in the inbox. */
   step(untilMs: number): boolean {
     const { replica } = this.needs
     if (replica.failure !== undefined || this.#isHeld) return false
@@ -50,7 +50,7 @@ export class Turn implements StepTask {
     else if (!this.#isHeld) replica.guarded(core => this.#tickCore(core))
   }
 
-  /** The core gets no input until `release`. */
+  /** Withholds all input from the core until `release` is called. */
   hold(): void {
     this.#isHeld = true
   }
@@ -91,7 +91,7 @@ export class Turn implements StepTask {
   #tickCore(core: RaftCore): void {
     const { raft } = core
     core.tick()
-    // A voter campaigns when its leader is silent. Other members forget the leader here; otherwise they would wait for it forever.
+    // A voter campaigns when its leader goes silent. Other members must forget the leader here, or they would wait for it forever.
     const isSilent = raft.electionElapsed >= this.needs.ticks.electionTicksMax
     if (isSilent && !raft.isPromotable && this.needs.replica.hasLeader) core.forgetLeader()
   }

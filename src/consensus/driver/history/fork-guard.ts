@@ -24,18 +24,18 @@ export interface ForkGuardNeeds {
 }
 
 /**
- * Keeps messages from another history away from the core. Raft assumes that no member loses what it has stored. A node that is restored
- * from a cold copy or a VM snapshot breaks that assumption, and the core would then overwrite or skip committed entries
- * (docs/adr/0027-history-identity.md). Every check here is one that Raft guarantees to hold, so none fails without a rollback.
+ * Keeps messages from a forked history away from the core. Raft assumes that members never lose durable state. Restoring a node from a cold
+ * backup or a VM snapshot violates that assumption, and the core would then overwrite or skip committed entries
+ * (docs/adr/0027-history-identity.md). Raft guarantees every condition checked here, so a check only fails after a rollback.
  */
 export class ForkGuard {
   #blockedElection: Fork | undefined
-  /** Members whose fork the leader has logged. */
+  /** The members whose fork this leader has already logged. */
   readonly #logged = new Set<MemberId>()
 
   constructor(private readonly needs: ForkGuardNeeds) {}
 
-  /** A fork that has kept this member and a peer from voting for each other since the group last had a leader. */
+  /** The fork, if any, that has prevented this member and a peer from voting for each other since the group last had a leader. */
   get blockedElection(): Fork | undefined {
     return this.#blockedElection
   }
@@ -44,7 +44,9 @@ export class ForkGuard {
     if (this.needs.replica.hasLeader) this.#blockedElection = undefined
   }
 
-  /** True: the core must not get this message of a peer. The replica stops if the message shows that it cannot follow the leader. */
+  /**
+   * Checks a peer's message, and returns true if it must not reach the core. Stops the replica if it cannot follow the leader's history.
+   */
   intercept(message: Message): boolean {
     const isCurrent = message.term >= this.needs.replica.core.raft.term
     switch (message.type) {
@@ -67,7 +69,7 @@ export class ForkGuard {
     }
   }
 
-  /** True if the state at this position, which a leader offers, comes from another history than this replica's. */
+  /** Returns whether the state that a leader offers at this position comes from a different history than this replica's. */
   contradictsState(position: GroupPosition): boolean {
     const { index, term, digest, terms = [], recentDigests = [] } = position
     const { committed } = this.needs.replica.core.raft.log
@@ -85,8 +87,8 @@ export class ForkGuard {
   }
 
   /**
-   * Stops the replica, because the leader has another history. It first applies its committed entries, so that its state has all of its
-   * own history; the leader repeats its messages until then.
+   * Stops the replica because the leader has a different history. Does nothing until the replica has applied all its committed entries, so
+   * that its state reflects its whole history. The leader keeps resending its messages meanwhile.
    */
   stop(leader: MemberId, head: LogHead): void {
     const { replica } = this.needs
@@ -94,7 +96,7 @@ export class ForkGuard {
       replica.forked(this.#fork('diverged', leader, head))
   }
 
-  /** The core compares only terms, and nothing at all at or below its commit index. */
+  /** The core only compares terms, and does not check entries at or below its commit index at all. */
   #interceptAppend(append: Message): boolean {
     const { from, term, index, logTerm, entries, commit } = append
     if (!this.#contradicts(index, logTerm, logDigestIn(append)) && !this.#contradictsEntries(append))
@@ -103,12 +105,12 @@ export class ForkGuard {
     return true
   }
 
-  /** Compares the entries that this log has already, which in steady state are none. */
+  /** Compares the entries that this log already has. In steady state there are none. */
   #contradictsEntries(append: Message): boolean {
     const { core, history } = this.needs.replica
     const { lastIndex } = core.raft.log
     if (append.index >= lastIndex) return false
-    // A leader of an earlier release sends no digest. Then only the entries are compared, and not the log before them.
+    // A leader on an older release sends no digest. In that case only the entries are compared, not the log that precedes them.
     const isAttached = this.needs.replica.termAt(append.index) === append.logTerm
     let digest = logDigestIn(append) ?? (isAttached ? history.digestAt(append.index) : undefined)
     for (const entry of append.entries) {
@@ -119,7 +121,7 @@ export class ForkGuard {
     return false
   }
 
-  /** A member whose commit index is ahead of an append acknowledges that index. Only the leader can tell that its own log lacks it. */
+  /** A member that has committed beyond an append acknowledges its commit index. Only the leader can detect that it lacks that entry. */
   #interceptAcknowledgement(response: Message): boolean {
     const { replica, sender, peers, logger } = this.needs
     const { from, term, index, logTerm, reject } = response
@@ -131,15 +133,15 @@ export class ForkGuard {
     if (!this.#logged.has(from))
       logger.error(
         { group: replica.group, member: peers.nodeOf(from), memberIndex: index, lastIndex },
-        'a member has committed entries that this leader lacks: a node was restored from an older copy. See "A forked history" in docs/recovery.md'
+        'a member has committed entries that this leader is missing, because a node was restored from an older copy. See "A forked history" in docs/recovery.md'
       )
     this.#logged.add(from)
     return true
   }
 
   /**
-   * The leader's message refers to an entry that this member has acknowledged, as a heartbeat's commit index always does. The leader counts
-   * on that entry, and would never send it again.
+   * Checks that this member still has an entry that it acknowledged, such as the one at a heartbeat's commit index. The leader relies on
+   * that entry, and would never resend it.
    */
   #interceptRollback(message: Message, index: Index, term: Term | undefined): boolean {
     const { replica } = this.needs
@@ -151,8 +153,8 @@ export class ForkGuard {
   }
 
   /**
-   * Members of different histories do not vote for each other, so a forked minority cannot depose the majority. Neither stops, because
-   * neither knows which history the group will follow.
+   * Members with different histories do not vote for each other, so a forked minority cannot depose the majority. Neither member stops,
+   * because neither knows which history the group will follow.
    */
   #interceptVote(message: Message): boolean {
     const { from, voteCommit: index, voteCommitTerm: term } = message
@@ -168,14 +170,14 @@ export class ForkGuard {
     const { voteCommit, voteCommitTerm: term } = vote
     const sample = termSampleIn(vote)
     if (sample === undefined) return false
-    // An entry that the sender has not committed may have been replaced here by one of another term.
+    // If the sender has not committed the entry, this log may legitimately have one from a different term at that index.
     const isComparable = sample.index <= voteCommit || this.needs.replica.termAt(sample.index) === term
     return isComparable && this.#contradicts(sample.index, term, sample.digest)
   }
 
   /**
-   * Compares with an entry that is committed, or in the log of the current leader. It may replace an uncommitted entry of another term,
-   * but no committed one (Raft §5.4), and equal index and term mean equal logs (Raft §5.3).
+   * Returns whether this log conflicts with an entry that is committed or in the current leader's log. Such an entry may overwrite an
+   * uncommitted entry from another term, but never a committed one (Raft §5.4), and the same index and term imply identical logs (§5.3).
    */
   #contradicts(index: Index, term: Term | undefined, digest: number | undefined): boolean {
     const { replica } = this.needs
@@ -184,7 +186,7 @@ export class ForkGuard {
     return mustMatch && this.#differs(index, term, digest)
   }
 
-  /** A term or a digest that either side does not know counts as equal. */
+  /** A term or digest that is unknown on either side is treated as a match. */
   #differs(index: Index, term: Term | undefined, digest: number | undefined): boolean {
     const { replica } = this.needs
     if (term !== undefined && (replica.termAt(index) ?? term) !== term) return true

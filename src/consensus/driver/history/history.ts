@@ -2,40 +2,39 @@ import { crc32 } from 'node:zlib'
 import type { Entry, Index, Term } from '../../core/index.js'
 import type { GroupPosition, TermStart } from '../../ports.js'
 
-/** The starts of this many terms outlive the compaction of the log. */
+/** Number of recent terms whose first entries are remembered after log compaction. */
 export const TERMS_MAX = 16
-/** A term begins with entries that can be equal in two histories: the leader's empty entry, and agreements of the members. */
+/** Digests remembered per term. One is not enough, because the leader's empty entry and metadata updates can match across histories. */
 const DIGESTS_PER_TERM = 4
 const TERM_START_FIELDS = 2
 
-/** The digest of a log that ends with this entry, from the digest of the log before it. Stored in checkpoints: never change it. */
+/** Returns the digest of a log after appending an entry. The result is stored in checkpoints, so the algorithm must never change. */
 export function nextDigest(digest: number, { term, data }: Entry): number {
   const seed = (digest ^ term) >>> 0
   // zlib returns 0 instead of the seed for some empty buffers.
   return data.length === 0 ? seed : crc32(data, seed)
 }
 
-/** The term of an entry at or below `position`. Undefined: it is older than the terms that the position remembers. */
+/** Returns the term of an entry at or below a position, or undefined if the entry predates the terms that the position records. */
 export function termIn({ terms = [] }: Pick<GroupPosition, 'terms'>, index: Index): Term | undefined {
   return terms.findLast(([, first]) => first <= index)?.[0]
 }
 
 /**
- * What identifies a replica's log: a CRC-32 chain with a value (digest) for each entry that the log retains, and the start of each recent
- * term. Raft identifies an entry by index and term, but both can be used twice once a disk was rolled back
- * (docs/adr/0027-history-identity.md).
+ * The identity of a replica's log: a CRC-32 chain with one digest per retained entry, plus the start of each recent term. Raft identifies
+ * an entry by its index and term, but that pair can be reused after a disk is rolled back (docs/adr/0027-history-identity.md).
  */
 export class History {
-  /** Signed, so that V8 stores them unboxed. Empty: the group has no chain, because its checkpoint has no digest. */
+  /** Signed, so that V8 stores them unboxed. Empty if the group has no chain because its checkpoint has no digest. */
   #digests: number[] = []
   /** The index of `#digests[0]`. */
   #first: Index = 0
   #lastIndex: Index = 0
   #lastTerm: Term = 0
-  /** Of applied entries. Replaced, never modified, because positions refer to it. */
+  /** The terms of the applied entries. The array is shared with positions, so it is replaced instead of modified. */
   #terms: readonly TermStart[] = []
 
-  /** `recentMax`: how many digests before the applied entry are kept, and stored in checkpoints. */
+  /** `recentMax` is the number of digests before the applied entry to retain and store in checkpoints. */
   constructor(
     position: GroupPosition,
     private readonly recentMax = 0
@@ -43,7 +42,7 @@ export class History {
     this.reset(position)
   }
 
-  /** The log now ends at this position. */
+  /** Resets the history to that of a log ending at this position. */
   reset({ index, term, digest, terms = [], recentDigests = [] }: GroupPosition): void {
     this.#digests = digest === undefined ? [] : [...recentDigests, digest].map(value => value | 0)
     this.#first = index + 1 - this.#digests.length
@@ -54,14 +53,14 @@ export class History {
   }
 
   /**
-   * Extends the chain to the end of the log. `tail` are the log's last entries, including all that were added or replaced since the
-   * previous call. Those that the chain already covers cost nothing.
+   * Extends the chain to the end of the log. `tail` holds the log's last entries, and must include all that were appended or overwritten
+   * since the previous call. Entries that the chain already covers are skipped.
    */
   extend(tail: readonly Entry[]): void {
     const first = tail[0]?.index
     if (first === undefined || this.#digests.length === 0) return
     const covered = this.#lastIndex + 1 - first
-    // Raft replaces an entry only by one of another term.
+    // Raft only overwrites an entry with one from a different term.
     const from = covered > 0 && tail[covered - 1]?.term === this.#lastTerm ? covered : 0
     if (from === tail.length) return
     const digests = this.#digests
@@ -75,7 +74,7 @@ export class History {
     this.#lastTerm = tail.at(-1)!.term
   }
 
-  /** Must be called for each applied entry, in order. */
+  /** Records the start of each term. Must be called for every applied entry, in order. */
   applied({ index, term }: Entry): void {
     const newest = this.#terms.at(-1)
     if (newest?.[0] !== term) {
@@ -88,7 +87,7 @@ export class History {
     if (digest !== undefined) this.#terms = this.#terms.with(-1, [...newest, digest])
   }
 
-  /** The log has dropped the entries before this index. */
+  /** Discards the digests before `index`, except for the last `recentMax`, after the log has been compacted. */
   compact(index: Index): void {
     const count = Math.min(index - this.recentMax - this.#first, this.#digests.length - 1)
     if (count <= 0) return
@@ -96,7 +95,7 @@ export class History {
     this.#first += count
   }
 
-  /** Unsigned 32 bits. Undefined: the log does not reach the index, or the digest was not kept. */
+  /** Returns the unsigned 32-bit digest at an index, or undefined if the index is beyond the log or its digest was discarded. */
   digestAt(index: Index): number | undefined {
     if (index >= this.#first) {
       const digest = this.#digests[index - this.#first]
@@ -106,18 +105,18 @@ export class History {
     return start?.[TERM_START_FIELDS + index - start[1]]
   }
 
-  /** The last entry of this term whose digest outlives compaction, or will once it is applied. Undefined: no entry of the term is applied. */
+  /** Returns the last index in a term whose digest survives compaction once applied, or undefined if no entry of the term is applied. */
   lastRememberedIn(term: Term): Index | undefined {
     const first = this.#terms.findLast(([other]) => other === term)?.[1]
     return first === undefined ? undefined : Math.min(first + DIGESTS_PER_TERM - 1, this.#lastIndex)
   }
 
-  /** The term of an applied entry, also of a compacted one. Undefined: it is older than the remembered terms. */
+  /** Returns the term of an applied entry, even a compacted one, or undefined if it predates the remembered terms. */
   appliedTermAt(index: Index): Term | undefined {
     return termIn({ terms: this.#terms }, index)
   }
 
-  /** What a checkpoint stores. `index` must be that of the last applied entry. */
+  /** Returns the fields to store in a checkpoint. `index` must be the index of the last applied entry. */
   summary(index: Index): Pick<GroupPosition, 'digest' | 'terms' | 'recentDigests'> {
     const digest = this.digestAt(index)
     const end = digest === undefined ? 0 : index - this.#first

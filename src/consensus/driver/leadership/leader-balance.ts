@@ -5,9 +5,9 @@ import type { Peers } from '../members/peers.js'
 import type { Leadership } from './leadership.js'
 import type { Preference } from './preference.js'
 
-/** How many groups more than its share a node may lead. With a lower limit, leaderships would move back and forth. */
+/** Number of groups that a node may lead beyond its fair share. With a lower limit, leadership would move back and forth. */
 const EXCESS_MAX = 2
-/** The part of its excess that a node hands over at one check, but at least one group. */
+/** The fraction of its excess groups that a node transfers per check. It always transfers at least one. */
 const EXCESS_PART = 1 / 4
 
 export interface BalancedGroup {
@@ -23,14 +23,14 @@ interface HandOver {
 }
 
 /**
- * Spreads leaderships over the nodes: a node that leads too many groups hands some over to the nodes that lead the fewest. Only
- * a part at a time, because other nodes do the same meanwhile, and each node sees only its own groups.
+ * Balances leadership across the nodes: a node that leads too many groups transfers some to the nodes that lead the fewest. It moves only a
+ * fraction at a time, because other nodes rebalance concurrently and each node sees only its own groups.
  */
 export class LeaderBalance {
   #nextMs = 0
 
   constructor(
-    /** 0: leaderships stay where they are. */
+    /** Interval between checks, or 0 to disable balancing. */
     private readonly intervalMs: number,
     private readonly applyLagMax: number
   ) {}
@@ -60,8 +60,8 @@ export class LeaderBalance {
 }
 
 /**
- * Members that can take over: active, with a working disk, and not far behind. Their priority must not be lower, or they would
- * hand the leadership back.
+ * Returns the possible transfers for a group. A target must be an active voter with a working disk that is not far behind. Its priority
+ * must not be lower than this node's, or it would transfer leadership straight back.
  */
 function offersOf(group: BalancedGroup, applyLagMax: number): HandOver[] {
   const { core, membership } = group.replica

@@ -18,13 +18,16 @@ export interface LeadershipNeeds {
   readonly now: () => number
 }
 
-/** Hands the leadership of one group from this node to another member. */
+/** Transfers leadership of one group from this node to another member (dissertation §3.10). */
 export class Leadership {
   #isHandingOver = false
 
   constructor(private readonly needs: LeadershipNeeds) {}
 
-  /** Resolves with the name of the new leader's node. Rejects if no member took over in time. */
+  /**
+   * Transfers leadership to `node`, or to the best candidate. Resolves with the new leader's node name. Rejects with `NotLeaderError` on a
+   * follower, and with `MembershipError` if there is no suitable target or the transfer times out.
+   */
   async transfer(node?: string): Promise<string> {
     const { replica, peers, metrics, timing } = this.needs
     if (!replica.isLeader) throw peers.notLeader()
@@ -34,11 +37,11 @@ export class Leadership {
       await this.#awaitReadiness(target)
       replica.tell(core => core.transferLeadership(target))
       const hasMoved = () => !replica.isLeader && replica.core.raft.leader !== NONE
-      // The core aborts the transfer after an election timeout. Then the old leader continues as before.
+      // The core aborts the transfer after an election timeout, and this node then remains the leader.
       const hasGivenUp = () => replica.isLeader && replica.core.raft.leadTransferee === NONE
       await replica.until(timing.transferTimeoutMs, () => hasMoved() || hasGivenUp())
       if (!hasMoved()) {
-        throw new MembershipError('AXONIQ-10003', `member ${target} did not take the leadership over in time`)
+        throw new MembershipError('AXONIQ-10003', `leadership transfer to member ${target} timed out`)
       }
       return peers.leaderNode ?? ''
     } catch (error) {
@@ -47,27 +50,27 @@ export class Leadership {
     }
   }
 
-  /** Like `transfer`, but nobody waits for it. Does nothing while an earlier call is under way. */
+  /** Starts a transfer without waiting for it, and logs any failure. Does nothing while a previous call is in progress. */
   handOver(node?: string): void {
     const { replica, logger } = this.needs
     if (this.#isHandingOver) return
     this.#isHandingOver = true
     this.transfer(node)
       .catch((error: unknown) =>
-        logger.info({ group: replica.group, reason: reasonOf(error) }, 'leadership was not handed over')
+        logger.info({ group: replica.group, reason: reasonOf(error) }, 'leadership transfer failed')
       )
       .finally(() => {
         this.#isHandingOver = false
       })
   }
 
-  /** Hands over only if the group can do without this node. A group that needs its vote would be left without a leader and reads. */
+  /** Starts a transfer only if the other members form a quorum. A group that needs this node's vote would lose its leader and its reads. */
   handOverIfDispensable(): void {
     const { replica } = this.needs
     if (replica.failure === undefined && replica.isLeader && this.#canDoWithoutSelf()) this.handOver()
   }
 
-  /** Tries one member after the other until one takes over the leadership, for at most `closeTimeoutMs`. */
+  /** Tries each eligible voter until one takes over. Starts no new attempt after `closeTimeoutMs`. */
   async handOverToAnyone(): Promise<void> {
     const { replica, peers, logger, timing, now } = this.needs
     const untilMs = now() + timing.closeTimeoutMs
@@ -80,12 +83,12 @@ export class Leadership {
       try {
         await this.transfer(node)
       } catch (error) {
-        logger.info({ group: replica.group, node, reason: reasonOf(error) }, 'leadership was not handed over')
+        logger.info({ group: replica.group, node, reason: reasonOf(error) }, 'leadership transfer failed')
       }
     }
   }
 
-  /** The best voter to take over: by priority, then by the length of its log. Undefined: there is none. */
+  /** Returns the best voter to take over, ranked by priority and then by log length, or undefined if there is none. */
   findTarget(excluded: ReadonlySet<MemberId> = new Set()): MemberId | undefined {
     const { replica, peers } = this.needs
     const { tracker } = replica.core.raft
@@ -99,7 +102,7 @@ export class Leadership {
     return candidates[0]
   }
 
-  /** True if the other members can elect a leader and commit entries without this one. */
+  /** Returns whether the other members can elect a leader and commit entries without this one. */
   #canDoWithoutSelf(): boolean {
     const { replica, peers } = this.needs
     const { self } = replica.membership
@@ -121,27 +124,33 @@ export class Leadership {
     const { replica, peers } = this.needs
     const member = replica.membership.members.find(candidate => candidate.node === node)
     if (member === undefined) {
-      throw new MembershipError('AXONIQ-2307', `${node} is no member of replication group ${replica.group}`)
+      throw new MembershipError(
+        'AXONIQ-2307',
+        `${node} is not a member of replication group ${replica.group}`
+      )
     }
     const { tracker } = replica.core.raft
     if (!tracker.config.voters.has(member.id)) {
       throw new MembershipError(
         'AXONIQ-2307',
-        `${node} is ${member.role} in replication group ${replica.group} and cannot lead`
+        `${node} is ${member.role} in replication group ${replica.group} and cannot become leader`
       )
     }
     if (member.id === replica.membership.self) {
-      throw new MembershipError('AXONIQ-2307', `${node} leads replication group ${replica.group} already`)
+      throw new MembershipError(
+        'AXONIQ-2307',
+        `${node} is already the leader of replication group ${replica.group}`
+      )
     }
     if (!peers.isActive(member.id)) {
-      throw new MembershipError('AXONIQ-1500', `${node} does not answer`)
+      throw new MembershipError('AXONIQ-1500', `${node} is not responding`)
     }
     return member.id
   }
 
   /**
-   * Waits until the target can take over. The core refuses a target that has not answered since its last quorum check, and a leader
-   * that still has many entries to apply could not serve clients at first.
+   * Waits until the target is ready to take over. The core ignores a target that has not responded since the last quorum check, and a new
+   * leader with a large apply backlog could not serve clients at first.
    */
   async #awaitReadiness(target: MemberId): Promise<void> {
     const { replica, peers, limits, timing } = this.needs
@@ -152,8 +161,11 @@ export class Leadership {
     const isReady = () => !replica.isLeader || (hasAnswered() && isNear())
     if (!(await replica.until(timing.transferTimeoutMs, isReady))) {
       throw isNear()
-        ? new MembershipError('AXONIQ-1500', `member ${target} does not answer`)
-        : new MembershipError('AXONIQ-10001', `member ${target} is too far behind with applying to lead`)
+        ? new MembershipError('AXONIQ-1500', `member ${target} is not responding`)
+        : new MembershipError(
+            'AXONIQ-10001',
+            `member ${target} has too many unapplied entries to become leader`
+          )
     }
     if (!replica.isLeader) throw peers.notLeader()
   }

@@ -11,8 +11,8 @@ export interface PreferenceNeeds {
 }
 
 /**
- * A member of higher priority gets the leadership once it has kept up for a while. If the previous leader took over only
- * recently, this waits: otherwise an unstable member would take the leadership each time it returns.
+ * Moves leadership to a member with a higher priority once it has kept up for `preferAfterMs`. A cooldown applies after recent leader
+ * changes, because a flapping member would otherwise take over every time it came back.
  */
 export class Preference {
   #candidate: string | undefined
@@ -25,8 +25,8 @@ export class Preference {
   constructor(private readonly needs: PreferenceNeeds) {}
 
   /**
-   * The node to hand the leadership to now, if there is one. Called regularly on every member, so that each one notices changes
-   * of the leader.
+   * Returns the node to transfer leadership to now, if any. Must be called periodically on every member, so that each one tracks leader
+   * changes.
    */
   find(nowMs: number): string | undefined {
     const { replica, timing } = this.needs
@@ -43,7 +43,7 @@ export class Preference {
     return candidate
   }
 
-  /** The leader has not changed lately. */
+  /** Returns whether the leader has been unchanged for at least `preferPauseMs`. */
   isSettled(nowMs: number): boolean {
     const { timing } = this.needs
     return this.#ledSinceMs !== undefined && nowMs - this.#ledSinceMs >= timing.preferPauseMs
@@ -57,7 +57,7 @@ export class Preference {
     this.#ledSinceMs = nowMs
   }
 
-  /** Under load, no member has the newest entry. So a member keeps up if it has what was committed at the previous check. */
+  /** Under load no member has the latest entry, so a member counts as caught up if it has what was committed at the previous check. */
   #betterMember(committedBefore: Index): string | undefined {
     const { replica, peers } = this.needs
     const { tracker } = replica.core.raft

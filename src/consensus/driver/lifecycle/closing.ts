@@ -25,7 +25,10 @@ export interface ClosingNeeds {
   readonly timing: Timing
 }
 
-/** Hands over all leaderships at the same time, within `closeTimeoutMs`. Proposals wait meanwhile, and are then told the new leader. */
+/**
+ * Transfers leadership of all groups concurrently, waiting at most `closeTimeoutMs`. Proposals wait meanwhile, and are then rejected with
+ * the new leader's name.
+ */
 export async function handOverAll(
   groups: readonly ClosingGroup[],
   { clock, timing }: ClosingNeeds
@@ -34,22 +37,22 @@ export async function handOverAll(
   await withTimeout({ clock, timeoutMs: timing.closeTimeoutMs }, () => handovers)
 }
 
-/** Waits until the pending proposals are answered, then closes the groups. */
+/** Waits for the pending proposals to complete, rejects any that remain, and closes the groups. */
 export async function finishGroups(groups: readonly ClosingGroup[], needs: ClosingNeeds): Promise<void> {
   await Promise.all(groups.map(group => settle(group, needs)))
   for (const group of groups) {
     group.parts.pending.refuseWaiting(() => beingStopped(group.id))
     // The next leader may or may not have these entries.
     group.parts.pending.rejectInLog(
-      () => new OutcomeUnknownError(group.id, 'this node stopped before it was committed')
+      () => new OutcomeUnknownError(group.id, 'this node shut down before it was committed')
     )
     group.close(new GroupFailedError(`replication group ${group.id} is not running`))
   }
 }
 
 /**
- * Waits up to `closeTimeoutMs` until nothing is pending. A member that commits by itself waits longer, as long as its log has
- * space: no other node can finish its work. One that needs an active backup does not, because the backup may be gone for good.
+ * Waits up to `closeTimeoutMs` for pending work to complete. A member that commits by itself keeps waiting as long as its disk is not full,
+ * because no other node can finish its work. A member that depends on an active backup does not, as the backup may never return.
  */
 async function settle(group: ClosingGroup, { writer, timing }: ClosingNeeds): Promise<void> {
   const { replica, pending, gate } = group.parts

@@ -7,22 +7,22 @@ const READ_BYTES = 4 * 1024 * 1024
 const NO_DATA = Buffer.alloc(0)
 
 /**
- * The log as it is at the start, before any group runs. State machines compare their data on disk with it, and can restore
- * entries that are missing at its end.
+ * Gives access to the log at startup, before a group runs. State machines use it to compare their files with the log, and to restore
+ * entries that are missing from its end.
  */
 export class FoundLog {
   constructor(
     private readonly log: LogStorage,
-    /** Memberships of the groups that already run. */
+    /** Returns the memberships of the groups that are already running. */
     private readonly memberships: () => readonly Membership[]
   ) {}
 
-  /** Distinguishes this log from every other one. 0: the log has no identity. */
+  /** A number that uniquely identifies this log, or 0 if it has none. */
   get identity(): number {
     return this.log.identity ?? 0
   }
 
-  /** True: nothing was ever written to the log. */
+  /** Whether nothing has ever been written to the log. */
   get isNew(): boolean {
     return this.log.isNew ?? false
   }
@@ -35,7 +35,7 @@ export class FoundLog {
     return this.log.term(group, this.lastIndex(group)) ?? 0
   }
 
-  /** Entries for the state machine: membership changes and the empty entries of leaders are left out. */
+  /** Yields the state machine's entries in [from, to], skipping configuration changes and empty entries. */
   async *entries(group: number, from: Index, to: Index): AsyncGenerator<CommittedEntry> {
     for (let next = from; next <= to; ) {
       const entries = await this.log.entries(group, next, to, READ_BYTES)
@@ -48,37 +48,36 @@ export class FoundLog {
   }
 
   /**
-   * True if the group, whose state is at this position, has no other member: then no other node relies on the lost part of the
-   * log. A group without entries is assumed to be like the other groups of this node.
+   * Returns whether the group at this position has no other members, in which case no other node relies on lost log entries. A group
+   * without entries is assumed to be like this node's other groups.
    */
   isAlone({ index, membership }: GroupPosition): boolean {
     if (membership !== undefined) return hasOneMember(membership)
-    // States of version 0.1.0 contain no membership: it had no clusters.
+    // Version 0.1.0 had no clustering, so its checkpoints have no membership.
     if (index > 0) return true
     const others = this.memberships()
     return others.length > 0 && others.every(hasOneMember)
   }
 
-  /** True if the state is that of a group with other members, and the log has nothing of the group: this member has forgotten its votes. */
+  /** Returns whether the group has a state with other members but no hard state in the log, meaning that this member has lost its votes. */
   hasLost(group: number, { term, membership }: GroupPosition): boolean {
     const isShared = membership?.members.some(({ id }) => id !== membership.self) ?? false
     return isShared && term > 0 && (this.log.hardState(group)?.term ?? 0) === 0
   }
 
-  /** Lets a group have a log again if this process has removed one with its number, as it does when the node changes clusters. */
+  /** Allows a group id to be used again after this process has removed its log, as happens when the node moves to another cluster. */
   reuse(group: number): Promise<void> {
     return this.log.beginGroup(group)
   }
 
-  /** Begins a lost log again, after the state at this position. Only for a member with a new id, which has never voted. */
+  /** Restarts a lost log after the state at this position. Only safe for a member with a new id, which has never voted. */
   resumeAt(group: number, { index, term }: GroupPosition): Promise<void> {
     return this.log.append([{ group, entries: [], hardState: { term, vote: 0, commit: index } }])
   }
 
   /**
-   * Stores that an entry of the log is committed, because the state machine's files show that it was applied. The stored commit index
-   * lags, and a leader with a forked history could overwrite the entries above it. Does nothing on a full disk, which must not prevent a
-   * start.
+   * Persists `index` as committed, because the state machine's files show that it was applied. The stored commit index lags, and a leader
+   * with a forked history could overwrite the entries above it. Does nothing if the disk is full, which must not prevent startup.
    */
   async markCommitted(group: number, index: Index): Promise<void> {
     const stored = this.log.hardState(group)
@@ -91,8 +90,8 @@ export class FoundLog {
   }
 
   /**
-   * Appends entries that the log has lost at its end, and marks them as committed. Missing indexes get empty entries, like those
-   * of leaders. Only for a group with one member: others could have different entries at these indexes.
+   * Appends entries that were lost from the end of the log, and marks them as committed. Gaps are filled with empty entries. Only safe for
+   * a single-member group, because other members could have different entries at these indexes.
    */
   async restore(group: number, entries: readonly CommittedEntry[]): Promise<void> {
     const stored = this.log.hardState(group) ?? EMPTY_HARD_STATE

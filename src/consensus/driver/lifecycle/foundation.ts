@@ -31,13 +31,13 @@ export interface Foundation {
   readonly position: GroupPosition
   readonly membership: Membership
   readonly hardState: HardState
-  /** For a new group: the entries with its founding members, which are not in the log yet. */
+  /** For a new group: the configuration entries that add its initial members. They are not in the log yet. */
   readonly founding: readonly Entry[]
-  /** Entries above the position, if the cache has space for all of them. The space is reserved until the group starts to apply. */
+  /** The entries above the position, if they all fit in the cache. The space stays reserved until the group starts. */
   readonly kept: readonly Entry[]
-  /** Configuration entries in the log above the position. */
+  /** The configuration entries in the log above the position. */
   readonly confEntries: readonly Entry[]
-  /** Covers the whole log. */
+  /** The history of the entire log. */
   readonly history: History
 }
 
@@ -49,6 +49,10 @@ export interface FoundationNeeds {
   readonly limits: Limits
 }
 
+/**
+ * Loads a group's initial state from its checkpoint position and its log, or bootstraps the group if both are empty. Throws
+ * `StorageDamagedError` if the log has lost committed entries or the hard state.
+ */
 export async function foundationOf(
   group: number,
   position: GroupPosition,
@@ -80,8 +84,8 @@ export async function foundationOf(
 }
 
 /**
- * Starts the chain of a log that has none: an empty one, or one whose checkpoint comes from release 0.1.0 or was rebuilt from event files.
- * A later start is safe only while the group has no other member, which could choose a different one.
+ * Starts a digest chain for a log without one: an empty log, or one whose checkpoint is from release 0.1.0 or was rebuilt from event files.
+ * Starting mid-log is only safe in a single-member group, because other members could choose a different starting point.
  */
 function withDigest(position: GroupPosition): GroupPosition {
   const { index, digest, membership } = position
@@ -89,7 +93,7 @@ function withDigest(position: GroupPosition): GroupPosition {
   return index === 0 || (digest === undefined && isAlone) ? { ...position, digest: 0 } : position
 }
 
-/** A group without entries. This node founds it, alone or with others, or waits for a leader that adds it. */
+/** Creates the state of a group without entries. This node either bootstraps it, alone or with others, or waits to be added by a leader. */
 function newGroup(
   group: number,
   position: GroupPosition,
@@ -119,7 +123,7 @@ function newGroup(
   }
 }
 
-/** If the log still begins with the founding entries, these contain the members. */
+/** If the log still starts with the bootstrap entries, the configuration starts out empty and is rebuilt by applying them. */
 function membershipAt(
   { index, membership }: GroupPosition,
   confEntries: readonly Entry[],
@@ -130,7 +134,7 @@ function membershipAt(
   return { self, conf: EMPTY_CONF_STATE, members: membership?.members ?? [] }
 }
 
-/** A member that has lost votes or confirmed entries must not vote: the group could lose committed entries. */
+/** A member that has lost votes or acknowledged entries must not vote, or the group could lose committed entries. */
 function checkNothingLost(
   group: number,
   position: GroupPosition,
@@ -139,12 +143,12 @@ function checkNothingLost(
   const remedy = `${REJOIN_ADVICE}. ${REPLACE_ADVICE}`
   if (stored.commit > last) {
     throw new StorageDamagedError(
-      `The log of replication group ${group} ends at ${last}, before ${stored.commit}, which was committed. ${remedy}`
+      `The log of replication group ${group} ends at index ${last}, before its commit index ${stored.commit}. ${remedy}`
     )
   }
   if (membership.members.length > 1 && stored.term < position.term) {
     throw new StorageDamagedError(
-      `Replication group ${group} has a state of term ${position.term}, but its log knows only term ${stored.term}: the journal was lost. ${remedy}`
+      `Replication group ${group} has a state from term ${position.term}, but its log only reaches term ${stored.term}: the journal was lost. ${remedy}`
     )
   }
 }
@@ -155,7 +159,7 @@ interface LogScan {
 }
 
 /**
- * Finds the configuration entries above the applied index, and extends the history over all entries. Keeps them in memory if they fit, so
+ * Scans the log above the applied index, collecting configuration entries and extending the history. Caches the entries if they all fit, so
  * that they are not read twice.
  */
 async function scanLog(

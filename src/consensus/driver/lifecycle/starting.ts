@@ -29,10 +29,11 @@ export interface StartingGroup {
 }
 
 /**
- * Resolves when all entries of the log that are known to be committed are applied. A sole voter campaigns first: once an entry of
- * its own term is committed, all entries before it are too. If active backups guard the commits, it does not wait for that,
- * because they may need a state from this node, which it can send only after its start. In a group with other voters, a start
- * does not wait for a full disk: the others serve clients. A state machine that must never roll back still replays its log first.
+ * Starts a group, and resolves once all entries known to be committed are applied.
+ *
+ * A sole voter campaigns first, because committing an entry in its own term commits all earlier ones. It does not wait for that commit if
+ * it depends on active backups, which may need a state transfer that this node can only send after startup. In a group with other voters,
+ * startup does not wait for a full disk, since the others serve clients. A state machine that must never roll back still replays its log.
  */
 export function startGroup(
   group: StartingGroup,
@@ -42,9 +43,9 @@ export function startGroup(
   const { replica, gate, appender } = group.parts
   const { raft } = replica.core
   const { committed, lastIndex } = raft.log
-  // Entries that other members send from now on do not delay the start: under load, new ones always follow.
+  // Entries that arrive from now on must not delay startup, because under load they never stop coming.
   const isFollowing = () => !replica.isSoleVoter && log.lastIndex(group.id) >= lastIndex
-  // A lone founder is no voter until it has applied its first entry.
+  // A sole initial member is not a voter until it has applied its first entry.
   const isAlone = () => {
     const { members, self } = replica.membership
     return replica.isSoleVoter || (members.length === 1 && members[0]!.id === self)
@@ -52,12 +53,12 @@ export function startGroup(
   return new Promise((resolve, reject) => {
     let hasCampaigned = false
     const check = () => {
-      // The node must start all the same, to report the fork and to serve its other groups.
+      // The node must still start, to report the fork and serve its other groups.
       if (replica.fork !== undefined) return finish(resolve)
       if (replica.failure !== undefined) return finish(() => reject(replica.failure))
       const wouldRollBack = needsDurableCommit && replica.applied.index < committed
       if (!isAlone() && group.isStuck && !wouldRollBack) return finish(resolve)
-      // The core must know it, too: it does not campaign while a committed configuration change is not applied.
+      // Check the core's applied index too, because it does not campaign while it has an unapplied configuration change.
       if (replica.applied.index < committed || raft.log.applied < committed) return
       if (replica.isSoleVoter && raft.role !== Role.leader && !hasCampaigned) {
         hasCampaigned = true

@@ -18,9 +18,9 @@ import { decodeTable, encodeTable } from '../members/membership.js'
 import { type FoundationNeeds, foundationOf } from './foundation.js'
 
 /**
- * Makes this node the only member of a group whose majority is lost for good. Runs before the group starts. It appends entries
- * that remove all other members, and marks the whole log as committed. Entries that only the other members had are lost, and none
- * of these members may ever take part again. Nor may those in `dropped`, which this log need not know.
+ * Recovers from permanent quorum loss by making this node the group's only member, like etcd's `--force-new-cluster`. Must run before the
+ * group starts. It appends entries that remove all other members, and marks the whole log as committed. Entries that only the other members
+ * had are lost. Those members can never rejoin under their ids, and neither can those in `excluded`, which need not appear in this log.
  */
 export async function surviveAlone(
   { group, position, dropped }: { group: number; position: GroupPosition; dropped: readonly MemberId[] },
@@ -32,13 +32,13 @@ export async function surviveAlone(
   const last = log.lastIndex(group)
   if (last === 0)
     throw new StorageDamagedError(
-      `The log of replication group ${group} is not on this node: this node cannot continue the group alone`
+      `The log of replication group ${group} is not on this node, so this node cannot continue the group alone`
     )
   const changes = confEntries.map(({ data }) => decodeConfChange(data))
   const tables = changes.flatMap(({ context: bytes }) => decodeTable(bytes) ?? [])
   const { self } = membership
   const known = tables.at(-1)?.members ?? membership.members
-  // A member that has kept the state of its predecessor may not have been added yet.
+  // A member that inherited its predecessor's state may not have been added yet.
   const own: Member = { id: self, node: needs.node, role: 'PRIMARY', priority: 0 }
   const members = known.some(({ id }) => id === self) ? known : [...known, own]
   const removed = [...(tables.at(-1)?.removed ?? membership.removed ?? []), ...dropped]
@@ -55,7 +55,7 @@ export async function surviveAlone(
   await log.append([{ group, entries, hardState: { term, vote: 0, commit: last + entries.length } }])
 }
 
-/** Changes one member at a time, so that no step needs a joint configuration. Undefined: leave the joint configuration first. */
+/** Returns steps that each change one member, so that none needs joint consensus. An undefined step leaves a joint configuration. */
 function stepsToAlone(conf: ConfState, self: MemberId): (ConfChangeStep | undefined)[] {
   const isJoint = conf.outgoing.length > 0
   const voters = new Set(conf.voters)

@@ -21,14 +21,14 @@ export interface AppenderNeeds {
   readonly stateSender: Pick<StateSender, 'logReplaced'>
 }
 
-/** Hands one group's entries and votes to the log writer, and holds back what must wait for the write. */
+/** Passes one group's entries and hard state to the log writer, and holds back the work that must wait for the write. */
 export class Appender implements WritingGroup {
   #hard: HardState
-  /** Entries with the founding members. They are written together with the group's first write. */
+  /** The bootstrap entries, which are stored with the group's first write. */
   #founding: readonly Entry[]
-  /** Committed entries that a follower applies once its write has ended. */
+  /** Committed entries that a follower applies after its current write completes. */
   #later: Message[] = []
-  /** The commit index that a start after a crash would find. */
+  /** The commit index that would survive a crash. */
   #durableCommit: Index
   #onWritten: (() => void) | undefined
 
@@ -42,7 +42,7 @@ export class Appender implements WritingGroup {
     this.#founding = founding
   }
 
-  /** The commit index when the core last asked for a write. */
+  /** The commit index as of the core's last storage append request. */
   get commit(): Index {
     return this.#hard.commit
   }
@@ -56,8 +56,8 @@ export class Appender implements WritingGroup {
   }
 
   /**
-   * A new commit index alone is not written, because the next entries are written with the whole hard state. Responses that come
-   * without a write wait for the earlier writes that they depend on.
+   * Handles a storage append request. A change to the commit index alone is not written, because the next entries include the full hard
+   * state. Responses without a write of their own still wait for the earlier writes that they depend on.
    */
   store(append: Message): void {
     const { replica, writer, view, disks, stateSender, inbox } = this.needs
@@ -86,8 +86,8 @@ export class Appender implements WritingGroup {
   }
 
   /**
-   * Writes the commit index, unless a durable one covers the entry at `index` already: then it returns undefined. The promise resolves
-   * after the next write of the group, or when the group stops, and the caller asks again. On a full disk, that is when there is space.
+   * Persists the commit index. Returns undefined if the durable commit index already covers `index`. Otherwise the promise resolves after
+   * the group's next successful write, or when the group stops, and the caller should check again. On a full disk, it waits for free space.
    */
   persistCommit(index: Index): Promise<void> | undefined {
     if (index <= this.#durableCommit) return undefined
@@ -100,7 +100,9 @@ export class Appender implements WritingGroup {
     })
   }
 
-  /** A follower writes before it applies: the leader waits for the write, but few callers wait for entries to be applied here. */
+  /**
+   * Queues entries to apply. A follower finishes its write first, because the leader is waiting for it and few callers wait for the apply.
+   */
   applyAfterWrite(round: Message): void {
     const { replica, applier } = this.needs
     if ((!replica.isLeader && this.isWriting) || this.#later.length > 0) this.#later.push(round)

@@ -3,8 +3,8 @@ import type { Replica } from '../group/replica.js'
 type Waiting = Pick<Replica, 'wake'>
 
 /**
- * Groups whose proposals did not all fit into the current batch to the log. Groups that got none into it come first in the next
- * batch, so that a busy group can't block the others.
+ * The groups whose proposals did not all fit in the current log batch. Groups that got nothing into it go first in the next batch, so that
+ * a busy group cannot starve the others.
  */
 export class BatchRoom {
   readonly #empty = new Set<Waiting>()
@@ -15,7 +15,7 @@ export class BatchRoom {
     else this.#empty.add(group)
   }
 
-  /** The next batch is empty: wakes the waiting groups. */
+  /** Wakes the waiting groups. Called when a new, empty batch is available. */
   opened(): void {
     if (this.#empty.size === 0 && this.#served.size === 0) return
     for (const groups of [this.#empty, this.#served]) {

@@ -2,7 +2,7 @@ import type { Logger } from '../../../kernel/index.js'
 import type { Timing } from '../timing.js'
 import type { LogWriter } from './log-writer.js'
 
-/** While the disk is stalled, the node tries again at this interval to hand over its remaining leaderships. */
+/** Interval for retrying leadership transfers while the disk is stalled. */
 const RETRY_MS = 1000
 
 export interface DiskWatchdogNeeds {
@@ -13,8 +13,8 @@ export interface DiskWatchdogNeeds {
 }
 
 /**
- * Detects a disk that is stalled or full. The other members can commit without this node if they are a majority, so it hands its
- * leaderships over to them. If a write does not end at all, the process is ended after `diskTimeoutMs`.
+ * Detects a stalled or full disk, so that leadership can move to members that form a quorum without this node. Exits the process if a write
+ * takes longer than `diskTimeoutMs`.
  */
 export class DiskWatchdog {
   #nextMs = 0
@@ -23,30 +23,27 @@ export class DiskWatchdog {
 
   constructor(private readonly needs: DiskWatchdogNeeds) {}
 
-  /** True if a write takes longer than two election timeouts, or the log has no space for it. */
+  /** Whether a write has been pending for more than two minimum election timeouts, or the disk is full. */
   get isStalled(): boolean {
     const { writer, timing } = this.needs
     return writer.writingMs > 2 * timing.minElectionMs || writer.refusal !== undefined
   }
 
-  /** True when leaderships should be handed over; again and again while the disk is stalled. */
+  /** Returns true if leadership should be transferred now: when the disk stalls, and then once a second until it recovers. */
   check(nowMs: number): boolean {
     const { writer, timing, logger, onFatal } = this.needs
     const { writingMs } = writer
     if (writingMs > timing.diskTimeoutMs && !this.#hasEnded) {
       this.#hasEnded = true
-      onFatal(new Error(`a write to the log has not ended for ${Math.round(writingMs)} ms`))
+      onFatal(new Error(`a log write has been pending for ${Math.round(writingMs)} ms`))
     }
     const wasSlow = this.#isSlow
     this.#isSlow = this.isStalled
     if (!this.#isSlow || (wasSlow && nowMs < this.#nextMs)) return false
     this.#nextMs = nowMs + RETRY_MS
     if (wasSlow) return true
-    const reason = writer.refusal?.message ?? 'a write does not end'
-    logger.warn(
-      { writingMs, reason },
-      'the disk of the log is stalled or full: leaderships are handed over to other nodes'
-    )
+    const reason = writer.refusal?.message ?? 'a write is not completing'
+    logger.warn({ writingMs, reason }, 'log disk is stalled or full, transferring leadership to other nodes')
     return true
   }
 }

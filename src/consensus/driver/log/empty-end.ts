@@ -4,32 +4,32 @@ const ENTRIES_MAX = 16
 const NO_DATA = Buffer.alloc(0)
 
 /**
- * The entries without data at the end of a log, of which each new leader writes one. They stay in memory after a checkpoint, so that a
- * member that has only missed elections needs no transfer of the state. A restart would otherwise cause one for each idle group.
+ * The empty entries at the end of a log; each new leader appends one. They stay in memory after compaction, so that a member that has only
+ * missed elections can catch up without a state transfer. Otherwise a restart would trigger a transfer for every idle group.
  */
 export class EmptyEnd {
-  /** The terms of the entry at `#before`, and of the empty ones after it. */
+  /** The term of the entry at `#before`, followed by the terms of the empty entries. */
   #terms: Term[] = []
   #before: Index = 0
 
-  /** Index of the first empty entry; Infinity: there is none. */
+  /** Index of the first empty entry, or Infinity if there is none. */
   get first(): Index {
     return this.#terms.length > 1 ? this.#before + 1 : Number.POSITIVE_INFINITY
   }
 
-  /** Also knows the term of the entry before `first`. */
+  /** Returns the term of an empty entry, or of the entry immediately before `first`. */
   term(index: Index): Term | undefined {
     return index < this.#before ? undefined : this.#terms[index - this.#before]
   }
 
-  /** Entries in [from, to). `from` must be at least `first`. */
+  /** Returns the entries in [from, to). `from` must be at least `first`. */
   slice(from: Index, to: Index): Entry[] {
     return this.#terms
       .slice(from - this.#before, to - this.#before)
       .map((term, i) => ({ index: from + i, term, kind: EntryKind.normal, data: NO_DATA }))
   }
 
-  /** These entries are the end of `log` now. */
+  /** Updates the suffix after `entries` have been appended to `log`. */
   put(entries: readonly Entry[], log: { term(index: Index): Term | undefined }): void {
     const kept = entries.findLastIndex(({ kind, data }) => data.length > 0 || kind !== EntryKind.normal) + 1
     if (kept === entries.length) {

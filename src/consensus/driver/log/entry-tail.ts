@@ -1,13 +1,13 @@
 import type { Entry, Index } from '../../core/index.js'
 
-/** Estimated memory of an entry besides its data. */
+/** Estimated memory overhead of an entry, excluding its data. */
 const ENTRY_OVERHEAD_BYTES = 96
 const COMPACT_AT = 1024
 
-/** The newest entries of one group, without a gap up to the last one. */
+/** The in-memory tail of one group's log: a contiguous range that ends at the last entry. */
 export class EntryTail {
   bytes = 0
-  /** Data bytes of all entries that were ever added. */
+  /** Total payload bytes of all entries ever added. */
   writtenBytes = 0
   #entries: Entry[] = []
   #head = 0
@@ -17,7 +17,7 @@ export class EntryTail {
     this.#first = first
   }
 
-  /** Index of the oldest entry in memory; the next index when there is none. */
+  /** Index of the oldest entry in memory, or the next index if the tail is empty. */
   get first(): Index {
     return this.#first
   }
@@ -30,13 +30,13 @@ export class EntryTail {
     return index < this.#first ? undefined : this.#entries[this.#head + index - this.#first]
   }
 
-  /** Entries in [from, to). `from` must be in memory. */
+  /** Returns the entries in [from, to). `from` must be in memory. */
   slice(from: Index, to: Index): Entry[] {
     const at = this.#head - this.#first
     return this.#entries.slice(at + from, at + to)
   }
 
-  /** Replaces all entries from the first new index on. */
+  /** Appends entries, overwriting any existing ones from the first new index onward. */
   put(entries: readonly Entry[]): void {
     const first = entries[0]
     if (first === undefined) return
@@ -48,7 +48,7 @@ export class EntryTail {
     }
   }
 
-  /** Forgets everything from an index on. */
+  /** Discards the entries from `index` onward. */
   truncate(index: Index): void {
     if (index < this.#first) {
       this.reset(index)
@@ -57,7 +57,7 @@ export class EntryTail {
     while (this.next > index) this.bytes -= costOf(this.#entries.pop()!)
   }
 
-  /** Forgets everything up to an index. */
+  /** Discards the entries up to and including `index`. */
   dropThrough(index: Index): void {
     const last = Math.min(index, this.next - 1)
     while (this.#first <= last) {
@@ -74,7 +74,7 @@ export class EntryTail {
     }
   }
 
-  /** Empty; the next entry has this index. */
+  /** Discards all entries. `next` is the index of the next entry to be appended. */
   reset(next: Index): void {
     this.#entries = []
     this.#head = 0
@@ -85,6 +85,7 @@ export class EntryTail {
 
 const RELEASED: Entry = { index: 0, term: 0, kind: 0, data: Buffer.alloc(0) }
 
+/** Returns the estimated memory footprint of an entry, in bytes. */
 export function costOf({ data }: Entry): number {
   return data.length + ENTRY_OVERHEAD_BYTES
 }

@@ -4,7 +4,7 @@ import type { Entry, Index } from '../../core/index.js'
 import type { Limits } from '../options.js'
 import { costOf } from './entry-tail.js'
 
-/** A piece of a log that was read from disk. */
+/** A contiguous range of log entries loaded from disk. */
 export interface LoadedPiece {
   readonly first: Index
   readonly entries: readonly Entry[]
@@ -12,28 +12,28 @@ export interface LoadedPiece {
 }
 
 export interface CachedLog {
-  /** Bytes of entries in memory. */
+  /** Size of the log's in-memory tail, in bytes. */
   readonly bytes: number
-  /** Releases the entries that are stored and applied, if there are any. */
+  /** Evicts the entries that are both stored and applied. */
   evict(): void
   forget(piece: LoadedPiece): void
 }
 
-/** Pieces that were read from disk may fill a quarter of the cache. */
+/** Chunks loaded from disk may use up to a quarter of the cache. */
 const LOADED_SHARE = 4
-/** Groups that start may keep entries that they will apply, until half of the cache is filled. */
+/** Starting groups may cache the entries they are about to apply until the cache is half full. */
 const STARTING_SHARE = 2
 
-/** Bounds the memory for entries and the concurrent reads of the log, for all groups of the process together. */
+/** Limits the memory used by log entries, and the number of concurrent log reads, across all groups of the process. */
 export class LogCache {
   evictions = 0
   loads = 0
   #tailBytes = 0
   #pieceBytes = 0
   #startingBytes = 0
-  /** Bytes reserved for groups that are starting, until their logs count them. */
+  /** Bytes reserved for each starting group, until its log accounts for them. */
   readonly #starting = new Map<number, number>()
-  /** Least recently used first. */
+  /** In least recently used order. */
   readonly #logs = new Set<CachedLog>()
   readonly #pieces = new Map<LoadedPiece, CachedLog>()
   readonly #loadPermits: Semaphore
@@ -53,7 +53,7 @@ export class LogCache {
     return this.#loadPermits.waiting
   }
 
-  /** Reserves memory for a group that is starting. False: starting groups may use no more. */
+  /** Reserves memory for a starting group. Returns false if the share for starting groups is exhausted. */
   reserve(group: number, bytes: number): boolean {
     if (this.bytes + bytes > this.limits.cacheBytesMax / STARTING_SHARE) return false
     this.#starting.set(group, (this.#starting.get(group) ?? 0) + bytes)
@@ -61,13 +61,13 @@ export class LogCache {
     return true
   }
 
-  /** Ends the reservation: the group's log counts these entries now, or the group does not keep them. */
+  /** Releases a starting group's reservation, once its log accounts for the entries or they have been discarded. */
   release(group: number): void {
     this.#startingBytes -= this.#starting.get(group) ?? 0
     this.#starting.delete(group)
   }
 
-  /** The tail of a log has become larger or smaller. */
+  /** Records that a log's tail has grown or shrunk by `bytes`, and evicts entries if the cache is over its limit. */
   changed(log: CachedLog, bytes: number): void {
     this.#tailBytes += bytes
     if (bytes <= 0) return
@@ -88,7 +88,7 @@ export class LogCache {
     if (this.#pieces.delete(piece)) this.#pieceBytes -= piece.bytes
   }
 
-  /** Reads a piece of a log. */
+  /** Loads and caches the entries in [from, to], up to `loadBytesMax`. */
   async load(owner: CachedLog, group: number, range: { from: Index; to: Index }): Promise<LoadedPiece> {
     await this.#loadPermits.acquire()
     try {

@@ -8,12 +8,12 @@ import {
 import type { Entry, HardState, Message } from '../../core/index.js'
 import { costOf } from './entry-tail.js'
 
-/** The part of a group that the writer uses. */
+/** The writer's view of a group. */
 export interface WritingGroup {
   readonly id: number
-  /** The group's write is on disk. Its responses promise this, so they may be delivered only now. */
+  /** Called once the group's write is durable. Its responses must not be delivered any earlier. */
   stored(responses: readonly Message[], hardState: HardState): void
-  /** The log has no space. The write is repeated later. */
+  /** Called when a write fails because the disk is full. The write is retried later. */
   noRoom(error: Error): void
   fail(reason: string, cause: unknown): void
 }
@@ -33,15 +33,15 @@ class Batch {
 export interface LogWriterOptions {
   readonly log: LogStorage
   readonly now: () => number
-  /** Called when a batch has succeeded or failed: the loop has work. */
+  /** Called after a batch has succeeded or failed, so that the loop can run. */
   readonly ended: () => void
-  /** Called when the log has no space: `retry` should be called after a while. */
+  /** Called when the disk is full. Should schedule a call to `retry`. */
   readonly retryLater: () => void
 }
 
 /**
- * Writes the entries of all groups, one batch at a time: while one batch is being synced, the next one fills. Responses wait for
- * the batch with the entries or votes that they confirm, even if they came without a write.
+ * Group commit for the entries of all groups: while one batch is being fsynced, the next one fills up. A response waits for the batch
+ * containing the entries or vote that it acknowledges, even if it has no write of its own.
  */
 export class LogWriter {
   batches = 0
@@ -51,7 +51,7 @@ export class LogWriter {
   #writing: Batch | undefined
   #writingSinceMs = 0
   #written: Promise<void> = Promise.resolve()
-  /** No write is attempted before `retry`. */
+  /** Whether writes are suspended until `retry` is called. */
   #isHeld = false
 
   constructor(private readonly options: LogWriterOptions) {}
@@ -60,7 +60,7 @@ export class LogWriter {
     return this.#writing === undefined && this.#filling.parts.size === 0
   }
 
-  /** Set while the log has no space: no new writes should be started. */
+  /** The error with which to reject new writes while the disk is full, or undefined. */
   get refusal(): Error | undefined {
     return this.#full ?? this.options.log.refusal?.()
   }
@@ -73,14 +73,14 @@ export class LogWriter {
     return this.#writing !== undefined
   }
 
-  /** How long the batch under way has been waiting for the disk. */
+  /** How long the batch in flight has been waiting for the disk, or 0 if there is none. */
   get writingMs(): number {
     return this.#writing === undefined ? 0 : this.options.now() - this.#writingSinceMs
   }
 
   /**
-   * Adds a group's part to the next batch. It always contains the whole hard state: without the commit index, a restarted node
-   * would not know which configuration changes are committed. It could campaign with old voters, and overwrite committed entries.
+   * Adds a group's write to the next batch. It always includes the full hard state. Without the commit index, a restarted node would not
+   * know which configuration changes are committed, and could campaign with stale voters and overwrite committed entries.
    */
   write(group: WritingGroup, hardState: HardState, append: Pick<Message, 'entries' | 'responses'>): void {
     const { entries, responses } = append
@@ -95,19 +95,19 @@ export class LogWriter {
     for (const entry of entries) this.#filling.bytes += costOf(entry)
   }
 
-  /** Adds responses that come without a write to the group's pending write. False: there is none, deliver them now. */
+  /** Attaches responses to the group's pending write. Returns false if there is none, in which case they can be delivered immediately. */
   joinPending(group: WritingGroup, responses: readonly Message[]): boolean {
     const part = this.#filling.parts.get(group) ?? this.#writing?.parts.get(group)
     if (part === undefined) return false
     for (const response of responses) {
-      // Peers repeat their requests while there is no space, and responses would pile up.
+      // Peers keep retrying while the disk is full, so responses would pile up.
       if (this.#full !== undefined) dropEarlier(part.responses, response)
       part.responses.push(response)
     }
     return true
   }
 
-  /** Resolves when the batch under way has ended. It may contain entries of a group that was forgotten since. */
+  /** Resolves when the batch in flight has completed. That batch may still contain entries from a group passed to `forget`. */
   written(): Promise<void> {
     return this.#written
   }
@@ -118,19 +118,19 @@ export class LogWriter {
 
   forget(group: WritingGroup): void {
     this.#filling.parts.delete(group)
-    // An empty batch is never written, so its bytes would never be reset.
+    // An empty batch is never written, so its byte count would otherwise never be reset.
     if (this.#filling.parts.size === 0) this.#filling.bytes = 0
     this.#writing?.parts.delete(group)
   }
 
-  /** Repeats the write that found no space. If its groups are gone, the next write shows whether there is space again. */
+  /** Retries the batch that failed on a full disk. If its groups are gone, the next write reveals whether there is free space again. */
   retry(): void {
     this.#isHeld = false
     if (this.#filling.parts.size === 0) this.#full = undefined
     this.submit()
   }
 
-  /** Starts the next batch unless one is under way. */
+  /** Starts writing the next batch, unless one is already in flight. */
   submit(): void {
     if (this.#writing !== undefined || this.#isHeld || this.#filling.parts.size === 0) return
     const batch = this.#filling
@@ -166,7 +166,7 @@ export class LogWriter {
     this.options.ended()
   }
 
-  /** No part of the batch is on disk, and no response was sent. It is written again, before the parts that came since. */
+  /** Requeues a failed batch ahead of the writes added since. None of it reached the disk, and none of its responses were sent. */
   #keep(batch: Batch, error: Error): void {
     const later = this.#filling
     this.#filling = batch
@@ -179,8 +179,8 @@ export class LogWriter {
 }
 
 /**
- * Drops an earlier response of the same type to the same peer, because peers repeat their requests. The response for an installed
- * state comes only once, and is kept.
+ * Drops an earlier response of the same type to the same peer, which is safe because peers retry. The response for an installed snapshot is
+ * only generated once, so it is never dropped.
  */
 function dropEarlier(responses: Message[], { type, to }: Message): void {
   const at = responses.findIndex(
@@ -189,7 +189,7 @@ function dropEarlier(responses: Message[], { type, to }: Message): void {
   if (at >= 0) responses.splice(at, 1)
 }
 
-/** Later entries replace earlier ones from their first index on, as they would in the log. */
+/** Merges two writes. Later entries overwrite earlier ones from their first index onward, as they would in the log. */
 function merged(entries: Entry[], more: readonly Entry[]): Entry[] {
   const first = more[0]
   if (first === undefined) return entries

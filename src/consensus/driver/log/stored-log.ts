@@ -16,17 +16,17 @@ export interface StoredLogOptions {
   readonly log: LogStorage
   readonly cache: LogCache
   readonly snapshot: (peer: number) => SnapshotMeta | undefined
-  /** Called when missing entries are in memory, or no longer in the log. */
+  /** Called when requested entries have been loaded, or turn out to be no longer in the log. */
   readonly loaded: () => void
   readonly failed: (error: unknown) => void
 }
 
-/** How many entries of the tail one answer copies at most. Most entries are small, so the limit in bytes allows too many. */
+/** Maximum number of tail entries copied per call. Most entries are small, so the byte limit alone would allow too many. */
 const SLICE_ENTRIES_MAX = 4096
 
 /**
- * One group's log as the core sees it: the newest entries are in memory, older ones are read from disk in pieces when they are
- * needed. Entries are visible as soon as they are handed to the writer.
+ * The core's view of one group's log. The newest entries are in memory, and older ones are loaded from disk in chunks on demand. Entries
+ * become visible as soon as they are passed to the writer.
  */
 export class StoredLog implements LogView, CachedLog {
   readonly #tail: EntryTail
@@ -34,7 +34,7 @@ export class StoredLog implements LogView, CachedLog {
   readonly #pieces: LoadedPiece[] = []
   readonly #loading = new Set<Index>()
   #last: Index
-  /** Up to here the entries are stored and applied. */
+  /** Index up to which entries are both stored and applied. */
   #settled: Index = 0
   #isClosed = false
 
@@ -82,7 +82,7 @@ export class StoredLog implements LogView, CachedLog {
     return this.options.snapshot(peer)
   }
 
-  /** Entries are handed to the writer. They replace all entries from their first index on. */
+  /** Adds entries that are being passed to the writer, overwriting any existing ones from the first new index onward. */
   put(entries: readonly Entry[]): void {
     const first = entries[0]
     if (first === undefined) return
@@ -94,7 +94,7 @@ export class StoredLog implements LogView, CachedLog {
     this.options.cache.changed(this, this.#tail.bytes - before)
   }
 
-  /** A snapshot has replaced the log. */
+  /** Discards all entries after a snapshot at `index` has replaced the log. */
   installed(index: Index): void {
     this.#dropPiecesFrom(0)
     this.#emptyEnd.clear()
@@ -104,7 +104,7 @@ export class StoredLog implements LogView, CachedLog {
     this.options.cache.changed(this, -before)
   }
 
-  /** Entries up to `applied` are stored and applied. Those up to `needless` will probably not be read soon. */
+  /** Marks the entries up to `applied` as evictable, and evicts those up to `evictThrough`, which are unlikely to be read again soon. */
   settle(applied: Index, needless: Index): void {
     this.#settled = applied
     const before = this.#tail.bytes
@@ -142,7 +142,7 @@ export class StoredLog implements LogView, CachedLog {
     )
   }
 
-  /** The log may have been truncated or compacted meanwhile: the piece counts only if the log still has all its entries. */
+  /** The log may have been truncated or compacted during the load, so the chunk is only used if all its entries are still in the log. */
   #arrived(from: Index, piece: LoadedPiece): void {
     this.#loading.delete(from)
     const isCurrent =

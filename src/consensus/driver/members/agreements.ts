@@ -14,13 +14,13 @@ export interface AgreementsNeeds {
   readonly logger: Logger
 }
 
-/** The facts that the leader proposes, so that all members adopt them at the same entry. Must be called only on the leader. */
+/** Proposes updates to the group's metadata through the log, so that all members adopt them at the same index. Use only on the leader. */
 export class Agreements {
   constructor(private readonly needs: AgreementsNeeds) {}
 
   /**
-   * The rules of apply change with an entry. The leader proposes it once every member has reported that it knows the new rules, so
-   * that members do not decide differently during a rolling update.
+   * Proposes a higher feature version once every member has reported that it supports it, so that members never apply an entry differently
+   * during a rolling upgrade.
    */
   agreeOnRules(): void {
     const { replica, machine, peers, logger } = this.needs
@@ -32,33 +32,33 @@ export class Agreements {
       }
     }
     if (known <= rules || !this.#propose({ rules: known })) return
-    // Every new group agrees on its first rules, which says nothing about earlier versions.
+    // Every new group sets an initial feature version. That is not an upgrade, so it is not logged.
     if (replica.membership.rules === undefined) return
     logger.info(
       { group: replica.group, rules: known },
-      'the members now apply entries by newer rules, so earlier versions of Myelin cannot be members any more'
+      'feature version raised; older versions of Myelin can no longer be members of this group'
     )
   }
 
-  /** Makes the reported identities of disks valid on all members. */
+  /** Proposes the reported disk identities, so that every member enforces them. */
   agreeOnDisks(): void {
     const { disks } = this.needs
     if (disks.hasNews) this.#propose({ disks: disks.known })
   }
 
   /**
-   * Primaries may delete old events that the secondaries have. An entry sets the limit, so that all primaries delete the same
-   * events. The limit never decreases. What a secondary has applied is on its disk, in its log or in its state.
+   * Proposes a higher purge floor, up to which primaries may delete old events because the secondaries have them. Setting it through the
+   * log makes all primaries delete the same events. Whatever a secondary has applied is durable there, in its log or its state.
    */
   agreeOnPurgeFloor(): void {
     const { replica } = this.needs
     const floor = this.#appliedBySecondaries()
-    // The new limit must be above the last configuration entry. Otherwise each entry that sets it would be a reason for the next one.
+    // The floor must be above the last configuration entry. Otherwise each entry that raises it would trigger another one.
     const isNews = floor > replica.core.raft.confIndex && floor > (replica.membership.purgeFloor ?? 0)
     if (isNews) this.#propose({ purgeFloor: floor })
   }
 
-  /** The index up to which all active secondaries have applied the log. 0: no secondary is active. */
+  /** Returns the index that all active secondaries have applied, or 0 if none is active. */
   #appliedBySecondaries(): Index {
     const { replica, peers } = this.needs
     const available = replica.membership.members.filter(
@@ -68,7 +68,7 @@ export class Agreements {
     return Math.min(...available.map(({ id }) => peers.reportOf(id)?.applied ?? 0))
   }
 
-  /** False: another change of the configuration is under way, and the caller must try again later. */
+  /** Returns false if another configuration change is in progress, in which case the caller must retry later. */
   #propose(fact: Omit<MembershipTable, 'members' | 'removed'>): boolean {
     const { replica } = this.needs
     if (isChanging(replica.core)) return false

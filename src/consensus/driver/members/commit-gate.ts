@@ -14,15 +14,15 @@ export interface CommitGateNeeds {
   readonly now: () => number
 }
 
-/** Temporarily, commits need fewer active backups than configured. */
+/** A temporary reduction in the number of active backups required for a commit. */
 export interface Relaxation {
   readonly required: number
   readonly untilMs: number
-  /** The dead backups for which the gate is relaxed. It ends once none of them is in the gate. Absent: it ends at `untilMs`. */
+  /** The unresponsive backups being removed, if any. The relaxation ends before `untilMs` once they have all left the gate. */
   readonly dead?: readonly MemberId[]
 }
 
-/** Tells the core of one group which active backups must have an entry before it is committed (`core/gate.ts`). */
+/** Configures which active backups must store an entry before the core commits it (`core/gate.ts`). */
 export class CommitGate {
   #relaxed: Relaxation | undefined
 
@@ -30,12 +30,12 @@ export class CommitGate {
     this.#tellCore()
   }
 
-  /** The commit gate for the core, according to the current members. */
+  /** The gate rule for the current membership. */
   get rule(): GateRule {
     return { members: this.needs.replica.membership.gate ?? [], required: this.required }
   }
 
-  /** How many active backups must have an entry on disk before it is committed. Lower while the gate is relaxed. */
+  /** Number of active backups that must store an entry before it is committed. It is lower while the gate is relaxed. */
   get required(): number {
     const { gate = [] } = this.needs.replica.membership
     const required = Math.min(this.needs.minActiveBackups, gate.length)
@@ -43,7 +43,7 @@ export class CommitGate {
     return relaxed === undefined ? required : Math.min(required, relaxed.required)
   }
 
-  /** True if this node commits by itself: it is the sole voter, and no active backup guards the commits. */
+  /** Whether this node commits by itself: it is the sole voter, and no active backup is required. */
   get isDecidedHere(): boolean {
     return this.needs.replica.isSoleVoter && this.required === 0
   }
@@ -56,8 +56,8 @@ export class CommitGate {
   }
 
   /**
-   * The leader waits for active backups before it commits anything, also the removal of a backup that is dead. So it stops waiting for
-   * the dead ones first. False: none of them is dead.
+   * Relaxes the gate so that it no longer waits for unresponsive backups among `departing`. Otherwise the gate would block the very entry
+   * that removes them. Returns whether the gate was relaxed.
    */
   relaxForDead(leavers: ReadonlySet<MemberId>): boolean {
     const { replica, peers, logger, timing, now } = this.needs
@@ -68,7 +68,7 @@ export class CommitGate {
     if (required >= this.required) return false
     logger.warn(
       { group: replica.group, required, leaving: [...leavers] },
-      'the commit gate is relaxed to remove a backup that does not answer'
+      'commit gate relaxed to remove an unresponsive backup'
     )
     this.relax({ required, untilMs: now() + timing.catchUpTimeoutMs, dead })
     return true
@@ -83,13 +83,13 @@ export class CommitGate {
   membershipChanged(): void {
     const { isLeader, membership } = this.needs.replica
     const { gate = [] } = membership
-    // A relaxed gate ends when this node no longer leads.
+    // A relaxation also ends when this node loses leadership.
     const isOver = this.#relaxed?.dead?.every(id => !gate.includes(id)) ?? false
     if (isOver || !isLeader) this.#relaxed = undefined
     this.#tellCore()
   }
 
-  /** Names the members that prevent the commit, because the operator has to repair something there. */
+  /** Explains why a proposal was not committed, naming the members that block it so that the operator knows what to fix. */
   whyNotCommitted(): string {
     const { replica, peers } = this.needs
     const { isLeader, membership } = replica
@@ -99,13 +99,13 @@ export class CommitGate {
     const { gate = [], members, self } = membership
     const silent = gate.filter(id => id !== self && !peers.isActive(id))
     if (gate.length - silent.length < this.required)
-      return `nothing is committed without the active backup ${namesOf(silent)}, which does not answer. Start it, or change its role to PASSIVE_BACKUP`
+      return `commits require the active backup ${namesOf(silent)}, which is not responding. Start it, or change its role to PASSIVE_BACKUP`
     const full = members
       .map(({ id }) => id)
       .filter(id => peers.isActive(id) && peers.reportOf(id)?.isDiskStalled === true)
     return full.length === 0
       ? late
-      : `${late}. Members with a full, nearly full or stalled disk: ${namesOf(full)}. Free some space there`
+      : `${late}. Members with a full, nearly full or stalled disk: ${namesOf(full)}. Free up space on those nodes`
   }
 
   #tellCore(): void {

@@ -17,24 +17,23 @@ interface AppendedDisks {
 }
 
 /**
- * The disks on which members have stored their votes and confirmed entries. A member that comes back with an empty disk has
- * forgotten them, and could help to elect a leader that lacks committed entries (cockroach #756, camunda #30290). So answers
- * contain the identity of the sender's disk, the members agree on these identities in the log, and a member with another disk is
- * refused.
+ * Tracks which disk holds each member's votes and acknowledged entries. A member that returns with an empty disk has lost both, and could
+ * help elect a leader that is missing committed entries (cockroach #756, camunda #30290). To prevent this, responses carry the sender's
+ * disk identity, the identities are replicated through the log, and a member whose identity has changed is rejected.
  */
 export class Disks {
   readonly #told = new Map<MemberId, number>()
-  /** Identities from entries that are not applied yet, in the order of the log. */
+  /** The identities in entries that are not applied yet, in log order. */
   #appended: AppendedDisks[] = []
 
   constructor(private readonly needs: DisksNeeds) {}
 
-  /** 0: the log has no identity. */
+  /** This node's disk identity, or 0 if its log has none. */
   get own(): number {
     return this.needs.log.identity ?? 0
   }
 
-  /** The identities that the members have agreed on, and those that members have reported since. */
+  /** The replicated identities, plus those that members have reported since. */
   get known(): Readonly<Record<MemberId, number>> {
     const { members, self } = this.needs.replica.membership
     const known: Record<MemberId, number> = {}
@@ -46,8 +45,8 @@ export class Disks {
   }
 
   /**
-   * Entries are in the log. The disk identities in them are valid at once: they state a fact, which needs no majority, and a
-   * restarted member does not know at first which entries are committed.
+   * Records the identities in newly appended entries. They take effect before the entries are committed, because they state a fact that
+   * needs no quorum, and because a restarted member does not yet know which entries are committed.
    */
   appended(entries: readonly Entry[]): void {
     const first = entries[0]
@@ -60,7 +59,7 @@ export class Disks {
     }
   }
 
-  /** False: the sender has lost the disk with its votes and confirmed entries. */
+  /** Returns false if the sender's disk identity has changed, meaning that it has lost its votes and acknowledged entries. */
   accepts(from: MemberId, disk: number): boolean {
     if (disk === 0) return true
     const known = this.#agreedOf(from) ?? this.#told.get(from)
@@ -80,14 +79,14 @@ export class Disks {
 
   refused(): void {
     this.needs.replica.fail(
-      `this node does not have its votes and confirmed entries any more: its journal was lost or exchanged. ${REJOIN_ADVICE}`,
+      `this node no longer has its votes and acknowledged entries: its journal was lost or replaced. ${REJOIN_ADVICE}`,
       undefined
     )
   }
 
   /**
-   * True if there are new identities to agree on, and no active member that still has to report. A member that has answered
-   * without an identity has none, and is not waited for.
+   * Whether there are new identities to replicate and every active member has reported. A member that responds without an identity has
+   * none, and is not waited for.
    */
   get hasNews(): boolean {
     const { self } = this.needs.replica.membership

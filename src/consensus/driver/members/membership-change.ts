@@ -26,8 +26,8 @@ export interface MembershipChangeNeeds {
 }
 
 /**
- * Changes the members of a group, one change at a time. New members catch up as learners before they count, and a leader that is
- * to be removed hands over its leadership first (Raft dissertation §4).
+ * Changes the membership of a group, one change at a time (dissertation §4). New members catch up as learners before they count towards
+ * commits, and a leader that is being removed transfers leadership first.
  */
 export class MembershipChange {
   #isRunning = false
@@ -39,7 +39,7 @@ export class MembershipChange {
     if (this.#isRunning) {
       throw new MembershipError(
         'AXONIQ-2107',
-        `members of replication group ${replica.group} are being changed already`
+        `a membership change is already in progress in replication group ${replica.group}`
       )
     }
     this.#isRunning = true
@@ -56,7 +56,7 @@ export class MembershipChange {
     const intended = planOf(replica.membership, changes)
     if (intended.leavers.has(replica.membership.self)) await this.#handOver(intended)
     await this.#previousIsOver(intended)
-    // Plan again: a change that an earlier leader proposed may have been applied meanwhile.
+    // Plan again, because a change proposed by an earlier leader may have been applied in the meantime.
     const plan = planOf(replica.membership, changes)
     const planned = plan.staged === undefined ? replica.membership : await this.#propose(plan, plan.staged)
     for (const id of plan.mustCatchUp) await this.#catchUp(id)
@@ -65,7 +65,7 @@ export class MembershipChange {
   }
 
   async #step(plan: ChangePlan, from: Membership, to: Membership): Promise<Membership> {
-    // `Agreements` may just have proposed a fact, which also is a configuration change.
+    // `MetadataProposer` may have just proposed an update, which is also a configuration change.
     await this.#previousIsOver(plan)
     this.#checkUnchanged(from)
     return this.#propose(plan, to)
@@ -77,13 +77,13 @@ export class MembershipChange {
     if (JSON.stringify([members, removed]) === JSON.stringify([current.members, current.removed])) return
     throw new MembershipError(
       'AXONIQ-10002',
-      `the members of replication group ${replica.group} have changed meanwhile: try again`
+      `the membership of replication group ${replica.group} was changed concurrently: try again`
     )
   }
 
   /**
-   * A leader never removes or demotes itself. The voters that remain may not know yet that the change is committed: they would still
-   * need the vote of the former leader, which denies it because its own log is longer. Then no node could ever lead.
+   * A leader never removes or demotes itself. The remaining voters might not learn that the change is committed, and would still need the
+   * former leader's vote, which it would deny because its log is longer. No node could then be elected.
    */
   async #handOver({ leavers }: ChangePlan): Promise<never> {
     const { replica, peers, leadership } = this.needs
@@ -92,7 +92,7 @@ export class MembershipChange {
     if (node === undefined) {
       throw new MembershipError(
         'AXONIQ-10003',
-        `this node leads replication group ${replica.group}, and no other active primary can take over: it cannot leave the group`
+        `this node cannot leave replication group ${replica.group}: it is the leader, and no other active primary can take over`
       )
     }
     throw new NotLeaderError(replica.group, await leadership.transfer(node))
@@ -104,14 +104,14 @@ export class MembershipChange {
     const isOver = () => !replica.isLeader || (!isChanging(replica.core) && raft.hasCommittedInTerm)
     const isOverSoon = () => replica.until(timing.transferTimeoutMs, isOver)
     let isUsable = await isOverSoon()
-    // The previous change may wait for a dead backup that this change removes. A new leader knows only now which members are dead.
+    // The previous change may be waiting for a dead backup that this one removes. A new leader only now knows which members are dead.
     if (!isUsable && gate.relaxForDead(plan.leavers)) isUsable = await isOverSoon()
     if (!replica.isLeader) throw peers.notLeader()
     if (isUsable) return
     throw raft.hasCommittedInTerm
       ? new MembershipError(
           'AXONIQ-10002',
-          `the last change of replication group ${replica.group} is not committed yet`
+          `the previous membership change of replication group ${replica.group} is not committed yet`
         )
       : new MembershipError(
           'AXONIQ-10007',
@@ -119,7 +119,7 @@ export class MembershipChange {
         )
   }
 
-  /** Resolves when the wanted membership is applied here. */
+  /** Proposes the desired membership, and resolves once it is applied locally. */
   async #propose(plan: ChangePlan, wanted: Membership): Promise<Membership> {
     const { replica, gate, disks, view, timing } = this.needs
     gate.relaxForDead(plan.leavers)
@@ -136,7 +136,7 @@ export class MembershipChange {
     if (index === NONE) {
       throw new MembershipError(
         'AXONIQ-10002',
-        `replication group ${replica.group} accepts no change of members at the moment: try again`
+        `replication group ${replica.group} cannot accept a membership change right now: try again`
       )
     }
     const isApplied = () => replica.applied.index >= index && !raft.tracker.config.isJoint
@@ -145,13 +145,13 @@ export class MembershipChange {
     if (isOver && isApplied() && view.term(index) === term) return replica.membership
     throw new MembershipError(
       'AXONIQ-10003',
-      `outcome unknown: the change of members of replication group ${replica.group} was not committed in time`
+      `outcome unknown: the membership change of replication group ${replica.group} was not committed in time`
     )
   }
 
   /**
-   * Replicates the log to a member in rounds: first all entries, then those that were added meanwhile, and so on. When a round
-   * takes less than an election timeout, the member no longer delays the group (Raft dissertation §4.2.1).
+   * Waits for a member to catch up in rounds, each of which replicates the entries that existed when it began. The member is caught up once
+   * a round takes less than an election timeout (dissertation §4.2.1).
    */
   async #catchUp(id: MemberId): Promise<void> {
     const { replica, replicationRoundsMax, timing, now } = this.needs
@@ -162,7 +162,7 @@ export class MembershipChange {
     }
     throw new MembershipError(
       'AXONIQ-10001',
-      `${nameOf(replica.membership, id)} does not catch up with replication group ${replica.group} within ${replicationRoundsMax} rounds; it stays a passive backup`
+      `${nameOf(replica.membership, id)} did not catch up with replication group ${replica.group} within ${replicationRoundsMax} rounds; it remains a passive backup`
     )
   }
 
@@ -179,7 +179,7 @@ export class MembershipChange {
       if (isMoving || stateSender.isSendingTo(id)) continue
       throw new MembershipError(
         'AXONIQ-10003',
-        `${nameOf(replica.membership, id)} makes no progress with replication group ${replica.group}; it stays a passive backup`
+        `${nameOf(replica.membership, id)} is making no progress catching up with replication group ${replica.group}; it remains a passive backup`
       )
     }
   }

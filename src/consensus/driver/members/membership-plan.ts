@@ -4,42 +4,45 @@ import { MembershipError } from '../errors.js'
 import { encodeTable, memberById, storesLog } from './membership.js'
 
 export type MemberChange =
-  /** `id` must never have been used in this group. */
+  /** Adds a member, whose id must never have been used in this group. */
   | { readonly kind: 'add'; readonly member: Member }
   | { readonly kind: 'remove'; readonly id: MemberId }
   | { readonly kind: 'role'; readonly id: MemberId; readonly role: GroupRole }
   | { readonly kind: 'priority'; readonly id: MemberId; readonly priority: number }
-  /** The member's node has a new name. */
+  /** Changes the name of the member's node. */
   | { readonly kind: 'rename'; readonly id: MemberId; readonly node: string }
 
+/** The sequence of memberships through which a change is carried out. */
 export interface ChangePlan {
-  /** First step: new members join as learners that do not count yet. Undefined: there are no new members. */
+  /** The first step, in which new voters and active backups join as plain learners. Undefined if there are none. */
   readonly staged: Membership | undefined
-  /** Members that must have the log before they count. */
+  /** The members that must catch up before they count towards commits. */
   readonly mustCatchUp: readonly MemberId[]
   /**
-   * A step before the last, if the primaries that remain are no quorum of the present ones. Those that leave only lose their votes in it.
+   * An intermediate step that only demotes the departing members. It is needed if the remaining primaries are not a quorum of the current
+   * ones.
    *
-   * The commit index is stored with the next entry. A member that restarts without it still has the old configuration, and needs the votes
-   * of the old quorum. The last step is that next entry, so nobody is removed, and no change is reported as done, before those who remain
-   * can hold an election among themselves.
+   * The commit index is only stored with the next entry. A member that restarts without it still has the old configuration, and needs votes
+   * from the old quorum. The final step is that next entry, so no member is removed, and the change is not reported as complete, until the
+   * remaining members can hold an election by themselves.
    */
   readonly demoted: Membership | undefined
   readonly final: Membership
-  /** Primaries and active backups that are removed or get another role. */
+  /** The primaries and active backups that are removed or change their role. */
   readonly leavers: ReadonlySet<MemberId>
 }
 
 const PRIORITY_MAX = 255
 const LEARNING: GroupRole = 'PASSIVE_BACKUP'
 
+/** Validates a list of changes and plans the steps that carry them out. Throws `MembershipError` if the changes are invalid. */
 export function planOf(before: Membership, changes: readonly MemberChange[]): ChangePlan {
   if (changes.length === 0)
-    throw new MembershipError('AXONIQ-2311', 'the request contains no change of members')
+    throw new MembershipError('AXONIQ-2311', 'the request contains no membership changes')
   let members = before.members
   for (const change of changes) members = changed({ ...before, members }, change)
   if (!members.some(({ role }) => role === 'PRIMARY'))
-    throw new MembershipError('AXONIQ-2310', 'a replication group needs a primary')
+    throw new MembershipError('AXONIQ-2310', 'a replication group needs at least one primary')
   const goingIds = before.members
     .filter(({ id }) => !members.some(member => member.id === id))
     .map(({ id }) => id)
@@ -67,13 +70,13 @@ function demotionOf(before: Membership, after: readonly Member[]): Membership | 
   const roleAfter = ({ id }: Member) => after.find(member => member.id === id)?.role
   if (voters.filter(voter => roleAfter(voter) === 'PRIMARY').length * 2 > voters.length) return undefined
   const going = before.members.filter(member => roleAfter(member) === undefined)
-  // A node has one member at a time, so its successor is added in the last step.
+  // A node can only have one member at a time, so a replacement on the same node is added in the final step.
   const others = after.filter(({ node }) => !going.some(member => member.node === node))
   const learners = going.map(member => (isCounting(member) ? { ...member, role: LEARNING } : member))
   return { ...before, members: [...others, ...learners] }
 }
 
-/** The configuration change from the current members to the wanted ones. */
+/** Returns the configuration change that leads from the current membership to the desired one. */
 export function confChangeTo(before: Membership, { members, removed, disks }: Membership): ConfChange {
   const { voters, learners, learnersNext } = before.conf
   const steps: { type: number; memberId: MemberId }[] = []
@@ -103,10 +106,10 @@ function changed(before: Membership, change: MemberChange): readonly Member[] {
     if (members.some(({ id }) => id === member.id) || removed.includes(member.id))
       throw new MembershipError(
         'AXONIQ-2306',
-        `id ${member.id} was used by another member before: each join needs a new id`
+        `member id ${member.id} has been used before: each join needs a new id`
       )
     if (members.some(({ node }) => node === member.node))
-      throw new MembershipError('AXONIQ-2306', `${member.node} is a member already`)
+      throw new MembershipError('AXONIQ-2306', `${member.node} is already a member`)
     checkPriority(member.priority)
     return [...members, member]
   }
@@ -125,24 +128,24 @@ function changed(before: Membership, change: MemberChange): readonly Member[] {
   })
 }
 
-/**
- * A member that changes to or from MESSAGING_ONLY may lose its log, and with it the votes that it gave under this id. So it needs
- * a new id.
- */
+/** A member that changes to or from MESSAGING_ONLY may lose its log, including the votes cast under its id, so it needs a new id. */
 function checkRole(member: Member, role: GroupRole): void {
   if (storesLog(member) === storesLog({ ...member, role })) return
   throw new MembershipError(
     'AXONIQ-2311',
-    `${member.node} is ${member.role} and cannot become ${role} under the same id: remove it and add it again, in one change`
+    `${member.node} is ${member.role} and cannot become ${role} under the same id: remove it and add it again in a single change`
   )
 }
 
 function checkPriority(priority: number): void {
   if (Number.isInteger(priority) && priority >= 0 && priority <= PRIORITY_MAX) return
-  throw new MembershipError('AXONIQ-2311', `a priority is 0 to ${PRIORITY_MAX}, not ${priority}`)
+  throw new MembershipError(
+    'AXONIQ-2311',
+    `priority must be an integer from 0 to ${PRIORITY_MAX}, got ${priority}`
+  )
 }
 
-/** True if the group may have to wait for this member, as a voter or in the commit gate. */
+/** Returns whether commits may have to wait for this member, either as a voter or as part of the commit gate. */
 function isCounting({ role }: Member): boolean {
   return role === 'PRIMARY' || role === 'ACTIVE_BACKUP'
 }

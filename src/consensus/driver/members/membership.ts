@@ -15,7 +15,10 @@ import {
 } from '../../core/index.js'
 import type { Member, Membership } from '../../ports.js'
 
-/** The context of a configuration change, as JSON: the members and facts that are valid once the change is applied. */
+/**
+ * The members and group metadata that take effect with a configuration change, stored as JSON in its context. See `Membership` for the
+ * fields.
+ */
 export interface MembershipTable {
   readonly members: readonly Member[]
   readonly removed?: readonly MemberId[]
@@ -32,7 +35,7 @@ export function decodeTable(context: Buffer): MembershipTable | undefined {
   return context.length === 0 ? undefined : (JSON.parse(context.toString('utf8')) as MembershipTable)
 }
 
-/** A configuration change that carries a table, and leaves voters and learners as they are. */
+/** Returns a configuration change that only carries a membership table, leaving the voters and learners unchanged. */
 export function tableUpdate(self: MemberId, table: MembershipTable): ConfChange {
   return {
     transition: Transition.auto,
@@ -41,12 +44,12 @@ export function tableUpdate(self: MemberId, table: MembershipTable): ConfChange 
   }
 }
 
-/** On the leader: a change of the configuration is under way, or may be. */
+/** Returns whether a configuration change may be in progress. Only meaningful on the leader. */
 export function isChanging({ raft }: RaftCore): boolean {
   return raft.pendingConfIndex > raft.log.applied || raft.tracker.config.isJoint
 }
 
-/** The membership of a group whose only member is this node. */
+/** Returns the membership of a group whose only member is this node. */
 export function soleMembership(node: string): Membership {
   return {
     self: 1,
@@ -59,7 +62,7 @@ export function isSoleVoter({ self, conf }: Membership): boolean {
   return conf.voters.length === 1 && conf.voters[0] === self && conf.outgoing.length === 0
 }
 
-/** A member in the sense of Raft: voter or learner. */
+/** Returns whether the member stores the log, which makes it a Raft voter or learner. */
 export function storesLog({ role }: Member): boolean {
   return role !== 'MESSAGING_ONLY'
 }
@@ -69,8 +72,8 @@ export function isEmptyConf({ voters, learners }: ConfState): boolean {
 }
 
 /**
- * The membership after a configuration change. A member that leaves in a joint configuration still votes and must be reachable
- * until the joint configuration ends. Only then is it removed from the table.
+ * Returns the membership after a configuration change. A departing member still votes in the joint configuration and must remain reachable,
+ * so it stays in the table until the group leaves that configuration.
  */
 export function afterChange(before: Membership, conf: ConfState, change: ConfChange): Membership {
   const table = decodeTable(change.context)
@@ -100,7 +103,7 @@ export function afterChange(before: Membership, conf: ConfState, change: ConfCha
   }
 }
 
-/** Adds the commit gate at the start of a group. While the configuration is joint, the stored gate stays. */
+/** Returns the membership with its commit gate filled in, for starting a group. A joint configuration keeps the stored gate. */
 export function withGate(membership: Membership): Membership {
   const { conf, members } = membership
   const gate = gateOf(conf, members, membership.gate)
@@ -108,8 +111,8 @@ export function withGate(membership: Membership): Membership {
 }
 
 /**
- * The active backups that are learners. In a joint configuration, the gate from before stays until it ends, but without removed
- * members, because these never acknowledge an entry again.
+ * Returns the active backups that are learners. A joint configuration keeps the previous gate, minus any removed members, which will never
+ * acknowledge another entry.
  */
 function gateOf(
   conf: ConfState,
@@ -122,10 +125,10 @@ function gateOf(
     .map(({ id }) => id)
 }
 
-/** The term of the entries that every founder writes by itself. Every elected leader has a later one. */
+/** The term of the bootstrap entries, which every initial member writes locally. Any elected leader has a higher term. */
 export const FOUNDING_TERM = 1
 
-/** The first entries of a group's log. They contain its founding members, so that nodes that join later learn them from the log. */
+/** Creates the first entries of a group's log. They add the initial members, so that nodes that join later learn of them from the log. */
 export function foundingEntries({ conf, members }: Membership): Entry[] {
   const context = encodeTable({ members })
   const steps = [
@@ -148,7 +151,7 @@ export function isConfChange({ kind }: Pick<Entry, 'kind'>): boolean {
   return kind !== EntryKind.normal
 }
 
-/** The id of a node's latest membership, according to the configuration entries of a log. */
+/** Returns a node's most recent member id according to these configuration entries, or undefined if it appears in none. */
 export function ownIdIn(entries: readonly Entry[], node: string): MemberId | undefined {
   let found: MemberId | undefined
   for (const { data } of entries) {
@@ -162,7 +165,7 @@ export function memberById({ members }: Membership, id: MemberId): Member | unde
   return members.find(member => member.id === id)
 }
 
-/** How a message to an operator names the member. */
+/** Returns the member's node name for use in messages, or "member <id>" if it is unknown. */
 export function nameOf(membership: Membership, id: MemberId): string {
   return memberById(membership, id)?.node ?? `member ${id}`
 }

@@ -7,23 +7,24 @@ import { memberById } from './membership.js'
 
 export interface PeersNeeds {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader'>
-  /** Newer than the names in the membership, after a node was renamed. */
+  /** Current node names by member id. They override the names in the membership, which are stale after a node is renamed. */
   readonly locatedNodes?: ReadonlyMap<MemberId, string>
   readonly timing: Timing
   readonly now: () => number
 }
 
+/** A peer's latest report, with the monotonic time at which it was received. */
 export interface PeerReport extends Report {
   readonly isResting: boolean
   readonly heardMs: number
 }
 
-/** Limit for `#learned`: more than the members of a group. */
+/** Maximum size of `#learned`. Larger than any group. */
 const LEARNED_MAX = 64
 
-/** What this node knows of the other members of one group: their nodes, which one leads, and how they are. */
+/** This node's view of the other members of a group: their node names, their health, and which of them is the leader. */
 export class Peers {
-  /** Node names of members that are not in the table yet. A new member needs them to answer the leader that contacts it first. */
+  /** Node names of members that are not in the table yet. A new member needs them to respond when the leader first contacts it. */
   readonly #learned = new Map<MemberId, string>()
   readonly #reports = new Map<MemberId, PeerReport>()
 
@@ -34,7 +35,7 @@ export class Peers {
     return leader === NONE ? undefined : this.nodeOf(leader)
   }
 
-  /** The error that sends a caller to the leader. */
+  /** Returns the error that redirects a caller to the leader. */
   notLeader(): NotLeaderError {
     return new NotLeaderError(this.needs.replica.group, this.leaderNode)
   }
@@ -67,7 +68,7 @@ export class Peers {
     return this.#reports.get(id)
   }
 
-  /** True if the member has answered lately. The core's flag alone is not enough, because each quorum check resets it. */
+  /** Returns whether the member has responded recently. The core's `recentActive` is not enough, because each quorum check resets it. */
   isActive(id: MemberId): boolean {
     if (this.needs.replica.core.raft.tracker.progress.get(id)?.recentActive === true) return true
     const { now, timing } = this.needs
@@ -75,12 +76,12 @@ export class Peers {
     return heardMs !== undefined && now() - heardMs < timing.maxElectionMs
   }
 
-  /** True if the member can take over the leadership. With a stalled disk it can't store its own vote, so it is not elected. */
+  /** Returns whether the member can take over as leader. With a stalled disk it could not store its own vote, and would not be elected. */
   canTakeOver(id: MemberId): boolean {
     return this.isActive(id) && this.#reports.get(id)?.isDiskStalled !== true
   }
 
-  /** The index up to which no active member needs entries from this node, at most `indexMax`. */
+  /** Returns the index up to which no active member needs entries from this node, capped at `indexMax`. */
   storedByActive(indexMax: Index): Index {
     const { isLeader, core, membership } = this.needs.replica
     if (!isLeader) return indexMax

@@ -5,16 +5,16 @@ import type { ConsensusMetrics } from '../metrics.js'
 
 type Committer = Pick<Replica, 'core' | 'isLeader' | 'tell'>
 
-/** The commit notices of one group. */
+/** One group's handle for scheduling commit notices. */
 export interface CommitNotice {
-  /** Peers may not know yet that entries above `told` are committed. */
+  /** Schedules a notice if the commit index has advanced past `announced`, because peers may not know about it yet. */
   note(told: Index): void
   cancel(): void
 }
 
 /**
- * A leader holds back the commit of a single entry, because the next append tells the peers at no cost. If no append follows
- * soon, an extra message tells them, after at most twice the delay: one timer serves all groups.
+ * Sends deferred commit notices. A leader defers announcing the commit of a single entry, because the next append carries it for free. If
+ * no append follows, a separate message is sent. One timer serves all groups, so this takes at most twice the delay.
  */
 export class CommitNotices {
   #due = new Map<Committer, Index>()

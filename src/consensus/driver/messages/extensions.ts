@@ -14,12 +14,12 @@ import type { History } from '../history/history.js'
 import { decodeTable, tableUpdate } from '../members/membership.js'
 
 /*
- * What the driver adds to Raft's messages. It uses fields that Raft leaves empty in these types of messages, and no other file
- * knows which. The table is part of the protocol between nodes: rows may be added, but never changed.
+ * The driver's extensions to Raft messages. They reuse fields that Raft leaves empty in these message types, and only this file knows the
+ * mapping. The table is part of the peer protocol: rows may be added, but never changed.
  *
  * | name           | message                               | fields                                                          |
  * |----------------|---------------------------------------|-----------------------------------------------------------------|
- * | disk           | all but append, heartbeat, snapshot   | vote: identity of the sender's log; 0: none                     |
+ * | disk identity  | all but append, heartbeat, snapshot   | vote: identity of the sender's log; 0: none                     |
  * | (retired)      | heartbeat                             | index: stays 0, or release 0.3.0 misreads context               |
  * | log digest     | append, appendResponse without reject | context: digest at index, 0: none; response: logTerm, its term  |
  * | log digest     | heartbeat with index 0                | context: digest at commit, 0: none                              |
@@ -27,40 +27,40 @@ import { decodeTable, tableUpdate } from '../members/membership.js'
  * | term sample    | votes, pre-votes, and their responses | commit: an early entry of voteCommitTerm; hint: digest, 0: none |
  * | acknowledged   | append                                | hint: 1 if the receiver has acknowledged the entry at index     |
  * | fork notice    | forkNotice                            | index: the leader's last index                                  |
- * | state digest   | stateDigest                           | index: applied; hint: where it starts; context: its value       |
- * | report         | heartbeatResponse                     | index: applied; context: newest rules; hint: 1 if disk stalled  |
- * | rest mark      | heartbeat, heartbeatResponse          | logTerm: 1 if the group is to rest                              |
+ * | state digest   | stateDigest                           | index: applied; hint: start index; context: digest value        |
+ * | report         | heartbeatResponse                     | index: applied; context: feature version; hint: 1 if stalled    |
+ * | quiesce flag   | heartbeat, heartbeatResponse          | logTerm: 1 if the group should quiesce                          |
  * | removal notice | preVoteResponse with reject and force | hint: 0; index: an entry at which the receiver is removed       |
- * | refusal notice | preVoteResponse with reject and force | hint: the refused identity, never 0                             |
- * | members notice | append with force                     | entries: one configuration entry with the table of members      |
+ * | disk mismatch  | preVoteResponse with reject and force | hint: the rejected identity, never 0                            |
+ * | members notice | append with force                     | entries: one configuration entry with the membership table      |
  */
 
-/** What a member reports with its answers to heartbeats. */
+/** The status that a member reports in its heartbeat responses. */
 export interface Report {
   readonly applied: Index
-  /** The newest rules of apply that the member knows. */
+  /** The highest feature version that the member supports. */
   readonly rules: number
-  /** The member answers, but its disk is stalled, full or nearly full. */
+  /** Whether the member's disk is stalled, full or nearly full. */
   readonly isDiskStalled: boolean
 }
 
-/** Tells a member that the others no longer work with it. */
+/** Notifies a member that it has been excluded from the group. */
 export type Exclusion =
-  /** It was removed by the entry at `index`, or by an earlier one. */
+  /** The member was removed by the entry at `index` or an earlier one. */
   | { readonly kind: 'removal'; readonly index: Index }
-  /** `disk` is not the one on which it has stored its votes and confirmed entries. */
+  /** `disk` is not the disk on which the member stored its votes and acknowledged entries. */
   | { readonly kind: 'refusal'; readonly disk: number }
 
-/** Tells a member without a log who the members are. Its sender leads the group. */
+/** Notifies a member without a log of the current members. The sender is the group's leader. */
 export interface MembersNotice {
-  /** Index of the leader's configuration entry that these members come from. */
+  /** Index of the configuration entry that these members come from. */
   readonly epoch: Index
   readonly members: readonly Member[]
 }
 
 export type Envelope = Pick<Message, 'to' | 'from' | 'term'>
 
-/** These messages contain no disk identity: they promise nothing, and they are frequent or large. */
+/** These message types omit the disk identity, because they acknowledge nothing and are frequent or large. */
 const WITHOUT_DISK: ReadonlySet<number> = new Set([
   MessageType.append,
   MessageType.heartbeat,
@@ -71,19 +71,19 @@ export function attachDisk(message: Message, disk: number): void {
   if (!WITHOUT_DISK.has(message.type)) message.vote = disk
 }
 
-/** 0: the message does not say. */
+/** Returns the sender's disk identity, or 0 if the message has none. */
 export function diskIn({ vote }: Message): number {
   return vote
 }
 
-/** What identifies the sender's log in its messages. */
+/** A log whose digests can be attached to outgoing messages. */
 export interface IdentifiedLog {
   readonly core: Pick<RaftCore, 'raft'>
   readonly history: Pick<History, 'digestAt' | 'lastRememberedIn'>
   termAt(index: Index): Term | undefined
 }
 
-/** Adds the digest of the log at the entry that the message refers to, if it refers to one. */
+/** Attaches the log digest at the entry that the message refers to, if any. */
 export function attachLogDigest(message: Message, log: IdentifiedLog): void {
   const { raft } = log.core
   switch (message.type) {
@@ -96,7 +96,7 @@ export function attachLogDigest(message: Message, log: IdentifiedLog): void {
       message.context = log.history.digestAt(message.commit) ?? 0
       break
     case MessageType.appendResponse:
-      // A response waits for a write. Meanwhile the leader of a later term may have replaced the entry.
+      // While the response was waiting for its write, the leader of a later term may have overwritten the entry.
       if (message.reject || message.term !== raft.term) break
       message.context = log.history.digestAt(message.index) ?? 0
       message.logTerm = log.termAt(message.index) ?? 0
@@ -114,32 +114,32 @@ export function attachLogDigest(message: Message, log: IdentifiedLog): void {
   }
 }
 
-/** The receiver may have compacted the entry at `voteCommit`, but it remembers how each term began. */
+/** Attaches the digest of an early entry in the term. The receiver may have compacted `voteCommit`, but remembers how each term began. */
 function attachTermSample(vote: Message, log: IdentifiedLog): void {
   let index = log.history.lastRememberedIn(vote.voteCommitTerm)
   if (index === undefined) return
-  // The term may have had fewer entries.
+  // The term may have ended before that index.
   while (index > vote.voteCommit && log.termAt(index) !== vote.voteCommitTerm) index--
   vote.commit = index
   vote.hint = log.history.digestAt(index) ?? 0
 }
 
-/** Only for votes, pre-votes and their responses. The entry is of `voteCommitTerm`, and may be uncommitted. */
+/** Returns the term sample of a vote, pre-vote or response to either. The entry is from `voteCommitTerm`, and may be uncommitted. */
 export function termSampleIn({ commit, hint }: Message): { index: Index; digest: number } | undefined {
   return hint === 0 ? undefined : { index: commit, digest: hint }
 }
 
-/** Only for the types of `attachLogDigest`. Undefined: the sender does not know it, or is of an earlier release. */
+/** Returns the digest set by `attachLogDigest`, or undefined if the sender does not know it or runs an older release. */
 export function logDigestIn({ type, index, context }: Message): number | undefined {
   return context === 0 || (type === MessageType.heartbeat && index > 0) ? undefined : context
 }
 
-/** True if the receiver of this append has acknowledged the entry before it to the same leader. */
+/** Returns whether the receiver of this append has already acknowledged the preceding entry to the same leader. */
 export function followsAcknowledged({ hint }: Message): boolean {
   return hint === 1
 }
 
-/** Tells a member that the leader's log, which ends at `lastIndex`, lacks an entry that the member has acknowledged. */
+/** Creates a notice that the leader's log, which ends at `lastIndex`, is missing an entry that the recipient has acknowledged. */
 export function encodeForkNotice({ to, from, term }: Envelope, lastIndex: Index): Message {
   const message = new Message(MessageType.forkNotice, to, from)
   message.term = term
@@ -147,7 +147,7 @@ export function encodeForkNotice({ to, from, term }: Envelope, lastIndex: Index)
   return message
 }
 
-/** The head of the leader's log. */
+/** Returns the head of the leader's log from a fork notice. */
 export function forkNoticeIn({ index, term }: Message): LogHead {
   return { index, term }
 }
@@ -181,7 +181,7 @@ export function attachRestMark(message: Message): void {
     message.logTerm = 1
 }
 
-/** Only for heartbeats and their answers. */
+/** Returns whether a heartbeat or heartbeat response has the quiesce flag. Not meaningful for other message types. */
 export function hasRestMark({ logTerm }: Message): boolean {
   return logTerm === 1
 }
@@ -213,7 +213,7 @@ export function membersIn({ type, force, entries: [entry] }: Message): MembersNo
   return table === undefined ? undefined : { epoch: entry.index, members: table.members }
 }
 
-/** Raft sets `force` only in requests for votes, so it marks a notice in the other types. */
+/** Raft only sets `force` in vote requests, so in other message types it marks a notice. */
 function notice(type: MessageType, { to, from, term }: Envelope): Message {
   const message = new Message(type, to, from)
   message.term = term

@@ -16,7 +16,7 @@ export interface ReceivingGroup {
   readonly stateReceiver: Pick<StateReceiver, 'receive'>
 }
 
-/** Passes the messages and streams of other nodes to their groups. */
+/** Routes incoming messages and streams to their groups. */
 export class Inbound implements TransportReceiver {
   constructor(
     private readonly groups: ReadonlyMap<number, { readonly parts: ReceivingGroup }>,
@@ -30,7 +30,7 @@ export class Inbound implements TransportReceiver {
     for (const { group, message } of messages) {
       this.metrics.receivedMessages++
       const target = this.groups.get(group)?.parts
-      // With another id, the message is meant for an earlier membership of this node.
+      // A message with a different id is addressed to an earlier member on this node.
       if (target === undefined || message.to !== target.replica.membership.self) {
         if (!this.observed.take(node, group, message)) this.metrics.misdirectedMessages++
         continue
@@ -44,7 +44,7 @@ export class Inbound implements TransportReceiver {
     this.#eachPeer(node, group, ({ replica }, peer) => replica.tell(core => core.reportUnreachable(peer)))
   }
 
-  /** The node's process has ended: the groups that it led forget it at once, and need not wait for a timeout. */
+  /** Makes the groups led by a node forget their leader as soon as its process exits, instead of waiting for an election timeout. */
   ended(node: string): void {
     this.#eachPeer(node, undefined, ({ replica }, peer) => {
       if (replica.core.raft.leader === peer) replica.tell(core => core.forgetLeader())
@@ -55,7 +55,7 @@ export class Inbound implements TransportReceiver {
     const header = decodeTransferHeader(headerBytes)
     const target = header === undefined ? undefined : this.groups.get(header.group)?.parts
     if (header === undefined || target === undefined || target.replica.failure !== undefined) {
-      stream.abort(new Error('this node has no running replication group for this stream'))
+      stream.abort(new Error('the replication group for this stream is not running on this node'))
       return
     }
     target.peers.learn(header.from, node)

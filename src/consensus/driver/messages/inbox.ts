@@ -22,10 +22,10 @@ export interface InboxNeeds {
   readonly now: () => number
 }
 
-/** The clock is read once in this many messages. */
+/** Number of messages between deadline checks. */
 const CHECK_EVERY = 8
 
-/** What waits for the next turn of one group's core: messages of peers, and responses of the log and the state machine. */
+/** Queues the input for a group's next step: messages from peers, and responses from the log and the state machine. */
 export class Inbox {
   #messages: Message[] = []
   #responses: Message[] = []
@@ -36,7 +36,7 @@ export class Inbox {
     return this.#responses.length > 0
   }
 
-  /** A message of a peer. False: it was dropped, because the inbox is full or the group has stopped. */
+  /** Queues a message from a peer. Returns false if it was dropped because the inbox is full or the group has stopped. */
   receive(message: Message): boolean {
     const { replica, notices, limits } = this.needs
     if (replica.failure !== undefined) return notices.hearRemoval(message)
@@ -46,7 +46,7 @@ export class Inbox {
     return true
   }
 
-  /** Responses to this member go back to its core, the others to peers. */
+  /** Queues self-addressed responses for the core, and sends the others to peers. */
   deliver(responses: readonly Message[]): void {
     const { replica, sender } = this.needs
     for (const response of responses) {
@@ -60,7 +60,7 @@ export class Inbox {
     this.#responses = []
   }
 
-  /** Gives the core all responses. True: there were any. */
+  /** Passes all queued responses to the core. Returns whether there were any. */
   stepResponses(): boolean {
     if (this.#responses.length === 0) return false
     while (this.#responses.length > 0) {
@@ -71,7 +71,7 @@ export class Inbox {
     return true
   }
 
-  /** Gives the core one slice of the messages. True: some are left. */
+  /** Passes queued messages to the core, up to `sliceMessagesMax` or the deadline `untilMs`. Returns true if some remain. */
   stepMessages(untilMs: number): boolean {
     if (this.#messages.length === 0) return false
     const { limits, now } = this.needs

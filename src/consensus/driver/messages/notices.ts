@@ -24,16 +24,16 @@ export interface NoticesNeeds {
   readonly disks: Pick<Disks, 'own' | 'accepts' | 'refused'>
 }
 
-/** Members notices are repeated, because one may get lost and a node may start later. */
+/** Interval for resending members notices, in case one was lost or a node started later. */
 const REPEAT_MS = 10_000
 
-/** Talks with those whom the log does not reach: removed members, members that have lost their disk, and members without a log. */
+/** Exchanges notices with members that the log does not reach: those that were removed, have lost their disk, or have no log. */
 export class Notices {
   #nextMs = 0
 
   constructor(private readonly needs: NoticesNeeds) {}
 
-  /** True: the core must not get this message, because its sender or this member is excluded, or because it is a notice. */
+  /** Handles exclusions. Returns true if the message must not reach the core, because it is an exclusion or its sender is excluded. */
   intercept(message: Message): boolean {
     const { replica, disks } = this.needs
     const { from } = message
@@ -49,20 +49,20 @@ export class Notices {
     return true
   }
 
-  /** Handles the notice that this member was removed, which is valid even for a stopped group. False: the message is no such notice. */
+  /** Handles a notice that this member was removed, even if the group has stopped. Returns false if the message is not such a notice. */
   hearRemoval(message: Message): boolean {
     const { replica } = this.needs
     const { core, membership } = replica
     const exclusion = exclusionIn(message)
     if (exclusion?.kind !== 'removal') return false
-    // A notice about a removal before this member joined does not count.
+    // Ignore a notice about a removal that predates this member's configuration.
     if (exclusion.index <= core.raft.confIndex && memberById(membership, membership.self) !== undefined)
       return false
     replica.removedFromGroup()
     return true
   }
 
-  /** The leader tells members that the entry at `index` has removed them. They get no more entries, and would campaign forever. */
+  /** On the leader, notifies the members that the entry at `index` removed. They receive no more entries, and would campaign forever. */
   tellRemoved(before: Membership, index: Index): void {
     const { isLeader, membership } = this.needs.replica
     if (!isLeader) return
@@ -73,7 +73,7 @@ export class Notices {
     }
   }
 
-  /** The leader tells members without a log who leads and who the members are. They do not answer, so the group never waits for them. */
+  /** On the leader, sends the membership to members without a log. They do not respond, so the group never waits for them. */
   tellMembers(): void {
     const { replica, sender } = this.needs
     if (!replica.isLeader) return
@@ -88,7 +88,7 @@ export class Notices {
     if (nowMs < this.#nextMs) return
     this.#nextMs = nowMs + REPEAT_MS
     this.tellMembers()
-    // If the leader has no other members, nothing else wakes the loop, which sends the notice.
+    // Wake the loop so that it sends the notice. If the leader has no Raft peers, nothing else would.
     this.needs.replica.wake()
   }
 

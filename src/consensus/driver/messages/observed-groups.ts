@@ -2,22 +2,22 @@ import type { Index, MemberId, Message, Term } from '../../core/index.js'
 import type { Member } from '../../ports.js'
 import { exclusionIn, membersIn } from './extensions.js'
 
-/** What a MESSAGING_ONLY member knows of its group. */
+/** A MESSAGING_ONLY member's view of its group. */
 export interface ObservedGroup {
   readonly group: number
   /** This node's member id in the group. */
   readonly self: MemberId
   readonly term: Term
-  /** Name of the leader's node. */
+  /** The leader's node name. */
   readonly leader: string
-  /** Index of the leader's configuration entry that these members come from. */
+  /** Index of the configuration entry that these members come from. */
   readonly epoch: Index
   readonly members: readonly Member[]
 }
 
 /**
- * Groups in which this node is a member without a log. It neither stores entries nor votes, and is told who leads and who the
- * members are.
+ * The groups in which this node is a member without a log. It neither stores entries nor votes, and is only notified of the leader and the
+ * members.
  */
 export class ObservedGroups {
   readonly #groups = new Map<number, ObservedGroup>()
@@ -36,9 +36,9 @@ export class ObservedGroups {
     this.#groups.delete(group)
   }
 
-  /** False: the message is for a member with a log. */
+  /** Handles a members notice or an exclusion. Returns false for any other message, which is meant for a member with a log. */
   take(leader: string, group: number, message: Message): boolean {
-    // A member without a log also gets a notice when it is removed.
+    // A member without a log is also notified when it is removed.
     if (exclusionIn(message) !== undefined)
       return this.get(group)?.self === message.to && this.#groups.delete(group)
     const notice = membersIn(message)

@@ -22,7 +22,7 @@ export interface SenderNeeds {
   readonly metrics: ConsensusMetrics
 }
 
-/** Sends the messages of one group to the nodes of their receivers, with what the driver adds to them (`extensions.ts`). */
+/** Adds the driver's extensions (`extensions.ts`) to a group's outgoing messages, and routes them to the recipients' nodes. */
 export class Sender {
   constructor(private readonly needs: SenderNeeds) {}
 
@@ -35,7 +35,7 @@ export class Sender {
     attachLogDigest(message, replica)
     if (message.type === MessageType.heartbeatResponse) attachReport(message, this.#report())
     if (rest.isMarking) attachRestMark(message)
-    // A message that is forwarded for another member says nothing about this node's disk.
+    // A message forwarded on behalf of another member must not carry this node's disk identity.
     if (message.from === replica.membership.self) attachDisk(message, disks.own)
     const node = peers.nodeOf(message.to)
     if (node === undefined) metrics.misdirectedMessages++

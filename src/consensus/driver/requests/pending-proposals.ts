@@ -2,7 +2,7 @@ import { StorageFullError } from '../../../storage/index.js'
 import type { Index, Term } from '../../core/index.js'
 import { NotStoredError, OutcomeUnknownError } from '../errors.js'
 
-/** A proposal and its proposer. `index` and `term` are 0 until the core has taken it. */
+/** A pending proposal. `index` and `term` are 0 until the core has accepted it. */
 export interface Proposal {
   readonly data: Buffer
   readonly resolve: (result: unknown) => void
@@ -12,18 +12,19 @@ export interface Proposal {
   term: Term
 }
 
+/** The total size of the pending proposals, shared by all groups. */
 export interface ProposalBudget {
   bytes: number
 }
 
 const COMPACT_AT = 1024
 
-/** The proposals of one group that have no answer yet: first those that wait for the core, then those in the log, by index. */
+/** The pending proposals of one group: those waiting for the core to accept them, and those in the log, ordered by index. */
 export class PendingProposals {
   waiting: Proposal[] = []
   #inLog: Proposal[] = []
   #head = 0
-  /** Proposals whose indexes this node reused as a later leader. The log of another member may still contain them. */
+  /** Proposals whose indexes this node has reused in a later term as leader. Another member's log may still contain them. */
   #overtaken: Proposal[] = []
 
   constructor(
@@ -44,7 +45,7 @@ export class PendingProposals {
     this.waiting.push(proposal)
   }
 
-  /** The core has accepted the first `count` waiting proposals. They have the indexes from `first` on. */
+  /** Records that the core has accepted the first `count` waiting proposals, at consecutive indexes starting at `first`. */
   taken(count: number, first: Index, term: Term): void {
     while (this.#head < this.#inLog.length && this.#inLog.at(-1)!.index >= first) {
       this.#overtaken.push(this.#inLog.pop()!)
@@ -60,16 +61,14 @@ export class PendingProposals {
   }
 
   /**
-   * The entry at `index` is applied: answers its proposer. With another term, it is an entry of another leader, and the proposal
-   * was not stored.
+   * Settles the proposal at `index` after that entry has been applied. If the terms differ, another leader's entry has overwritten it, and
+   * the proposal is rejected with `NotStoredError`.
    */
   applied(index: Index, term: Term, result: unknown): void {
     const settle = (proposal: Proposal) => {
       if (proposal.index === index && proposal.term === term) proposal.resolve(result)
       else
-        proposal.reject(
-          new NotStoredError(this.group, 'the leader changed, and another entry took its place in the log')
-        )
+        proposal.reject(new NotStoredError(this.group, 'the leader changed, and the entry was overwritten'))
     }
     while (this.#head < this.#inLog.length) {
       const proposal = this.#inLog[this.#head]!
@@ -80,15 +79,15 @@ export class PendingProposals {
     if (this.#overtaken.length > 0) this.#takeOvertaken(proposal => proposal.index <= index).forEach(settle)
   }
 
-  /** A state that was installed has replaced the log up to `index`. It is not known whether it contains the proposals. */
+  /** Rejects the proposals up to `index` after an installed state has replaced the log. Whether the state contains them is unknown. */
   passed(index: Index): void {
     this.#rejectWhile(
       proposal => proposal.index <= index,
-      () => new OutcomeUnknownError(this.group, 'a state from another node has replaced the log meanwhile')
+      () => new OutcomeUnknownError(this.group, 'a state transfer replaced the log in the meantime')
     )
   }
 
-  /** Rejects proposals that are older than `beforeMs`. `reason` says why they are not committed. */
+  /** Rejects the proposals made at or before `beforeMs`. `reason` explains why they were not committed. */
   expire(beforeMs: number, reason: () => string): void {
     this.#rejectWhile(
       proposal => proposal.proposedMs <= beforeMs,
@@ -97,7 +96,7 @@ export class PendingProposals {
     this.expireWaiting(beforeMs, () => new NotStoredError(this.group, 'the leader did not accept it in time'))
   }
 
-  /** Rejects proposals that are older than `beforeMs` and that the core has not accepted. */
+  /** Rejects the proposals made at or before `beforeMs` that the core has not accepted yet. */
   expireWaiting(beforeMs: number, error: () => unknown): void {
     if (!this.waiting.some(proposal => proposal.proposedMs <= beforeMs)) return
     const expired = this.waiting.filter(proposal => proposal.proposedMs <= beforeMs)
@@ -105,7 +104,7 @@ export class PendingProposals {
     this.#rejectAll(expired, error)
   }
 
-  /** Proposals that the core has not taken are certainly not stored. */
+  /** Rejects all proposals that the core has not accepted yet. They were definitely not stored. */
   refuseWaiting(error: () => unknown): void {
     const refused = this.waiting
     this.waiting = []
@@ -116,13 +115,15 @@ export class PendingProposals {
     this.#rejectWhile(() => true, error)
   }
 
-  /** The log has no space. Peers may still store the entries that were proposed, so their outcome is unknown. */
+  /** Rejects all proposals because the disk is full. Peers may still store those that are in the log, so their outcome is unknown. */
   noRoom(error: Error): void {
     this.refuseWaiting(() => new StorageFullError(error.message))
     this.rejectInLog(() => new OutcomeUnknownError(this.group, error.message, error))
   }
 
-  /** The group stops on this node. Other members may have the entries that are in its log, and commit them. */
+  /**
+   * Rejects the proposals in the log when the group stops on this node. Other members may still commit them, so their outcome is unknown.
+   */
   leaveToOthers(failure: Error): void {
     this.rejectInLog(() => new OutcomeUnknownError(this.group, failure.message, failure))
   }

@@ -23,33 +23,33 @@ export interface ProposerNeeds {
   readonly timing: Timing
 }
 
-/** Decides what becomes of the waiting proposals of one group: the core gets them, they wait, or they are refused. */
+/** Decides whether a group's waiting proposals are passed to the core, held back or rejected. */
 export class Proposer {
   constructor(private readonly needs: ProposerNeeds) {}
 
-  /** How many proposals the core has not taken yet. */
+  /** Number of proposals that the core has not accepted yet. */
   get waiting(): number {
     return this.needs.pending.waiting.length
   }
 
-  /** Why proposals are refused here now. Undefined: they are accepted. */
+  /** Returns the error with which to reject new proposals, or undefined if they are accepted. */
   refusal(): Error | undefined {
     const { replica, peers, writer } = this.needs
     if (replica.failure !== undefined) return replica.failure
-    // Without a leader, a proposal waits: this node may become the leader.
+    // If there is no leader, the proposal waits, because this node may be elected.
     if (!replica.isLeader && replica.hasLeader) return peers.notLeader()
     const { refusal } = writer
     return refusal === undefined ? undefined : new StorageFullError(refusal.message)
   }
 
-  /** Gives the core as many waiting proposals as fit. */
+  /** Passes as many waiting proposals to the core as the size limits allow. */
   offer(): void {
     const { replica, pending, peers, writer } = this.needs
     const { waiting } = pending
     if (waiting.length === 0) return
     const { raft } = replica.core
     if (!replica.isLeader) {
-      // Without a leader, proposals wait: clients are helped more by the name of the next leader than by an immediate refusal.
+      // If there is no leader, keep waiting: the next leader's name is more useful to clients than an immediate rejection.
       if (replica.hasLeader) pending.refuseWaiting(() => peers.notLeader())
       return
     }
@@ -58,7 +58,7 @@ export class Proposer {
       pending.refuseWaiting(() => new StorageFullError(refusal.message))
       return
     }
-    // Proposals wait during a leadership transfer. If it fails, this node continues with them.
+    // Hold proposals during a leadership transfer, so that this node can still accept them if the transfer fails.
     if (raft.leadTransferee !== NONE) return
     const count = this.#countThatFits()
     if (count === 0) return
@@ -68,14 +68,14 @@ export class Proposer {
       pending.taken(count, first, raft.term)
   }
 
-  /** At the end of a turn: proposals that did not fit get another turn when the next batch begins. */
+  /** Schedules another step for when the next batch opens, if some proposals did not fit. Called at the end of each step. */
   awaitRoom(waitingBefore: number): void {
     const { replica, writer, batchRoom } = this.needs
     const left = this.waiting
     if (left > 0 && writer.fillingBytes > 0) batchRoom.wait(replica, left < waitingBefore)
   }
 
-  /** Rejects proposals that have waited too long, for their result or for a leader. Those that need no other node never expire. */
+  /** Rejects proposals that have timed out waiting for a result or a leader. A leader that commits by itself never expires them. */
   expire(nowMs: number): void {
     const { replica, pending, peers, gate, timing } = this.needs
     if (pending.count === 0) return
@@ -83,7 +83,7 @@ export class Proposer {
     if (!replica.isLeader) pending.expireWaiting(nowMs - timing.waitForLeaderMs, () => peers.notLeader())
   }
 
-  /** How many proposals fit into the batch to the log and the limit of uncommitted bytes. The first always fits if both are empty. */
+  /** Returns how many proposals fit within the batch size and uncommitted size limits. If both are unused, the first one always fits. */
   #countThatFits(): number {
     const { replica, pending, writer, limits } = this.needs
     const { uncommittedBytes, options } = replica.core.raft

@@ -19,12 +19,12 @@ interface Confirmed {
   readonly waiters: readonly Waiter[]
 }
 
-/** The first request has a random number below this limit. */
+/** Upper bound for the random id of the first request. */
 const FIRST_CONTEXT_MAX = 2 ** 32
 
 /**
- * Reads of one group that must show everything committed before they arrived (Raft dissertation §6.4). One request to the leader
- * at a time serves all reads that wait when it is sent. The next one follows after its answer.
+ * The pending linearizable reads of one group (dissertation §6.4). Reads are batched: one ReadIndex request is in flight at a time, and it
+ * serves all reads that were waiting when it was sent.
  */
 export class ReadBarriers {
   rounds = 0
@@ -51,7 +51,7 @@ export class ReadBarriers {
 
   wait(nowMs: number): Promise<void> {
     if (this.count >= this.readsMax) {
-      return Promise.reject(new RetryReadError(this.group, `${this.readsMax} reads wait already`))
+      return Promise.reject(new RetryReadError(this.group, `${this.readsMax} reads are already pending`))
     }
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject, sinceMs: nowMs }))
   }
@@ -60,19 +60,19 @@ export class ReadBarriers {
     if (!this.hasQuestion) return
     const waiters = this.#waiting
     this.#waiting = []
-    // The first number is random: a late answer to a request from before a restart must not count as the answer to a new one.
+    // Start at a random id, so that a late response to a request from before a restart is not mistaken for the response to a new one.
     const context = (this.#lastContext ?? Math.floor(this.random() * FIRST_CONTEXT_MAX)) + 1
     this.#lastContext = context
     const error = core.readIndex(context)
     if (error !== undefined) {
-      this.#reject(waiters, 'too many reads wait for their confirmation')
+      this.#reject(waiters, 'too many reads are awaiting confirmation')
       return
     }
     this.rounds++
     this.#asked = { context, term: core.hardState.term, askedMs: nowMs, waiters }
   }
 
-  /** All entries committed before the request are at or below `index`. If these are applied already, the reads continue at once. */
+  /** Handles a ReadIndex response. Its reads resolve once `index` is applied, which may be immediately. */
   confirm({ context, index }: ReadState, applied: Index): void {
     const asked = this.#asked
     if (asked?.context !== context) return
@@ -89,13 +89,13 @@ export class ReadBarriers {
     for (const { waiters } of ready) for (const { resolve } of waiters) resolve()
   }
 
-  /** If the leader that was asked no longer leads, its successor is asked. The time limits of the reads stay the same. */
+  /** Requeues the request in flight if the leader or the term has changed. The reads keep their original deadlines. */
   leadershipChanged(term: Term, isSame: boolean): void {
     const asked = this.#asked
     if (asked !== undefined && !(isSame && asked.term === term)) this.#takeBack(asked)
   }
 
-  /** Request or answer may be lost: a request from before `beforeMs` is sent again. False: there is none. */
+  /** Requeues a request sent at or before `beforeMs`, in case it or its response was lost. Returns false if there is none. */
   askAgain(beforeMs: number): boolean {
     const asked = this.#asked
     if (asked === undefined || asked.askedMs > beforeMs) return false
@@ -103,23 +103,26 @@ export class ReadBarriers {
     return true
   }
 
-  /** Rejects reads that are older than `beforeMs`. Later ones keep waiting for the same answer. */
+  /** Rejects the reads that started at or before `beforeMs`. Later reads keep waiting for the same response. */
   expire(beforeMs: number): void {
     const asked = this.#asked
     if (asked !== undefined) {
-      const waiters = this.#rejectLate(asked.waiters, beforeMs, 'the leader did not answer in time')
+      const waiters = this.#rejectLate(asked.waiters, beforeMs, 'the leader did not respond in time')
       this.#asked = waiters.length === 0 ? undefined : { ...asked, waiters }
     }
-    this.expireWaiting(beforeMs, () => new RetryReadError(this.group, 'no leader was asked in time'))
+    this.expireWaiting(
+      beforeMs,
+      () => new RetryReadError(this.group, 'the request could not be sent to a leader in time')
+    )
     this.#confirmed = this.#confirmed
       .map(({ index, waiters }) => ({
         index,
-        waiters: this.#rejectLate(waiters, beforeMs, 'this node is behind with applying')
+        waiters: this.#rejectLate(waiters, beforeMs, 'this node is behind on applying entries')
       }))
       .filter(({ waiters }) => waiters.length > 0)
   }
 
-  /** Rejects reads that are older than `beforeMs` and for which no request was sent. */
+  /** Rejects the reads that started at or before `beforeMs` and have no request in flight. */
   expireWaiting(beforeMs: number, error: () => unknown): void {
     for (const { reject } of this.#takeWaiting(beforeMs)) reject(error())
   }
@@ -139,13 +142,13 @@ export class ReadBarriers {
     return taken
   }
 
-  /** Lets the reads of a request wait for the next one. A late answer to the old request is ignored. */
+  /** Moves a request's reads back to the queue for the next request. A late response to the old request is ignored. */
   #takeBack({ waiters }: Round): void {
     this.#asked = undefined
     this.#waiting = [...waiters, ...this.#waiting]
   }
 
-  /** Returns the reads that keep waiting. */
+  /** Rejects the expired reads and returns the rest. */
   #rejectLate(waiters: readonly Waiter[], beforeMs: number, reason: string): readonly Waiter[] {
     const isLate = ({ sinceMs }: Waiter) => sinceMs <= beforeMs
     if (!waiters.some(isLate)) return waiters

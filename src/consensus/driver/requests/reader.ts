@@ -15,18 +15,18 @@ export interface ReaderNeeds {
   readonly now: () => number
 }
 
-/** Decides what becomes of the waiting reads of one group: the leader is asked, or they are refused. */
+/** Sends ReadIndex requests for a group's waiting reads, and rejects the reads that time out. */
 export class Reader {
   constructor(private readonly needs: ReaderNeeds) {}
 
-  /** True on a backup that has been without a leader for as long as a read waits for one. */
+  /** Whether this member is a backup that has had no leader for at least `waitForLeaderMs`. */
   get isLeftAlone(): boolean {
     const { replica, ticks, timing } = this.needs
     if (replica.hasLeader || !isBackup(replica.membership)) return false
     return replica.core.raft.electionElapsed * ticks.tickMs >= timing.waitForLeaderMs
   }
 
-  /** Resolves when everything that was confirmed before the call is applied here. */
+  /** Resolves once this node has applied everything that was committed before the call. */
   wait(): Promise<void> {
     const { replica, reads, now } = this.needs
     const waiting = reads.wait(now())
@@ -43,7 +43,7 @@ export class Reader {
     this.needs.reads.confirm(answer, this.needs.replica.applied.index)
   }
 
-  /** Ends reads that have waited too long, for their confirmation or for a leader. */
+  /** Rejects reads that have timed out waiting for confirmation or for a leader. */
   expire(nowMs: number): void {
     const { replica, reads, peers, timing } = this.needs
     if (reads.count === 0) return
@@ -53,12 +53,12 @@ export class Reader {
     if (replica.hasLeader) return
     const notLeader = () => peers.notLeader()
     if (!isBackup(replica.membership)) reads.expireWaiting(nowMs - waitForLeaderMs, notLeader)
-    // Not earlier: a caller that accepts stale data checks `isLeftAlone` when its barrier fails.
+    // Do not fail earlier than this, because a caller that accepts stale data checks `isLeaderlessBackup` when its barrier fails.
     else if (this.isLeftAlone) reads.expireWaiting(nowMs, notLeader)
   }
 }
 
-/** True if this member's role stores the log and never leads. */
+/** Returns whether this member's role is one that stores the log but never leads. */
 function isBackup(membership: Membership): boolean {
   const role = memberById(membership, membership.self)?.role
   return role !== undefined && role !== 'PRIMARY'

@@ -1,4 +1,7 @@
-/** Which nodes send messages, of whatever group. Counts ticks, not time, so that a blocked process takes no node for silent. */
+/**
+ * Tracks which nodes have recently sent a message for any group. It counts ticks instead of time, so that a blocked event loop does not
+ * make other nodes appear dead.
+ */
 export class HeardNodes {
   readonly #silentTicks = new Map<string, number>()
 

@@ -1,14 +1,14 @@
 import type { Runtime } from '../options.js'
 
-/** The part of a group that drives its core. */
+/** The component of a group that drives its core. */
 export interface StepTask {
-  /** Handles input, at most until the given time. True: input is left. */
+  /** Handles input until the deadline `untilMs`. Returns true if input remains. */
   step(untilMs: number): boolean
 }
 
-/** The part of a group that drives its state machine. */
+/** The component of a group that drives its state machine. */
 export interface ApplyTask {
-  /** Applies committed entries, at most until the given time. True: entries are left. */
+  /** Applies committed entries until the deadline `untilMs`. Returns true if entries remain. */
   apply(untilMs: number): boolean
 }
 
@@ -16,19 +16,19 @@ export interface LoopOptions {
   readonly runtime: Runtime
   readonly now: () => number
   readonly sliceMs: number
-  /** Called between input and applying: sends messages, then starts the next write. */
+  /** Called between stepping and applying. Sends the queued messages, then starts the next write. */
   readonly flush: () => void
 }
 
 /**
- * A run gets one more slice of time for so many waiting groups. Otherwise a busy process would produce ticks and read heartbeats
- * faster than its groups handle them, and they would lose their leaders.
+ * A run gets one extra time slice for every this many waiting groups. Otherwise a busy process would generate ticks and read heartbeats
+ * faster than its groups could handle them, and they would lose their leaders.
  */
 const GROUPS_PER_SLICE = 64
 
 /**
- * Gives turns to the groups that have work. Work that arrives while the loop is idle is handled in the same turn of the event
- * loop. A run that has used up its time continues in a later turn, so that sockets are read in between.
+ * Schedules the groups that have work, round-robin. Work that arrives while the loop is idle is handled in the same event loop iteration. A
+ * run that exhausts its time budget yields to the event loop, so that sockets are read in between.
  */
 export class Loop {
   rounds = 0
@@ -66,14 +66,14 @@ export class Loop {
   schedule(): void {
     if (this.#isScheduled || this.#isRunning) return
     this.#isScheduled = true
-    // One run handles all work that arrives in this turn of the event loop.
+    // A microtask lets a single run handle all work that arrives in the current tick of the event loop.
     queueMicrotask(() => {
       this.#isScheduled = false
       this.run()
     })
   }
 
-  /** Runs until no work is left or the time is used up. Does nothing if a run is under way or scheduled. */
+  /** Runs until there is no work left or the time budget is exhausted. Does nothing if a run is in progress or scheduled. */
   run(): void {
     if (this.#isRunning || this.#isScheduled) return
     this.#isRunning = true
@@ -99,7 +99,7 @@ export class Loop {
     }
   }
 
-  /** Each group gets one turn. A group that is woken meanwhile gets its turn in the next round. */
+  /** Steps each group once. A group that is woken in the meantime is stepped in the next round. */
   #stepAll(untilMs: number): void {
     if (this.#dirty.size === 0) return
     const tasks = this.#dirty

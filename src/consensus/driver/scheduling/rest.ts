@@ -11,40 +11,40 @@ export interface RestNeeds {
 }
 
 /**
- * Lets an idle group rest: it gets only a part of the ticks, and so sends fewer heartbeats and waits longer for them. Messages,
- * proposals and reads are handled as ever, and nothing that Raft promises depends on ticks (docs/adr/0020-idle-groups-rest.md).
- * The leader marks its heartbeats, followers slow down and mark their answers, and then the leader slows down.
+ * Quiesces an idle group: it receives only a fraction of the ticks, so it sends fewer heartbeats and waits longer for them. Messages,
+ * proposals and reads are handled as usual, and Raft's safety does not depend on ticks (docs/adr/0020-idle-groups-rest.md). The leader sets
+ * the quiesce flag in its heartbeats, followers slow down and echo the flag, and then the leader slows down too.
  */
 export class Rest {
   #isOffered = false
   #isAgreed = false
-  /** On a follower: the node of the leader whose last heartbeat was marked. */
+  /** On a follower: the leader's node name, if its last heartbeat had the quiesce flag. */
   #offeredBy: string | undefined
   #activity = -1
 
   constructor(private readonly needs: RestNeeds) {}
 
-  /** A follower rests only while it hears other groups from its leader's node, so the loss of that node is noticed in time. */
+  /** Whether the group is quiescent. A follower also requires traffic from the leader's node, so that it detects a failure in time. */
   get isResting(): boolean {
     return this.#isAgreed || this.needs.heardNodes.has(this.#offeredBy)
   }
 
-  /** Whether heartbeats and their answers get the mark. */
+  /** Whether outgoing heartbeats and heartbeat responses carry the quiesce flag. */
   get isMarking(): boolean {
     return this.#isOffered || this.#offeredBy !== undefined
   }
 
-  /** Called with each message of a peer, after the core has had it. */
+  /** Updates the state from a peer's message. Called after the core has processed the message. */
   hear(message: Message): void {
     const { replica, peers } = this.needs
     if (message.from !== replica.core.raft.leader) return
     if (message.type === MessageType.heartbeat)
       this.#offeredBy = hasRestMark(message) ? peers.leaderNode : undefined
-    // The leader has stepped down, or was started again.
+    // The leader has stepped down or restarted.
     else if (message.type === MessageType.preVote) this.#offeredBy = undefined
   }
 
-  /** Called once a second. `mustStayAwake` is asked with the nodes of the followers, if this node leads. */
+  /** On the leader, decides whether to quiesce. `mustStayAwake` is called with the followers' node names. Called once a second. */
   review(mustStayAwake: (nodes: readonly (string | undefined)[]) => boolean): void {
     const { replica, peers } = this.needs
     if (!replica.isLeader || replica.failure !== undefined) return
@@ -65,7 +65,7 @@ export class Rest {
     if (this.#offeredBy !== this.needs.peers.leaderNode) this.#offeredBy = undefined
   }
 
-  /** A leader needs all ticks to find out that a member is lost, and to step down without a majority. */
+  /** The leader only slows down while a quorum is in contact. It needs every tick to detect a lost member and step down in time. */
   #haveAgreed(active: readonly MemberId[]): boolean {
     const { replica, peers, heardNodes } = this.needs
     const { voters } = replica.core.raft.tracker.config

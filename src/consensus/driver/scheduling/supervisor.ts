@@ -27,13 +27,13 @@ export interface SupervisorNeeds {
 }
 
 const UPKEEP_MS = 1000
-/** The pause between heartbeats of a resting group, as a part of the time after which a member counts as silent. */
+/** The heartbeat interval of a quiescent group, as a fraction of the maximum election timeout. */
 const RESTING_HEARTBEAT_PART = 0.6
 
-/** Decides when the regular tasks of all groups run: with each tick, once a second, or more seldom. */
+/** Schedules the periodic tasks of all groups: on every tick, once a second, or less often. */
 export class Supervisor {
   readonly #balance: LeaderBalance
-  /** A resting group gets one of so many ticks. */
+  /** A quiescent group receives one in this many ticks. */
   readonly #restFactor: number
   #ticks = 0
   #nextUpkeepMs = 0
@@ -77,11 +77,11 @@ export class Supervisor {
     }
   }
 
-  /** The first groups stay awake for each other node: their heartbeats tell it that this node lives. */
+  /** Keeps the first few groups awake for each follower node, so that their heartbeats show that this node is alive. */
   #reviewRests(): void {
     const awake = new Map<string | undefined, number>()
     const mustStayAwake = (followers: readonly (string | undefined)[]) => {
-      // Groups without followers are counted together.
+      // Groups without followers share one count.
       const nodes = followers.length > 0 ? followers : [undefined]
       if (nodes.every(node => (awake.get(node) ?? 0) >= this.needs.limits.awakeGroupsMin)) return false
       for (const node of nodes) awake.set(node, (awake.get(node) ?? 0) + 1)

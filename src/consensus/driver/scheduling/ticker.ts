@@ -13,9 +13,8 @@ export interface TickerOptions {
 }
 
 /**
- * Ticks from the monotonic clock. After the process was blocked, timers run before the sockets are read. So the ticker delivers
- * one tick, lets the sockets be read, and then delivers the next one. Otherwise a node could take its leader for dead while the
- * leader's heartbeats wait in the socket.
+ * Generates ticks from the monotonic clock. After the event loop has been blocked, timers run before sockets are read, so the ticker yields
+ * to I/O between overdue ticks. Otherwise a node could presume its leader dead while the leader's heartbeats sit unread in the socket.
  */
 export class Ticker {
   #timer: Timer | undefined

@@ -19,18 +19,21 @@ export interface StateReceiverNeeds {
   readonly appender: Pick<Appender, 'isWriting'>
   readonly transfers: Pick<StateTransfers, 'receive'>
   readonly metrics: ConsensusMetrics
-  /** The state machine now contains the state at this position. */
+  /** Called after the state at this position has been installed. */
   readonly installed: (position: GroupPosition) => void
 }
 
-/** How long an install waits for earlier writes of the group. */
+/** How long an installation waits for the group's earlier writes to complete. */
 const STORED_WITHIN_MS = 60_000
 
-/** Replaces this node's state with the leader's. The new state is checked when it is offered, and again right before it is installed. */
+/**
+ * Replaces this node's state with the leader's (Raft §7). The new state is validated when it is offered, and again just before
+ * installation.
+ */
 export class StateReceiver {
   constructor(private readonly needs: StateReceiverNeeds) {}
 
-  /** A peer offers a state on this stream. */
+  /** Receives and installs the state that a peer offers on this stream. */
   async receive(header: TransferHeader, stream: PeerStream): Promise<void> {
     const { transfers, machine, metrics } = this.needs
     const result = await transfers.receive({
@@ -48,11 +51,11 @@ export class StateReceiver {
     const { replica, machine } = this.needs
     this.#check(header, position)
     const { transfer } = machine
-    if (transfer === undefined) throw refusal(`group ${replica.group} cannot receive a state`)
+    if (transfer === undefined) throw refusal(`group ${replica.group} does not support state transfer`)
     return transfer.openSink()
   }
 
-  /** From the last check until the core knows the new state, nothing is applied and the core gets no other input. */
+  /** Pauses both the applier and the core from the final check until the core has been notified of the new state. */
   async #install(
     header: TransferHeader,
     commit: () => Promise<void>,
@@ -77,8 +80,8 @@ export class StateReceiver {
   }
 
   /**
-   * Waits until the leader's term is in the log. If the log had a lower term than the state, the next start would take the log
-   * for lost, and refuse.
+   * Waits until the leader's term is durable. If the log had a lower term than the state, the next startup would conclude that the log was
+   * lost, and refuse to start.
    */
   async #termIsStored(header: TransferHeader): Promise<void> {
     const { replica, appender } = this.needs
@@ -87,26 +90,29 @@ export class StateReceiver {
       throw refusal('the term could not be stored in time')
   }
 
-  /** Refuses a state that the core would ignore: otherwise state machine and core would be at different positions. */
+  /** Rejects a state that the core would ignore, because the state machine and the core would end up at different positions. */
   #check(header: TransferHeader, position: GroupPosition): void {
     const { replica, machine, forkGuard } = this.needs
     const { index, term, membership } = position
     const { raft } = replica.core
     if (replica.failure !== undefined) throw replica.failure
     if (header.to !== replica.membership.self) throw refusal(`member ${header.to} is not on this node`)
-    if (header.term < raft.term) throw refusal(`term ${header.term} is over, this is term ${raft.term}`)
-    if (raft.role !== Role.follower) throw refusal('this node is no follower')
+    if (header.term < raft.term)
+      throw refusal(`term ${header.term} is stale, the current term is ${raft.term}`)
+    if (raft.role !== Role.follower) throw refusal('this node is not a follower')
     if (membership === undefined || !isMember(membership.conf, replica.membership.self))
-      throw refusal('this node is no member in that state')
+      throw refusal('this node is not a member in that state')
     const { rulesMax = 1 } = machine
     if ((membership.rules ?? 1) > rulesMax)
-      throw refusal(`it uses rules ${membership.rules}, and this version knows ${rulesMax}: update this node`)
+      throw refusal(
+        `it requires feature version ${membership.rules}, but this node only supports up to ${rulesMax}: upgrade this node`
+      )
     if (forkGuard.contradictsState(position)) {
       forkGuard.stop(header.from, headOf(position))
-      throw refusal('it comes from another history than the state of this node')
+      throw refusal("it comes from a different history than this node's state")
     }
     if (index <= raft.log.committed || raft.log.matches(index, term)) {
-      // The core's answer tells the leader how far this node is. Otherwise the leader would offer the same state forever.
+      // The core's response reports this node's progress to the leader, which would otherwise offer the same state forever.
       this.#tellCore(header, position)
       throw refusal(`this node already has all entries up to ${raft.log.committed}`)
     }
@@ -127,5 +133,5 @@ function headOf({ index, term }: GroupPosition): LogHead {
 }
 
 function refusal(reason: string): MembershipError {
-  return new MembershipError('AXONIQ-10001', `the state of the leader was refused: ${reason}`)
+  return new MembershipError('AXONIQ-10001', `the leader's state was rejected: ${reason}`)
 }

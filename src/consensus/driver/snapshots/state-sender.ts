@@ -29,24 +29,24 @@ export interface StateSenderNeeds {
   readonly now: () => number
 }
 
-/** After a failed attempt, the peer is offered a state again after this time. */
+/** Delay before a state is offered to a peer again after a failed attempt. */
 const RETRY_MS = 1000
-/** An offered state is released after this time if the core has not sent it. */
+/** How long an offered state stays open if the core does not send it. */
 const OFFER_MS = 10_000
 
 interface Offer {
   readonly source: StateSource
-  /** Says which place the offer holds. */
+  /** Whether the offer holds a slot for small states or for large ones. */
   readonly isSmall: boolean
   readonly untilMs: number
 }
 
-/** Sends the state of one group to peers that need more than the log has, and keeps the entries that they need after it. */
+/** Sends a group's state to peers that cannot catch up from the log, and retains the entries that they will need afterwards. */
 export class StateSender {
   #newest: GroupPosition
   readonly #opening = new Set<MemberId>()
   readonly #offers = new Map<MemberId, Offer>()
-  /** The bytes that each running transfer has sent. */
+  /** Bytes sent so far by each transfer in progress. */
   readonly #sending = new Map<MemberId, number>()
   readonly #failures = new Map<MemberId, FailureStreak>()
   readonly #notBeforeMs = new Map<MemberId, number>()
@@ -64,13 +64,13 @@ export class StateSender {
     return this.#sending.has(peer)
   }
 
-  /** Undefined also while the running transfer is getting further than the failed ones did. */
+  /** Returns the peer's failure streak, or undefined if there is none or the current transfer has got further than the failed ones. */
   failuresOf(peer: MemberId): FailureStreak | undefined {
     const streak = this.#failures.get(peer)
     return streak === undefined || isOvercome(streak, this.#sending.get(peer) ?? 0) ? undefined : streak
   }
 
-  /** The checkpoint is durable: the log up to it may be deleted, except for entries that a peer needs after a running transfer. */
+  /** Compacts the log up to a durable checkpoint, except for the entries that a peer will need after a transfer in progress. */
   checkpointed(position: GroupPosition): void {
     const { replica, log, transfers } = this.needs
     if (position.index > this.#newest.index) this.#newest = position
@@ -83,7 +83,7 @@ export class StateSender {
     if (term !== undefined) log.dropPrefix(replica.group, { index, term })
   }
 
-  /** New members get a state first, even if the log has all entries (force-snapshot-on-join). */
+  /** Makes newly added members receive a state first, even if the log has all entries (`force-snapshot-on-join`). */
   giveToNewcomers(before: Membership): void {
     const { replica, machine, transport, stateOnJoin } = this.needs
     const canGive = machine.transfer !== undefined && transport !== undefined
@@ -95,8 +95,8 @@ export class StateSender {
   }
 
   /**
-   * A state for the peer. The peer must be a member in it: it refuses any other, and a new voter without a state can keep the group
-   * from committing. Undefined: no such state is ready; the core asks again.
+   * Returns the metadata of a state for the peer. If none is ready, starts opening one and returns undefined; the core retries later. The
+   * state must include the peer as a member, or the peer would reject it, and a new voter without a state can block commits.
    */
   offerFor(peer: MemberId): SnapshotMeta | undefined {
     const offer = this.#offers.get(peer)
@@ -108,7 +108,7 @@ export class StateSender {
     return undefined
   }
 
-  /** Sends a state to a peer for the core, and always tells the core the result. */
+  /** Starts the state transfer for a snapshot message from the core, and always reports the result back to the core. */
   send(message: Message): void {
     const { replica, peers, transfers, transport, metrics } = this.needs
     const { to: peer, from, term } = message
@@ -129,19 +129,19 @@ export class StateSender {
       .then(result => this.#sent(peer, result, transfers.places(isSmall)))
   }
 
-  /** The state machine now contains the state at this position. The core is told next. */
+  /** Records the position of a received state that has just been installed. Called before the core is notified. */
   received(position: GroupPosition): void {
     this.#received = position
   }
 
-  /** The core has replaced its log with the received state. */
+  /** Discards the stored log after the core has replaced it with the received state. */
   logReplaced({ index, term }: SnapshotMeta): void {
     const { replica, log } = this.needs
     if (this.#received?.index === index) this.#newest = this.#received
     log.dropPrefix(replica.group, { index, term })
   }
 
-  /** Releases offered states that the core has not sent in time. */
+  /** Releases the offered states that the core has not sent in time. */
   tidy(nowMs: number): void {
     if (this.#failures.size > 0 && !this.needs.replica.isLeader) this.#failures.clear()
     for (const [peer, { source, isSmall, untilMs }] of this.#offers) {
@@ -176,7 +176,7 @@ export class StateSender {
     } catch (error) {
       transfers.notOffered(replica.group, peer, error)
       this.#count(peer, { ok: false, reason: 'failed', message: reasonOf(error) })
-      // Without a state, the peer gets log entries, if the log goes back far enough.
+      // Fall back to sending log entries, provided that the log goes back far enough.
       replica.tell(core => core.giveState(peer, false))
     } finally {
       this.#opening.delete(peer)
@@ -186,8 +186,8 @@ export class StateSender {
   }
 
   /**
-   * The index that a state for the peer must contain. The newest checkpoint is enough if the peer is a member in it. Otherwise
-   * the state must contain the entry that added the peer.
+   * Returns the minimum index of a state for the peer. The latest checkpoint is enough if it includes the peer as a member. Otherwise the
+   * state must cover the entry that added the peer.
    */
   #atLeastFor(peer: MemberId): Index {
     const { replica } = this.needs
@@ -209,7 +209,7 @@ export class StateSender {
     this.#sending.delete(peer)
     if (isInstalled) places.release()
     else {
-      // Otherwise all waiting groups would try a busy or broken peer without a pause.
+      // Hold the slot for a while, or the waiting groups would hit a busy or broken peer back to back.
       clock.after(RETRY_MS, () => places.release())
       metrics.snapshotsFailed++
       this.#notBeforeMs.set(peer, now() + RETRY_MS)
