@@ -52,7 +52,7 @@ export {
 } from './wire/grpc/boundary.js'
 export {
   BadRequest,
-  type HttpAnswer,
+  type HttpResponse,
   type HttpRequest,
   type HttpRoute,
   HttpRoutes

@@ -1,7 +1,7 @@
 import { counter, gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
 import {
   BadRequest,
-  type HttpAnswer,
+  type HttpResponse,
   type HttpRequest,
   type HttpRoute,
   type HttpRoutes,
@@ -78,7 +78,7 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
     yield counter('myelin.dashboard.rounds', 'Times that figures were gathered', this.gatherer.rounds, {})
   }
 
-  #open(request: HttpRequest): HttpAnswer {
+  #open(request: HttpRequest): HttpResponse {
     if (this.#streams >= this.streamsMax)
       throw new BadRequest(
         `This node serves ${this.streamsMax} dashboards already: ask for /internal/dashboard/state`,

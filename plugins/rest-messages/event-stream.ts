@@ -1,12 +1,12 @@
 import { type Clock, TIMED_OUT, withTimeout } from '../../src/kernel/index.js'
 import { statusOf } from '../../src/wire/grpc/index.js'
-import type { HttpAnswer } from '../../src/wire/index.js'
+import type { HttpResponse } from '../../src/wire/index.js'
 
 /** Comments make the headers go out, and then keep proxies from closing a quiet stream. */
 const QUIET_MS = { first: 1000, later: 15_000 }
 
 /** An answer of server-sent events. An error decides the status while nothing is sent; later it becomes the event `error`. */
-export function eventStream(events: AsyncGenerator<string>, clock: Clock): HttpAnswer {
+export function eventStream(events: AsyncGenerator<string>, clock: Clock): HttpResponse {
   return {
     type: 'text/event-stream',
     headers: { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' },

@@ -10,7 +10,7 @@ import {
   BadRequest,
   decodeMessage,
   encodeMessage,
-  type HttpAnswer,
+  type HttpResponse,
   type HttpRequest,
   type HttpRoute,
   type ParameterDescription,
@@ -36,7 +36,7 @@ export function streamRoutes(calls: LocalCalls): HttpRoute[] {
   const operation = 'CHANGE_PERSISTENT_STREAM'
   const change =
     (method: string, encode: (streamId: string, query: Fields) => Buffer) =>
-    async (request: HttpRequest): Promise<HttpAnswer> => {
+    async (request: HttpRequest): Promise<HttpResponse> => {
       await allAnswers(
         calls.call(method, [encode(request.params.id!, Fields.ofQuery(request))], request),
         request.signal

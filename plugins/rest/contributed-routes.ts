@@ -5,7 +5,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 import { type Logger, reasonOf } from '../../src/kernel/index.js'
 import {
   type CallRights,
-  type HttpAnswer,
+  type HttpResponse,
   type HttpRequest,
   type HttpRoute,
   type HttpRoutes,
@@ -97,7 +97,7 @@ async function serve(route: HttpRoute, reply: FastifyReply, log: Logger): Promis
   return reply.send(stream)
 }
 
-async function answerOf(route: HttpRoute, request: HttpRequest): Promise<HttpAnswer> {
+async function answerOf(route: HttpRoute, request: HttpRequest): Promise<HttpResponse> {
   try {
     const answer = await route.handle(request)
     if (answer?.constructor === Object && Object.keys(answer).every(name => ANSWER_MEMBERS.includes(name)))

@@ -35,7 +35,7 @@ export { BrowserPages } from './http/browser-pages.js'
 export { type Html, html } from './http/html.js'
 export {
   BadRequest,
-  type HttpAnswer,
+  type HttpResponse,
   type HttpRequest,
   type HttpRoute,
   HttpRoutes

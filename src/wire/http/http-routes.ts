@@ -24,7 +24,7 @@ export interface HttpRoute {
   readonly anyContext?: boolean
   readonly description?: RouteDescription
   /** May throw a `BadRequest`, or a `ServerError`, whose code decides the status. Any other error is logged and answered with 500. */
-  handle(request: HttpRequest): HttpAnswer | Promise<HttpAnswer>
+  handle(request: HttpRequest): HttpResponse | Promise<HttpResponse>
 }
 
 export interface HttpRequest {
@@ -47,7 +47,7 @@ export interface HttpRequest {
 }
 
 /** Has `json` or `body`, or neither for an empty answer. */
-export interface HttpAnswer {
+export interface HttpResponse {
   /** 200, unless given. */
   readonly status?: number
   readonly headers?: Readonly<Record<string, string>>
