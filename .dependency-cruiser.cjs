@@ -31,6 +31,13 @@ module.exports = {
       from: {},
       to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } }
     },
+    {
+      name: 'api-imports-no-other-area',
+      comment: 'the dashboard page compiles the shared schemas without the types of Node',
+      severity: 'error',
+      from: { path: area('api') },
+      to: { pathNot: [area('api'), 'node_modules/@sinclair/typebox/'] }
+    },
     mayNot('kernel', [...upper, ...middle, 'peers', 'storage', 'wire'], 'the kernel stands alone'),
     mayNot('wire', [...upper, ...middle, 'peers', 'storage'], 'the wire knows only the kernel'),
     mayNot('storage', [...upper, ...middle, 'peers', 'wire'], 'storage knows only the kernel'),

@@ -1,6 +1,8 @@
 /** `myelin/plugin`: everything that a third-party plugin may import. */
 
 export { type AuthenticationRequest, Authenticator, type Principal } from './access/authenticator.js'
+export type { Infer } from './api/infer.js'
+export * as Type from './api/type.js'
 export type { CliCommand } from './cli/cli-command.js'
 export { Clock, type Timer } from './kernel/clock.js'
 export { Fatal } from './kernel/fatal.js'
@@ -50,12 +52,14 @@ export {
   type UnaryCall,
   type UnaryMethod
 } from './wire/grpc/boundary.js'
+export { defineRoute, type RouteDefinition, type RouteRequest } from './wire/http/define-route.js'
 export {
   BadRequest,
-  type HttpResponse,
   type HttpRequest,
+  type HttpResponse,
   type HttpRoute,
-  HttpRoutes
+  HttpRoutes,
+  type RouteInput
 } from './wire/http/http-routes.js'
 export type {
   BodyDescription,

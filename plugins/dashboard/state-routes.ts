@@ -1,8 +1,8 @@
 import { counter, gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
 import {
   BadRequest,
-  type HttpResponse,
   type HttpRequest,
+  type HttpResponse,
   type HttpRoute,
   type HttpRoutes,
   type ParameterDescription

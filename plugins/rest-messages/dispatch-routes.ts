@@ -1,32 +1,28 @@
+import { ContextHeader, Type } from '../../src/api/index.js'
 import type { Clock } from '../../src/kernel/index.js'
 import { CommandResponse } from '../../src/wire/generated/command.js'
 import { QueryResponse } from '../../src/wire/generated/query.js'
 import type { LocalCalls } from '../../src/wire/grpc/index.js'
-import type { HttpRoute, RouteDescription } from '../../src/wire/index.js'
-import { CONTEXT_HEADER, integer, MESSAGE, PAYLOAD, streamed, text } from './descriptions.js'
-import { eventStream, serverEvent } from './event-stream.js'
-import { Fields } from './fields.js'
-import { encodeCommand, encodeQuery, responseJson } from './message-json.js'
-import { METHODS, onlyAnswer } from './methods.js'
+import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
+import { describeStream, eventStream, serverEvent } from './event-stream.js'
+import { encodeCommand, encodeQuery, parseExact, responseJson } from './message-json.js'
+import { METHODS, singleResponse } from './methods.js'
+import { CommandJson, Payload, QueryJson } from './schemas.js'
 
-const RESPONSE = {
-  type: 'object',
-  properties: {
-    messageIdentifier: text('Of this response.'),
-    requestIdentifier: text('The `messageIdentifier` of the request.'),
-    errorCode: text('Empty on success.'),
-    errorMessage: {
-      type: ['object', 'null'],
-      properties: {
-        location: text('Where it failed.'),
-        message: text('What failed.'),
-        details: { type: 'array', items: { type: 'string' } }
-      }
-    },
-    payload: { ...PAYLOAD, type: ['object', 'null'] },
-    metaData: { type: 'object' }
-  }
-}
+const ResponseJson = Type.Object({
+  messageIdentifier: Type.String({ description: 'ID of this response' }),
+  requestIdentifier: Type.String({ description: 'The `messageIdentifier` of the request' }),
+  errorCode: Type.String({ description: 'Empty on success' }),
+  errorMessage: Type.Nullable(
+    Type.Object({
+      location: Type.String({ description: 'Where the error occurred' }),
+      message: Type.String(),
+      details: Type.Array(Type.String())
+    })
+  ),
+  payload: Type.Nullable(Payload),
+  metaData: Type.Object({})
+})
 
 const EXAMPLE_RESPONSE = {
   messageIdentifier: 'response-1',
@@ -37,94 +33,52 @@ const EXAMPLE_RESPONSE = {
   metaData: {}
 }
 
-const COMMAND: RouteDescription = {
-  summary: 'Send a command and wait for its response',
+const DISPATCH = {
+  method: 'POST',
   group: 'Commands and queries',
-  parameters: [CONTEXT_HEADER],
-  body: {
-    description: 'The command.',
-    required: true,
-    schema: {
-      type: 'object',
-      required: ['name', 'routingKey'],
-      properties: {
-        ...MESSAGE,
-        name: text('The name that handlers subscribe to.'),
-        routingKey: text('Commands with the same key go to the same handler.')
-      }
-    },
-    example: {
-      name: 'com.acme.PlaceOrder',
-      routingKey: 'order-17',
-      payload: { type: 'com.acme.PlaceOrder', data: '{"id":"order-17"}' }
-    }
-  },
-  answers: {
-    200: {
-      description: 'The response. If the command has failed or has no handler, `errorCode` says so.',
-      schema: RESPONSE,
-      example: EXAMPLE_RESPONSE
-    }
-  },
+  headers: ContextHeader,
   errors: ['AXONIQ-1302', 'AXONIQ-2001']
-}
+} as const
 
-const QUERY: RouteDescription = {
-  ...COMMAND,
-  summary: 'Send a query and read its responses',
-  body: {
-    description: 'The query.',
-    required: true,
-    schema: {
-      type: 'object',
-      required: ['query'],
-      properties: {
-        ...MESSAGE,
-        query: text('The name that handlers subscribe to.'),
-        responseType: PAYLOAD,
-        nrOfResults: integer('1: one response. -1, the default: those of all applications.'),
-        timeout: integer('Milliseconds; 15000, unless given.'),
-        priority: integer('Waiting queries with a higher one go first; 0, unless given.')
-      }
-    },
-    example: {
-      query: 'com.acme.FindOrders',
-      nrOfResults: 1,
-      payload: { type: 'com.acme.FindOrders', data: '{}' }
-    }
-  },
-  answers: {
-    200: streamed(
-      'Each response as `data`, in the form of the response to a command.',
-      serverEvent(JSON.stringify(EXAMPLE_RESPONSE))
-    )
-  }
-}
-
-/** `POST /v1/commands/run` and `POST /v1/queries/run` */
+/** Returns the routes that send commands and queries. */
 export function dispatchRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
   return [
-    {
-      method: 'POST',
+    defineRoute({
+      ...DISPATCH,
       path: '/v1/commands/run',
       operation: 'DISPATCH_COMMAND',
-      description: COMMAND,
+      summary: 'Send a command and wait for its response',
+      body: CommandJson,
+      responses: {
+        200: {
+          description: 'The response. `errorCode` is set if the command failed or has no handler.',
+          schema: ResponseJson,
+          example: EXAMPLE_RESPONSE
+        }
+      },
       async handle(request) {
-        const command = encodeCommand(Fields.ofBody(request), clock.now())
-        const response = await onlyAnswer(calls.call(METHODS.dispatch, [command], request))
+        const command = encodeCommand(request.body, parseExact(request.text), clock.now())
+        const response = await singleResponse(calls.call(METHODS.dispatch, [command], request))
         return { type: 'application/json; charset=utf-8', body: responseJson(CommandResponse, response) }
       }
-    },
-    {
-      method: 'POST',
+    }),
+    defineRoute({
+      ...DISPATCH,
       path: '/v1/queries/run',
       operation: 'DISPATCH_QUERY',
-      description: QUERY,
+      summary: 'Send a query and stream its responses',
+      body: QueryJson,
+      responses: {
+        200: describeStream(
+          'One `data` event per response, in the same format as a command response.',
+          serverEvent(JSON.stringify(EXAMPLE_RESPONSE))
+        )
+      },
       handle(request) {
-        const query = encodeQuery(Fields.ofBody(request), clock.now())
+        const query = encodeQuery(request.body, parseExact(request.text), clock.now())
         return eventStream(responseEvents(calls.call(METHODS.query, [query], request)), clock)
       }
-    }
+    })
   ]
 }
 

@@ -1,16 +1,26 @@
 import { type Clock, TIMED_OUT, withTimeout } from '../../src/kernel/index.js'
 import { statusOf } from '../../src/wire/grpc/index.js'
-import type { HttpResponse } from '../../src/wire/index.js'
+import type { ContentDescription, HttpResponse } from '../../src/wire/index.js'
 
-/** Comments make the headers go out, and then keep proxies from closing a quiet stream. */
-const QUIET_MS = { first: 1000, later: 15_000 }
+/** Idle time before a comment is sent. The first one flushes the headers; later ones keep proxies from closing the stream. */
+const IDLE_MS = { first: 1000, later: 15_000 }
 
-/** An answer of server-sent events. An error decides the status while nothing is sent; later it becomes the event `error`. */
-export function eventStream(events: AsyncGenerator<string>, clock: Clock): HttpResponse {
+/** Returns a response that streams server-sent events. An error before the first chunk sets the status; a later one becomes an `error` event. */
+export function eventStream(events: AsyncGenerator<string>, clock: Clock): HttpResponse<never> {
   return {
     type: 'text/event-stream',
     headers: { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' },
     body: keptAlive(events, clock)
+  }
+}
+
+/** Describes the response of `eventStream` for the OpenAPI document. */
+export function describeStream(description: string, example: string): ContentDescription {
+  return {
+    description: `${description} A failure ends the stream with an \`error\` event.`,
+    type: 'text/event-stream',
+    schema: { type: 'string' },
+    example
   }
 }
 
@@ -23,11 +33,11 @@ export function errorEvent(error: unknown): string {
 }
 
 async function* keptAlive(events: AsyncGenerator<string>, clock: Clock): AsyncGenerator<string> {
-  let hasBegun = false
+  let hasStarted = false
   let next: Promise<IteratorResult<string>> | undefined
   try {
-    for (; ; hasBegun = true) {
-      const timeoutMs = hasBegun ? QUIET_MS.later : QUIET_MS.first
+    for (; ; hasStarted = true) {
+      const timeoutMs = hasStarted ? IDLE_MS.later : IDLE_MS.first
       const result = await withTimeout({ clock, timeoutMs }, () => (next ??= events.next()))
       if (result === TIMED_OUT) yield ':\n\n'
       else if (result.done) return
@@ -37,7 +47,7 @@ async function* keptAlive(events: AsyncGenerator<string>, clock: Clock): AsyncGe
       }
     }
   } catch (error) {
-    if (!hasBegun) throw error
+    if (!hasStarted) throw error
     yield errorEvent(error)
   } finally {
     await events.return(undefined)

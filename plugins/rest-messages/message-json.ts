@@ -1,4 +1,7 @@
 import { randomUUID } from 'node:crypto'
+import { parse } from 'lossless-json'
+import type { Infer } from '../../src/api/index.js'
+import { reasonOf } from '../../src/kernel/index.js'
 import { Command, type CommandResponse } from '../../src/wire/generated/command.js'
 import {
   type ProcessingInstruction,
@@ -8,60 +11,88 @@ import {
 import { Event } from '../../src/wire/generated/event.js'
 import { QueryRequest } from '../../src/wire/generated/query.js'
 import {
+  BadRequest,
   type Codec,
   decodeMessage,
   encodeMessage,
   encodeTypedMap,
-  readTypedMap
+  readTypedMap,
+  type TypedValue
 } from '../../src/wire/index.js'
-import { exactJson } from './exact-json.js'
-import type { Fields } from './fields.js'
 import { CLIENT } from './methods.js'
+import type { CommandJson, EventJson, MessageJson, QueryJson } from './schemas.js'
 
-/** Number of the field `meta_data`: in an event, and in commands, queries and their responses. */
+/** A message from `parseExact`, whose metadata still has all the digits that `JSON.parse` rounds off. */
+export interface ExactMessage {
+  readonly metaData?: object
+}
+
+/** The field number of `meta_data` in events, and in commands, queries and their responses. */
 const META_DATA = { event: 7, message: 5 }
 const QUERY_TIMEOUT_MS = 15_000
 
-export function encodeEvent(json: Fields, nowMs: number): Buffer {
+/** Parses a validated body again, turning each integer that fits into 64 bits into a `bigint`. Rejects conflicting duplicate keys. */
+export function parseExact<Body = ExactMessage>(text: string): Body {
+  try {
+    return parse(text, null, number => {
+      const isInt64 = /^-?\d{1,19}$/.test(number) && BigInt.asIntN(64, BigInt(number)) === BigInt(number)
+      return isInt64 ? BigInt(number) : Number(number)
+    }) as Body
+  } catch (error) {
+    throw new BadRequest(`The request body is not valid JSON: ${reasonOf(error)}`)
+  }
+}
+
+/** Like `JSON.stringify` for plain data, but writes a `bigint` with all of its digits. */
+export function exactJson(value: unknown): string {
+  if (typeof value === 'bigint') return String(value)
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value)
+  if (Array.isArray(value)) return `[${value.map(exactJson)}]`
+  return `{${Object.entries(value).map(([name, member]) => `${JSON.stringify(name)}:${exactJson(member)}`)}}`
+}
+
+/** Clamps to the safe integer range, because clients send `Long.MAX_VALUE` to mean "no limit". */
+export function clampInteger(value: number): number {
+  return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, value))
+}
+
+export function encodeEvent(json: Infer<typeof EventJson>, exact: ExactMessage, nowMs: number): Buffer {
   const event = encodeMessage(Event, {
-    ...headOf(json, nowMs),
-    aggregateIdentifier: json.text('aggregateIdentifier'),
-    aggregateSequenceNumber: json.integer('aggregateSequenceNumber', 0),
-    aggregateType: json.text('aggregateType'),
-    payload: payloadOf(json.object('payload')),
+    ...commonFields(json, nowMs),
+    aggregateIdentifier: json.aggregateIdentifier ?? '',
+    aggregateSequenceNumber: clampInteger(json.aggregateSequenceNumber ?? 0),
+    aggregateType: json.aggregateType ?? '',
     snapshot: false
   })
-  return withMetaData(event, META_DATA.event, json)
+  return withMetaData(event, META_DATA.event, exact)
 }
 
-export function encodeCommand(json: Fields, nowMs: number): Buffer {
+export function encodeCommand(json: Infer<typeof CommandJson>, exact: ExactMessage, nowMs: number): Buffer {
   const command = encodeMessage(Command, {
-    ...headOf(json, nowMs),
+    ...commonFields(json, nowMs),
     ...CLIENT,
-    name: json.requiredText('name'),
-    payload: optionalPayload(json, 'payload'),
-    processingInstructions: [instruction(ProcessingKey.ROUTING_KEY, json.requiredText('routingKey'))]
+    name: json.name,
+    processingInstructions: [instruction(ProcessingKey.ROUTING_KEY, json.routingKey)]
   })
-  return withMetaData(command, META_DATA.message, json)
+  return withMetaData(command, META_DATA.message, exact)
 }
 
-export function encodeQuery(json: Fields, nowMs: number): Buffer {
+export function encodeQuery(json: Infer<typeof QueryJson>, exact: ExactMessage, nowMs: number): Buffer {
   const query = encodeMessage(QueryRequest, {
-    ...headOf(json, nowMs),
+    ...commonFields(json, nowMs),
     ...CLIENT,
-    query: json.requiredText('query'),
-    payload: optionalPayload(json, 'payload'),
-    responseType: optionalPayload(json, 'responseType'),
+    query: json.query,
+    responseType: serializedObject(json.responseType),
     processingInstructions: [
-      instruction(ProcessingKey.NR_OF_RESULTS, json.integer('nrOfResults', -1)),
-      instruction(ProcessingKey.TIMEOUT, json.integer('timeout', QUERY_TIMEOUT_MS)),
-      instruction(ProcessingKey.PRIORITY, json.integer('priority', 0))
+      instruction(ProcessingKey.NR_OF_RESULTS, clampInteger(json.nrOfResults ?? -1)),
+      instruction(ProcessingKey.TIMEOUT, clampInteger(json.timeout ?? QUERY_TIMEOUT_MS)),
+      instruction(ProcessingKey.PRIORITY, clampInteger(json.priority ?? 0))
     ]
   })
-  return withMetaData(query, META_DATA.message, json)
+  return withMetaData(query, META_DATA.message, exact)
 }
 
-/** JSON text of an encoded `Event`. */
+/** Converts an encoded `Event` to JSON text. */
 export function eventJson(bytes: Buffer): string {
   const event = decodeMessage(Event, bytes)
   return exactJson({
@@ -75,7 +106,7 @@ export function eventJson(bytes: Buffer): string {
   })
 }
 
-/** JSON text of an encoded `CommandResponse` or `QueryResponse`. */
+/** Converts an encoded `CommandResponse` or `QueryResponse` to JSON text. */
 export function responseJson(codec: Codec<CommandResponse>, bytes: Buffer): string {
   const {
     messageIdentifier,
@@ -97,26 +128,22 @@ export function responseJson(codec: Codec<CommandResponse>, bytes: Buffer): stri
   })
 }
 
-function headOf(json: Fields, nowMs: number) {
+function commonFields({ messageIdentifier, timestamp, payload }: MessageJson, nowMs: number) {
   return {
-    messageIdentifier: json.text('messageIdentifier') || randomUUID(),
-    timestamp: json.integer('timestamp', nowMs),
+    messageIdentifier: messageIdentifier || randomUUID(),
+    timestamp: clampInteger(timestamp ?? nowMs),
+    payload: serializedObject(payload),
     metaData: {}
   }
 }
 
-function withMetaData(message: Buffer, field: number, json: Fields): Buffer {
-  return json.has('metaData')
-    ? Buffer.concat([message, encodeTypedMap(field, json.object('metaData').scalars())])
-    : message
+function withMetaData(message: Buffer, field: number, { metaData }: ExactMessage): Buffer {
+  const scalars = Object.entries<TypedValue>({ ...metaData }).filter(([, value]) => typeof value !== 'object')
+  return Buffer.concat([message, encodeTypedMap(field, scalars)])
 }
 
-function optionalPayload(json: Fields, name: string): SerializedObject | undefined {
-  return json.has(name) ? payloadOf(json.object(name)) : undefined
-}
-
-function payloadOf(json: Fields): SerializedObject {
-  return { type: json.text('type'), revision: json.text('revision'), data: Buffer.from(json.text('data')) }
+function serializedObject(json: MessageJson['payload']): SerializedObject | undefined {
+  return json && { type: json.type ?? '', revision: json.revision ?? '', data: Buffer.from(json.data ?? '') }
 }
 
 function payloadJson(payload: SerializedObject | undefined) {

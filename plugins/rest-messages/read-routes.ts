@@ -1,3 +1,4 @@
+import { ContextHeader, Type } from '../../src/api/index.js'
 import type { Clock } from '../../src/kernel/index.js'
 import {
   EventWithToken,
@@ -8,99 +9,101 @@ import {
 import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import {
   decodeMessage,
+  defineRoute,
   embeddedMessage,
   encodeMessage,
-  type HttpRequest,
   type HttpRoute,
-  type RouteDescription,
+  type RouteRequest,
   scanEvent
 } from '../../src/wire/index.js'
-import { CONTEXT_HEADER, EXAMPLE_EVENT, parameter, streamed } from './descriptions.js'
-import { eventStream, serverEvent } from './event-stream.js'
-import { Fields } from './fields.js'
-import { eventJson } from './message-json.js'
+import { describeStream, eventStream, serverEvent } from './event-stream.js'
+import { clampInteger, eventJson } from './message-json.js'
 import { CLIENT, METHODS } from './methods.js'
+import { EXAMPLE_EVENT } from './schemas.js'
 
 const END = ':End of stream\n\n'
-const DEFAULTS = { timeoutSeconds: 3600, maxEvents: 10_000 }
 const TIMER_MS_MAX = 2 ** 31 - 1
 /** event.proto, `EventWithToken.event` */
 const EVENT_FIELD = 2
 
-const READING: Omit<RouteDescription, 'summary'> = {
+const READ = {
+  method: 'GET',
   group: 'Events',
-  answers: {
-    200: streamed(
-      'Each one as `data`. Those of an aggregate end with the comment `End of stream`.',
+  headers: ContextHeader,
+  responses: {
+    200: describeStream(
+      'One `data` event each. The stream of an aggregate ends with the comment `End of stream`.',
       serverEvent(JSON.stringify(EXAMPLE_EVENT)) + END
     )
   },
   errors: ['AXONIQ-1302', 'AXONIQ-2100', 'AXONIQ-9000']
-}
+} as const
 
-const EVENTS: RouteDescription = {
-  ...READING,
-  summary: 'Read the events of an aggregate, or follow all events',
-  details:
-    'Without `aggregateId` the stream stays open for new events, and the `id` of each is the `trackingToken` with which to continue.',
-  parameters: [
-    CONTEXT_HEADER,
-    { ...parameter('aggregateId', '', 'Read only this aggregate.'), example: 'order-17' },
-    parameter('initialSequence', 0, 'With `aggregateId`: the first sequence number.'),
-    parameter('allowSnapshots', true, 'With `aggregateId`: begin with the newest snapshot.'),
-    parameter(
-      'trackingToken',
-      0,
-      'Without `aggregateId`: the first token. The header `Last-Event-ID` replaces it.'
-    ),
-    parameter('timeout', DEFAULTS.timeoutSeconds, 'Without `aggregateId`: seconds until the stream ends.'),
-    parameter('maxEvents', DEFAULTS.maxEvents, 'Without `aggregateId`: the stream ends after so many events.')
-  ]
-}
+const EventsQuery = Type.Object({
+  aggregateId: Type.Optional(
+    Type.String({ description: 'Read only this aggregate', examples: ['order-17'] })
+  ),
+  initialSequence: Type.Integer({ description: 'With `aggregateId`: the first sequence number', default: 0 }),
+  allowSnapshots: Type.Boolean({
+    description: 'With `aggregateId`: start from the latest snapshot',
+    default: true
+  }),
+  trackingToken: Type.Integer({
+    description: 'Without `aggregateId`: the first token. The `Last-Event-ID` header overrides it.',
+    default: 0
+  }),
+  timeout: Type.Integer({
+    description: 'Without `aggregateId`: seconds until the stream ends',
+    default: 3600
+  }),
+  maxEvents: Type.Integer({ description: 'Without `aggregateId`: maximum number of events', default: 10_000 })
+})
 
-const SNAPSHOTS: RouteDescription = {
-  ...READING,
-  summary: 'Read the snapshots of an aggregate, the newest first',
-  parameters: [
-    CONTEXT_HEADER,
-    { ...parameter('aggregateId', '', 'The aggregate.'), required: true, example: 'order-17' },
-    parameter('initialSequence', 0, 'The lowest sequence number.'),
-    parameter('maxSequence', -1, 'The highest sequence number; -1: no limit.')
-  ]
-}
+const SnapshotsQuery = Type.Object({
+  aggregateId: Type.String({ description: 'Aggregate identifier', minLength: 1, examples: ['order-17'] }),
+  initialSequence: Type.Integer({ description: 'Lowest sequence number, inclusive', default: 0 }),
+  maxSequence: Type.Integer({
+    description: 'Highest sequence number, inclusive; -1 for no limit',
+    default: -1
+  })
+})
 
-/** `GET /v1/events` and `GET /v1/snapshots` */
+type EventsRequest = RouteRequest<unknown, typeof EventsQuery>
+
+/** Returns the routes that read events and snapshots. */
 export function readRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
   return [
-    {
-      method: 'GET',
+    defineRoute({
+      ...READ,
       path: '/v1/events',
       operation: 'LIST_EVENTS',
-      description: EVENTS,
+      summary: 'Read the events of an aggregate, or follow all events',
+      details:
+        'Without `aggregateId`, the stream stays open for new events, and the `id` of each event is the `trackingToken` to resume from.',
+      query: EventsQuery,
       handle: request =>
         eventStream(
-          request.query.get('aggregateId')
-            ? aggregateEvents(request, calls)
-            : allEvents(request, calls, clock),
+          request.query.aggregateId ? aggregateEvents(request, calls) : allEvents(request, calls, clock),
           clock
         )
-    },
-    {
-      method: 'GET',
+    }),
+    defineRoute({
+      ...READ,
       path: '/v1/snapshots',
       operation: 'LIST_SNAPSHOTS',
-      description: SNAPSHOTS,
+      summary: 'Read the snapshots of an aggregate, newest first',
+      query: SnapshotsQuery,
       handle: request => eventStream(snapshots(request, calls), clock)
-    }
+    })
   ]
 }
 
-async function* aggregateEvents(request: HttpRequest, calls: LocalCalls): AsyncGenerator<string> {
-  const given = Fields.ofQuery(request)
+async function* aggregateEvents(request: EventsRequest, calls: LocalCalls): AsyncGenerator<string> {
+  const { aggregateId = '', initialSequence, allowSnapshots } = request.query
   const message = encodeMessage(GetAggregateEventsRequest, {
-    aggregateId: given.text('aggregateId'),
-    initialSequence: given.integer('initialSequence', 0),
-    allowSnapshots: given.flag('allowSnapshots', true),
+    aggregateId,
+    initialSequence: clampInteger(initialSequence),
+    allowSnapshots,
     maxSequence: 0,
     minToken: 0
   })
@@ -109,49 +112,46 @@ async function* aggregateEvents(request: HttpRequest, calls: LocalCalls): AsyncG
   if (!request.signal.aborted) yield END
 }
 
-async function* snapshots(request: HttpRequest, calls: LocalCalls): AsyncGenerator<string> {
-  const given = Fields.ofQuery(request)
-  const highest = given.integer('maxSequence', -1)
-  const maxSequence = highest < 0 ? Number.MAX_SAFE_INTEGER : highest
+async function* snapshots(
+  request: RouteRequest<unknown, typeof SnapshotsQuery>,
+  calls: LocalCalls
+): AsyncGenerator<string> {
+  const { query } = request
+  const maxSequence = query.maxSequence < 0 ? Number.MAX_SAFE_INTEGER : clampInteger(query.maxSequence)
   const message = encodeMessage(GetAggregateSnapshotsRequest, {
-    aggregateId: given.requiredText('aggregateId'),
-    initialSequence: given.integer('initialSequence', 0),
+    aggregateId: query.aggregateId,
+    initialSequence: clampInteger(query.initialSequence),
     maxSequence,
     maxResults: 0
   })
   for await (const snapshot of calls.call(METHODS.listAggregateSnapshots, [message], request)) {
-    // For the gRPC method 0 means no limit.
+    // The gRPC method treats a `maxSequence` of 0 as no limit.
     if (scanEvent(snapshot).sequenceNumber <= maxSequence) yield serverEvent(eventJson(snapshot))
   }
   if (!request.signal.aborted) yield END
 }
 
-async function* allEvents(request: HttpRequest, calls: LocalCalls, clock: Clock): AsyncGenerator<string> {
-  const given = Fields.ofQuery(request)
-  const resumed = String(request.headers['last-event-id'])
-  const trackingToken = /^\d{1,15}$/.test(resumed) ? Number(resumed) : given.integer('trackingToken', 0)
-  const timeoutMs = Math.max(
-    0,
-    Math.min(TIMER_MS_MAX, 1000 * given.integer('timeout', DEFAULTS.timeoutSeconds))
-  )
-  let left = given.integer('maxEvents', DEFAULTS.maxEvents)
-  if (left <= 0) return
+async function* allEvents(request: EventsRequest, calls: LocalCalls, clock: Clock): AsyncGenerator<string> {
+  const { query, headers } = request
+  const lastEventId = String(headers['last-event-id'])
+  let remaining = clampInteger(query.maxEvents)
+  if (remaining <= 0) return
   const message = encodeMessage(GetEventsRequest, {
     ...CLIENT,
-    trackingToken,
-    numberOfPermits: left,
+    trackingToken: /^\d{1,15}$/.test(lastEventId) ? Number(lastEventId) : clampInteger(query.trackingToken),
+    numberOfPermits: remaining,
     processor: '',
     blacklist: [],
     forceReadFromLeader: false
   })
-  const late = new AbortController()
-  const timer = clock.after(timeoutMs, () => late.abort())
-  const caller = { ...request, signal: AbortSignal.any([request.signal, late.signal]) }
+  const timeout = new AbortController()
+  const timer = clock.after(Math.max(0, Math.min(TIMER_MS_MAX, 1000 * query.timeout)), () => timeout.abort())
+  const caller = { ...request, signal: AbortSignal.any([request.signal, timeout.signal]) }
   try {
-    for await (const answer of calls.call(METHODS.listEvents, [message], caller)) {
-      const event = embeddedMessage(answer, EVENT_FIELD) ?? Buffer.alloc(0)
-      yield `id:${decodeMessage(EventWithToken, answer).token + 1}\n${serverEvent(eventJson(event))}`
-      if (--left === 0) return
+    for await (const response of calls.call(METHODS.listEvents, [message], caller)) {
+      const event = embeddedMessage(response, EVENT_FIELD) ?? Buffer.alloc(0)
+      yield `id:${decodeMessage(EventWithToken, response).token + 1}\n${serverEvent(eventJson(event))}`
+      if (--remaining === 0) return
     }
   } finally {
     timer.cancel()

@@ -1,67 +1,59 @@
+import { type Infer, Type } from '../../src/api/index.js'
 import type { Clock } from '../../src/kernel/index.js'
 import { QueryEventsRequest, QueryEventsResponse } from '../../src/wire/generated/event.js'
 import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import {
   decodeMessage,
+  defineRoute,
   embeddedMessage,
   encodeMessage,
-  type HttpRequest,
   type HttpRoute,
-  type RouteDescription,
+  type RouteRequest,
   readTypedList,
   readTypedMap
 } from '../../src/wire/index.js'
-import { parameter, streamed } from './descriptions.js'
-import { errorEvent, eventStream, serverEvent } from './event-stream.js'
-import { exactJson } from './exact-json.js'
-import { Fields } from './fields.js'
+import { describeStream, errorEvent, eventStream, serverEvent } from './event-stream.js'
+import { exactJson } from './message-json.js'
 import { METHODS } from './methods.js'
 
 /** event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
 const FIELDS = { row: 2, id: 1, sort: 2, values: 3 }
 const DONE = serverEvent('Done', 'done')
 const INCOMPLETE =
-  'The search has ended before it had read all events: its time is up (axoniq.axonserver.query.timeout), or its node has stopped serving. Narrow it, for example with "last hour"'
+  'The search ended before it had read all events: it timed out (axoniq.axonserver.query.timeout), or its node stopped serving the context. Narrow it down, for example with "last hour"'
 
-const DESCRIPTION: RouteDescription = {
-  summary: 'Search events or snapshots',
-  details: 'The query language is described in docs/search.md.',
-  group: 'Events',
-  parameters: [
-    {
-      ...parameter('query', '', 'Stages joined by `|`. Empty: the newest events.'),
-      example: 'groupby(payloadType, count())'
-    },
-    parameter('context', 'default', 'The context.'),
-    parameter(
-      'clientToken',
-      '',
-      'Any text. A new search of the same caller with the same text ends the one before.'
-    ),
-    parameter('timewindow', 'custom', 'A last stage, such as `last hour`; `custom`: none.'),
-    parameter('liveupdates', false, 'Go on with new events, until `axoniq.axonserver.query.timeout`.'),
-    parameter('forceleader', false, 'Search on the leader of the context.'),
-    parameter('querySnapshots', false, 'Search snapshots instead of events.')
-  ],
-  answers: {
-    200: streamed(
-      '`metadata` names the columns. A `row` replaces the one with the same `idValues`, or removes it if it has `deleted`. `done` follows the last stored event.',
-      serverEvent('["payloadType","count"]', 'metadata') +
-        serverEvent(
-          '{"idValues":["Paid"],"sortValues":["Paid"],"value":{"payloadType":"Paid","count":3}}',
-          'row'
-        ) +
-        DONE
-    )
-  }
-}
+const SearchQuery = Type.Object({
+  query: Type.Optional(
+    Type.String({
+      description: 'Pipeline stages separated by `|`. If empty, returns the latest events.',
+      examples: ['groupby(payloadType, count())']
+    })
+  ),
+  context: Type.String({ description: 'Context name', default: 'default' }),
+  clientToken: Type.Optional(
+    Type.String({
+      description: "Any string. A search cancels the same caller's previous search with this token."
+    })
+  ),
+  timewindow: Type.String({
+    description: 'A final stage, such as `last hour`, or `custom` for none',
+    default: 'custom'
+  }),
+  liveupdates: Type.Boolean({
+    description: 'Continue with new events until `axoniq.axonserver.query.timeout` expires',
+    default: false
+  }),
+  forceleader: Type.Boolean({ description: "Run the search on the context's leader", default: false }),
+  querySnapshots: Type.Boolean({ description: 'Search snapshots instead of events', default: false })
+})
 
-/** `GET /v1/search`. Errors of the search are events, because an `EventSource` cannot read the body of another status. */
+/** Returns the search route. It reports search errors as events, because an `EventSource` cannot read the body of an error response. */
 export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
   const running = new Map<string, AbortController>()
 
-  async function* search(request: HttpRequest, message: Buffer): AsyncGenerator<string> {
-    const clientToken = request.query.get('clientToken')
+  async function* search(request: RouteRequest<unknown, typeof SearchQuery>): AsyncGenerator<string> {
+    const { clientToken } = request.query
+    const message = encodeSearch(request.query)
     const key = JSON.stringify([request.rights.identity.id, clientToken])
     const replaced = new AbortController()
     running.get(key)?.abort()
@@ -69,8 +61,8 @@ export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
     const signal = AbortSignal.any([request.signal, replaced.signal])
     try {
       let isComplete = false
-      for await (const answer of calls.call(METHODS.queryEvents, [message], { ...request, signal })) {
-        const event = eventOf(answer)
+      for await (const response of calls.call(METHODS.queryEvents, [message], { ...request, signal })) {
+        const event = toServerEvent(response)
         isComplete ||= event === DONE
         yield event
       }
@@ -82,32 +74,46 @@ export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
     }
   }
 
-  return {
+  return defineRoute({
     method: 'GET',
     path: '/v1/search',
     operation: 'SEARCH_EVENTS',
-    description: DESCRIPTION,
-    handle: request => eventStream(search(request, searchRequest(Fields.ofQuery(request))), clock)
-  }
+    group: 'Events',
+    summary: 'Search events or snapshots',
+    details: 'See docs/search.md for the query language.',
+    query: SearchQuery,
+    responses: {
+      200: describeStream(
+        '`metadata` lists the columns. A `row` replaces the row with the same `idValues`, or removes it if `deleted` is set. `done` follows the last stored event.',
+        serverEvent('["payloadType","count"]', 'metadata') +
+          serverEvent(
+            '{"idValues":["Paid"],"sortValues":["Paid"],"value":{"payloadType":"Paid","count":3}}',
+            'row'
+          ) +
+          DONE
+      )
+    },
+    handle: request => eventStream(search(request), clock)
+  })
 }
 
-function searchRequest(given: Fields): Buffer {
-  const stages = [given.text('query'), given.text('timewindow').replace(/^custom$/i, '')]
+function encodeSearch(parameters: Infer<typeof SearchQuery>): Buffer {
+  const stages = [parameters.query ?? '', parameters.timewindow.replace(/^custom$/i, '')]
   return encodeMessage(QueryEventsRequest, {
     query: stages.filter(stage => stage.trim() !== '').join(' | '),
-    // The connection holds the search back instead.
+    // Backpressure from the HTTP connection replaces permits.
     numberOfPermits: Number.MAX_SAFE_INTEGER,
-    liveEvents: given.flag('liveupdates'),
-    forceReadFromLeader: given.flag('forceleader'),
-    querySnapshots: given.flag('querySnapshots'),
+    liveEvents: parameters.liveupdates,
+    forceReadFromLeader: parameters.forceleader,
+    querySnapshots: parameters.querySnapshots,
     contextName: ''
   })
 }
 
-function eventOf(answer: Buffer): string {
-  const row = embeddedMessage(answer, FIELDS.row)
+function toServerEvent(response: Buffer): string {
+  const row = embeddedMessage(response, FIELDS.row)
   if (row === undefined) {
-    const { data } = decodeMessage(QueryEventsResponse, answer)
+    const { data } = decodeMessage(QueryEventsResponse, response)
     return data?.$case === 'columns' ? serverEvent(JSON.stringify(data.value.column), 'metadata') : DONE
   }
   const values = readTypedMap(row, FIELDS.values)

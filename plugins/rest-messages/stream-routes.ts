@@ -1,3 +1,4 @@
+import { ContextHeader, Type } from '../../src/api/index.js'
 import {
   DeleteStreamRequest,
   type ResetStreamConfiguration,
@@ -5,24 +6,17 @@ import {
   StreamStatus,
   UpdateStreamRequest
 } from '../../src/wire/generated/persistent-streams.js'
-import type { LocalCalls } from '../../src/wire/grpc/index.js'
+import type { LocalCaller, LocalCalls } from '../../src/wire/grpc/index.js'
 import {
   BadRequest,
   decodeMessage,
+  defineRoute,
   encodeMessage,
-  type HttpResponse,
-  type HttpRequest,
-  type HttpRoute,
-  type ParameterDescription,
-  type RouteDescription
+  type HttpRoute
 } from '../../src/wire/index.js'
-import { CONTEXT_HEADER, parameter } from './descriptions.js'
-import { Fields } from './fields.js'
-import { allAnswers, METHODS } from './methods.js'
 
-const PATH = '/v1/persistent-streams'
+const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
 const INT32_MAX = 2 ** 31 - 1
-const COMMON = { group: 'Persistent streams', errors: ['AXONIQ-1302', 'AXONIQ-2100', 'AXONIQ-2311'] } as const
 const EXAMPLE: StreamStatus = {
   streamId: 'orders',
   streamName: 'Orders',
@@ -30,117 +24,108 @@ const EXAMPLE: StreamStatus = {
   filter: '',
   segments: [{ segment: 0, position: 41, clientId: '17@shop', error: '' }]
 }
+const COMMON = {
+  group: 'Persistent streams',
+  headers: ContextHeader,
+  errors: ['AXONIQ-1302', 'AXONIQ-2100', 'AXONIQ-2311']
+} as const
+const CHANGE = {
+  ...COMMON,
+  operation: 'CHANGE_PERSISTENT_STREAM',
+  params: Type.Object({ id: Type.String({ description: 'Stream ID', examples: [EXAMPLE.streamId] }) }),
+  responses: { 200: { description: 'The change is stored' } }
+} as const
 
-/** What operators do with persistent streams. Applications create them. */
+/** Returns the routes with which operators manage persistent streams. Only applications create streams. */
 export function streamRoutes(calls: LocalCalls): HttpRoute[] {
-  const operation = 'CHANGE_PERSISTENT_STREAM'
-  const change =
-    (method: string, encode: (streamId: string, query: Fields) => Buffer) =>
-    async (request: HttpRequest): Promise<HttpResponse> => {
-      await allAnswers(
-        calls.call(method, [encode(request.params.id!, Fields.ofQuery(request))], request),
-        request.signal
-      )
-      return {}
-    }
+  const call = async (method: string, message: Buffer, caller: LocalCaller) => {
+    const responses: Buffer[] = []
+    for await (const response of calls.call(`${SERVICE}/${method}`, [message], caller))
+      responses.push(response)
+    // The responses of a cancelled call end without an error, like those of a complete one.
+    caller.signal.throwIfAborted()
+    return responses
+  }
   return [
-    {
+    defineRoute({
+      ...COMMON,
       method: 'GET',
-      path: PATH,
+      path: '/v1/persistent-streams',
       operation: 'LIST_PERSISTENT_STREAMS',
-      description: {
-        ...COMMON,
-        summary: 'List the persistent streams of a context',
-        parameters: [CONTEXT_HEADER],
-        answers: {
-          200: {
-            description: 'A position is the token up to which the events of a segment are handled.',
-            schema: { type: 'array', items: { type: 'object' } },
-            example: [EXAMPLE]
-          }
+      summary: 'List the persistent streams of a context',
+      responses: {
+        200: {
+          description: "A segment's `position` is the token up to which its events have been handled",
+          schema: Type.Array(Type.Unsafe<StreamStatus>({ type: 'object' })),
+          example: [EXAMPLE]
         }
       },
       async handle(request) {
-        const answers = await allAnswers(
-          calls.call(METHODS.listStreams, [Buffer.alloc(0)], request),
-          request.signal
-        )
-        return { json: answers.map(answer => decodeMessage(StreamStatus, answer)) }
+        const responses = await call('ListStreams', Buffer.alloc(0), request)
+        return { json: responses.map(response => decodeMessage(StreamStatus, response)) }
       }
-    },
-    {
+    }),
+    defineRoute({
+      ...CHANGE,
       method: 'PATCH',
-      path: `${PATH}/:id`,
-      operation,
-      description: changing(
-        'Change the number of segments or the name of a persistent stream',
-        {
-          name: 'segments',
-          in: 'query',
-          description: 'The new number of segments.',
-          schema: { type: 'integer', minimum: 1, maximum: INT32_MAX },
-          example: 8
-        },
-        parameter('name', '', 'The new name. The id stays.')
-      ),
-      handle: change(METHODS.updateStream, (streamId, query) => {
-        if (!query.has('segments') && !query.has('name'))
-          throw new BadRequest('The URL must have the parameter segments or name')
-        return encodeMessage(UpdateStreamRequest, {
-          streamId,
-          segments: query.integer('segments', 0),
-          streamName: query.text('name')
-        })
-      })
-    },
-    {
-      method: 'POST',
-      path: `${PATH}/:id/reset`,
-      operation,
-      description: changing('Move a persistent stream to another event', {
-        ...parameter(
-          'to',
-          '',
-          '`tail` for the first event, `head` for the next new one, a token, or a time such as `2026-01-31T12:00:00Z`.'
+      path: '/v1/persistent-streams/:id',
+      summary: 'Change the segment count or the name of a persistent stream',
+      query: Type.Object({
+        segments: Type.Optional(
+          Type.Integer({ description: 'New segment count', minimum: 1, maximum: INT32_MAX, examples: [8] })
         ),
-        required: true,
-        example: 'tail'
+        name: Type.Optional(Type.String({ description: 'New name. The ID does not change.' }))
       }),
-      handle: change(METHODS.resetStream, (streamId, query) =>
-        encodeMessage(ResetStreamRequest, { streamId, options: { type: targetOf(query) } })
-      )
-    },
-    {
+      async handle(request) {
+        const { segments = 0, name = '' } = request.query
+        if (segments === 0 && name === '')
+          throw new BadRequest("At least one of the parameters 'segments' and 'name' is required")
+        const update = { streamId: request.params.id, segments, streamName: name }
+        await call('UpdateStream', encodeMessage(UpdateStreamRequest, update), request)
+        return {}
+      }
+    }),
+    defineRoute({
+      ...CHANGE,
+      method: 'POST',
+      path: '/v1/persistent-streams/:id/reset',
+      summary: 'Reset the position of a persistent stream',
+      query: Type.Object({
+        to: Type.String({
+          description:
+            '`tail` for the first event, `head` for the next new event, a token, or a time such as `2026-01-31T12:00:00Z`',
+          examples: ['tail']
+        })
+      }),
+      async handle(request) {
+        const reset = { streamId: request.params.id, options: { type: parsePosition(request.query.to) } }
+        await call('ResetStream', encodeMessage(ResetStreamRequest, reset), request)
+        return {}
+      }
+    }),
+    defineRoute({
+      ...CHANGE,
       method: 'DELETE',
-      path: `${PATH}/:id`,
-      operation,
-      description: changing('Delete a persistent stream with its positions'),
-      handle: change(METHODS.deleteStream, streamId => encodeMessage(DeleteStreamRequest, { streamId }))
-    }
+      path: '/v1/persistent-streams/:id',
+      summary: 'Delete a persistent stream and its positions',
+      async handle(request) {
+        await call(
+          'DeleteStream',
+          encodeMessage(DeleteStreamRequest, { streamId: request.params.id }),
+          request
+        )
+        return {}
+      }
+    })
   ]
 }
 
-function changing(summary: string, ...parameters: ParameterDescription[]): RouteDescription {
-  const id = {
-    name: 'id',
-    in: 'path',
-    description: 'Id of the stream.',
-    schema: { type: 'string' },
-    example: EXAMPLE.streamId
-  } as const
-  return {
-    ...COMMON,
-    summary,
-    parameters: [id, ...parameters, CONTEXT_HEADER],
-    answers: { 200: { description: 'The change is stored.' } }
-  }
-}
-
-function targetOf(query: Fields): ResetStreamConfiguration['type'] {
-  const to = query.requiredText('to')
+function parsePosition(to: string): ResetStreamConfiguration['type'] {
   if (to === 'head' || to === 'tail') return { $case: to, value: {} }
-  if (/^\d+$/.test(to)) return { $case: 'position', value: query.integer('to', 0) }
+  if (/^\d+$/.test(to)) return { $case: 'position', value: Math.min(Number(to), Number.MAX_SAFE_INTEGER) }
   if (/^\d{4}-[\d-]+T[\d:.]+(Z|[+-][\d:]+)$/.test(to) && !Number.isNaN(Date.parse(to)))
     return { $case: 'datetime', value: Date.parse(to) }
-  throw new BadRequest('to must be tail, head, a token, or a time with its zone such as 2026-01-31T12:00:00Z')
+  throw new BadRequest(
+    "The parameter 'to' must be tail, head, a token, or a time with a time zone, such as 2026-01-31T12:00:00Z"
+  )
 }

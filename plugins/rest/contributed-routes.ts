@@ -5,11 +5,12 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 import { type Logger, reasonOf } from '../../src/kernel/index.js'
 import {
   type CallRights,
-  type HttpResponse,
   type HttpRequest,
+  type HttpResponse,
   type HttpRoute,
   type HttpRoutes,
-  OPERATIONS
+  OPERATIONS,
+  type RouteInput
 } from '../../src/wire/index.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
@@ -71,7 +72,7 @@ async function serve(route: HttpRoute, reply: FastifyReply, log: Logger): Promis
     json,
     type = 'text/plain; charset=utf-8',
     body
-  } = await answerOf(route, requestOf(request, rights, signal))
+  } = await answerOf(route, requestOf(request, rights, signal), request.input)
   if (signal.aborted) return reply.hijack()
   reply
     .code(status)
@@ -97,9 +98,9 @@ async function serve(route: HttpRoute, reply: FastifyReply, log: Logger): Promis
   return reply.send(stream)
 }
 
-async function answerOf(route: HttpRoute, request: HttpRequest): Promise<HttpResponse> {
+async function answerOf(route: HttpRoute, request: HttpRequest, input: RouteInput): Promise<HttpResponse> {
   try {
-    const answer = await route.handle(request)
+    const answer = await route.handle(request, input)
     if (answer?.constructor === Object && Object.keys(answer).every(name => ANSWER_MEMBERS.includes(name)))
       return answer
     throw new Error(
@@ -114,6 +115,9 @@ async function answerOf(route: HttpRoute, request: HttpRequest): Promise<HttpRes
 
 function requestOf(request: FastifyRequest, rights: CallRights, signal: AbortSignal): HttpRequest {
   return {
+    url: request.url,
+    protocol: request.protocol,
+    host: request.host,
     params: request.params as Record<string, string>,
     query: new URLSearchParams(stringify(request.query as ParsedUrlQuery)),
     headers: request.headers,

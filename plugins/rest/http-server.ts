@@ -1,13 +1,20 @@
 import Fastify, { type FastifyError, type FastifyInstance, type FastifyRequest } from 'fastify'
 import { type Logger, systemClock } from '../../src/kernel/index.js'
-import { ALL_RIGHTS, type CallRights, NO_RIGHTS, type PortTls } from '../../src/wire/index.js'
+import {
+  ALL_RIGHTS,
+  type CallRights,
+  NO_RIGHTS,
+  type PortTls,
+  type RouteInput
+} from '../../src/wire/index.js'
 import { refuseForeignHost } from './access/foreign-host.js'
 import { refuseForeignPage } from './access/foreign-page.js'
 import { auditRequests } from './audit.js'
 import { ErrorReplies } from './error-replies.js'
+import type { IncomingRequest } from './incoming-request.js'
 import type { LimitMeters } from './meters/limit-meters.js'
 import type { RequestMeters } from './meters/request-meters.js'
-import { checkInput } from './openapi/input-check.js'
+import { validateRequest } from './openapi/validate-request.js'
 import { limitRequests } from './request-limits.js'
 import { RouteTable } from './route-table.js'
 
@@ -15,6 +22,7 @@ declare module 'fastify' {
   interface FastifyRequest {
     /** All rights without access control. With it, none until the guard has identified the caller. */
     rights: CallRights
+    input: RouteInput
   }
 }
 
@@ -81,7 +89,10 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ro
     limitRequests(app, systemClock, options.limitMeters)
     options.guard(app)
   }
-  checkInput(app)
+  app.addHook('preHandler', async request => {
+    const incoming = Object.assign(request, { route: request.routeOptions.config })
+    request.input = await validateRequest(incoming as unknown as IncomingRequest)
+  })
   app.setErrorHandler((error, request, reply) => replies.send(error as FastifyError, request, reply))
   app.setNotFoundHandler((request, reply) => {
     const methods = table.methodsOf(request.url)

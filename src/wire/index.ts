@@ -32,13 +32,15 @@ export {
 export { affordableConnections, affordableContexts, descriptorsMax } from './file-descriptors.js'
 export { GrpcStatus } from './grpc-status.js'
 export { BrowserPages } from './http/browser-pages.js'
+export { defineRoute, type RouteRequest } from './http/define-route.js'
 export { type Html, html } from './http/html.js'
 export {
   BadRequest,
-  type HttpResponse,
   type HttpRequest,
+  type HttpResponse,
   type HttpRoute,
-  HttpRoutes
+  HttpRoutes,
+  type RouteInput
 } from './http/http-routes.js'
 export { MISSING_NODE_HEADERS } from './http/missing-nodes.js'
 export type {

@@ -7,7 +7,7 @@ import {
   type ParameterDescription,
   type RouteDescription
 } from '../../../src/wire/index.js'
-import { nullable } from '../openapi/lenient.js'
+import { nullable } from '../openapi/schemas.js'
 
 export const TEXT = { type: 'string' }
 export const NAME = { type: 'string', minLength: 1 }

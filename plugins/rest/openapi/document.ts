@@ -6,8 +6,8 @@ import {
 } from '../../../src/wire/index.js'
 import { inPath } from '../descriptions/shapes.js'
 import type { ListedRoute } from '../route-table.js'
-import { lenient } from './lenient.js'
 import { contentOf, responsesOf } from './responses.js'
+import { allowNulls } from './schemas.js'
 
 export interface DocumentOptions {
   readonly product: string
@@ -67,7 +67,7 @@ function operationOf(route: ListedRoute): object {
     requestBody: body && {
       description: body.description,
       required: body.required,
-      content: contentOf({ ...body, schema: lenient(body.schema ?? {}) })
+      content: contentOf({ ...body, schema: allowNulls(body.schema ?? {}) })
     },
     responses: responsesOf({ ...description, parameters }, route),
     security: operation === 'OPEN' ? [] : [{ token: [] }, { user: [] }],

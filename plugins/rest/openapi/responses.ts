@@ -7,6 +7,7 @@ import {
   type RouteDescription
 } from '../../../src/wire/index.js'
 import { json, text } from '../descriptions/shapes.js'
+import { buildExample } from './schemas.js'
 
 /** The Responses Object of OpenAPI: the answers of a route, its errors, and those that the port gives for it. */
 export function responsesOf(
@@ -37,7 +38,7 @@ export function responsesOf(
 export function contentOf({ type, schema, example }: ContentDescription): object {
   return type === undefined && schema === undefined
     ? {}
-    : { [type ?? 'application/json']: { schema, example } }
+    : { [type ?? 'application/json']: { schema, example: example ?? (schema && buildExample(schema)) } }
 }
 
 function responseOf(answers: readonly ContentDescription[]): object {

@@ -3,65 +3,88 @@ import type { CallRights } from '../access/call-rights.js'
 import type { Operation } from '../access/operation.js'
 import type { RouteDescription } from './route-description.js'
 
-/** Routes on the HTTP port, contributed by a plugin, served by the plugin `rest`. Nothing here depends on an HTTP library. */
+/** The extension point for HTTP routes. Any plugin can contribute routes; the `rest` plugin serves them. */
 export interface HttpRoutes {
   readonly routes: readonly HttpRoute[]
 }
 
 export const HttpRoutes = token<HttpRoutes>('wire/HttpRoutes@1')
 
+/** An HTTP route as plain data, independent of any HTTP library. `defineRoute` builds one from schemas and types its handler. */
 export interface HttpRoute {
-  /** A route for GET answers HEAD too. */
-  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
-  /** Below the context path of the server. `:name` stands for one segment, `*` at the end for the rest: `/v1/moons/:name`, `/files/*`. */
+  /** A GET route also serves HEAD. */
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE' | 'OPTIONS'
+  /** Relative to the server's context path. `:name` matches one segment, and a trailing `*` the rest: `/v1/moons/:name`, `/files/*`. */
   readonly path: string
   /**
-   * What the caller must be allowed to do in the context of the request; checked before the body is read. `AUTHENTICATED` admits
-   * every known caller, whatever the context, and `OPEN` everybody.
+   * The operation that the caller must be permitted to perform in the request's `context`. It is checked before the body is read.
+   * `AUTHENTICATED` admits every authenticated caller, regardless of context, and `OPEN` needs no credentials.
    */
   readonly operation: Operation
-  /** True: the route is about several contexts, so the right in any one admits the caller. Check `rights` for each that you use. */
+  /** Admits callers who have the permission in any context. The handler must then check `rights` for each context that it uses. */
   readonly anyContext?: boolean
+  /**
+   * Applies Axon Server's rule for administration routes: the permission is required in every context that the query or the
+   * `AxonIQ-Context` header names, separated by commas. If they name none, it is required in `_admin`, or for a GET in any context.
+   * A `:context` in the path is not considered.
+   */
+  readonly adminContext?: boolean
   readonly description?: RouteDescription
-  /** May throw a `BadRequest`, or a `ServerError`, whose code decides the status. Any other error is logged and answered with 500. */
-  handle(request: HttpRequest): HttpResponse | Promise<HttpResponse>
+  /** May throw a `BadRequest`, or a `ServerError`, whose code determines the status. Any other error is logged and results in status 500. */
+  handle(request: HttpRequest, input: RouteInput): HttpResponse | Promise<HttpResponse>
 }
 
 export interface HttpRequest {
-  /** The decoded values of `:name` and `*` in the path of the route. They may contain slashes and `..`. */
+  /** The path and query string exactly as sent, including the context path. */
+  readonly url: string
+  /** The scheme that the client used, as reported by a trusted proxy if there is one. */
+  readonly protocol: 'http' | 'https'
+  /** The host and port that the client addressed, as reported by a trusted proxy if there is one. */
+  readonly host: string
+  /** The decoded values of `:name` and `*` in the route's path. They may contain slashes and `..`. */
   readonly params: Readonly<Record<string, string>>
   readonly query: URLSearchParams
-  /** By their names in lower case. */
+  /** Keyed by lowercase name. */
   readonly headers: Readonly<Record<string, string | string[] | undefined>>
-  /** `:context` of the path, else the parameter `context` or the header `AxonIQ-Context`, else `default`. It need not exist. */
+  /** `:context` from the path, else the `context` parameter or the `AxonIQ-Context` header, else `default`. It may not exist. */
   readonly context: string
   readonly rights: CallRights
-  /** Address of the caller. */
+  /** The caller's IP address. */
   readonly from: string
-  /** Aborted when the answer is sent, the caller has gone or lost its right, or the server stops. */
+  /** Aborted when the response is complete, the caller disconnects or loses its permission, or the server stops. */
   readonly signal: AbortSignal
-  /** The body, at most 1 MiB of UTF-8; empty if there is none. */
+  /** The body, at most 1 MiB of UTF-8. Empty if there is none. */
   readonly text: string
-  /** The body as a JSON object. Throws a `BadRequest` if it is none. */
+  /** Parses the body as a JSON object. Throws a `BadRequest` if it is not one. */
   json(): Readonly<Record<string, unknown>>
 }
 
-/** Has `json` or `body`, or neither for an empty answer. */
-export interface HttpResponse {
-  /** 200, unless given. */
+/** The input of a request after validation against the route's description. */
+export interface RouteInput {
+  /** The path parameters, converted to the types of their schemas. */
+  readonly params: Readonly<Record<string, unknown>>
+  /** The described query parameters, converted to the types of their schemas, with defaults applied. */
+  readonly query: Readonly<Record<string, unknown>>
+  /** The parsed JSON body, without the optional members that were `null`. Undefined if the route describes no JSON body. */
+  readonly body: unknown
+}
+
+/** Has either `json` or `body`, or neither for an empty response. */
+export interface HttpResponse<Json = unknown> {
+  /** Defaults to 200. */
   readonly status?: number
   readonly headers?: Readonly<Record<string, string>>
-  readonly json?: unknown
-  /** Media type of `body`; plain text in UTF-8, unless given. */
+  readonly json?: Json
+  /** The media type. Defaults to JSON for `json` and to plain text for `body`, both in UTF-8. */
   readonly type?: string
   /**
-   * An iterable, such as a generator of server-sent events, is sent piece by piece and only as fast as the caller reads. The headers
-   * go out with its first piece. Whatever it waits for must end with `signal`.
+   * An iterable, such as a generator of server-sent events, is streamed with backpressure. The headers are sent with its first chunk.
+   * It must stop waiting when the request's `signal` is aborted.
    */
   readonly body?: string | Buffer | AsyncIterable<string | Buffer>
 }
 
-/** A request with a missing or wrong part. The client gets the message with status 400, or with another 4xx. */
+/** Rejects a request as invalid. The client receives the message with status 400, or with the given 4xx status. */
 export class BadRequest extends Error {
   override readonly name = 'BadRequest'
 

@@ -1,43 +1,44 @@
 import type { ErrorCode } from '../error-codes.js'
 
-/** A JSON Schema, such as `{ type: 'integer', minimum: 0 }`. */
+/** A JSON Schema, such as `{ type: 'integer', minimum: 0 }` or `Type.Integer({ minimum: 0 })`. */
 export type JsonSchema = Readonly<Record<string, unknown>>
 
-/** What an HTTP route takes and answers, as plain data. The members follow the Operation Object of OpenAPI 3. Requests are checked against it. */
+/** The input and responses of an HTTP route, modeled on OpenAPI's Operation Object. Requests are validated against it. */
 export interface RouteDescription {
-  /** One line: what the route does. */
+  /** What the route does, in one line. */
   readonly summary: string
-  /** Further text, in Markdown. */
-  readonly details?: string
+  /** A longer explanation, in Markdown. */
+  readonly details?: string | undefined
   /** The heading under which the route is listed, such as `Contexts`. */
-  readonly group?: string
+  readonly group?: string | undefined
   readonly parameters?: readonly ParameterDescription[]
-  readonly body?: BodyDescription
-  /** By HTTP status. */
+  readonly body?: BodyDescription | undefined
+  /** The responses by HTTP status. */
   readonly answers: Readonly<Record<number, ContentDescription>>
-  /** The codes with which the route can fail, besides those of access control. The error table has the status of each. */
-  readonly errors?: readonly ErrorCode[]
+  /** The error codes that the route can fail with, apart from those of access control. Each code implies an HTTP status. */
+  readonly errors?: readonly ErrorCode[] | undefined
 }
 
 export interface ParameterDescription {
   readonly name: string
   readonly in: 'path' | 'query' | 'header'
   readonly description: string
-  /** A parameter in the path is always required. */
+  /** Path parameters are always required. */
   readonly required?: boolean
-  /** Of the value that the text stands for: `{ type: 'integer' }` fits `?limit=10`. */
+  /** The schema of the converted value: `{ type: 'integer' }` matches `?limit=10`. */
   readonly schema: JsonSchema
   readonly example?: unknown
 }
 
-/** The body of a request or of an answer. Without `type` and `schema` it is empty. */
+/** The body of a request or response. It is empty if it has neither `type` nor `schema`. */
 export interface ContentDescription {
   readonly description: string
-  /** Media type; `application/json`, unless given. */
-  readonly type?: string
-  /** Of an answer: what each of its own headers means, by name. */
+  /** The media type. Defaults to `application/json`. */
+  readonly type?: string | undefined
+  /** For a response: the meaning of each custom header, by name. */
   readonly headers?: Readonly<Record<string, string>>
   readonly schema?: JsonSchema
+  /** Defaults to a value assembled from the `examples` within `schema`. */
   readonly example?: unknown
 }
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { mismatchOf } from '../../../plugins/rest/openapi/schema-check.js'
+import { findMismatch } from '../../../plugins/rest/openapi/find-mismatch.js'
 import type { JsonSchema } from '../../../src/wire/index.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { ask, contributed, serve } from './fixtures.js'
@@ -81,11 +81,11 @@ t.test('the description of a route of a plugin checks its input', async t => {
       headers: { 'content-type': 'application/json' }
     })
   for (const [query, payload, message] of [
-    ['limit=0', '', "The parameter 'limit' must be a whole number from 1"],
-    ['limit=1&limit=0x1', '', "The parameter 'limit' must be a whole number from 1"],
-    ['', '{}', 'The body must be a list'],
-    ['', '[{}]', "In the body, '[0].name' is missing: it must be a text"],
-    ['', '[{"name":"Io","phase":2}]', "In the body, '[0].phase' must be one of new, full"]
+    ['limit=0', '', "The parameter 'limit' must be an integer of at least 1"],
+    ['limit=1&limit=0x1', '', "The parameter 'limit' must be an integer of at least 1"],
+    ['', '{}', 'The request body must be an array'],
+    ['', '[{}]', "In the request body, '[0].name' is missing: it must be a string"],
+    ['', '[{"name":"Io","phase":2}]', "In the request body, '[0].phase' must be one of new, full"]
   ] as const)
     t.has(await post(query, payload), { status: 400, body: { message } })
   t.equal(calls, 0)
@@ -100,7 +100,7 @@ function* faultsOf(path: string, described: Described): Iterable<string> {
     for (const [type, { schema = {}, example }] of Object.entries(content)) {
       if (!type.endsWith('json')) continue
       if (example === undefined) yield 'lacks an example'
-      else if (mismatchOf(schema, example))
+      else if (findMismatch(schema, example))
         yield `has an example that does not fit: ${JSON.stringify(example)}`
     }
   }

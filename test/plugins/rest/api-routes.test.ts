@@ -190,8 +190,8 @@ t.test(
         payload: typeof payload === 'string' ? payload : JSON.stringify(payload)
       })
     const wrong: [payload: unknown, message: RegExp, type?: string][] = [
-      ['', /needs a JSON object/],
-      ['{"context":', /no JSON/],
+      ['', /body is missing: send a JSON object/],
+      ['{"context":', /not valid JSON/],
       ['[]', /must be a JSON object/],
       ['null', /must be a JSON object/],
       ['"orders"', /must be a JSON object/],

@@ -1,0 +1,39 @@
+import type { IncomingHttpHeaders } from 'node:http'
+import type { Socket } from 'node:net'
+import { BadRequest, type CallRights, type HttpRoute } from '../../src/wire/index.js'
+
+/** A request as the guard, the audit log and validation see it, before it reaches the handler of its route. */
+export interface IncomingRequest {
+  readonly method: string
+  /** The path and query string exactly as sent. */
+  readonly url: string
+  readonly headers: IncomingHttpHeaders
+  readonly params: Record<string, string>
+  readonly query: Record<string, string | string[] | undefined>
+  /** The unparsed body. Undefined if there is none, or if it has not been read yet. */
+  readonly body: string | undefined
+  readonly ip: string
+  readonly socket: Socket
+  /** Undefined if no route matches. */
+  readonly route: HttpRoute | undefined
+  /** All rights if access control is off. Otherwise none, until the guard has authenticated the caller. */
+  rights: CallRights
+}
+
+const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;|$)/i
+
+/** Parses the body as JSON. Throws a `BadRequest` if it is missing, malformed, or of another media type. */
+export function parseJsonBody({ body, headers }: IncomingRequest): unknown {
+  if (!body) throw new BadRequest('The request body is missing: send a JSON object')
+  const type = headers['content-type'] ?? ''
+  if (!JSON_TYPE.test(type))
+    throw new BadRequest(
+      `Unsupported content type "${type}": send JSON with Content-Type: application/json`,
+      415
+    )
+  try {
+    return JSON.parse(body)
+  } catch (error) {
+    throw new BadRequest(`The request body is not valid JSON: ${(error as Error).message}`)
+  }
+}

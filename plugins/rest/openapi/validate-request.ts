@@ -1,0 +1,87 @@
+import {
+  BadRequest,
+  type BodyDescription,
+  type JsonSchema,
+  type ParameterDescription,
+  type RouteInput
+} from '../../../src/wire/index.js'
+import { type IncomingRequest, parseJsonBody } from '../incoming-request.js'
+import { allowNulls, deleteNulls } from './schemas.js'
+
+/** The spellings of booleans that Spring accepts, and that existing scripts therefore use. */
+const TRUE = /^(true|yes|on|1)$/i
+const FALSE = /^(false|no|off|0)$/i
+
+/** Ajv caches by object identity, so each body schema is derived only once. */
+const bodySchemas = new WeakMap<JsonSchema, JsonSchema>()
+
+/**
+ * Validates a request against the description of its route, and returns its input. Throws a `BadRequest` for the first mismatch. Also
+ * rewrites the request's boolean parameters to `true` or `false`, for handlers that read the raw query.
+ */
+export async function validateRequest(request: IncomingRequest): Promise<RouteInput> {
+  const { parameters = [], body } = request.route?.description ?? {}
+  const values: Record<ParameterDescription['in'], Record<string, unknown>> = {
+    path: { ...request.params },
+    query: {},
+    header: {}
+  }
+  for (const parameter of parameters)
+    values[parameter.in][parameter.name] = await readParameter(request, parameter)
+  return { params: values.path, query: values.query, body: body && (await readBody(request, body)) }
+}
+
+async function readParameter(request: IncomingRequest, parameter: ParameterDescription): Promise<unknown> {
+  const { name, schema, required = parameter.in === 'path' } = parameter
+  const source = { path: request.params, query: request.query, header: request.headers }[parameter.in]
+  const [kind, key] = parameter.in === 'header' ? ['header', name.toLowerCase()] : ['parameter', name]
+  const sent = [source[key] ?? []].flat()
+  if (required && sent.length === 0)
+    throw new BadRequest(`Required request ${kind} '${name}' is missing. ${parameter.description}`.trimEnd())
+  // Of repeated strings the first one counts even if it is empty, because that is the one the guard has checked.
+  if (schema.type === 'string' && Object.keys(schema).every(key => key === 'type' || key === 'default'))
+    return sent[0] || (schema.default ?? sent[0])
+  // Scripts send an empty string for an option that they do not need.
+  const texts = sent.filter(text => required || text !== '')
+  if (texts.length === 0) return schema.default
+  const values =
+    schema.type === 'array'
+      ? [texts.map(text => convert(text, (schema.items ?? {}) as JsonSchema))]
+      : texts.map(text => convert(text, schema))
+  for (const value of values) {
+    const mismatch = await findMismatch(schema, value)
+    if (mismatch !== undefined) throw new BadRequest(`The ${kind} '${name}' ${mismatch.problem}`)
+  }
+  if (typeof values[0] === 'boolean') source[key] = String(values[0])
+  return values[0]
+}
+
+async function readBody(
+  request: IncomingRequest,
+  { schema, type = 'application/json', required }: BodyDescription
+): Promise<unknown> {
+  if (schema === undefined || type !== 'application/json' || (!required && !request.body)) return undefined
+  if (!bodySchemas.has(schema)) bodySchemas.set(schema, allowNulls(schema))
+  const body = parseJsonBody(request)
+  const mismatch = await findMismatch(bodySchemas.get(schema)!, body)
+  if (mismatch !== undefined) {
+    const subject = mismatch.path === '' ? 'The request body' : `In the request body, '${mismatch.path}'`
+    throw new BadRequest(`${subject} ${mismatch.problem}`)
+  }
+  deleteNulls(schema, body)
+  return body
+}
+
+/** Loads Ajv on first use, so that a node that serves only health probes never pays for it. */
+async function findMismatch(schema: JsonSchema, value: unknown) {
+  return (await import('./find-mismatch.js')).findMismatch(schema, value)
+}
+
+/** Converts a parameter to the type of its schema. Text that cannot be converted is returned as is, and then fails validation. */
+function convert(text: string, { type }: JsonSchema): unknown {
+  const types = [type].flat()
+  if (types.includes('integer') && /^-?\d+$/.test(text)) return Number(text)
+  if (types.includes('number') && /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i.test(text)) return Number(text)
+  if (types.includes('boolean') && (TRUE.test(text) || FALSE.test(text))) return TRUE.test(text)
+  return text
+}

@@ -1,0 +1,98 @@
+import type { Infer } from '../../api/index.js'
+import type { HttpRequest, HttpResponse, HttpRoute } from './http-routes.js'
+import type { JsonSchema, ParameterDescription, RouteDescription } from './route-description.js'
+
+type Responses = RouteDescription['answers']
+
+/** A request whose `params`, `query` and `body` have been validated, and have the types of the route's schemas. */
+export interface RouteRequest<Params = JsonSchema, Query = JsonSchema, Body = JsonSchema>
+  extends Omit<HttpRequest, 'params' | 'query' | 'json'> {
+  readonly params: Infer<Params>
+  readonly query: Infer<Query>
+  readonly body: Infer<Body>
+}
+
+/** A response whose `json` matches one of the schemas in `Declared`. */
+type RouteResponse<Declared> = HttpResponse<
+  {
+    [Status in keyof Declared]: Declared[Status] extends { schema: infer Schema } ? Infer<Schema> : never
+  }[keyof Declared]
+>
+
+/**
+ * The argument of `defineRoute`. `params`, `query` and `headers` are object schemas with one property per parameter. The `description`
+ * and the first of the `examples` of each parameter, and of `body`, appear in the OpenAPI document.
+ */
+export interface RouteDefinition<Params, Query, Body, Declared>
+  extends Omit<HttpRoute, 'description' | 'handle'>,
+    Omit<RouteDescription, 'parameters' | 'body' | 'answers'> {
+  readonly params?: Params
+  /**
+   * A parameter with a `default` is optional for the client, and always present for the handler. An optional parameter that is sent
+   * empty counts as absent, unless it is an unconstrained string without a default.
+   */
+  readonly query?: Query
+  /** Validated and documented only: the handler receives the raw headers. */
+  readonly headers?: JsonSchema
+  /** Makes a body mandatory. Unknown members are accepted, and an optional member that is `null` counts as absent. */
+  readonly body?: Body
+  /** The media type of `body`. A type other than JSON is documented but not parsed or validated, so the handler must read `text`. */
+  readonly bodyType?: string
+  /** The responses by HTTP status. They are documented and type-checked, but not validated at run time. */
+  readonly responses: Declared
+  /** May throw a `BadRequest`, or a `ServerError`, whose code determines the status. */
+  handle(
+    request: RouteRequest<Params, Query, Body>
+  ): RouteResponse<Declared> | Promise<RouteResponse<Declared>>
+}
+
+/**
+ * Defines an HTTP route for the `HttpRoutes` extension point. Its schemas validate the request, type the handler, and document the
+ * route in OpenAPI. They can be built with `Type` or written as plain JSON Schema, which provides no types. Nothing is compiled until a
+ * request needs it.
+ */
+export function defineRoute<
+  Params extends JsonSchema,
+  Query extends JsonSchema,
+  Body extends JsonSchema,
+  Declared extends Responses
+>(definition: RouteDefinition<Params, Query, Body, Declared>): HttpRoute {
+  const { summary, details, group, errors, params, query, headers, body, bodyType, responses, ...route } =
+    definition
+  const parameters = [
+    ...describeParameters('path', params),
+    ...describeParameters('query', query),
+    ...describeParameters('header', headers)
+  ]
+  return {
+    ...route,
+    description: {
+      summary,
+      details,
+      group,
+      parameters,
+      body: body && { ...describeSchema(body), type: bodyType, required: true },
+      answers: { ...responses },
+      errors
+    },
+    handle: (request, input) =>
+      route.handle({ ...request, ...input } as unknown as RouteRequest<Params, Query, Body>)
+  }
+}
+
+function describeParameters(
+  location: ParameterDescription['in'],
+  { properties = {}, required = [] }: JsonSchema = {}
+): ParameterDescription[] {
+  return Object.entries(properties as Record<string, JsonSchema>).map(([name, schema]) => ({
+    name,
+    in: location,
+    ...describeSchema(schema),
+    ...((required as string[]).includes(name) && schema.default === undefined && { required: true })
+  }))
+}
+
+/** Moves the annotations out of a schema, because OpenAPI expects them beside it. */
+function describeSchema({ description = '', examples = [], ...schema }: JsonSchema) {
+  return { description: String(description), schema, example: (examples as unknown[])[0] }
+}
