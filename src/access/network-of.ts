@@ -1,13 +1,13 @@
-import { isIPv6 } from 'node:net'
+import ipaddr from 'ipaddr.js'
 
-/** The network of a caller: its IPv4 address (also as `::ffff:10.0.0.1`), or the /64 of its IPv6 address, all of which it may use. */
+/**
+ * Returns the key under which a client is rate-limited: its IPv4 address, or the /64 prefix of its IPv6 address, because one host usually
+ * controls a whole /64. IPv4-mapped addresses count as IPv4, and zone ids are ignored. Any other text is returned unchanged.
+ */
 export function networkOf(address: string): string {
-  if (!isIPv6(address) || address.includes('.')) return address
-  const [left = '', right] = address.replace(/%.*/, '').split('::')
-  const groups = left === '' ? [] : left.split(':')
-  if (right !== undefined) {
-    const others = right === '' ? [] : right.split(':')
-    while (groups.length + others.length < 8) groups.push('0')
-  }
-  return `${groups.slice(0, 4).join(':')}::/64`
+  const withoutZone = address.split('%')[0]!
+  if (!ipaddr.IPv6.isValid(withoutZone)) return address
+  const ip = ipaddr.IPv6.parse(withoutZone)
+  if (ip.isIPv4MappedAddress()) return ip.toIPv4Address().toString()
+  return `${ip.toNormalizedString().split(':', 4).join(':')}::/64`
 }

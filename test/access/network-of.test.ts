@@ -1,16 +1,28 @@
 import t from 'tap'
 import { networkOf } from '../../src/access/index.js'
 
-t.test('all addresses of one IPv6 /64 network count as one caller', async t => {
+t.test('groups IPv6 addresses by /64, however they are written', async t => {
   for (const [address, network] of [
-    ['10.0.0.1', '10.0.0.1'],
-    ['::ffff:10.0.0.1', '::ffff:10.0.0.1'],
     ['2001:db8:1:2:3:4:5:6', '2001:db8:1:2::/64'],
     ['2001:db8:1:2::7', '2001:db8:1:2::/64'],
+    ['2001:0DB8:0001:0002::7', '2001:db8:1:2::/64'],
+    ['2001:db8:1:2::10.0.0.1', '2001:db8:1:2::/64'],
     ['2001:db8::7', '2001:db8:0:0::/64'],
+    ['fd00::1:a:b:c:d', 'fd00:0:0:1::/64'],
+    ['fd00:0:0:1::5', 'fd00:0:0:1::/64'],
+    ['fd00::2:a:b:c:d', 'fd00:0:0:2::/64'],
     ['fe80::1%eth0', 'fe80:0:0:0::/64'],
-    ['::1', '0:0:0:0::/64'],
-    ['proxy', 'proxy']
+    ['fe80::1%br-lan.100', 'fe80:0:0:0::/64'],
+    ['::1', '0:0:0:0::/64']
   ] as const)
-    t.equal(networkOf(address), network)
+    t.equal(networkOf(address), network, address)
+})
+
+t.test('treats an IPv4-mapped address as its IPv4 address', async t => {
+  for (const address of ['10.0.0.1', '::ffff:10.0.0.1', '::FFFF:a00:1'])
+    t.equal(networkOf(address), '10.0.0.1', address)
+})
+
+t.test('returns anything that is not an IP address unchanged', async t => {
+  for (const text of ['proxy', '', 'a:b', '1::2::3']) t.equal(networkOf(text), text)
 })
