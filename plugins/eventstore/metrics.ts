@@ -97,7 +97,7 @@ function* oldNames({ stats }: ContextStore, tags: Tags): Iterable<Measurement> {
 
 function* indexes({ indexMemory: { cache, known, stats } }: EventStore): Iterable<Measurement> {
   const prefix = 'myelin.event.index'
-  yield gauge(`${prefix}.cache`, 'Cached positions of events', cache.bytes, {}, 'bytes')
+  yield gauge(`${prefix}.cache`, 'Cached positions of events', cache.calculatedSize, {}, 'bytes')
   yield counter(`${prefix}.cache.hits`, 'Aggregate reads with cached positions', stats.cacheHits)
   yield counter(`${prefix}.cache.misses`, 'Aggregate reads that asked the state store', stats.cacheMisses)
   yield gauge(`${prefix}.known`, 'Cached sequence numbers and snapshot marks of aggregates', known.used)

@@ -1,3 +1,4 @@
+import { lruCache } from '../../src/kernel/index.js'
 import type { PeerAddress } from '../../src/peers/index.js'
 
 /** Maximum number of addresses learned from handshakes. Beyond that, the oldest is evicted. */
@@ -6,7 +7,7 @@ const GREETED_MAX = 1000
 /** Maps nodes to addresses, preferring the cluster metadata over the address that a node advertised in its handshake. */
 export class AddressBook {
   #known: ReadonlyMap<string, PeerAddress> = new Map()
-  readonly #greeted = new Map<string, PeerAddress>()
+  readonly #greeted = lruCache<string, PeerAddress>(GREETED_MAX)
 
   get known(): ReadonlyMap<string, PeerAddress> {
     return this.#known
@@ -21,13 +22,10 @@ export class AddressBook {
   }
 
   greeted(node: string, address: PeerAddress): void {
-    this.#greeted.delete(node)
     this.#greeted.set(node, address)
-    const [first] = this.#greeted.keys()
-    if (this.#greeted.size > GREETED_MAX) this.#greeted.delete(first as string)
   }
 
   find(node: string): PeerAddress | undefined {
-    return this.#known.get(node) ?? this.#greeted.get(node)
+    return this.#known.get(node) ?? this.#greeted.peek(node)
   }
 }

@@ -1,4 +1,5 @@
-import type { Clock } from '../kernel/index.js'
+import type { LRUCache } from 'lru-cache'
+import { type Clock, lruCache } from '../kernel/index.js'
 
 /** The first failures cause no wait, because people mistype passwords. */
 const FREE_FAILURES = 5
@@ -15,12 +16,14 @@ interface Failures {
 
 /** Counts failed logins by key. Each further failure doubles the wait before the next attempt. */
 export class Attempts {
-  /** Sorted by the time of the last failure. */
-  readonly #failures = new Map<string, Failures>()
+  readonly #failures: LRUCache<string, Failures>
 
-  constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
+  constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {
+    this.#failures = lruCache(KEYS_MAX, { clock, ttlMs: FORGET_MS })
+  }
 
   get size(): number {
+    this.#failures.purgeStale()
     return this.#failures.size
   }
 
@@ -32,15 +35,8 @@ export class Attempts {
 
   failed(...keys: readonly string[]): void {
     const nowMs = this.clock.monotonicMs()
-    for (const key of keys) {
-      const count = (this.#find(key)?.count ?? 0) + 1
-      this.#failures.delete(key)
-      this.#failures.set(key, { count, lastMs: nowMs })
-    }
-    for (const [key, { lastMs }] of this.#failures) {
-      if (this.#failures.size <= KEYS_MAX && nowMs - lastMs < FORGET_MS) break
-      this.#failures.delete(key)
-    }
+    for (const key of keys)
+      this.#failures.set(key, { count: (this.#failures.peek(key)?.count ?? 0) + 1, lastMs: nowMs })
   }
 
   succeeded(...keys: readonly string[]): void {
@@ -48,13 +44,8 @@ export class Attempts {
   }
 
   #untilMs(key: string): number {
-    const found = this.#find(key)
+    const found = this.#failures.peek(key)
     return found === undefined ? 0 : found.lastMs + waitMsAfter(found.count)
-  }
-
-  #find(key: string): Failures | undefined {
-    const found = this.#failures.get(key)
-    return found !== undefined && this.clock.monotonicMs() - found.lastMs < FORGET_MS ? found : undefined
   }
 }
 

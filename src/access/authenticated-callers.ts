@@ -1,6 +1,6 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import type { Clock } from '../kernel/index.js'
+import { type Clock, lruCache } from '../kernel/index.js'
 import { type Identity, ServerError } from '../wire/index.js'
 import type { Answer, AuthenticatorChain, Question } from './authenticator-chain.js'
 import { type Grants, parseGrants } from './grants.js'
@@ -27,8 +27,7 @@ const LOGIN_MS_MAX = 60 * 60_000
 export class AuthenticatedCallers {
   /** Calls that wait for the answer to the question of an earlier call. */
   readonly waiting = new NetworkQuota(WAITING_LIMITS)
-  /** The oldest first. */
-  readonly #byKey = new Map<string, Caller>()
+  readonly #byKey = lruCache<string, Caller>(REMEMBERED_MAX)
   /** Also has the callers that only an open stream or a session still uses. */
   readonly #byIdentity = new WeakMap<Identity, Caller>()
   readonly #pending = new Map<string, Promise<Identity | undefined>>()
@@ -100,9 +99,6 @@ export class AuthenticatedCallers {
       staleMs: nowMs + Math.min(ttlMs, this.ttlMs),
       endMs: isLogin ? nowMs + LOGIN_MS_MAX : Number.POSITIVE_INFINITY
     }
-    this.#byKey.delete(key)
-    const [oldest] = this.#byKey.keys()
-    if (this.#byKey.size >= REMEMBERED_MAX) this.#byKey.delete(oldest!)
     this.#byKey.set(key, caller)
     this.#byIdentity.set(identity, caller)
     return identity

@@ -1,4 +1,5 @@
-import type { Clock } from '../kernel/index.js'
+import type { LRUCache } from 'lru-cache'
+import { type Clock, lruCache } from '../kernel/index.js'
 import { FORGET_MS, waitMsAfter } from './attempts.js'
 
 /** More names than these do not make the wait longer. */
@@ -16,12 +17,15 @@ interface Guess {
  * that repeats an old password must not hold up the others.
  */
 export class GuessedNames {
-  /** Networks and their names are sorted by the time of the last failure. */
-  readonly #networks = new Map<string, readonly Guess[]>()
+  /** The names of each network are sorted by the time of their last failure. */
+  readonly #networks: LRUCache<string, readonly Guess[]>
 
-  constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
+  constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {
+    this.#networks = lruCache(NETWORKS_MAX, { clock, ttlMs: FORGET_MS })
+  }
 
   get size(): number {
+    this.#networks.purgeStale()
     return this.#networks.size
   }
 
@@ -37,17 +41,13 @@ export class GuessedNames {
     const lastMs = this.clock.monotonicMs()
     const firstMs = this.#recent(network).find(guess => guess.name === name)?.firstMs ?? lastMs
     const guesses = [...this.#without(network, name), { name, firstMs, lastMs }]
-    this.#networks.delete(network)
     this.#networks.set(network, guesses.slice(-NAMES_MAX))
-    for (const oldest of this.#networks.keys()) {
-      if (this.size <= NETWORKS_MAX && this.#recent(oldest).length > 0) break
-      this.#networks.delete(oldest)
-    }
   }
 
   /** Forgets only this name. Otherwise the owner of one account could guess at all others. */
   succeeded(network: string, name: string): void {
-    if (this.#networks.has(network)) this.#networks.set(network, this.#without(network, name))
+    if (this.#networks.has(network))
+      this.#networks.set(network, this.#without(network, name), { noUpdateTTL: true })
   }
 
   #without(network: string, name: string): readonly Guess[] {
@@ -56,6 +56,6 @@ export class GuessedNames {
 
   #recent(network: string): readonly Guess[] {
     const nowMs = this.clock.monotonicMs()
-    return (this.#networks.get(network) ?? []).filter(({ lastMs }) => nowMs - lastMs < FORGET_MS)
+    return (this.#networks.peek(network) ?? []).filter(({ lastMs }) => nowMs - lastMs < FORGET_MS)
   }
 }

@@ -1,5 +1,5 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import type { Clock } from '../kernel/index.js'
+import { type Clock, lruCache } from '../kernel/index.js'
 
 interface Login {
   /** Stored hash of the password at the time of the login. If it has changed, the password is checked again. */
@@ -13,7 +13,7 @@ const USERS_MAX = 1_000
 /** Remembers correct passwords for a while, because scripts send name and password with every request and checking is slow. */
 export class LoginMemory {
   readonly #key = randomBytes(32)
-  readonly #logins = new Map<string, Login>()
+  readonly #logins = lruCache<string, Login>(USERS_MAX)
 
   constructor(
     private readonly clock: Pick<Clock, 'monotonicMs'>,
@@ -27,9 +27,6 @@ export class LoginMemory {
   }
 
   remember(user: string, password: string, kept: string): void {
-    this.#logins.delete(user)
-    const [oldest] = this.#logins.keys()
-    if (this.#logins.size >= USERS_MAX) this.#logins.delete(oldest!)
     const untilMs = this.clock.monotonicMs() + this.ttlMs
     this.#logins.set(user, { kept, digest: this.#digest(password), untilMs })
   }

@@ -120,7 +120,7 @@ t.test('the cache keeps within its bytes, and keeps an aggregate that is read al
   for (const id of ['long', ...ids('a', 200), 'a-0', 'long']) {
     await index.runs('busy', 0)
     await index.runs(id, 0)
-    bytesMax = Math.max(bytesMax, memory.cache.bytes)
+    bytesMax = Math.max(bytesMax, memory.cache.calculatedSize)
   }
   t.ok(bytesMax > 9000 && bytesMax <= 10_000, `${bytesMax} bytes`)
   t.match(memory.stats, { cacheHits: 202, cacheMisses: 204 })

@@ -1,7 +1,10 @@
 import type { Measurement } from '../../../src/kernel/index.js'
 import { hasPercentiles, PHIS, percentilesSeconds } from './percentiles.js'
 
-/** The text exposition format 0.0.4. */
+/**
+ * The text exposition format 0.0.4. A generator lets the caller yield to the event loop; `prom-client` renders all series in one tick,
+ * which would delay heartbeats.
+ */
 export function* prometheusLines(measurements: readonly Measurement[]): Iterable<string> {
   const families = new Map<string, Measurement[]>()
   for (const measurement of measurements) {

@@ -13,7 +13,10 @@ export interface RotatingFileOptions {
 
 const RETRY_MS = 10_000
 
-/** Appends lines to a file and starts a new one when it is full. Drops records when the disk is full or read-only. */
+/**
+ * Appends lines to a file and starts a new one when it is full. Drops records when the disk is full or read-only. Writes are synchronous,
+ * so the last lines survive `process.exit`; a stream such as `rotating-file-stream` loses them, and closes for good on ENOSPC.
+ */
 export class RotatingFile {
   droppedRecords = 0
   #descriptor: number | undefined

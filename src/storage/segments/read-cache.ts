@@ -1,3 +1,4 @@
+import { LRUCache } from 'lru-cache'
 import { defaultNumber, Semaphore } from '../../kernel/index.js'
 import { CacheBudget } from '../cache-budget.js'
 import { ReadFiles } from './read-files.js'
@@ -46,10 +47,9 @@ export class ReadCache {
   readonly slots: Semaphore
   readonly tails: CacheBudget
   readonly bytesMax: number
-  readonly #entries = new Map<number, Entry>()
+  readonly #entries: LRUCache<number, Entry>
   readonly #loading = new Map<number, Promise<Cacheable>>()
   #lastId = 0
-  #bytes = 0
   #aheadBytes = 0
   #hits = 0
   #misses = 0
@@ -57,6 +57,10 @@ export class ReadCache {
 
   constructor(options: ReadCacheOptions = {}) {
     this.bytesMax = options.bytesMax ?? defaultNumber('myelin.event.read-cache-size')
+    this.#entries = new LRUCache({
+      maxSize: Math.max(1, Math.floor(this.bytesMax)),
+      dispose: entry => this.#used(entry)
+    })
     this.files = new ReadFiles(options.openFilesMax ?? 128)
     this.tails = new CacheBudget(options.tailsBytesMax ?? Number.POSITIVE_INFINITY)
     this.slots = new Semaphore(options.readsMax ?? 8)
@@ -64,7 +68,7 @@ export class ReadCache {
 
   get stats(): ReadCacheStats {
     return {
-      bytes: this.#bytes,
+      bytes: this.#entries.calculatedSize,
       entries: this.#entries.size,
       hits: this.#hits,
       misses: this.#misses,
@@ -85,8 +89,6 @@ export class ReadCache {
     if (entry === undefined) return undefined
     this.#hits++
     this.#used(entry)
-    this.#entries.delete(key)
-    this.#entries.set(key, entry)
     return entry.value as T
   }
 
@@ -113,9 +115,8 @@ export class ReadCache {
 
   /** Evicts all items of a file. */
   forget(cacheId: number): void {
-    for (const [key, entry] of this.#entries) {
-      if (Math.floor(key / PARTS_MAX) === cacheId) this.#drop(key, entry)
-    }
+    for (const key of [...this.#entries.keys()])
+      if (Math.floor(key / PARTS_MAX) === cacheId) this.#entries.delete(key)
   }
 
   #load<T extends Cacheable>(key: number, load: () => Promise<T>, ahead: boolean): Promise<T> {
@@ -138,19 +139,8 @@ export class ReadCache {
 
   #keep(key: number, value: Cacheable, ahead: boolean): void {
     if (value.byteLength > this.bytesMax) return
-    this.#entries.set(key, { value, ahead })
-    this.#bytes += value.byteLength
+    this.#entries.set(key, { value, ahead }, { size: Math.max(1, value.byteLength) })
     if (ahead) this.#aheadBytes += value.byteLength
-    for (const [oldest, entry] of this.#entries) {
-      if (this.#bytes <= this.bytesMax) return
-      this.#drop(oldest, entry)
-    }
-  }
-
-  #drop(key: number, entry: Entry): void {
-    this.#entries.delete(key)
-    this.#bytes -= entry.value.byteLength
-    this.#used(entry)
   }
 
   #used(entry: Entry): void {

@@ -1,3 +1,4 @@
+import { lruCache } from '../../kernel/index.js'
 import type { FileSystem } from '../file-system.js'
 import type { BlockReader } from './block-reader.js'
 import { type FileSlice, LocalRecordSource, type RecordFile } from './record-source.js'
@@ -32,8 +33,7 @@ const VIEWS_MAX = 64
  * all replicas, so only the footer has to be computed, which requires reading and verifying the range once.
  */
 export class SegmentViews {
-  /** Ordered from least to most recently used. */
-  readonly #views = new Map<string, Promise<View>>()
+  readonly #views = lruCache<string, Promise<View>>(VIEWS_MAX)
 
   private constructor(private readonly files: ViewedFiles) {}
 
@@ -94,9 +94,7 @@ export class SegmentViews {
     const { segment, nextToken, version = 0, recordsCrc } = wanted
     const key = [segment, nextToken, version, recordsCrc, this.files.generation()].join()
     const view = this.#views.get(key) ?? this.#build(wanted)
-    this.#views.delete(key)
     this.#views.set(key, view)
-    if (this.#views.size > VIEWS_MAX) this.#views.delete(this.#views.keys().next().value!)
     return view.catch((error: unknown) => {
       this.#views.delete(key)
       throw error

@@ -3,7 +3,10 @@ import { Writable } from 'node:stream'
 
 const TRIES = 5
 
-/** Asks for the password twice, until both are equal. A terminal does not show it. A script may send it only once. */
+/**
+ * Asks for the password twice, until both are equal. A terminal does not show it. A script may send it only once. Prompt libraries such as
+ * `@inquirer/password` fail on piped input.
+ */
 export async function askPassword(): Promise<string> {
   const silent = new Writable({ write: (_chunk, _encoding, done) => done() })
   const terminal = process.stdin.isTTY === true

@@ -1,6 +1,6 @@
 import { type Clock, Mutex, Semaphore, systemClock, yieldToEventLoop } from '../../../kernel/index.js'
 import { CacheBudget } from '../../../storage/index.js'
-import { RunCache } from './run-cache.js'
+import { createRunCache, type RunCache } from './run-cache.js'
 
 const SEARCHES_AT_ONCE_MAX = 128
 
@@ -33,12 +33,13 @@ export class IndexMemory {
     searchesInVain: 0
   }
   readonly #filterSteps = new Mutex()
+  #lastIndexId = 0
 
   constructor(
     options: IndexMemoryOptions = {},
     private readonly clock: Clock = systemClock
   ) {
-    this.cache = new RunCache(options.cacheBytesMax ?? 32 * 1024 * 1024)
+    this.cache = createRunCache(options.cacheBytesMax ?? 32 * 1024 * 1024)
     this.known = new CacheBudget(options.knownMax ?? 400_000)
     this.filterBytesMax = options.filterBytesMax ?? 64 * 1024 * 1024
     this.searchesBeforeFilter = options.searchesBeforeFilter ?? 256
@@ -47,5 +48,10 @@ export class IndexMemory {
   /** Runs a step of building a filter. The contexts take turns, and client calls are served between any two steps. */
   inTurn<T>(step: () => Promise<T>): Promise<T> {
     return this.#filterSteps.run(() => yieldToEventLoop(this.clock).then(step))
+  }
+
+  /** Returns a unique prefix for the cache keys of one opened index. The key space is not unique: a later state of the context reuses it. */
+  newKeyPrefix(): string {
+    return `${++this.#lastIndexId}:`
   }
 }

@@ -1,3 +1,4 @@
+import { LRUCache } from 'lru-cache'
 import type { AggregateRun } from './segment-index.js'
 
 /** What the key-value store has about one aggregate in the parts before `beforePart`. These parts never change. */
@@ -9,67 +10,20 @@ export interface FoundRuns {
 }
 
 /** Estimates of the memory that V8 needs. */
-const ENTRY_BYTES = 220
+const ENTRY_BYTES = 260
 const RUN_BYTES = 200
 const POSITION_BYTES = 8
 
-/**
- * The runs that reads have found, for all contexts of a node. Entries that are set or used go to the young half. When that is full, the old
- * half is dropped and the young one takes its place. So a hit usually changes nothing, unlike in a list ordered by use.
- */
-export class RunCache {
-  #young = new Map<string, FoundRuns>()
-  #old = new Map<string, FoundRuns>()
-  #youngBytes = 0
-  #oldBytes = 0
-  #lastOwner = 0
+export type RunCache = LRUCache<string, FoundRuns>
 
-  constructor(private readonly bytesMax: number) {}
-
-  get bytes(): number {
-    return this.#youngBytes + this.#oldBytes
-  }
-
-  /** Each opened index needs a prefix of its own. A key space would not do: a later state of the context uses it again. */
-  newKeyPrefix(): string {
-    return `${++this.#lastOwner}:`
-  }
-
-  get(key: string): FoundRuns | undefined {
-    const young = this.#young.get(key)
-    if (young !== undefined) return young
-    const old = this.#old.get(key)
-    if (old !== undefined) this.set(key, old)
-    return old
-  }
-
-  /** Does not keep an entry that is larger than half of the cache. */
-  set(key: string, found: FoundRuns): void {
-    this.#youngBytes -= remove(this.#young, key)
-    this.#oldBytes -= remove(this.#old, key)
-    const bytes = bytesOf(key, found)
-    if (bytes > this.bytesMax / 2) return
-    if (this.#youngBytes + bytes > this.bytesMax / 2) this.#age()
-    this.#young.set(key, found)
-    this.#youngBytes += bytes
-  }
-
-  #age(): void {
-    this.#old = this.#young
-    this.#oldBytes = this.#youngBytes
-    this.#young = new Map()
-    this.#youngBytes = 0
-  }
+/** Creates the cache of runs that all contexts of a node share. An entry that is larger than half of `bytesMax` is not cached. */
+export function createRunCache(bytesMax: number): RunCache {
+  // The library requires positive integers. No entry fits into one byte, so 0 still disables the cache.
+  const maxSize = Math.max(1, Math.floor(bytesMax))
+  return new LRUCache({ maxSize, maxEntrySize: Math.ceil(maxSize / 2), sizeCalculation: sizeInBytes })
 }
 
-/** Returns the bytes that become free. */
-function remove(entries: Map<string, FoundRuns>, key: string): number {
-  const found = entries.get(key)
-  entries.delete(key)
-  return found === undefined ? 0 : bytesOf(key, found)
-}
-
-function bytesOf(key: string, { runs }: FoundRuns): number {
+function sizeInBytes({ runs }: FoundRuns, key: string): number {
   let bytes = ENTRY_BYTES + 2 * key.length
   for (const { positions } of runs) bytes += RUN_BYTES + POSITION_BYTES * positions.length
   return bytes

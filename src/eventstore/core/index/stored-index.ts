@@ -22,7 +22,7 @@ export class StoredIndex {
   readonly #keyPrefix: string
 
   constructor(private readonly options: StoredIndexOptions) {
-    this.#keyPrefix = options.indexMemory.cache.newKeyPrefix()
+    this.#keyPrefix = options.indexMemory.newKeyPrefix()
   }
 
   /** −1 for each aggregate that the store does not have. */
