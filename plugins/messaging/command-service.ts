@@ -1,23 +1,19 @@
 import type { Logger } from '../../src/kernel/index.js'
-import type { CommandHandlerStream, Messaging } from '../../src/messaging/index.js'
+import type { HandlerStream, Messaging } from '../../src/messaging/index.js'
 import { CommandSubscription } from '../../src/wire/generated/command.js'
-import { FlowControl } from '../../src/wire/generated/common.js'
-import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import type { GrpcService } from '../../src/wire/grpc/index.js'
 import { decodeMessage, type Interception } from '../../src/wire/index.js'
-import { InstructionStream } from './instruction-stream.js'
+import { type HandlerProtocol, serveHandler } from './handler-protocol.js'
 import { interceptedCommand } from './intercepted-methods.js'
-import { KeptInstructions } from './kept-instructions.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.command.CommandService'
-/** command.proto, `CommandProviderOutbound`: what a handler sends; `outboundAck` is `CommandProviderInbound.ack`. */
-const FIELDS = {
-  subscribe: 1,
-  unsubscribe: 2,
-  flowControl: 3,
-  commandResponse: 4,
-  ack: 5,
-  instructionId: 6,
-  outboundAck: 1
+/** command.proto, `CommandProviderOutbound`. */
+const PROTOCOL: HandlerProtocol<HandlerStream> = {
+  fields: { ack: 5, instructionId: 6, outboundAck: 1 },
+  decodeSubscription: bytes => {
+    const { command, ...request } = decodeMessage(CommandSubscription, bytes)
+    return { ...request, name: command }
+  }
 }
 
 /** io.axoniq.axonserver.grpc.command.CommandService */
@@ -26,13 +22,15 @@ export function commandService(
   log: Logger,
   interception: Interception = {}
 ): GrpcService {
+  const options = { nodeName: messaging.node.name, log }
   return {
     methods: [
       {
         path: `${SERVICE}/OpenStream`,
         kind: 'bidiStream',
         operation: 'HANDLE_COMMANDS',
-        open: call => openStream(call, messaging, log)
+        open: call =>
+          serveHandler(call, messaging.commands.openHandlerStream(call.context, call), PROTOCOL, options)
       },
       {
         path: `${SERVICE}/Dispatch`,
@@ -46,55 +44,5 @@ export function commandService(
         }
       }
     ]
-  }
-}
-
-/** The stream of one command handler. */
-function openStream(call: StreamCall, { commands, node }: Messaging, log: Logger): StreamListener {
-  const stream = commands.openHandlerStream(call.context, call)
-  const kept = new KeptInstructions(call)
-  const process = (field: number, request: Buffer) => receive(stream, kept, field, request)
-  return new InstructionStream({
-    call,
-    stream,
-    fields: FIELDS,
-    nodeName: node.name,
-    log,
-    sender: 'command handler',
-    process
-  })
-}
-
-/** False: this server does not know the instruction. */
-function receive(
-  stream: CommandHandlerStream,
-  kept: KeptInstructions,
-  field: number,
-  request: Buffer
-): boolean {
-  switch (field) {
-    case FIELDS.commandResponse:
-      stream.respond(request)
-      return true
-    case FIELDS.flowControl: {
-      const { clientId, permits } = decodeMessage(FlowControl, request)
-      kept.identify(request)
-      stream.addPermits(clientId, permits)
-      return true
-    }
-    case FIELDS.subscribe: {
-      const subscription = decodeMessage(CommandSubscription, request)
-      stream.subscribe(subscription)
-      kept.replace(subscription.command, request)
-      return true
-    }
-    case FIELDS.unsubscribe: {
-      const { command } = decodeMessage(CommandSubscription, request)
-      stream.unsubscribe(command)
-      kept.remove(command)
-      return true
-    }
-    default:
-      return field === FIELDS.ack
   }
 }

@@ -4,8 +4,6 @@ import { Messaging, MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { GrpcService } from '../../src/wire/grpc/index.js'
 import { interceptionOf } from '../../src/wire/index.js'
-import { commandHealth } from './command-health.js'
-import { commandMetrics } from './command-metrics.js'
 import { commandService } from './command-service.js'
 import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
@@ -15,10 +13,9 @@ import { messagingOptions } from './options.js'
 import { peerMetrics } from './peer-metrics.js'
 import { platformService } from './platform-service.js'
 import { processorAdminService } from './processor-admin-service.js'
-import { queryHealth } from './query-health.js'
-import { queryMetrics } from './query-metrics.js'
-import { queryOptions } from './query-options.js'
 import { queryService } from './query-service.js'
+import { routerHealth } from './router-health.js'
+import { commandMetrics, queryMetrics } from './router-metrics.js'
 
 const GRPC_LOGGER = 'io.axoniq.axonserver.grpc'
 
@@ -33,16 +30,13 @@ export default definePlugin({
   extends: [GrpcService, NodeService, HealthCheck, MetricsSource],
   register: ({ services, settings, log }) => {
     services.bind(MessagingToken, bound => {
-      const messaging = new Messaging(
-        { ...messagingOptions(settings), queries: queryOptions(settings) },
-        {
-          clock: bound.get(Clock),
-          log: bound.get(Logger).child({ logger: 'io.axoniq.axonserver.message' }),
-          randomId: randomUUID,
-          node: messagingNode(settings, bound, log),
-          calls: bound.find(NodeCalls)
-        }
-      )
+      const messaging = new Messaging(messagingOptions(settings), {
+        clock: bound.get(Clock),
+        log: bound.get(Logger).child({ logger: 'io.axoniq.axonserver.message' }),
+        randomId: randomUUID,
+        node: messagingNode(settings, bound, log),
+        calls: bound.find(NodeCalls)
+      })
       logConnections(messaging, bound.get(Logger).child({ logger: 'io.axoniq.axonserver.logging' }))
       return messaging
     })
@@ -69,20 +63,11 @@ export default definePlugin({
     )
     services.add(GrpcService, bound => processorAdminService(bound.get(MessagingToken)))
     services.add(NodeService, bound => bound.get(MessagingToken).peers ?? { methods: [] })
-    services.add(HealthCheck, bound => commandHealth(bound.get(MessagingToken).commands))
-    services.add(HealthCheck, bound => queryHealth(bound.get(MessagingToken).queries))
-    services.add(MetricsSource, bound =>
-      commandMetrics(
-        bound.get(MessagingToken).commands,
-        settings.boolean('axoniq.axonserver.legacy-metrics-enabled')
-      )
-    )
-    services.add(MetricsSource, bound =>
-      queryMetrics(
-        bound.get(MessagingToken).queries,
-        settings.boolean('axoniq.axonserver.legacy-metrics-enabled')
-      )
-    )
+    services.add(HealthCheck, bound => routerHealth('command', bound.get(MessagingToken).commands))
+    services.add(HealthCheck, bound => routerHealth('query', bound.get(MessagingToken).queries))
+    const withLegacyNames = settings.boolean('axoniq.axonserver.legacy-metrics-enabled')
+    services.add(MetricsSource, bound => commandMetrics(bound.get(MessagingToken).commands, withLegacyNames))
+    services.add(MetricsSource, bound => queryMetrics(bound.get(MessagingToken).queries, withLegacyNames))
     services.add(MetricsSource, bound => connectionMetrics(bound.get(MessagingToken)))
     services.add(MetricsSource, bound => peerMetrics(bound.get(MessagingToken)))
   },

@@ -3,6 +3,7 @@ import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage, scanEnvelope } from '../../src/wire/index.js'
 import { InstructionAcks } from './instruction-acks.js'
+import { KeptInstructions } from './kept-instructions.js'
 import { MessageFaults } from './message-faults.js'
 
 /** The object in `src/messaging` that handles one stream of a client. */
@@ -32,17 +33,19 @@ export interface InstructionStreamOptions {
   /** Kind of client in log lines, for example `command handler`. */
   readonly sender: string
   /** Processes the member `field` of the `oneof`. False: this server does not know the field. */
-  readonly process: (field: number, request: Buffer) => boolean
+  readonly process: (field: number, request: Buffer, kept: KeptInstructions) => boolean
 }
 
 /** The common part of command, query and platform streams: receives instructions and acknowledges them. */
 export class InstructionStream implements StreamListener {
   readonly #acks: InstructionAcks
+  readonly #kept: KeptInstructions
   readonly #faults: MessageFaults
 
   constructor(private readonly options: InstructionStreamOptions) {
     const { call, fields, nodeName, log, sender } = options
     this.#acks = new InstructionAcks(call, fields.outboundAck, nodeName)
+    this.#kept = new KeptInstructions(call)
     this.#faults = new MessageFaults(log, `a message of a ${sender} could not be processed`)
   }
 
@@ -75,7 +78,7 @@ export class InstructionStream implements StreamListener {
   /** Processes an instruction first, then acknowledges it: after the ack of a registration, clients expect to receive messages. */
   #receive(field: number, request: Buffer, instructionId: string): void {
     if (field === this.options.fields.ack) this.#logAck(decodeMessage(InstructionAck, request))
-    if (this.options.process(field, request)) this.#acks.received(instructionId)
+    if (this.options.process(field, request, this.#kept)) this.#acks.received(instructionId)
     else this.#acks.unsupported(instructionId)
   }
 

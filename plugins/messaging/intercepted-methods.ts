@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { commandError, queryError } from '../../src/messaging/index.js'
+import { encodeErrorResponse } from '../../src/messaging/index.js'
 import type { StreamCall, StreamListener, UnaryCall } from '../../src/wire/grpc/index.js'
 import { type Intercept, ServerError, scanCommand, scanQueryRequest } from '../../src/wire/index.js'
 
@@ -13,7 +13,7 @@ export function interceptedCommand(
     return intercept?.(command, call) ?? command
   } catch (error) {
     if (!(error instanceof ServerError)) throw error
-    call.reply(commandError(randomUUID(), scanCommand(command).messageIdentifier, error.code, error.message))
+    call.reply(encodeErrorResponse(randomUUID(), scanCommand(command).messageIdentifier, error))
     return undefined
   }
 }
@@ -24,7 +24,7 @@ export function interceptedQuery(query: Buffer, call: StreamCall, intercept?: In
     return intercept?.(query, call) ?? query
   } catch (error) {
     if (!(error instanceof ServerError)) throw error
-    call.write(queryError(randomUUID(), scanQueryRequest(query).messageIdentifier, error.code, error.message))
+    call.write(encodeErrorResponse(randomUUID(), scanQueryRequest(query).messageIdentifier, error))
     call.end()
     return undefined
   }

@@ -1,23 +1,40 @@
 import { getHeapStatistics } from 'node:v8'
 import type { Settings } from '../../src/kernel/index.js'
-import type { MessagingOptions } from '../../src/messaging/index.js'
-import { peerOptions } from './peer-options.js'
+import {
+  DEFAULT_PEER_OPTIONS,
+  DEFAULT_QUERY_OPTIONS,
+  type MessagingOptions,
+  type PeerOptions
+} from '../../src/messaging/index.js'
 
 const PREFIX = 'axoniq.axonserver'
 const GIBIBYTE = 1024 ** 3
 const IN_PROGRESS_PER_GIBIBYTE = 25_000
 
 /** Reads the options of messaging from the properties. */
-export function messagingOptions(settings: Settings): Omit<MessagingOptions, 'queries'> {
+export function messagingOptions(settings: Settings): MessagingOptions {
   const scanIntervalMs = settings.number(`${PREFIX}.cache-close-rate`)
+  const contextLimit = settings.number(`${PREFIX}.messages.context-buffer-limit`)
+  const common = {
+    scanIntervalMs,
+    inProgressPerContextMax: contextLimit < 0 ? Number.POSITIVE_INFINITY : contextLimit,
+    heldBytesMax: settings.number('myelin.messaging.held-bytes-max')
+  }
   return {
     commands: {
+      ...common,
       timeoutMs: settings.number(`${PREFIX}.default-command-timeout`),
-      scanIntervalMs,
       inProgressMax: inProgressMax(settings.number(`${PREFIX}.command-cache-capacity`)),
-      inProgressPerContextMax: contextLimit(settings),
-      heldBytesMax: settings.number('myelin.messaging.held-bytes-max'),
       waitingMax: settings.number(`${PREFIX}.command-queue-capacity-per-client`)
+    },
+    queries: {
+      ...DEFAULT_QUERY_OPTIONS,
+      ...common,
+      timeoutMs: settings.number(`${PREFIX}.default-query-timeout`),
+      inProgressMax: inProgressMax(settings.number(`${PREFIX}.query-cache-capacity`)),
+      waitingMax: settings.number(`${PREFIX}.query-queue-capacity-per-client`),
+      selector: settings.string(`${PREFIX}.query-handler-selector`) === 'metrics' ? 'metrics' : 'round-robin',
+      selectorRequestsMin: settings.number(`${PREFIX}.metrics-query-handler-selector.min-requests`)
     },
     instructions: {
       timeoutMs: Math.min(
@@ -42,14 +59,30 @@ export function messagingOptions(settings: Settings): Omit<MessagingOptions, 'qu
 }
 
 /** Limit of commands or queries in progress on this node. If 0 is configured, it follows from the heap size of the process. */
-export function inProgressMax(configured: number): number {
+function inProgressMax(configured: number): number {
   if (configured > 0) return configured
   const byMemory = Math.floor((IN_PROGRESS_PER_GIBIBYTE * getHeapStatistics().heap_size_limit) / GIBIBYTE)
   return Math.max(IN_PROGRESS_PER_GIBIBYTE, byMemory)
 }
 
-/** Limit of commands or queries in progress in one context. A negative setting means no limit. */
-export function contextLimit(settings: Settings): number {
-  const limit = settings.number(`${PREFIX}.messages.context-buffer-limit`)
-  return limit < 0 ? Number.POSITIVE_INFINITY : limit
+/** Reads the options for messages between nodes, and for balancing clients among them, from the properties. */
+function peerOptions(settings: Settings): PeerOptions {
+  const permits = (kind: 'command' | 'query') => ({
+    initial: settings.number(`${PREFIX}.${kind}-flow-control.initial-nr-of-permits`),
+    renewal: settings.number(`${PREFIX}.${kind}-flow-control.nr-of-new-permits`),
+    threshold: settings.number(`${PREFIX}.${kind}-flow-control.new-permits-threshold`)
+  })
+  return {
+    ...DEFAULT_PEER_OPTIONS,
+    commandPermits: permits('command'),
+    queryPermits: permits('query'),
+    loadDelayMs: settings.number(`${PREFIX}.cluster.metrics-distribute-delay`),
+    loadIntervalMs: settings.number(`${PREFIX}.cluster.metrics-distribute-interval`),
+    balancing: {
+      enabled: settings.boolean(`${PREFIX}.cluster.auto-balancing`),
+      delayMs: settings.number(`${PREFIX}.cluster.rebalance-delay`),
+      intervalMs: settings.number(`${PREFIX}.cluster.rebalance-interval`),
+      rateMs: settings.number(`${PREFIX}.cluster.balancing-rate`)
+    }
+  }
 }

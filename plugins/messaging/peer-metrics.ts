@@ -19,7 +19,7 @@ export function peerMetrics({
           { context: name }
         )
       }
-      for (const [context, { awaited }] of queries.contexts()) {
+      for (const { name: context, awaited } of queries.contexts()) {
         yield gauge(
           'myelin.queries.awaiting.client',
           'Queries that wait for a handler that is reconnecting',

@@ -5,7 +5,7 @@ import { ClientIdentification, EventProcessorInfo } from '../../src/wire/generat
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
-import { KeptInstructions } from './kept-instructions.js'
+import type { KeptInstructions } from './kept-instructions.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.control.PlatformService'
 /** control.proto, `PlatformInboundInstruction`: what a client sends; `outboundAck` is `PlatformOutboundInstruction.ack`. */
@@ -63,8 +63,6 @@ function placeClient(
 /** The platform stream of one client. */
 function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger): StreamListener {
   const session = platform.openStream(call.context, call)
-  const kept = new KeptInstructions(call)
-  const process = (field: number, request: Buffer) => receive(session, kept, field, request)
   return new InstructionStream({
     call,
     stream: session,
@@ -72,7 +70,7 @@ function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger
     nodeName: node.name,
     log,
     sender: 'client',
-    process
+    process: (field, request, kept) => receive(session, kept, field, request)
   })
 }
 

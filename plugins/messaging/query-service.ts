@@ -1,10 +1,30 @@
-import type { ActiveQuery, Queries } from '../../src/messaging/index.js'
+import type { ActiveQuery, Queries, QueryHandlerStream } from '../../src/messaging/index.js'
+import { QueryComplete, QuerySubscription } from '../../src/wire/generated/query.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import type { Intercept, Interception } from '../../src/wire/index.js'
+import { decodeMessage, type Intercept, type Interception } from '../../src/wire/index.js'
+import { type HandlerProtocol, type ServeOptions, serveHandler } from './handler-protocol.js'
 import { interceptedQuery, interceptedSubscription } from './intercepted-methods.js'
-import { openQueryStream, type QueryServiceOptions } from './query-stream.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.query.QueryService'
+/** query.proto, `QueryProviderOutbound`. */
+const FIELDS = { queryComplete: 5, subscriptionQueryResponse: 6, ack: 7, instructionId: 8, outboundAck: 1 }
+const PROTOCOL: HandlerProtocol<QueryHandlerStream> = {
+  fields: FIELDS,
+  decodeSubscription: bytes => {
+    const { query, ...request } = decodeMessage(QuerySubscription, bytes)
+    return { ...request, name: query }
+  },
+  processOther: (stream, field, request) => {
+    if (field === FIELDS.queryComplete) stream.complete(decodeMessage(QueryComplete, request).requestId)
+    else if (field === FIELDS.subscriptionQueryResponse) stream.respondSubscription(request)
+    else return false
+    return true
+  }
+}
+
+export interface QueryServiceOptions extends ServeOptions {
+  readonly queries: Queries
+}
 
 /** io.axoniq.axonserver.grpc.query.QueryService */
 export function queryService(options: QueryServiceOptions, interception: Interception = {}): GrpcService {
@@ -15,7 +35,7 @@ export function queryService(options: QueryServiceOptions, interception: Interce
         path: `${SERVICE}/OpenStream`,
         kind: 'bidiStream',
         operation: 'HANDLE_QUERIES',
-        open: call => openQueryStream(call, options)
+        open: call => serveHandler(call, queries.openHandlerStream(call.context, call), PROTOCOL, options)
       },
       {
         path: `${SERVICE}/Query`,

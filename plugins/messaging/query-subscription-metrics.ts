@@ -18,7 +18,7 @@ export function* subscriptionMetrics({ subscriptions }: Queries): Iterable<Measu
 /** The same metrics under their names before 2023.2: in total, by query and by component. */
 export function* oldSubscriptionMetrics(queries: Queries): Iterable<Measurement> {
   yield* counts('axon.GlobalSubscriptionMetricRegistry', queries.subscriptions, {})
-  for (const [context, { subscriptions }] of queries.contexts()) {
+  for (const { name: context, subscriptions } of queries.contexts()) {
     for (const [query, counted] of subscriptions.byQuery.entries()) {
       yield* counts('axon.QuerySubscriptionMetricRegistry', counted, { context, query })
     }

@@ -88,7 +88,8 @@ class Departure {
     const { isDone, streams } = this.#work
     const waitMs = isDone ? (streams === 0 ? 0 : Math.min(STREAMS_MS, this.timeoutMs)) : this.timeoutMs
     if (passedMs < waitMs) return false
-    if (!isDone) this.ports.log.warn({ commands: commands.inProgress, queries: queries.active }, CUT_SHORT)
+    if (!isDone)
+      this.ports.log.warn({ commands: commands.inProgress, queries: queries.inProgress }, CUT_SHORT)
     this.done()
     return true
   }

@@ -2,14 +2,15 @@ export type { ClusterRows, MissingNodes } from './activity/cluster-activity.js'
 export type { HandledCount, ListedClient, ListedStream } from './activity/node-activity.js'
 export { Admission } from './admission.js'
 export { ClientRegistry } from './clients/client-registry.js'
-export type { HandlerRegistration } from './clients/handler-registration.js'
-export { commandError } from './command/command-error.js'
-export { CommandHandlerStream } from './command/command-handler-stream.js'
+export type { CommandHandlerStream } from './command/command-handler-stream.js'
 export { CommandRouter } from './command/command-router.js'
-
 export type { PendingCommand } from './command/pending-command.js'
 export type { OutboundStream } from './flow/outbound-stream.js'
 export type { MessageTimer } from './flow/timer-table.js'
+export { encodeErrorResponse } from './handlers/error-response.js'
+export type { HandlerRegistration, MessageKind } from './handlers/handler.js'
+export type { ClientRegistrationRequest, HandlerStream } from './handlers/handler-stream.js'
+export type { MessageRouter } from './handlers/message-router.js'
 export {
   Messaging,
   type MessagingNode,
@@ -19,7 +20,6 @@ export {
 export type { ClientNode, MessagingPeers } from './peers/messaging-peers.js'
 export { DEFAULT_PEER_OPTIONS, type PeerOptions } from './peers/peer-options.js'
 export type { ClientSession } from './platform/client-session.js'
-
 export type { InstructionOutcome } from './platform/instructions.js'
 export type { Platform } from './platform/platform.js'
 export { platformInfo } from './platform/platform-info.js'
@@ -35,9 +35,6 @@ export type {
 export { isSameProcessor } from './processor/processor-status.js'
 export type { ActiveQuery } from './query/active-query.js'
 export { Queries } from './query/queries.js'
-
-export { queryError } from './query/query-error.js'
 export type { QueryHandlerStream } from './query/query-handler-stream.js'
 export { DEFAULT_QUERY_OPTIONS, type QueryOptions } from './query/query-options.js'
-
 export type { SubscriptionCounts } from './subscription/subscription-stats.js'

@@ -3,9 +3,10 @@ import type { NodeCalls } from '../peers/index.js'
 import { ClusterActivity } from './activity/cluster-activity.js'
 import { Admission } from './admission.js'
 import { ClientRegistry, type ConnectedClient } from './clients/client-registry.js'
-import { CommandRouter, type CommandRouterOptions } from './command/command-router.js'
+import { CommandRouter } from './command/command-router.js'
 import { contextLeft, contextRemoved } from './context-end.js'
 import { depart } from './departure.js'
+import type { RouterOptions } from './handlers/router-state.js'
 import type { MessagingPeers } from './peers/messaging-peers.js'
 import { PeerMessaging } from './peers/peer-messaging.js'
 import { DEFAULT_PEER_OPTIONS, type PeerOptions } from './peers/peer-options.js'
@@ -34,7 +35,7 @@ export interface MessagingNode {
 }
 
 export interface MessagingOptions {
-  readonly commands: CommandRouterOptions
+  readonly commands: RouterOptions
   readonly queries: QueryOptions
   readonly instructions: InstructionsOptions
   readonly heartbeat: HeartbeatOptions
@@ -86,21 +87,16 @@ export class Messaging {
     this.served = new ServedContexts(node.name)
     this.admission = new Admission(this.served)
     this.clients = new ClientRegistry(randomId, clock)
-    this.commands = new CommandRouter(options.commands, {
+    const routerPorts = {
       clock,
       log,
       randomId,
       clients: this.clients,
       handlers: this.topology,
       admission: this.admission
-    })
-    this.queries = new Queries(options.queries, {
-      clock,
-      randomId,
-      clients: this.clients,
-      handlers: this.topology,
-      admission: this.admission
-    })
+    }
+    this.commands = new CommandRouter(options.commands, routerPorts)
+    this.queries = new Queries(options.queries, routerPorts)
     this.topology.addDirectory(this.commands)
     this.topology.addDirectory(this.queries)
     this.clients.addListener({ clientDisconnected: client => this.#forgetTimers(client) })

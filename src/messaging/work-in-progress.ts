@@ -29,7 +29,7 @@ export class WorkInProgress implements BegunWork {
 
   /** True: only streaming queries are left. */
   get isDone(): boolean {
-    return this.commands.inProgress === 0 && this.queries.active === this.streams
+    return this.commands.inProgress === 0 && this.queries.inProgress === this.streams
   }
 
   needs(clientId: string, metaData: () => MetaDataText): boolean {
@@ -51,7 +51,7 @@ export class WorkInProgress implements BegunWork {
       }
     }
     this.streams = 0
-    for (const [, { active }] of this.queries.contexts()) {
+    for (const { active } of this.queries.contexts()) {
       for (const query of active.values()) {
         if (query.receivedAtMs <= this.stopsAtMs) busy.add(query.head.clientId)
         if (query.hasSource) this.streams++
@@ -68,7 +68,7 @@ export class WorkInProgress implements BegunWork {
   #isInProgress(id: string | undefined): boolean {
     if (id === undefined) return false
     for (const { pending } of this.commands.contexts()) if (pending.has(id)) return true
-    for (const [, { active }] of this.queries.contexts()) if (active.has(id)) return true
+    for (const { active } of this.queries.contexts()) if (active.has(id)) return true
     return false
   }
 }

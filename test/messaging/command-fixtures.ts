@@ -20,7 +20,7 @@ export function handler(commands: Commands, options: CommandHandlerOptions = {})
   } = options
   const out = new FakeStream()
   const stream = commands.openHandlerStream(context, out)
-  for (const name of names) stream.subscribe({ command: name, clientId, componentName: 'orders', loadFactor })
+  for (const name of names) stream.subscribe({ name, clientId, componentName: 'orders', loadFactor })
   if (permits > 0) stream.addPermits(clientId, permits)
   return { out, stream }
 }

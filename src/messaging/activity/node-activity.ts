@@ -66,7 +66,7 @@ export const NODE_ACTIVITY: { [List in ActivityList]: (sources: ActivitySources)
   pendingCommands: ({ commands }) =>
     [...commands.contexts()].map(({ name, pending }) => ({
       context: name,
-      count: pending.where(({ caller }) => typeof caller === 'function').length
+      count: [...pending.values()].filter(({ caller }) => typeof caller === 'function').length
     })),
   subscriptionsByQuery: ({ queries }) => subscriptionCounts(queries, 'byQuery'),
   subscriptionsByComponent: ({ queries }) => subscriptionCounts(queries, 'byComponent')
@@ -131,7 +131,7 @@ function handledCounts(timers: TimerTable): HandledCount[] {
 }
 
 function subscriptionCounts(queries: Queries, table: 'byQuery' | 'byComponent') {
-  return [...queries.contexts()].flatMap(([context, { subscriptions }]) =>
+  return [...queries.contexts()].flatMap(({ name: context, subscriptions }) =>
     [...subscriptions[table].entries()].map(([name, counts]) => ({ context, name, ...counts }))
   )
 }

@@ -1,5 +1,4 @@
 import type { Clock } from '../../kernel/index.js'
-import { clientStreamId } from './client-stream-id.js'
 
 /** What a client reports about itself when it registers on its platform stream. */
 export interface ClientDescription {
@@ -152,4 +151,9 @@ export class ClientRegistry {
     if (streams?.size === 0) clients?.delete(client.clientId)
     if (clients?.size === 0) this.#byContext.delete(client.context)
   }
+}
+
+/** Returns the server's id for one stream of a client. The client id alone is ambiguous, because old and new streams share it. */
+export function clientStreamId(clientId: string, uuid: string): string {
+  return `${clientId}.${uuid}`
 }

@@ -1,103 +1,237 @@
-import type { Clock } from '../../kernel/index.js'
-import { AwaitedHandlers } from '../clients/awaited-handlers.js'
-import type { ClientRegistry } from '../clients/client-registry.js'
-import type { HandlerRegistration } from '../clients/handler-registration.js'
-import type { CommandHandler, CommandHandlerListener } from './command-handler.js'
-import type { CommandHandlerStream } from './command-handler-stream.js'
+import { keepable } from '../../wire/http2/index.js'
+import { scanCommand, scanRequestMetaData, scanResponse } from '../../wire/index.js'
+import type { OutboundStream } from '../flow/outbound-stream.js'
+import type { PermitQueue } from '../flow/permit-queue.js'
+import { AwaitedHandlers } from '../handlers/awaited-handlers.js'
+import { encodeErrorResponse, type Failure, queueFull } from '../handlers/error-response.js'
+import type { HandlerRegistration } from '../handlers/handler.js'
+import { RouterContext } from '../handlers/router-context.js'
+import type { RouterState } from '../handlers/router-state.js'
+import { CommandHandlerStream } from './command-handler-stream.js'
 import { CommandRoutes } from './command-routes.js'
-import type { PendingCommand } from './pending-command.js'
-import { PendingCommands } from './pending-commands.js'
+import {
+  type CommandCaller,
+  type CommandHandler,
+  type CommandReply,
+  PendingCommand,
+  type RemoteCommandCaller
+} from './pending-command.js'
 
-/** Offers the handlers that are connected to this node to another node, and so is notified of their changes. */
-export type CommandOffer = Omit<CommandHandlerListener<CommandHandlerStream>, 'responded'>
-
-/** The command handlers and pending commands of one context. */
-export class CommandContext {
-  /** Of clients that are connected here. */
-  readonly streams = new Set<CommandHandlerStream>()
-  /** Of clients that are connected to other nodes. */
-  readonly remote = new Set<CommandHandler>()
-  readonly offers = new Set<CommandOffer>()
-  readonly pending = new PendingCommands()
+/** Routes the commands of one context, and tracks each from its arrival to its response. */
+export class CommandContext extends RouterContext<CommandHandler, CommandHandlerStream> {
+  /** The commands in progress by message id, in arrival order. */
+  readonly pending = new Map<string, PendingCommand>()
   readonly routes: CommandRoutes
   readonly awaited: AwaitedHandlers<PendingCommand>
 
   constructor(
-    readonly name: string,
-    clients: ClientRegistry,
-    clock: Clock,
-    retry: (pending: PendingCommand, isLate: boolean) => void
+    name: string,
+    readonly shared: RouterState
   ) {
-    this.routes = new CommandRoutes(name, clients)
-    this.awaited = new AwaitedHandlers(clock, retry)
+    super(name)
+    this.routes = new CommandRoutes(name, shared.clients)
+    this.awaited = new AwaitedHandlers(shared.clock, (pending, isLate) => {
+      if (isLate) this.#failUnhandled(pending)
+      else this.#route(pending)
+    })
   }
 
-  /** Wraps `listener` so that the offers, too, are notified by the streams of this node. */
-  streamListener(listener: CommandHandlerListener): CommandHandlerListener<CommandHandlerStream> {
-    return {
-      subscribed: (stream, registration) => {
-        listener.subscribed(stream, registration)
-        for (const offer of this.offers) offer.subscribed(stream, registration)
-      },
-      unsubscribed: (stream, registration) => {
-        // Offers first, or other nodes would choose this handler again for the commands that it returns.
-        for (const offer of this.offers) offer.unsubscribed(stream, registration)
-        listener.unsubscribed(stream, registration)
-      },
-      responded: (from, response) => listener.responded(from, response),
-      closed: (stream, reason) => {
-        this.streams.delete(stream)
-        listener.closed(stream, reason)
-        for (const offer of this.offers) offer.closed(stream, reason)
-      }
+  /** Routes a command from a local client; see `CommandRouter.dispatch`. */
+  dispatch(command: Buffer, reply: CommandReply): PendingCommand | undefined {
+    const pending = this.#receive(command, reply)
+    this.shared.admission.checkMessage(this.name, pending.head.clientId, () => scanRequestMetaData(command))
+    this.shared.stats.received(this.name)
+    return this.#admit(pending) && this.#route(pending) ? pending : undefined
+  }
+
+  /** Queues a command for the handler that another node has selected. This node never reroutes such a command. */
+  accept(handler: CommandHandlerStream, command: Buffer, caller: RemoteCommandCaller): void {
+    const pending = this.#receive(command, caller)
+    if (!handler.handles(pending.head.name)) caller.returned(pending)
+    else if (this.#admit(pending)) this.#offer(pending, handler)
+  }
+
+  /** Drops a command that has not been delivered yet. A delivered command keeps running, but its response is discarded. */
+  abandon(pending: PendingCommand): void {
+    pending.isAbandoned = true
+    if (this.#recall(pending)) this.#remove(pending)
+  }
+
+  /** Forwards a `CommandResponse` to its caller. A reconnecting client may respond on either of its streams, so any source is accepted. */
+  responded(from: Pick<CommandHandler, 'streamId'>, response: Buffer): void {
+    const { clock, log, stats } = this.shared
+    const { requestIdentifier, isError } = scanResponse(response)
+    const pending = this.pending.get(requestIdentifier)
+    if (pending === undefined || !pending.isDelivered) {
+      stats.lateResponses++
+      log.debug({ requestIdentifier, clientStreamId: from.streamId }, 'discarded a late command response')
+      return
+    }
+    this.#remove(pending)
+    const { caller, handler, head } = pending
+    if (typeof caller !== 'function') {
+      if (!pending.isAbandoned) caller.responded(response)
+      return
+    }
+    const durationMs = clock.monotonicMs() - pending.receivedAtMs
+    const timer = stats.timers.record(this.name, head.name, head.clientId, handler!.clientId, durationMs)
+    if (isError) stats.handlerErrors++
+    if (isError && timer !== undefined) timer.errors++
+    if (!pending.isAbandoned) caller(response)
+  }
+
+  /** Reroutes a `Command` that `node` has returned because its handler left before delivery. */
+  returned(node: string, command: Buffer): void {
+    const pending = this.pending.get(scanCommand(command).messageIdentifier)
+    if (pending === undefined || pending.handler?.node !== node) return
+    pending.command = command
+    pending.isDelivered = false
+    this.#reroute(pending)
+  }
+
+  /** Fails a command for which `node` has reported an error. */
+  failed(node: string, messageId: string, failure: Failure): void {
+    const pending = this.pending.get(messageId)
+    if (pending !== undefined && pending.handler?.node === node) this.#fail(pending, failure)
+  }
+
+  /** Handles the loss of a stream or of a link to another node: reroutes the queued commands in order, then fails the delivered ones. */
+  closeQueue(queue: PermitQueue<PendingCommand>, reason: string): void {
+    for (const pending of queue.drain()) this.#reroute(pending)
+    for (const pending of [...this.pending.values()].filter(({ handler }) => handler?.queue === queue)) {
+      const message = `The connection to handler ${pending.handler?.clientId} was lost (${reason}). It may or may not have handled ${pending.head.name}.`
+      this.#fail(pending, { code: 'AXONIQ-4001', message })
     }
   }
 
-  *registrations(): Iterable<HandlerRegistration> {
-    for (const { registrations } of this.streams) yield* registrations
-    for (const { registrations } of this.remote) yield* registrations
+  expire(): void {
+    const { timeoutMs } = this.shared.options
+    const cutoffMs = this.shared.clock.monotonicMs() - timeoutMs
+    for (const pending of this.pending.values()) {
+      if (pending.receivedAtMs > cutoffMs) return
+      this.#recall(pending)
+      const message = `Command ${pending.head.name} timed out: no response from ${pending.handler?.clientId} within ${timeoutMs} ms.`
+      this.#fail(pending, { code: 'AXONIQ-4002', message })
+    }
   }
 
-  /** Also routes the commands that waited for a handler of this name. */
-  added(handler: CommandHandler, { name, loadFactor }: HandlerRegistration): void {
-    this.routes.add(name, handler, loadFactor)
-    this.awaited.arrived(name)
+  override close(reason: string, error: unknown): void {
+    super.close(reason, error)
+    this.awaited.close()
   }
 
-  /** Returns the waiting commands of a client that is leaving. They need another handler now, not only when its stream closes. */
-  removed(handler: CommandHandler, { name }: HandlerRegistration): readonly PendingCommand[] {
-    const wasLast = this.routes.remove(name, handler)
-    if (wasLast && handler.isMoving) this.awaited.expect(name)
-    return handler.queue.isPaused ? handler.queue.drain() : []
+  protected createStream(out: OutboundStream): CommandHandlerStream {
+    return new CommandHandlerStream(this, out, this.shared.options.waitingMax)
   }
 
-  /** The caller does not wait for the answer any more. True: no answer will arrive. */
-  takeBack(pending: PendingCommand): boolean {
+  protected addRoute(handler: CommandHandler, registration: HandlerRegistration): void {
+    this.shared.handlers.handlerAdded(registration)
+    this.routes.add(registration.name, handler, registration.loadFactor)
+    this.awaited.arrived(registration.name)
+  }
+
+  protected rerouteQueued({ queue }: CommandHandler): void {
+    for (const pending of queue.drain()) this.#reroute(pending)
+  }
+
+  protected releaseMessages({ queue }: CommandHandlerStream, reason: string): void {
+    this.closeQueue(queue, reason)
+  }
+
+  #receive(command: Buffer, caller: CommandCaller): PendingCommand {
+    return new PendingCommand(
+      scanCommand(command),
+      command,
+      caller,
+      this.name,
+      this.shared.clock.monotonicMs()
+    )
+  }
+
+  /** Starts tracking a command. Returns false, after sending an error to the caller, if a limit is reached or the id is in use. */
+  #admit(pending: PendingCommand): boolean {
+    const { head, command } = pending
+    const failure = this.shared.checkLimits(head.name, command.length, this.name, this.pending.size)
+    if (failure !== undefined) return this.#sendError(pending, failure)
+    if (this.pending.has(head.messageIdentifier)) {
+      const message = `A command with id ${head.messageIdentifier} is already in progress. Use a unique id for each command.`
+      return this.#sendError(pending, { code: 'AXONIQ-4005', message })
+    }
+    this.pending.set(head.messageIdentifier, pending)
+    this.shared.acquire(pending, command.length)
+    return true
+  }
+
+  /** Selects a handler, or holds the command for one that is expected. Returns false if the command has failed instead. */
+  #route(pending: PendingCommand): boolean {
+    const { head, command } = pending
+    const handler = this.routes.select(head, command)
+    if (handler !== undefined) return this.#offer(pending, handler)
+    const retired = this.routes.retired(head.name)
+    if (
+      retired !== undefined &&
+      this.shared.admission.isNeeded(head.clientId, () => scanRequestMetaData(command))
+    ) {
+      return this.#offer(pending, retired)
+    }
+    pending.command = keepable(command)
+    return this.awaited.hold(head.name, pending) || this.#failUnhandled(pending)
+  }
+
+  #offer(pending: PendingCommand, handler: CommandHandler): boolean {
+    pending.handler = handler
+    const outcome = handler.queue.offer(pending, pending.head.priority)
+    if (outcome === 'queued') pending.command = keepable(pending.command)
+    return outcome !== 'refused' || this.#fail(pending, queueFull(pending.head.name, handler))
+  }
+
+  /** Routes a command again after its handler has left. A command from another node goes back to that node, which selects the next. */
+  #reroute(pending: PendingCommand): void {
+    if (typeof pending.caller !== 'function') {
+      if (this.#remove(pending) && !pending.isAbandoned) pending.caller.returned(pending)
+    } else if (pending.isAbandoned) this.#remove(pending)
+    else {
+      pending.handler = undefined
+      this.shared.stats.rerouted++
+      this.#route(pending)
+    }
+  }
+
+  /** Takes a command back from wherever it is waiting. Returns true if no response will arrive. */
+  #recall(pending: PendingCommand): boolean {
     const { handler, isDelivered } = pending
     if (handler === undefined) return this.awaited.remove(pending)
-    return isDelivered ? handler.drop(pending) : handler.queue.remove(pending)
+    return isDelivered ? handler.cancel(pending) : handler.queue.remove(pending)
   }
 
-  /** See `CommandRouter.retireHandlers`. */
-  retireHandlers(): void {
-    for (const stream of this.streams) {
-      for (const { name } of stream.registrations) {
-        if (this.routes.retire(name, stream)) this.awaited.expect(name)
-      }
-    }
+  /** Clients do not retry after "no handler" (AXONIQ-4000), so a stopping node returns AXONIQ-4003, which they may retry. */
+  #failUnhandled(pending: PendingCommand): false {
+    const { name } = pending.head
+    if (!this.shared.admission.isClosed)
+      return this.#fail(pending, { code: 'AXONIQ-4000', message: `No Handler for command: ${name}` })
+    const message = `The node is stopping and has no handler left for ${name}. Send the command to another node.`
+    return this.#fail(pending, { code: 'AXONIQ-4003', message })
   }
 
-  closeClient(clientId: string, reason: string, error: unknown): void {
-    for (const stream of [...this.streams]) {
-      if (stream.clientId === clientId && stream.streamId !== '') stream.terminate(reason, error)
-    }
+  #fail(pending: PendingCommand, failure: Failure): false {
+    return this.#remove(pending) && this.#sendError(pending, failure)
   }
 
-  /** Ends all streams. Removes all registrations first, so that no stream that is about to end gets a command. */
-  close(reason: string): void {
-    const streams = [...this.streams]
-    for (const stream of streams) stream.unsubscribeAll()
-    for (const stream of streams) stream.terminate(reason)
-    this.awaited.close()
+  /** Stops tracking a command. Returns false if it was no longer in progress. */
+  #remove(pending: PendingCommand): boolean {
+    const id = pending.head.messageIdentifier
+    if (this.pending.get(id) !== pending) return false
+    this.pending.delete(id)
+    this.shared.release(pending)
+    return true
+  }
+
+  #sendError(pending: PendingCommand, failure: Failure): false {
+    const { caller, head, isAbandoned } = pending
+    if (typeof caller === 'function') {
+      this.shared.stats.failed(failure.code)
+      if (!isAbandoned) caller(encodeErrorResponse(this.shared.randomId(), head.messageIdentifier, failure))
+    } else if (!isAbandoned) caller.failed(pending, failure)
+    return false
   }
 }

@@ -2,7 +2,7 @@ import { type CommandHead, scanRequestMetaData } from '../../wire/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import { HashRing } from '../routing/consistent-hash.js'
 import { preferredByTags } from '../routing/tag-preference.js'
-import type { CommandHandler } from './command-handler.js'
+import type { CommandHandler } from './pending-command.js'
 
 interface Route {
   readonly ring: HashRing<CommandHandler>

@@ -1,47 +1,53 @@
-import type { CommandHead, ErrorCode } from '../../wire/index.js'
-import type { CommandHandler } from './command-handler.js'
+import type { CommandHead } from '../../wire/index.js'
+import type { PermitQueue } from '../flow/permit-queue.js'
+import type { Failure } from '../handlers/error-response.js'
+import type { Handler } from '../handlers/handler.js'
 
-/** A command whose answer is awaited. It waits in a queue or was delivered to its handler. */
-export interface PendingCommand {
-  readonly context: string
-  readonly head: CommandHead
-  readonly caller: CommandCaller
-  readonly receivedAtMs: number
-  /** As the client sent it; empty once it is delivered. */
-  command: Buffer
-  /** The chosen handler; undefined while one is being chosen or awaited. */
-  handler: CommandHandler | undefined
-  isDelivered: boolean
-  /** The caller has left. The handler may still be working on the command, but its answer will be discarded. */
-  isAbandoned: boolean
+const EMPTY = Buffer.alloc(0)
+
+/** A local or remote handler of commands. */
+export interface CommandHandler extends Handler {
+  readonly queue: PermitQueue<PendingCommand>
+  /** Tries to cancel a delivered command. Returns true if no response will arrive. */
+  cancel(pending: PendingCommand): boolean
 }
 
-type ArrivedCommand = Pick<PendingCommand, 'context' | 'head' | 'command' | 'caller' | 'receivedAtMs'>
-
-/** Lists all fields, because V8 takes microseconds to spread an object. */
-export function newPendingCommand(arrived: ArrivedCommand): PendingCommand {
-  const { context, head, caller, receivedAtMs, command } = arrived
-  return {
-    context,
-    head,
-    caller,
-    receivedAtMs,
-    command,
-    handler: undefined,
-    isDelivered: false,
-    isAbandoned: false
-  }
-}
-
-/** Gets exactly one `CommandResponse`. */
+/** Called with the `CommandResponse`, exactly once unless the command is abandoned. */
 export type CommandReply = (response: Buffer) => void
 
-/** The sender of a command: a client, or another node that has chosen the handler and answers the client itself. */
+/** Another node that has selected a local handler for a command. That node replies to the client itself. */
+export interface RemoteCommandCaller {
+  responded(response: Buffer): void
+  failed(pending: PendingCommand, failure: Failure): void
+  /** Called if the handler left before the command was delivered. */
+  returned(pending: PendingCommand): void
+}
+
+/** The sender of a command: a local client or another node. */
 export type CommandCaller = CommandReply | RemoteCommandCaller
 
-export interface RemoteCommandCaller {
-  answered(pending: PendingCommand, response: Buffer): void
-  failed(pending: PendingCommand, code: ErrorCode, message: string): void
-  /** The handler has left before it got the command. */
-  returned(pending: PendingCommand): void
+/** A command that has no response yet. It is waiting for a handler, queued, or delivered. */
+export class PendingCommand {
+  /** The selected handler, or undefined while there is none. */
+  handler: CommandHandler | undefined
+  isDelivered = false
+  /** Whether the caller has gone away. The handler may still be processing the command, but its response will be discarded. */
+  isAbandoned = false
+
+  constructor(
+    readonly head: CommandHead,
+    /** The encoded `Command`; empty after delivery. */
+    public command: Buffer,
+    readonly caller: CommandCaller,
+    readonly context: string,
+    readonly receivedAtMs: number
+  ) {}
+
+  /** Marks the command as delivered and hands over its bytes, which are not retained while the response is pending. */
+  deliver(): Buffer {
+    const { command } = this
+    this.isDelivered = true
+    this.command = EMPTY
+    return command
+  }
 }

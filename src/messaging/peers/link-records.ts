@@ -1,9 +1,13 @@
+import { isErrorCode } from '../../wire/index.js'
+import type { Failure } from '../handlers/error-response.js'
+import type { MessageKind } from '../handlers/handler.js'
+
 /** The records that two nodes exchange about handlers. The numbers are sent to other nodes, so a number must never change its meaning. */
 export const RECORD_KINDS = {
   // Kinds below 32 are sent by the node that has the handlers.
   /** Describes a stream: sent before all other records about it, and when its tags change. JSON, `HandlerText`. */
   handler: 1,
-  /** JSON, `RegistrationText`. */
+  /** JSON, `RegistrationRequest`. */
   added: 2,
   /** JSON, `RemovalText`. */
   removed: 3,
@@ -47,19 +51,11 @@ export const RECORD_KINDS = {
 export type RecordKind = (typeof RECORD_KINDS)[keyof typeof RECORD_KINDS]
 
 export interface HandlerText {
-  readonly kind: 'command' | 'query'
+  readonly kind: MessageKind
   readonly clientId: string
   readonly streamId: string
   readonly componentName: string
   readonly tags: Readonly<Record<string, string>>
-}
-
-export interface RegistrationText {
-  readonly name: string
-  /** Of a command. */
-  readonly loadFactor?: number
-  /** Of a query. */
-  readonly resultName?: string
 }
 
 export interface RemovalText {
@@ -107,4 +103,10 @@ export function decodeRecord(bytes: Buffer): LinkRecord {
 /** Parses the JSON of a record. Its type is not checked, because another node of the cluster has written it. */
 export function textOf<T>({ body }: LinkRecord): T {
   return JSON.parse(body.toString('utf8')) as T
+}
+
+/** Parses the body of a failure record. An error code that this release does not know becomes AXONIQ-0001. */
+export function parseFailure(record: LinkRecord): FailureText & Failure {
+  const failure = textOf<FailureText>(record)
+  return { ...failure, code: isErrorCode(failure.code) ? failure.code : 'AXONIQ-0001' }
 }

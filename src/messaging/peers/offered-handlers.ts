@@ -1,11 +1,9 @@
 import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
 import type { Admission } from '../admission.js'
 import type { ClientListener, ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
-import { CommandHandlerStream } from '../command/command-handler-stream.js'
 import type { CommandRouter } from '../command/command-router.js'
 import { PermitGrant } from '../flow/permit-grant.js'
 import type { Queries } from '../query/queries.js'
-import { QueryHandlerStream } from '../query/query-handler-stream.js'
 import { decodeRecord, type LinkRecord, type PermitsText, RECORD_KINDS } from './link-records.js'
 import { OfferedCommandHandlers } from './offered-command-handlers.js'
 import { OfferedQueryHandlers } from './offered-query-handlers.js'
@@ -39,8 +37,8 @@ export class OfferedHandlers implements StreamListener, ClientListener {
     const { options, commands, queries, clients, admission } = parts
     this.#output = new RecordOutput(call, options.unsentBytesMax)
     this.#handlers = new OfferedStreams(this.#output, () => admission.isLeaving)
-    this.#commands = new OfferedCommandHandlers(call.context, commands, this.#handlers)
-    this.#queries = new OfferedQueryHandlers(call.context, queries, this.#handlers)
+    this.#commands = new OfferedCommandHandlers(commands.context(call.context), this.#handlers)
+    this.#queries = new OfferedQueryHandlers(queries.context(call.context), this.#handlers)
     this.#commandPermits = new PermitGrant(options.commandPermits, permits =>
       this.#output.sendJson<PermitsText>(RECORD_KINDS.permits, 0, { commands: permits })
     )
@@ -89,8 +87,6 @@ export class OfferedHandlers implements StreamListener, ClientListener {
 
   /** This node is about to stop. */
   withdraw(): void {
-    this.#commands.withdraw()
-    this.#queries.withdraw()
     this.#handlers.withdraw()
     this.#output.send(RECORD_KINDS.withdrawn)
   }
@@ -102,23 +98,15 @@ export class OfferedHandlers implements StreamListener, ClientListener {
 
   #receive({ kind, handler, body }: LinkRecord): void {
     switch (kind) {
-      case RECORD_KINDS.command: {
-        const stream = this.#handlers.find(handler)
-        this.#commands.take(stream instanceof CommandHandlerStream ? stream : undefined, body)
+      case RECORD_KINDS.command:
+        this.#commands.receive(handler, body)
         this.#commandPermits.used()
         break
-      }
-      case RECORD_KINDS.query: {
-        const stream = this.#handlers.find(handler)
-        const hasCostPermit =
-          stream instanceof QueryHandlerStream
-            ? this.#queries.receive(stream, body)
-            : this.#queries.return(handler, body)
-        if (hasCostPermit) this.#queryPermits.used()
+      case RECORD_KINDS.query:
+        if (this.#queries.receive(handler, body)) this.#queryPermits.used()
         break
-      }
       case RECORD_KINDS.commandDropped:
-        this.#commands.drop(body.toString('utf8'))
+        this.#commands.abandon(body.toString('utf8'))
         break
       case RECORD_KINDS.leftAlone:
         this.#isLeftAlone = true

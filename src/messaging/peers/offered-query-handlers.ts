@@ -1,8 +1,7 @@
 import { QueryFlowControl, QueryReference, SubscriptionQueryRequest } from '../../wire/generated/query.js'
 import { decodeMessage, scanEnvelope, scanQueryRequest } from '../../wire/index.js'
-import type { Queries } from '../query/queries.js'
-import type { QueryContext, QueryOffer } from '../query/query-context.js'
-import type { QueryFailure } from '../query/query-failure.js'
+import type { Failure } from '../handlers/error-response.js'
+import type { QueryContext } from '../query/query-context.js'
 import { QueryHandlerStream } from '../query/query-handler-stream.js'
 import { type FailureText, RECORD_KINDS } from './link-records.js'
 import type { OfferedStreams } from './offered-streams.js'
@@ -12,55 +11,41 @@ import { RemoteCallerSubscriptions } from './remote-caller-subscriptions.js'
 /** query.proto, `QueryProviderInbound`. */
 const FIELDS = { query: 2, subscription: 3, cancel: 5, flowControl: 6, instructionId: 4 }
 
-/** Lets another node use the query handlers of this node. */
-export class OfferedQueryHandlers implements QueryOffer, RemoteQueryCaller {
-  readonly #context: QueryContext
+/** Passes the queries of another node to local handlers, and sends the outcomes back. */
+export class OfferedQueryHandlers implements RemoteQueryCaller {
   readonly #subscriptions: RemoteCallerSubscriptions
 
   constructor(
-    context: string,
-    queries: Queries,
+    private readonly context: QueryContext,
     private readonly handlers: OfferedStreams
   ) {
-    this.#context = queries.context(context)
-    this.#subscriptions = new RemoteCallerSubscriptions(this.#context.subscriptions, handlers)
-    for (const { query, stream, resultNames } of this.#context.handlers.registrations()) {
-      if (!(stream instanceof QueryHandlerStream)) continue
-      for (const resultName of resultNames) this.subscribed(stream, query, resultName)
+    this.#subscriptions = new RemoteCallerSubscriptions(context.subscriptions, handlers)
+    for (const { query, stream, resultNames } of context.routes.registrations()) {
+      if (stream.node !== undefined) continue
+      for (const resultName of resultNames) handlers.subscribed(stream, { name: query, resultName })
     }
-    this.#context.offers.add(this)
+    context.observers.add(this.#subscriptions).add(handlers)
   }
 
   now(): number {
-    return this.#context.active.now()
+    return this.context.active.now()
   }
 
-  subscribed(stream: QueryHandlerStream, name: string, resultName: string): void {
-    this.handlers.added(stream, { name, resultName })
-  }
-
-  unsubscribed(stream: QueryHandlerStream, name: string): void {
-    this.handlers.removed(stream, name)
-  }
-
-  closed(stream: QueryHandlerStream, reason: string): void {
-    this.#subscriptions.handlerClosed(stream)
-    this.handlers.closed(stream, reason)
-  }
-
-  /** Returns a query whose handler left before the query arrived. True: the message cost the other node a permit. */
-  return(handler: number, message: Buffer): boolean {
-    const { field, start, end } = scanEnvelope(message, FIELDS.instructionId)
-    if (field !== FIELDS.query) return field !== FIELDS.subscription
-    const { messageIdentifier } = scanQueryRequest(message.subarray(start, end))
-    this.handlers.output.sendText(RECORD_KINDS.queryReturned, handler, messageIdentifier)
-    return true
-  }
-
-  /** Takes a `QueryProviderInbound`. True: the message cost the other node a permit. */
-  receive(stream: QueryHandlerStream, message: Buffer): boolean {
+  /** Processes a `QueryProviderInbound` for the stream with this number. Returns true if the message cost the other node a permit. */
+  receive(number: number, message: Buffer): boolean {
     const { field, start, end } = scanEnvelope(message, FIELDS.instructionId)
     const body = message.subarray(start, end)
+    const stream = this.handlers.find(number)
+    if (!(stream instanceof QueryHandlerStream)) {
+      // The stream has closed in the meantime: send a query back, and drop anything else.
+      if (field === FIELDS.query)
+        this.handlers.output.sendText(
+          RECORD_KINDS.queryReturned,
+          number,
+          scanQueryRequest(body).messageIdentifier
+        )
+      return field !== FIELDS.subscription
+    }
     switch (field) {
       case FIELDS.query:
         this.#take(stream, body)
@@ -96,26 +81,20 @@ export class OfferedQueryHandlers implements QueryOffer, RemoteQueryCaller {
     this.handlers.output.sendText(RECORD_KINDS.queryReturned, this.handlers.numberOf(handler), queryId)
   }
 
-  failed(handler: QueryHandlerStream, id: string, { code, message }: QueryFailure, isRefused: boolean): void {
+  failed(handler: QueryHandlerStream, id: string, { code, message }: Failure, isRefused: boolean): void {
     const failure: FailureText = { id, code, message, isRefused }
     this.handlers.output.sendJson(RECORD_KINDS.queryFailed, this.handlers.numberOf(handler), failure)
   }
 
   ended(query: RemoteCallerQuery): void {
-    this.#context.active.ended(query)
-  }
-
-  /** This node is about to stop: its clients will register elsewhere. */
-  withdraw(): void {
-    for (const stream of this.#context.streams) {
-      for (const query of stream.queries) this.unsubscribed(stream, query)
-    }
+    this.context.active.ended(query)
   }
 
   /** The connection is closed. The other node answers its callers itself; the handlers here are told to stop. */
   close(): void {
-    this.#context.offers.delete(this)
-    for (const query of [...this.#context.active.values()]) {
+    this.context.observers.delete(this.#subscriptions)
+    this.context.observers.delete(this.handlers)
+    for (const query of [...this.context.active.values()]) {
       if (query instanceof RemoteCallerQuery && query.caller === this) query.terminate()
     }
     this.#subscriptions.close()
@@ -124,19 +103,19 @@ export class OfferedQueryHandlers implements QueryOffer, RemoteQueryCaller {
   #take(stream: QueryHandlerStream, request: Buffer): void {
     const head = scanQueryRequest(request)
     const id = head.messageIdentifier
-    if (!stream.queries.has(head.query)) {
+    if (!stream.handles(head.query)) {
       this.returned(stream, id)
       return
     }
     const known = this.#find(id)
     const query = known ?? new RemoteCallerQuery(head, Buffer.from(request), this)
-    const refusal = known === undefined ? this.#context.active.take(query) : undefined
+    const refusal = known === undefined ? this.context.active.take(query) : undefined
     if (refusal === undefined) query.give(stream)
     else this.failed(stream, id, refusal, true)
   }
 
   #find(id = ''): RemoteCallerQuery | undefined {
-    const query = this.#context.active.get(id)
+    const query = this.context.active.get(id)
     return query instanceof RemoteCallerQuery && query.caller === this ? query : undefined
   }
 }

@@ -1,15 +1,13 @@
-import { CommandHandlerStream } from '../command/command-handler-stream.js'
-import type { QueryHandlerStream } from '../query/query-handler-stream.js'
-import { type HandlerText, RECORD_KINDS, type RegistrationText, type RemovalText } from './link-records.js'
+import type { Handler, HandlerRegistration, RegistrationRequest } from '../handlers/handler.js'
+import type { HandlerObserver } from '../handlers/router-context.js'
+import { type HandlerText, RECORD_KINDS, type RemovalText } from './link-records.js'
 import type { RecordOutput } from './record-output.js'
 
-type Stream = CommandHandlerStream | QueryHandlerStream
-
-/** Reports the handler streams of this node, and their registrations, to another node. Each stream gets a number there. */
-export class OfferedStreams {
-  readonly #numbers = new Map<Stream, number>()
-  readonly #streams = new Map<number, Stream>()
-  #last = 0
+/** Reports the local handler streams and their registrations to another node, and numbers the streams for use in link records. */
+export class OfferedStreams implements HandlerObserver {
+  readonly #numbers = new Map<Handler, number>()
+  readonly #streams = new Map<number, Handler>()
+  #lastNumber = 0
   #isWithdrawn = false
 
   constructor(
@@ -17,29 +15,30 @@ export class OfferedStreams {
     private readonly isLeaving: () => boolean
   ) {}
 
-  find(number: number): Stream | undefined {
+  find(number: number): Handler | undefined {
     return this.#streams.get(number)
   }
 
-  /** 0 if the other node does not know the stream. */
-  numberOf(stream: Stream): number {
+  /** Returns the number of a stream, or 0 if the other node does not know the stream. */
+  numberOf(stream: Handler): number {
     return this.#numbers.get(stream) ?? 0
   }
 
-  added(stream: Stream, registration: RegistrationText): void {
+  subscribed(stream: Handler, { name, loadFactor = 0, resultName = '' }: RegistrationRequest): void {
     if (this.#isWithdrawn) return
     if (!this.#numbers.has(stream)) this.#introduce(stream)
-    this.output.sendJson<RegistrationText>(RECORD_KINDS.added, this.numberOf(stream), registration)
+    const request = stream.kind === 'command' ? { name, loadFactor } : { name, resultName }
+    this.output.sendJson<RegistrationRequest>(RECORD_KINDS.added, this.numberOf(stream), request)
   }
 
-  removed(stream: Stream, name: string): void {
+  unsubscribed(stream: Handler, { name }: HandlerRegistration): void {
     const number = this.numberOf(stream)
     if (number === 0 || this.#isWithdrawn) return
     const isMoving = stream.isMoving || this.isLeaving()
     this.output.sendJson<RemovalText>(RECORD_KINDS.removed, number, { name, isMoving })
   }
 
-  closed(stream: Stream, reason: string): void {
+  closed(stream: Handler, reason: string): void {
     const number = this.numberOf(stream)
     if (number === 0) return
     this.#numbers.delete(stream)
@@ -47,32 +46,29 @@ export class OfferedStreams {
     this.output.sendText(RECORD_KINDS.gone, number, reason)
   }
 
-  /** The tags of a client may have changed. */
+  /** Describes the streams of a client again, because its tags may have changed. */
   describeClient(clientId: string): void {
     for (const [stream, number] of this.#numbers)
       if (stream.clientId === clientId) this.#describe(stream, number)
   }
 
-  /** Reports no more registrations, because this node is about to stop. All removals have been reported before. */
+  /** Reports all registrations as removed and stops reporting new ones, because this node is about to stop. */
   withdraw(): void {
+    for (const stream of this.#numbers.keys()) {
+      for (const registration of stream.registrations) this.unsubscribed(stream, registration)
+    }
     this.#isWithdrawn = true
   }
 
-  #introduce(stream: Stream): void {
-    const number = ++this.#last
+  #introduce(stream: Handler): void {
+    const number = ++this.#lastNumber
     this.#numbers.set(stream, number)
     this.#streams.set(number, stream)
     this.#describe(stream, number)
   }
 
-  #describe(stream: Stream, number: number): void {
-    const { clientId, streamId, componentName, tags } = stream
-    this.output.sendJson<HandlerText>(RECORD_KINDS.handler, number, {
-      kind: stream instanceof CommandHandlerStream ? 'command' : 'query',
-      clientId,
-      streamId,
-      componentName,
-      tags: Object.fromEntries(tags)
-    })
+  #describe({ kind, clientId, streamId, componentName, tags }: Handler, number: number): void {
+    const text: HandlerText = { kind, clientId, streamId, componentName, tags: Object.fromEntries(tags) }
+    this.output.sendJson(RECORD_KINDS.handler, number, text)
   }
 }

@@ -1,10 +1,10 @@
 import type { QueryRequestHead } from '../../wire/index.js'
-import { queryMessage } from '../query/handler-instructions.js'
-import { HandlerTarget, type TargetQuery } from '../query/handler-target.js'
-import { congested, expired, lost, overrun, type QueryFailure } from '../query/query-failure.js'
+import { type Failure, queueFull } from '../handlers/error-response.js'
+import { HandlerTarget } from '../query/handler-target.js'
+import { linkCongested } from '../query/query-failure.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import { QueryRegistration } from '../query/query-registration.js'
-import type { RunningQuery } from '../query/running-query.js'
+import { RunningQuery } from '../query/running-query.js'
 
 /** The node that sent a query to handlers here. It collects the responses and grants the permits for them. */
 export interface RemoteQueryCaller {
@@ -15,54 +15,34 @@ export interface RemoteQueryCaller {
   /** The handler has left before it got the query. */
   returned(handler: QueryHandler, queryId: string): void
   /** `isRefused`: the query ends for all its handlers, not only for this one. */
-  failed(handler: QueryHandler, queryId: string, failure: QueryFailure, isRefused: boolean): void
+  failed(handler: QueryHandler, queryId: string, failure: Failure, isRefused: boolean): void
   /** No handler here works on the query any more. */
   ended(query: RemoteCallerQuery): void
 }
 
 /** A query of another node, until the handlers here have finished it. */
-export class RemoteCallerQuery implements RunningQuery, TargetQuery {
-  readonly receivedAtMs: number
-  readonly #targets: HandlerTarget[] = []
-  readonly #expiresAtMs: number
+export class RemoteCallerQuery extends RunningQuery {
   #hasAnswer = false
   #isEnded = false
 
   constructor(
-    readonly head: QueryRequestHead,
-    readonly request: Buffer,
+    head: QueryRequestHead,
+    request: Buffer,
     readonly caller: RemoteQueryCaller
   ) {
-    this.receivedAtMs = caller.now()
-    this.#expiresAtMs = this.receivedAtMs + (head.timeoutMs ?? 0)
-  }
-
-  get id(): string {
-    return this.head.messageIdentifier
-  }
-
-  get priority(): number {
-    return this.head.priority
-  }
-
-  get isStreaming(): boolean {
-    return this.head.clientSupportsStreaming
+    super(head, request, caller, 0)
   }
 
   get hasSource(): boolean {
     return this.isStreaming && this.#hasAnswer
   }
 
-  *handlers(): Iterable<string> {
-    for (const { handler, isFinished } of this.#targets) if (!isFinished) yield handler.clientId
-  }
-
   /** Called once for each handler: several components here may handle the query. */
   give(handler: QueryHandler): void {
     const target = new HandlerTarget(new QueryRegistration(this.head.query, handler), this)
-    this.#targets.push(target)
+    this.targets = [...this.targets, target]
     if (target.offer()) return
-    this.caller.failed(handler, this.id, overrun(this.head, handler), true)
+    this.caller.failed(handler, this.id, queueFull(this.head.query, handler), true)
     this.#endIfFinished()
   }
 
@@ -94,7 +74,7 @@ export class RemoteCallerQuery implements RunningQuery, TargetQuery {
 
   /** Tells the handlers to stop, because the connection to the other node or the context is closed. */
   terminate(): void {
-    for (const target of this.#targets) target.cancel()
+    for (const target of this.targets) target.cancel()
     this.#endIfFinished()
   }
 
@@ -103,47 +83,20 @@ export class RemoteCallerQuery implements RunningQuery, TargetQuery {
     this.expireWaiting()
   }
 
-  expireWaiting(): void {
-    for (const target of this.#targets) {
-      if (!target.isWaiting || !this.isExpired()) continue
-      target.cancel()
-      this.targetExpired(target)
-    }
-  }
-
-  isExpired(): boolean {
-    return this.caller.now() >= this.#expiresAtMs
-  }
-
-  toMessage(): Buffer {
-    return queryMessage(this.request, this.#expiresAtMs - this.caller.now(), this.isStreaming)
-  }
-
-  targetExpired({ handler }: HandlerTarget): void {
-    this.caller.failed(handler, this.id, expired(this.head, handler), false)
-    this.#endIfFinished()
-  }
-
   targetReturned({ handler }: HandlerTarget): void {
     this.caller.returned(handler, this.id)
     this.#endIfFinished()
   }
 
-  targetLost({ handler }: HandlerTarget, reason: string): void {
-    this.caller.failed(handler, this.id, lost(this.head, handler, reason), false)
-    this.#endIfFinished()
-  }
-
-  targetOverrun({ handler }: HandlerTarget): void {
-    this.caller.failed(handler, this.id, overrun(this.head, handler), false)
+  protected targetFailed({ handler }: HandlerTarget, failure: Failure): void {
+    this.caller.failed(handler, this.id, failure, false)
     this.#endIfFinished()
   }
 
   /** Ends the query, because more responses would break the connection that all messages between the two nodes share. */
   #cutOff(target: HandlerTarget): void {
     target.cancel()
-    this.caller.failed(target.handler, this.id, congested(this.head), false)
-    this.#endIfFinished()
+    this.targetFailed(target, linkCongested(this.head))
   }
 
   /**
@@ -151,13 +104,13 @@ export class RemoteCallerQuery implements RunningQuery, TargetQuery {
    * one, because applications with the same configuration may share a client id.
    */
   #targetOf(handler: QueryHandler): HandlerTarget | undefined {
-    const own = this.#targets.findLast(target => target.handler === handler)
+    const own = this.targets.findLast(target => target.handler === handler)
     if (own !== undefined) return own.isFinished ? undefined : own
-    return this.#targets.find(target => !target.isFinished && target.handler.clientId === handler.clientId)
+    return this.targets.find(target => !target.isFinished && target.handler.clientId === handler.clientId)
   }
 
   #endIfFinished(): void {
-    if (this.#isEnded || this.#targets.some(({ isFinished }) => !isFinished)) return
+    if (this.#isEnded || this.targets.some(({ isFinished }) => !isFinished)) return
     this.#isEnded = true
     this.caller.ended(this)
   }

@@ -1,16 +1,16 @@
 import type { SubscriptionQueryRequest } from '../../wire/generated/query.js'
 import type { ErrorCode } from '../../wire/index.js'
+import type { HandlerObserver } from '../handlers/router-context.js'
 import type { QueryHandler } from '../query/query-handler.js'
-import type { QueryHandlerStream } from '../query/query-handler-stream.js'
 import { unknownUnsubscribe } from '../subscription/provider-messages.js'
 import type { RemoteSubscriptionCaller, Subscriptions } from '../subscription/subscriptions.js'
 import { type FailureText, RECORD_KINDS } from './link-records.js'
 import type { OfferedStreams } from './offered-streams.js'
 
 /** Subscription queries of another node that were forwarded to handlers here. */
-export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller {
+export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, HandlerObserver {
   /** By id of the subscription query: the handlers that know it. */
-  readonly #told = new Map<string, Set<QueryHandlerStream>>()
+  readonly #told = new Map<string, Set<QueryHandler>>()
 
   constructor(
     private readonly subscriptions: Subscriptions,
@@ -18,7 +18,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller {
   ) {}
 
   /** Forwards a request of the other node to a handler. `message` is the `QueryProviderInbound` that contains the request. */
-  tell(handler: QueryHandlerStream, message: Buffer, { request }: SubscriptionQueryRequest): void {
+  tell(handler: QueryHandler, message: Buffer, { request }: SubscriptionQueryRequest): void {
     const id = request?.value.subscriptionIdentifier ?? ''
     if (request?.$case === 'subscribe' && !this.#begin(id, handler)) return
     handler.write(message)
@@ -29,18 +29,14 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller {
   responded(handler: QueryHandler, id: string, response: Buffer): void {
     const { output } = this.handlers
     if (!output.isFull) {
-      output.send(
-        RECORD_KINDS.subscriptionAnswered,
-        this.handlers.numberOf(handler as QueryHandlerStream),
-        response
-      )
+      output.send(RECORD_KINDS.subscriptionAnswered, this.handlers.numberOf(handler), response)
       return
     }
     this.#end(id)
     this.#refuse(id, 'AXONIQ-1900', 'The connection between two nodes cannot keep up with its updates.')
   }
 
-  handlerClosed(handler: QueryHandlerStream): void {
+  closed(handler: QueryHandler): void {
     for (const id of [...this.#told.keys()]) this.#forget(id, handler)
   }
 
@@ -48,7 +44,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller {
     for (const id of [...this.#told.keys()]) this.#end(id)
   }
 
-  #begin(id: string, handler: QueryHandlerStream): boolean {
+  #begin(id: string, handler: QueryHandler): boolean {
     const told = this.#told.get(id)
     if (told === undefined && !this.subscriptions.addRemoteCaller(id, this)) {
       const message = `A subscription query with the id ${id} is still active. Give every one an id of its own.`
@@ -64,7 +60,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller {
     this.handlers.output.sendJson<FailureText>(RECORD_KINDS.subscriptionEnded, 0, { id, code, message })
   }
 
-  #forget(id: string, handler: QueryHandlerStream): void {
+  #forget(id: string, handler: QueryHandler): void {
     const told = this.#told.get(id)
     if (told?.delete(handler) !== true || told.size > 0) return
     this.#told.delete(id)

@@ -1,6 +1,5 @@
 import { reasonOf } from '../../kernel/index.js'
 import type { NodeCallListener, NodeCalls, OutgoingCall } from '../../peers/index.js'
-import type { ClientRegistry } from '../clients/client-registry.js'
 import type { CommandRouter } from '../command/command-router.js'
 import type { Queries } from '../query/queries.js'
 import {
@@ -24,7 +23,6 @@ export interface RemoteHandlersParts {
   readonly calls: NodeCalls
   readonly commands: CommandRouter
   readonly queries: Queries
-  readonly clients: ClientRegistry
   /** The node is about to stop. */
   leaves(node: string): void
   /** All handlers of the other node are known. */
@@ -46,7 +44,7 @@ export class RemoteHandlers implements NodeCallListener {
     readonly node: string,
     private readonly parts: RemoteHandlersParts
   ) {
-    const { options, calls, commands, queries, clients } = parts
+    const { options, calls, commands, queries } = parts
     const call = calls.open(node, { path: USE_HANDLERS, context }, this)
     this.#call = call
     const out = {
@@ -54,26 +52,15 @@ export class RemoteHandlers implements NodeCallListener {
       end: () => call.end(),
       fail: () => call.cancel()
     }
-    const output = new RecordOutput(out, options.unsentBytesMax)
-    this.#output = output
-    const { waitingMax } = options
-    this.#commands = new RemoteCommandHandlers({
-      context,
+    this.#output = new RecordOutput(out, options.unsentBytesMax)
+    const link = {
       node,
-      router: commands,
-      clients,
-      output,
-      waitingMax
-    })
-    this.#queries = new RemoteQueryHandlers({
-      context,
-      node,
-      queries: queries.context(context),
-      clients,
-      output,
-      waitingMax,
-      overrun: () => this.close(`${node} does not read its messages`)
-    })
+      output: this.#output,
+      waitingMax: options.waitingMax,
+      close: (reason: string) => this.close(reason)
+    }
+    this.#commands = new RemoteCommandHandlers(commands.context(context), link)
+    this.#queries = new RemoteQueryHandlers(queries.context(context), link)
   }
 
   /** Number of commands and queries that wait to be sent. */

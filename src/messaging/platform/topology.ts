@@ -1,9 +1,5 @@
 import { UpdateType } from '../../wire/generated/control.js'
-import type {
-  HandlerDirectory,
-  HandlerListener,
-  HandlerRegistration
-} from '../clients/handler-registration.js'
+import type { HandlerDirectory, HandlerListener, HandlerRegistration } from '../handlers/handler.js'
 import { outboundInstruction } from './outbound-instruction.js'
 
 /** A client that wants to know the handlers of its context. */

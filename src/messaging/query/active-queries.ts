@@ -6,13 +6,13 @@ import {
   scanRequestMetaData,
   scanResponse
 } from '../../wire/index.js'
-import type { AwaitedHandlers } from '../clients/awaited-handlers.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
+import type { AwaitedHandlers } from '../handlers/awaited-handlers.js'
+import { encodeErrorResponse, type Failure, limitExceeded } from '../handlers/error-response.js'
 import { ActiveQuery, type QueryOwner } from './active-query.js'
 import type { HandlerTarget } from './handler-target.js'
-import { queryError } from './query-error.js'
-import { noHandler, type QueryFailure, tooMany } from './query-failure.js'
+import { noHandler } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
 import type { QueryHandlers } from './query-handlers.js'
 import type { QueryRegistration } from './query-registration.js'
@@ -61,7 +61,7 @@ export class ActiveQueries implements QueryOwner {
   }
 
   /** Adds a query that another node has sent to handlers here. Returns the reason if it is refused. */
-  take(query: RunningQuery): QueryFailure | undefined {
+  take(query: RunningQuery): Failure | undefined {
     const refusal = this.#lackOfRoom(query.head, query.request)
     if (refusal === undefined) this.#add(query)
     return refusal
@@ -97,7 +97,7 @@ export class ActiveQueries implements QueryOwner {
   }
 
   /** Another node answers with an error in place of its handler. `isRefused`: the query ends for all handlers. */
-  fail(handler: QueryHandler, requestId: string, failure: QueryFailure, isRefused: boolean): void {
+  fail(handler: QueryHandler, requestId: string, failure: Failure, isRefused: boolean): void {
     const query = this.#queries.get(requestId)
     if (!(query instanceof ActiveQuery)) return
     if (isRefused) query.refuse(failure)
@@ -140,12 +140,12 @@ export class ActiveQueries implements QueryOwner {
 
   handlerFailed(query: ActiveQuery, response: Buffer): Buffer {
     this.shared.stats.handlerErrors++
-    const held = this.shared.heldByQueries
+    const { held } = this.shared
     held.release(query)
     held.hold(query, query.request.length)
     const kept = held.hasRoom(response.length)
       ? keepable(response)
-      : queryError(this.randomId(), query.id, 'AXONIQ-1900', held.refusal(query.head.query))
+      : encodeErrorResponse(this.randomId(), query.id, limitExceeded(held.refusal(query.head.query)))
     held.hold(query, kept.length)
     return kept
   }
@@ -166,8 +166,7 @@ export class ActiveQueries implements QueryOwner {
 
   ended(query: RunningQuery): void {
     this.#queries.delete(query.head.messageIdentifier)
-    this.shared.heldByQueries.release(query)
-    this.shared.active--
+    this.shared.release(query)
     if (this.awaited.waiting > 0 && query instanceof ActiveQuery) this.awaited.remove(query)
   }
 
@@ -189,33 +188,20 @@ export class ActiveQueries implements QueryOwner {
 
   #add(query: RunningQuery): void {
     this.#queries.set(query.head.messageIdentifier, query)
-    this.shared.heldByQueries.hold(query, query.request.length)
-    this.shared.active++
+    this.shared.acquire(query, query.request.length)
   }
 
-  #lackOfRoom({ query, messageIdentifier }: QueryRequestHead, request: Buffer): QueryFailure | undefined {
-    const { activeMax, activePerContextMax } = this.shared.options
+  #lackOfRoom({ query, messageIdentifier }: QueryRequestHead, request: Buffer): Failure | undefined {
     if (this.#queries.has(messageIdentifier)) {
-      const message = `A query with the id ${messageIdentifier} is still active. Give every query an id of its own.`
+      const message = `A query with id ${messageIdentifier} is already in progress. Use a unique id for each query.`
       return { code: 'AXONIQ-5007', message }
     }
-    if (this.shared.active >= activeMax) {
-      return tooMany(
-        `${activeMax} queries are in progress on this server, which is the limit. Send ${query} again later.`
-      )
-    }
-    if (this.#queries.size >= activePerContextMax) {
-      return tooMany(
-        `${activePerContextMax} queries are in progress in ${this.context}, which is the limit. Send ${query} again later.`
-      )
-    }
-    const held = this.shared.heldByQueries
-    return held.hasRoom(request.length) ? undefined : tooMany(held.refusal(query))
+    return this.shared.checkLimits(query, request.length, this.context, this.#queries.size)
   }
 
-  #refuse(head: QueryRequestHead, caller: OutboundStream, { code, message }: QueryFailure): void {
-    this.failed(code)
-    caller.write(queryError(this.randomId(), head.messageIdentifier, code, message))
+  #refuse(head: QueryRequestHead, caller: OutboundStream, failure: Failure): void {
+    this.failed(failure.code)
+    caller.write(encodeErrorResponse(this.randomId(), head.messageIdentifier, failure))
     caller.end()
   }
 }

@@ -1,12 +1,11 @@
 import { type ErrorCode, type QueryRequestHead, ServerError } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
-import { FIRST_GRANT, LATER_GRANT, queryMessage } from './handler-instructions.js'
-import { HandlerTarget, type TargetQuery } from './handler-target.js'
-import { queryError } from './query-error.js'
-import { expired, lost, overrun, type QueryFailure } from './query-failure.js'
+import { encodeErrorResponse, type Failure, queueFull } from '../handlers/error-response.js'
+import { FIRST_GRANT, LATER_GRANT } from './handler-instructions.js'
+import { HandlerTarget } from './handler-target.js'
 import type { QueryHandler } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
-import type { RunningQuery } from './running-query.js'
+import { RunningQuery } from './running-query.js'
 
 /** What a query needs from the table of queries that it belongs to. */
 export interface QueryOwner {
@@ -37,15 +36,9 @@ export interface ActiveQueryOptions {
 }
 
 /** A query from its arrival until its caller has all responses. */
-export class ActiveQuery implements RunningQuery, TargetQuery {
-  readonly head: QueryRequestHead
-  readonly receivedAtMs: number
-  /** The `QueryRequest`. */
-  readonly request: Buffer
+export class ActiveQuery extends RunningQuery {
   readonly #output: BoundedOutput
   readonly #owner: QueryOwner
-  readonly #expiresAtMs: number
-  #targets: readonly HandlerTarget[] = []
   #unfinished = 0
   #hasSource = false
   /** The latest error of a handler; the caller gets it if no success follows. */
@@ -55,40 +48,19 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
   #isEnded = false
 
   constructor({ head, request, output, owner, waitMs }: ActiveQueryOptions) {
-    this.head = head
-    this.request = request
+    super(head, request, owner, waitMs)
     this.#output = output
     this.#owner = owner
-    this.receivedAtMs = owner.now()
-    this.#expiresAtMs = this.receivedAtMs + (head.timeoutMs ?? waitMs)
-  }
-
-  get id(): string {
-    return this.head.messageIdentifier
-  }
-
-  get priority(): number {
-    return this.head.priority
-  }
-
-  get isStreaming(): boolean {
-    return this.head.clientSupportsStreaming
   }
 
   get hasSource(): boolean {
     return this.#hasSource
   }
 
-  *handlers(): Iterable<string> {
-    for (const { registration, isFinished } of this.#targets) {
-      if (!isFinished) yield registration.stream.clientId
-    }
-  }
-
   dispatch(registrations: readonly QueryRegistration[]): void {
-    this.#targets = registrations.map(registration => new HandlerTarget(registration, this))
-    this.#unfinished = this.#targets.length
-    for (const target of this.#targets) {
+    this.targets = registrations.map(registration => new HandlerTarget(registration, this))
+    this.#unfinished = this.targets.length
+    for (const target of this.targets) {
       if (this.#isEnded) return
       this.#offer(target)
     }
@@ -135,35 +107,21 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
   }
 
   timeOut(limitMs: number): void {
-    this.#answerError('AXONIQ-5006', `The query ${this.head.query} was not answered in ${limitMs} ms.`)
-    this.#end()
-  }
-
-  expireWaiting(): void {
-    for (const target of this.#targets) if (target.isWaiting && this.isExpired()) this.#expire(target)
-  }
-
-  isExpired(): boolean {
-    return this.#owner.now() >= this.#expiresAtMs
-  }
-
-  toMessage(): Buffer {
-    return queryMessage(this.request, this.#expiresAtMs - this.#owner.now(), this.isStreaming)
+    this.refuse({ code: 'AXONIQ-5006', message: `Query ${this.head.query} timed out after ${limitMs} ms.` })
   }
 
   /** The server answers with an error in place of all handlers, and the query ends. */
-  refuse({ code, message }: QueryFailure): void {
-    this.#answerError(code, message)
+  refuse(failure: Failure): void {
+    this.#answerError(failure)
     this.#end()
   }
 
   /** Another node answers with an error in place of a handler that is connected to it. */
-  fail(handler: QueryHandler, { code, message }: QueryFailure): void {
+  fail(handler: QueryHandler, failure: Failure): void {
     const target = this.#targetOf(handler)
     if (target === undefined || target.isFinished) return
     target.finish()
-    this.#answerError(code, message)
-    this.#targetFinished()
+    this.targetFailed(target, failure)
   }
 
   returned(handler: QueryHandler): void {
@@ -172,47 +130,29 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
 
   targetReturned(target: HandlerTarget): void {
     if (this.#isEnded) return
-    const others = this.#targets.filter(other => other !== target)
+    const others = this.targets.filter(other => other !== target)
     const substitute = this.#owner.substitute(this, target.registration)
     if (substitute !== undefined) {
       const next = new HandlerTarget(substitute, this)
-      this.#targets = [...others, next]
+      this.targets = [...others, next]
       this.#offer(next)
       return
     }
     // A handler that left before it got the query does not count. If no other one is left, the query has no handler.
-    this.#targets = others
+    this.targets = others
     if (others.length > 0) this.#targetFinished()
     else this.#owner.unhandled(this)
   }
 
-  targetExpired(target: HandlerTarget): void {
-    const { code, message } = expired(this.head, target.handler)
-    this.#answerError(code, message)
+  protected targetFailed(_target: HandlerTarget, failure: Failure): void {
+    this.#answerError(failure)
     this.#targetFinished()
-  }
-
-  targetLost(target: HandlerTarget, reason: string): void {
-    const { code, message } = lost(this.head, target.handler, reason)
-    this.#answerError(code, message)
-    this.#targetFinished()
-  }
-
-  targetOverrun(target: HandlerTarget): void {
-    const { code, message } = overrun(this.head, target.handler)
-    this.#answerError(code, message)
-    this.#targetFinished()
-  }
-
-  #expire(target: HandlerTarget): void {
-    target.cancel()
-    this.targetExpired(target)
   }
 
   /** If the queue of the handler is full, the whole query ends with an error at once. */
   #offer(target: HandlerTarget): void {
     target.grant(FIRST_GRANT)
-    if (!target.offer()) this.refuse(overrun(this.head, target.handler))
+    if (!target.offer()) this.refuse(queueFull(this.head.query, target.handler))
   }
 
   /** The first handler that answers without error becomes the only source; the others are told to stop. */
@@ -221,7 +161,7 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
     if (target === undefined || target.isFinished) return false
     if (this.#hasSource || isError) return true
     this.#hasSource = true
-    for (const other of this.#targets) {
+    for (const other of this.targets) {
       if (other === target || other.isFinished) continue
       other.cancel()
       this.#unfinished--
@@ -232,7 +172,7 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
   /** A client that reconnects may answer on its other stream. */
   #targetOf(stream: QueryHandler): HandlerTarget | undefined {
     let ofClient: HandlerTarget | undefined
-    for (const target of this.#targets) {
+    for (const target of this.targets) {
       const handler = target.registration.stream
       if (handler === stream) return target
       if (handler.clientId === stream.clientId && !target.isFinished) ofClient ??= target
@@ -257,14 +197,14 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
   #grantMore(): void {
     while (this.#passedOn >= LATER_GRANT && !this.#output.isBehind && !this.#isEnded) {
       this.#passedOn -= LATER_GRANT
-      for (const target of this.#targets) target.grant(LATER_GRANT)
+      for (const target of this.targets) target.grant(LATER_GRANT)
     }
   }
 
-  #answerError(code: ErrorCode, message: string): void {
+  #answerError(failure: Failure): void {
     if (this.#isEnded) return
-    this.#owner.failed(code)
-    this.#forward(queryError(this.#owner.randomId(), this.id, code, message))
+    this.#owner.failed(failure.code)
+    this.#forward(encodeErrorResponse(this.#owner.randomId(), this.id, failure))
   }
 
   #cutOff(): void {
@@ -282,7 +222,7 @@ export class ActiveQuery implements RunningQuery, TargetQuery {
     if (this.#isEnded) return false
     this.#isEnded = true
     this.#owner.ended(this)
-    for (const target of this.#targets) target.cancel()
+    for (const target of this.targets) target.cancel()
     return true
   }
 }

@@ -1,89 +1,44 @@
-import { AwaitedHandlers } from '../clients/awaited-handlers.js'
-import type { ClientRegistry } from '../clients/client-registry.js'
-import type { HandlerListener, HandlerRegistration } from '../clients/handler-registration.js'
+import type { OutboundStream } from '../flow/outbound-stream.js'
+import { AwaitedHandlers } from '../handlers/awaited-handlers.js'
+import type { HandlerRegistration } from '../handlers/handler.js'
+import { RouterContext } from '../handlers/router-context.js'
 import { RoundRobin } from '../routing/round-robin.js'
 import { SubscriptionQuery } from '../subscription/subscription-query.js'
 import { Subscriptions } from '../subscription/subscriptions.js'
 import { ActiveQueries } from './active-queries.js'
 import type { ActiveQuery } from './active-query.js'
 import { MetricsSelector } from './handler-selector.js'
-import type { QueryHandler, QueryHandlerListener } from './query-handler.js'
-import type { QueryHandlerStream } from './query-handler-stream.js'
+import type { QueryHandler } from './query-handler.js'
+import { QueryHandlerStream, type QueryStreamOwner } from './query-handler-stream.js'
 import { QueryHandlers } from './query-handlers.js'
 import type { SharedQueryState } from './shared-query-state.js'
 
-/** Offers the handlers that are connected to this node to another node, and so is notified of their changes. */
-export type QueryOffer = Pick<
-  QueryHandlerListener<QueryHandlerStream>,
-  'subscribed' | 'unsubscribed' | 'closed'
->
-
 /** The query handlers, queries and subscription queries of one context. */
-export class QueryContext implements QueryHandlerListener {
-  /** Of clients that are connected here. */
-  readonly streams = new Set<QueryHandlerStream>()
-  readonly offers = new Set<QueryOffer>()
-  readonly handlers: QueryHandlers
+export class QueryContext
+  extends RouterContext<QueryHandler, QueryHandlerStream>
+  implements QueryStreamOwner
+{
+  readonly routes: QueryHandlers
   readonly active: ActiveQueries
   readonly subscriptions: Subscriptions
-  /** Queries, and subscription queries that wait for their initial result. */
+  /** Queries and initial-result requests that are waiting for a handler to register. */
   readonly awaited: AwaitedHandlers<ActiveQuery | SubscriptionQuery>
 
   constructor(
     name: string,
-    shared: SharedQueryState,
-    clients: ClientRegistry,
-    private readonly listener: HandlerListener
+    readonly shared: SharedQueryState
   ) {
+    super(name)
     const { selector, selectorRequestsMin } = shared.options
     const createSelector = () =>
       selector === 'metrics' ? new MetricsSelector(selectorRequestsMin) : new RoundRobin()
-    this.handlers = new QueryHandlers(name, clients, createSelector)
+    this.routes = new QueryHandlers(name, shared.clients, createSelector)
     this.awaited = new AwaitedHandlers(shared.clock, (query, isLate) => {
       if (query instanceof SubscriptionQuery) this.subscriptions.retry(query, isLate)
       else this.active.retry(query, isLate)
     })
-    this.active = new ActiveQueries(name, this.handlers, shared, this.awaited)
-    this.subscriptions = new Subscriptions(name, this.handlers, shared, this.awaited)
-  }
-
-  /** The listener for streams of this node. It notifies this context and the offers. */
-  streamListener(): QueryHandlerListener<QueryHandlerStream> {
-    return {
-      subscribed: (stream, query, resultName) => {
-        this.subscribed(stream, query, resultName)
-        for (const offer of this.offers) offer.subscribed(stream, query, resultName)
-      },
-      unsubscribed: (stream, query) => {
-        // Offers first, or other nodes would choose this handler again for the queries that it returns.
-        for (const offer of this.offers) offer.unsubscribed(stream, query)
-        this.unsubscribed(stream, query)
-      },
-      responded: (stream, response) => this.responded(stream, response),
-      completed: (stream, requestId) => this.completed(stream, requestId),
-      subscriptionResponded: (stream, response) => this.subscriptionResponded(stream, response),
-      closed: (stream, reason) => {
-        this.streams.delete(stream)
-        this.closed(stream, reason)
-        for (const offer of this.offers) offer.closed(stream, reason)
-      }
-    }
-  }
-
-  /** A new handler gets the active subscription queries at once. */
-  subscribed(handler: QueryHandler, query: string, resultName: string): void {
-    if (!this.handlers.add(query, resultName, handler)) return
-    this.listener.handlerAdded(registrationOf(handler, query))
-    this.subscriptions.replay(handler, query)
-    this.awaited.arrived(query)
-  }
-
-  unsubscribed(handler: QueryHandler, query: string): void {
-    const wasLast = this.handlers.remove(query, handler)
-    this.listener.handlerRemoved(registrationOf(handler, query))
-    if (wasLast && handler.isMoving) this.awaited.expect(query)
-    // The queue of a client that is leaving is paused. Its waiting queries need another handler now, not only when its stream closes.
-    if (handler.queue.isPaused) for (const task of [...handler.tasks]) if (task.isWaiting) task.returned()
+    this.active = new ActiveQueries(name, this.routes, shared, this.awaited)
+    this.subscriptions = new Subscriptions(name, this.routes, shared, this.awaited)
   }
 
   responded(handler: QueryHandler, response: Buffer): void {
@@ -98,32 +53,41 @@ export class QueryContext implements QueryHandlerListener {
     this.subscriptions.respond(handler, response)
   }
 
-  closed(handler: QueryHandler, reason: string): void {
-    this.subscriptions.providerClosed(handler, reason)
+  expire(): void {
+    this.active.giveUpOld()
   }
 
-  *registrations(): Iterable<HandlerRegistration> {
-    for (const { query, stream } of this.handlers.registrations()) yield registrationOf(stream, query)
-  }
-
-  /** Ends all streams. Removes all registrations first, so that no stream that is about to end gets a query. */
-  close(reason: string, error: unknown): void {
+  override close(reason: string, error: unknown): void {
     this.subscriptions.terminateAll(error)
     this.active.terminateAll(error)
-    const streams = [...this.streams]
-    for (const stream of streams) stream.unsubscribeAll()
-    for (const stream of streams) stream.terminate(reason)
+    super.close(reason, error)
   }
-}
 
-function registrationOf(handler: QueryHandler, query: string): HandlerRegistration {
-  return {
-    kind: 'query',
-    context: handler.context,
-    name: query,
-    clientId: handler.clientId,
-    clientStreamId: handler.streamId,
-    componentName: handler.componentName,
-    loadFactor: 0
+  protected createStream(out: OutboundStream): QueryHandlerStream {
+    return new QueryHandlerStream(this, out, this.shared.options)
+  }
+
+  /** Also sends the active subscription queries of that name to the new handler. */
+  protected addRoute(handler: QueryHandler, registration: HandlerRegistration): void {
+    const { name, resultName } = registration
+    if (!this.routes.add(name, resultName, handler)) return
+    this.shared.handlers.handlerAdded(registration)
+    this.subscriptions.replay(handler, name)
+    this.awaited.arrived(name)
+  }
+
+  protected rerouteQueued({ tasks }: QueryHandler): void {
+    for (const task of [...tasks]) if (task.isWaiting) task.returned()
+  }
+
+  protected releaseMessages(stream: QueryHandlerStream, reason: string): void {
+    stream.queue.drain()
+    const tasks = [...stream.tasks]
+    stream.tasks.clear()
+    for (const task of tasks) {
+      if (task.isWaiting && stream.isMoving) task.returned()
+      else task.handlerLost(reason)
+    }
+    this.subscriptions.providerClosed(stream, reason)
   }
 }

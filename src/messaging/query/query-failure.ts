@@ -1,40 +1,31 @@
-import type { ErrorCode, QueryRequestHead } from '../../wire/index.js'
+import type { QueryRequestHead } from '../../wire/index.js'
+import { type Failure, limitExceeded } from '../handlers/error-response.js'
 import type { QueryHandler } from './query-handler.js'
 
-/** An error that the server answers in place of a handler. */
-export interface QueryFailure {
-  readonly code: ErrorCode
-  readonly message: string
-}
-
-export function noHandler({ query }: QueryRequestHead): QueryFailure {
+/** Returns the failure for a query name that has no handler (AXONIQ-5000). Clients match its text. */
+export function noHandler({ query }: Pick<QueryRequestHead, 'query'>): Failure {
   return { code: 'AXONIQ-5000', message: `No handler for query: ${query}` }
 }
 
-export function tooMany(message: string): QueryFailure {
-  return { code: 'AXONIQ-1900', message }
-}
-
-/** The queue of the handler is full. */
-export function overrun({ query }: QueryRequestHead, { clientId, queue }: QueryHandler): QueryFailure {
-  return tooMany(
-    `${queue.waiting} queries wait for ${clientId}, which is the limit. Send ${query} again later.`
+/** Returns the failure for a query whose responses are piling up on the link to the caller's node (AXONIQ-1900). */
+export function linkCongested({ query }: QueryRequestHead): Failure {
+  return limitExceeded(
+    `The connection between two nodes cannot keep up with the responses to ${query}. Request fewer results at a time, or retry later.`
   )
 }
 
-/** Too many responses wait in the connection to the caller's node. */
-export function congested({ query }: QueryRequestHead): QueryFailure {
-  return tooMany(
-    `The connection between two nodes cannot keep up with the responses to ${query}. Request less at a time, or try again later.`
-  )
-}
-
-export function lost({ query }: QueryRequestHead, { clientId }: QueryHandler, reason: string): QueryFailure {
-  const message = `The connection to the handler ${clientId} was lost (${reason}) before it had answered ${query}.`
+/** Returns the failure for a query whose handler disconnected before completing it (AXONIQ-4001). */
+export function connectionLost(
+  { query }: QueryRequestHead,
+  { clientId }: QueryHandler,
+  reason: string
+): Failure {
+  const message = `The connection to handler ${clientId} was lost (${reason}) before it completed ${query}.`
   return { code: 'AXONIQ-4001', message }
 }
 
-export function expired({ query }: QueryRequestHead, { clientId }: QueryHandler): QueryFailure {
-  const message = `The query ${query} timed out while it waited for ${clientId}. Give the query more time, or let the handler grant more permits.`
+/** Returns the failure for a query that timed out in a handler's queue (AXONIQ-5006). */
+export function expiredInQueue({ query }: QueryRequestHead, { clientId }: QueryHandler): Failure {
+  const message = `Query ${query} timed out in the queue for handler ${clientId}. Increase the query's timeout, or let the handler grant more permits.`
   return { code: 'AXONIQ-5006', message }
 }

@@ -1,57 +1,36 @@
 import type { PermitQueue } from '../flow/permit-queue.js'
+import type { Handler } from '../handlers/handler.js'
 
-/** A stream that receives queries. Its client is connected to this node or to another one. */
-export interface QueryHandler {
-  readonly context: string
-  readonly clientId: string
-  readonly streamId: string
-  readonly componentName: string
-  /** Of the client. */
-  readonly tags: ReadonlyMap<string, string>
-  /** The client was asked to reconnect, and will register again. */
-  readonly isMoving: boolean
-  /** Name of the node that it is connected to; undefined: this one. */
-  readonly node: string | undefined
+/** A local or remote handler of queries. */
+export interface QueryHandler extends Handler {
   readonly isClosed: boolean
-  /** Instructions that cost a permit wait here. All handlers of another node share one queue. */
   readonly queue: PermitQueue<QueuedInstruction>
-  /** Queries that the handler has not finished. */
+  /** The queries that the handler has not completed yet. */
   readonly tasks: Set<HandlerTask>
-  /** Cancellations that were not sent because the queue was full. */
+  /** Number of cancellations that were dropped because the queue was full. */
   droppedCancellations: number
-  /** Sends messages about subscription queries. They cost no permit and do not wait in the queue. */
+  /** Sends a message about a subscription query. Such messages cost no permit and bypass the queue. */
   write(message: Buffer): void
 }
 
-/** A message to a handler that costs a permit and waits in the handler's queue. */
+/** A message to a query handler that costs one permit and waits in the handler's queue. */
 export interface QueuedInstruction {
   readonly handler: QueryHandler
-  /** Called right before it is sent. True: it is dropped instead. */
+  /** Called just before sending. Returns true to drop the instruction instead. */
   isObsolete(): boolean
-  /** The `QueryProviderInbound` to send. */
+  /** Returns the `QueryProviderInbound` to send. */
   toMessage(): Buffer
-  /** Called after it was written to the transport. */
+  /** Called after the message has been written to the transport. */
   sent(): void
 }
 
+/** One handler's share of a query, as seen by that handler. */
 export interface HandlerTask {
   readonly registration: { readonly query: string }
-  /** The handler has not got it yet. */
+  /** Whether the query has yet to be delivered to the handler. */
   readonly isWaiting: boolean
-  /** The handler has left before it got the query. */
+  /** Returns the query for rerouting, because the handler left before delivery. */
   returned(): void
+  /** Fails the task because the connection to the handler was lost. */
   handlerLost(reason: string): void
-}
-
-/** Is notified by a handler stream. */
-export interface QueryHandlerListener<H extends QueryHandler = QueryHandler> {
-  /** Called for every result name. */
-  subscribed(handler: H, query: string, resultName: string): void
-  unsubscribed(handler: H, query: string): void
-  /** With a `QueryResponse`. */
-  responded(handler: H, response: Buffer): void
-  completed(handler: H, requestId: string): void
-  /** With a `SubscriptionQueryResponse`. */
-  subscriptionResponded(handler: H, response: Buffer): void
-  closed(handler: H, reason: string): void
 }

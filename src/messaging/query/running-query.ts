@@ -1,26 +1,86 @@
 import type { QueryRequestHead } from '../../wire/index.js'
+import { type Failure, queueFull } from '../handlers/error-response.js'
+import { queryMessage } from './handler-instructions.js'
+import type { HandlerTarget, TargetQuery } from './handler-target.js'
+import { connectionLost, expiredInQueue } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
 
-/** A query that handlers have not finished. It came from a caller of this node, or from another node. */
-export interface RunningQuery {
-  readonly head: QueryRequestHead
-  /** The `QueryRequest`. */
-  readonly request: Buffer
+/** A query that its handlers have not completed yet. It comes from a local caller (`ActiveQuery`) or another node (`RemoteCallerQuery`). */
+export abstract class RunningQuery implements TargetQuery {
   readonly receivedAtMs: number
-  /** A streaming query gets responses from only one handler, and may never end. */
-  readonly isStreaming: boolean
-  /** Of a streaming query: one handler has answered, and only that handler continues. */
-  readonly hasSource: boolean
-  /** Ids of the clients that have not completed it. */
-  handlers(): Iterable<string>
-  /** Takes a `QueryResponse`. False: it is not wanted. */
-  respond(handler: QueryHandler, response: Buffer, isError: boolean): boolean
-  /** A handler has sent all its responses. */
-  complete(handler: QueryHandler): void
-  /** Ends it with an error; its handlers are told to stop. */
-  terminate(error: unknown): void
-  /** The whole query has taken too long. */
-  timeOut(limitMs: number): void
-  /** Stops waiting for handlers that have not got the query in time. */
-  expireWaiting(): void
+  /** Whether this is a streaming query for which one handler has responded and so become the only source. */
+  abstract readonly hasSource: boolean
+  protected targets: readonly HandlerTarget[] = []
+  readonly #expiresAtMs: number
+
+  /** `waitMs` is how long the query may wait in a handler's queue if the request sets no timeout. */
+  constructor(
+    readonly head: QueryRequestHead,
+    /** The encoded `QueryRequest`. */
+    readonly request: Buffer,
+    private readonly clock: { now(): number },
+    waitMs: number
+  ) {
+    this.receivedAtMs = clock.now()
+    this.#expiresAtMs = this.receivedAtMs + (head.timeoutMs ?? waitMs)
+  }
+
+  get id(): string {
+    return this.head.messageIdentifier
+  }
+
+  get priority(): number {
+    return this.head.priority
+  }
+
+  /** Whether this is a streaming query, which takes its responses from a single handler and may never end. */
+  get isStreaming(): boolean {
+    return this.head.clientSupportsStreaming
+  }
+
+  /** Returns the client ids of the handlers that have not completed the query. */
+  *handlers(): Iterable<string> {
+    for (const { handler, isFinished } of this.targets) if (!isFinished) yield handler.clientId
+  }
+
+  /** Gives up on the handlers to which the query could not be delivered in time. */
+  expireWaiting(): void {
+    for (const target of this.targets) {
+      if (!target.isWaiting || !this.isExpired()) continue
+      target.cancel()
+      this.targetExpired(target)
+    }
+  }
+
+  isExpired(): boolean {
+    return this.clock.now() >= this.#expiresAtMs
+  }
+
+  toMessage(): Buffer {
+    return queryMessage(this.request, this.#expiresAtMs - this.clock.now(), this.isStreaming)
+  }
+
+  targetExpired(target: HandlerTarget): void {
+    this.targetFailed(target, expiredInQueue(this.head, target.handler))
+  }
+
+  targetLost(target: HandlerTarget, reason: string): void {
+    this.targetFailed(target, connectionLost(this.head, target.handler, reason))
+  }
+
+  targetOverrun(target: HandlerTarget): void {
+    this.targetFailed(target, queueFull(this.head.query, target.handler))
+  }
+
+  abstract targetReturned(target: HandlerTarget): void
+  /** Processes a `QueryResponse`. Returns false if the response is no longer needed. */
+  abstract respond(handler: QueryHandler, response: Buffer, isError: boolean): boolean
+  /** Records that a handler has sent all its responses. */
+  abstract complete(handler: QueryHandler): void
+  /** Ends the query with an error and cancels it at its handlers. */
+  abstract terminate(error: unknown): void
+  /** Called when the query as a whole has been running for more than `limitMs`. */
+  abstract timeOut(limitMs: number): void
+  /** Reports the failure of a target, which is already finished, to the caller. */
+  protected abstract targetFailed(target: HandlerTarget, failure: Failure): void
 }

@@ -12,7 +12,7 @@ import {
   scanEnvelope
 } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
-import { queryErrorMessage } from '../query/query-error.js'
+import { errorResponse } from '../handlers/error-response.js'
 import type { Subscriber, SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 
 /** query.proto, `SubscriptionQueryRequest`, which has no instruction id. */
@@ -87,7 +87,7 @@ export class SubscriptionCall implements Subscriber {
   initialResultFailed(code: ErrorCode, message: string): void {
     const id = this.#subscription?.id
     if (id === undefined) return
-    const value = queryErrorMessage(this.host.randomId(), id, code, message)
+    const value = errorResponse(this.host.randomId(), id, { code, message })
     this.deliver(
       encodeMessage(SubscriptionQueryResponse, {
         messageIdentifier: this.host.randomId(),

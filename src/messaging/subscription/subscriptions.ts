@@ -6,9 +6,9 @@ import {
   scanRequestMetaData,
   scanSubscriptionQueryResponse
 } from '../../wire/index.js'
-import type { AwaitedHandlers } from '../clients/awaited-handlers.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
+import type { AwaitedHandlers } from '../handlers/awaited-handlers.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryHandlers } from '../query/query-handlers.js'
 import type { SharedQueryState } from '../query/shared-query-state.js'

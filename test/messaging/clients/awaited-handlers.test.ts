@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ManualClock } from '../../../src/kernel/index.js'
-import { AwaitedHandlers } from '../../../src/messaging/clients/awaited-handlers.js'
+import { AwaitedHandlers } from '../../../src/messaging/handlers/awaited-handlers.js'
 
 function awaitedWith() {
   const clock = new ManualClock()

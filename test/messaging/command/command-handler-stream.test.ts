@@ -6,7 +6,7 @@ t.test('registrations of command handlers', async t => {
   t.test('a stream keeps the client id and component name of its first registration', async t => {
     const { messaging } = messagingWith()
     const { stream } = handler(messaging.commands, { clientId: 'first' })
-    stream.subscribe({ command: 'other', clientId: 'second', componentName: 'else', loadFactor: 5 })
+    stream.subscribe({ name: 'other', clientId: 'second', componentName: 'else', loadFactor: 5 })
     stream.addPermits('third', 5)
     t.match(
       [...messaging.commands.registrations('default')],
@@ -21,7 +21,7 @@ t.test('registrations of command handlers', async t => {
   t.test('permits may arrive before the first registration', async t => {
     const { messaging } = messagingWith()
     const { stream, out } = handler(messaging.commands, { names: [] })
-    stream.subscribe({ command: 'order', clientId: 'handler', componentName: 'orders', loadFactor: 0 })
+    stream.subscribe({ name: 'order', clientId: 'handler', componentName: 'orders', loadFactor: 0 })
     dispatchMany(messaging.commands, 1, new Answers())
     t.equal(out.written.length, 1)
   })
@@ -30,8 +30,8 @@ t.test('registrations of command handlers', async t => {
     const { messaging } = messagingWith()
     const one = handler(messaging.commands, { clientId: 'one' })
     const two = handler(messaging.commands, { clientId: 'two', loadFactor: 1 })
-    one.stream.subscribe({ command: 'order', clientId: 'one', componentName: 'orders', loadFactor: 1 })
-    two.stream.subscribe({ command: 'order', clientId: 'two', componentName: 'orders', loadFactor: 900 })
+    one.stream.subscribe({ name: 'order', clientId: 'one', componentName: 'orders', loadFactor: 1 })
+    two.stream.subscribe({ name: 'order', clientId: 'two', componentName: 'orders', loadFactor: 900 })
     t.equal(
       [...messaging.commands.registrations('default')].length,
       2,
@@ -79,7 +79,7 @@ t.test('registrations of command handlers', async t => {
     stream.respond(commandResponse('delivered'))
     stream.respond(commandResponse('waiting'))
     t.same(answers.codes, ['', ''])
-    stream.subscribe({ command: 'order', clientId: 'handler', componentName: 'orders', loadFactor: 0 })
+    stream.subscribe({ name: 'order', clientId: 'handler', componentName: 'orders', loadFactor: 0 })
     dispatchMany(messaging.commands, 1, later)
     t.equal(out.written.length, 3, 'the stream can register again')
   })
@@ -165,7 +165,7 @@ t.test('the end of a handler stream', async t => {
     stream.close('gone')
     stream.close('gone')
     stream.terminate('gone')
-    stream.subscribe({ command: 'order', clientId: 'handler', componentName: '', loadFactor: 0 })
+    stream.subscribe({ name: 'order', clientId: 'handler', componentName: '', loadFactor: 0 })
     stream.addPermits('handler', 5)
     stream.resume()
     stream.respond(commandResponse('x'))

@@ -44,7 +44,7 @@ t.test('a query with too many unsent responses between two nodes fails, others c
   t.equal(caller.results.at(-1), 'AXONIQ-1900')
   t.equal(caller.outcome, 'ended')
   t.equal(asked.calls.at(-1), 'cancel q1')
-  t.equal(cluster.get('a').queries.active, 0)
+  t.equal(cluster.get('a').queries.inProgress, 0)
 })
 
 t.test(
@@ -88,5 +88,5 @@ t.test('a query is also cancelled on the other node if the queue to that node is
   t.same(handler.calls, ['query endless', 'cancel endless', 'query urgent', 'query waits'])
   for (const id of ['waits', 'urgent']) handler.complete(id)
   cluster.network.settle()
-  t.equal(cluster.get('a').queries.active, 0)
+  t.equal(cluster.get('a').queries.inProgress, 0)
 })

@@ -154,7 +154,7 @@ t.test('when a handler leaves, delivered commands fail and the others go to anot
   cluster.network.settle()
   t.same(first.out.commandIds(), ['delivered'])
   t.same(answers.codes, ['AXONIQ-4001'], 'the delivered command may have been handled')
-  t.match(answers.all[0]?.errorMessage?.message, 'The connection to the handler first was lost (left)')
+  t.match(answers.all[0]?.errorMessage?.message, 'The connection to handler first was lost (left)')
   t.same(
     second.out.commandIds(),
     ['waits', 'under way'],

@@ -52,8 +52,7 @@ export const commands: Side = {
       used: () => out.written.length,
       permit: permits => stream.addPermits(clientId, permits),
       answer: id => stream.respond(commandResponse(id)),
-      subscribe: () =>
-        stream.subscribe({ command: 'order', clientId, componentName: 'orders', loadFactor: 7 }),
+      subscribe: () => stream.subscribe({ name: 'order', clientId, componentName: 'orders', loadFactor: 7 }),
       unsubscribe: () => stream.unsubscribe('order'),
       move: () => cluster.get(node).clients.moves(clientId),
       leave: () => stream.close('left')
@@ -79,7 +78,7 @@ export const queries: Side = {
     const component = `component-${n % 2}`
     const asked = new Handler(cluster.get(node).queries, { clientId, permits: 0, component })
     const { stream } = asked
-    stream.subscribe('other', 'String', clientId, component)
+    stream.subscribe({ name: 'other', resultName: 'String', clientId, componentName: component })
     return {
       granted: 0,
       answered: 0,
@@ -92,7 +91,8 @@ export const queries: Side = {
         asked.answer(id, `answer to ${id}`)
         asked.complete(id)
       },
-      subscribe: () => stream.subscribe('find', 'String', clientId, component),
+      subscribe: () =>
+        stream.subscribe({ name: 'find', resultName: 'String', clientId, componentName: component }),
       unsubscribe: () => stream.unsubscribe('find'),
       move: () => cluster.get(node).clients.moves(clientId),
       leave: () => stream.close('left')

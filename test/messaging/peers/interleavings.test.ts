@@ -153,7 +153,7 @@ function remainderOf(cluster: TestCluster): string | undefined {
     const commands = node.commands.context('default')
     const queries = node.queries.context('default')
     const counts = {
-      inProgress: node.commands.inProgress + node.queries.active,
+      inProgress: node.commands.inProgress + node.queries.inProgress,
       streams: commands.streams.size + queries.streams.size,
       remote: commands.remote.size,
       waiting: commands.awaited.waiting + queries.awaited.waiting,
@@ -161,8 +161,9 @@ function remainderOf(cluster: TestCluster): string | undefined {
       subscriptions: queries.subscriptions.size + queries.subscriptions.entries
     }
     if (Object.values(counts).some(count => count !== 0)) return `left on ${name}: ${JSON.stringify(counts)}`
-    if (commands.offers.size !== 2 || queries.offers.size !== 2)
-      return `${name} sends changes of its handlers to ${commands.offers.size} and ${queries.offers.size} nodes, not to 2`
+    // Each of the two other nodes has one observer for commands, and two for queries (handlers and subscription queries).
+    if (commands.observers.size !== 2 || queries.observers.size !== 4)
+      return `${name} has ${commands.observers.size} command observers and ${queries.observers.size} query observers, expected 2 and 4`
   }
   return undefined
 }

@@ -18,7 +18,7 @@ t.test('a query reaches its handler on another node, and the caller gets all res
   cluster.network.settle()
   t.same(caller.results, ['one', 'two'])
   t.equal(caller.outcome, 'ended')
-  t.equal(cluster.get('a').queries.active + cluster.get('b').queries.active, 0)
+  t.equal(cluster.get('a').queries.inProgress + cluster.get('b').queries.inProgress, 0)
 })
 
 t.test('one instance of each component gets the query, preferably one on the same node', async t => {
@@ -63,7 +63,7 @@ t.test('a handler of a streaming query sends only as fast as its caller on anoth
   query?.cancel()
   cluster.network.settle()
   t.same(handler.log.slice(3), ['cancel q1'])
-  t.equal(cluster.get('a').queries.active, 0)
+  t.equal(cluster.get('a').queries.inProgress, 0)
 })
 
 t.test('a streaming query has one source, even if its handlers are on different nodes', async t => {
@@ -128,7 +128,7 @@ t.test('callers on another node get the same error codes as callers on the same 
   idle.stream.close('left')
   cluster.network.settle()
   t.same([lost.results, lost.outcome], [['AXONIQ-4001'], 'ended'])
-  t.equal(cluster.get('a').queries.active + cluster.get('b').queries.active, 0)
+  t.equal(cluster.get('a').queries.inProgress + cluster.get('b').queries.inProgress, 0)
 })
 
 t.test('a query that was not delivered goes to another instance, or waits for one', async t => {
@@ -165,7 +165,7 @@ t.test('when a connection between nodes breaks, the query fails and is cancelled
   cluster.network.settle()
   t.same([caller.results, caller.outcome], [['AXONIQ-4001'], 'ended'])
   t.same(handler.calls, ['query q1', 'cancel q1'], 'the handler is told to cancel')
-  t.equal(cluster.get('a').queries.active, 0)
+  t.equal(cluster.get('a').queries.inProgress, 0)
 })
 
 t.test('a subscription query', async t => {

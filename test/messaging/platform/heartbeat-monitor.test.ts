@@ -93,7 +93,7 @@ t.test('heartbeats', async t => {
     const handlerOf = (context: string, clientId: string) => {
       const out = new FakeStream()
       const stream = messaging.commands.openHandlerStream(context, out)
-      stream.subscribe({ command: 'order', clientId, componentName: 'orders', loadFactor: 0 })
+      stream.subscribe({ name: 'order', clientId, componentName: 'orders', loadFactor: 0 })
       return out
     }
     const handlers = [
@@ -124,7 +124,7 @@ t.test('heartbeats', async t => {
     connect(messaging)
     const handler = new FakeStream()
     const stream = messaging.commands.openHandlerStream('default', handler)
-    stream.subscribe({ command: 'order', clientId: 'client', componentName: 'orders', loadFactor: 0 })
+    stream.subscribe({ name: 'order', clientId: 'client', componentName: 'orders', loadFactor: 0 })
     clock.advance(12_000)
     t.equal(old.out.ended, 'failed')
     t.equal(handler.ended, 'open')

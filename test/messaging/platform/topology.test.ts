@@ -13,8 +13,7 @@ t.test('topology', async t => {
     })
   const handler = (messaging: TestMessaging, clientId: string, names: string[], context = 'default') => {
     const stream = messaging.commands.openHandlerStream(context, new FakeStream())
-    for (const command of names)
-      stream.subscribe({ command, clientId, componentName: 'orders', loadFactor: 50 })
+    for (const name of names) stream.subscribe({ name, clientId, componentName: 'orders', loadFactor: 50 })
     return stream
   }
 
@@ -27,7 +26,7 @@ t.test('topology', async t => {
     session.subscribeTopology()
     one.unsubscribe('a')
     handler(messaging, 'h2', ['c'])
-    one.subscribe({ command: 'b', clientId: 'h1', componentName: 'orders', loadFactor: 7 })
+    one.subscribe({ name: 'b', clientId: 'h1', componentName: 'orders', loadFactor: 7 })
     one.close('gone')
     t.same(changes(out), [
       ['RESET_ALL', '', undefined],
@@ -53,7 +52,8 @@ t.test('topology', async t => {
       clientId: 'h',
       clientStreamId: 'h.1',
       componentName: 'c',
-      loadFactor: 0
+      loadFactor: 0,
+      resultName: 'Item'
     }
     messaging.topology.handlerAdded(registration)
     messaging.topology.handlerRemoved(registration)

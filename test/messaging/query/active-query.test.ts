@@ -11,7 +11,7 @@ t.test('selecting handlers', async t => {
     t.match(caller.responses[0]!, { requestIdentifier: 'q1', errorMessage: { location: 'AxonServer' } })
     t.match(caller.responses[0]!.errorMessage!.message, /nobody/)
     t.equal(caller.outcome, 'ended')
-    t.equal(queries.active, 0)
+    t.equal(queries.inProgress, 0)
   })
 
   t.test('a handler of another context is not used', async t => {
@@ -50,14 +50,14 @@ t.test('selecting handlers', async t => {
   })
 
   t.test('too many active queries, in total or in one context, are refused with AXONIQ-1900', async t => {
-    for (const options of [{ activeMax: 2 }, { activePerContextMax: 2 }]) {
+    for (const options of [{ inProgressMax: 2 }, { inProgressPerContextMax: 2 }]) {
       const { queries } = queriesWith(options)
       const handler = new Handler(queries)
       const callers = [new Caller(), new Caller(), new Caller()]
       for (const [n, caller] of callers.entries()) {
         queries.query('default', queryRequest({ id: `q${n}` }), caller)
       }
-      t.equal(queries.active, 2)
+      t.equal(queries.inProgress, 2)
       t.same(callers[2]!.results, ['AXONIQ-1900'])
       t.equal(callers[2]!.outcome, 'ended')
       t.same(handler.calls, ['query q0', 'query q1'])
@@ -135,7 +135,7 @@ t.test('the request that a handler receives', async t => {
     queries.query('default', queryRequest({ id: 'q1', timeoutMs: 0 }), caller)
     t.same(caller.results, ['AXONIQ-5006'])
     t.same(handler.log, [])
-    t.equal(queries.active, 0)
+    t.equal(queries.inProgress, 0)
   })
 
   t.test('a query that never gets a permit is ended by a periodic check, streaming or not', async t => {
@@ -165,7 +165,7 @@ t.test('responses to a query', async t => {
     t.equal(caller.outcome, 'open', 'a response does not complete the query')
     handler.complete('q1')
     t.equal(caller.outcome, 'ended')
-    t.equal(queries.active, 0)
+    t.equal(queries.inProgress, 0)
     handler.answer('q1', 'late')
     t.equal(caller.written.length, 2)
     t.equal(queries.stats.lateResponses, 1)
@@ -369,7 +369,7 @@ t.test('flow control', async t => {
     t.equal(caller.outcome, 'failed')
     t.match(caller.error, { code: 'AXONIQ-1900' })
     t.equal(handler.calls.at(-1), 'cancel q1')
-    t.equal(queries.active, 0)
+    t.equal(queries.inProgress, 0)
   })
 
   t.test('a query ends with AXONIQ-1900 if its handler has no space for flow control', async t => {
@@ -394,7 +394,7 @@ t.test('cancellation by the caller', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries, { permits: 0 })
     queries.query('default', queryRequest({ id: 'q1' }), new Caller())!.cancel()
-    t.equal(queries.active, 0)
+    t.equal(queries.inProgress, 0)
     t.equal(handler.stream.queue.waiting, 0)
     handler.stream.addPermits('handler', 5)
     t.same(handler.log, [])
@@ -455,7 +455,7 @@ t.test('time limit of the server', async t => {
       t.equal(caller.outcome, 'ended')
       t.same(b.calls, ['query q1', 'cancel q1'])
       t.same(a.calls, ['query q1'])
-      t.equal(queries.active, 0)
+      t.equal(queries.inProgress, 0)
     }
   )
 
@@ -493,6 +493,6 @@ t.test('a request that cannot be decoded changes nothing', async t => {
     t.throws(() => queries.query('default', Buffer.concat([queryRequest(), damage]), new Caller()), {
       name: 'MalformedMessageError'
     })
-  t.equal(queries.active, 0)
+  t.equal(queries.inProgress, 0)
   t.equal(scanQueryRequest(queryRequest({ id: 'q1' })).messageIdentifier, 'q1')
 })

@@ -1,4 +1,4 @@
-import { ManualClock } from '../../../src/kernel/index.js'
+import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import {
   Admission,
   ClientRegistry,
@@ -54,7 +54,7 @@ export function queriesWith(changes: Partial<QueryOptions> = {}) {
   const handlers = { handlerAdded: told('+'), handlerRemoved: told('-') }
   const queries = new Queries(
     { ...DEFAULT_QUERY_OPTIONS, ...changes },
-    { clock, randomId, clients, handlers, admission: new Admission() }
+    { clock, log: silentLogger, randomId, clients, handlers, admission: new Admission() }
   )
   return { queries, clock, clients, topology }
 }
@@ -76,8 +76,13 @@ export class Handler {
     const { clientId = 'handler', component = 'answers', query = 'find' } = options
     const { permits = 1_000_000, context = 'default' } = options
     this.stream = queries.openHandlerStream(context, this.out)
-    this.stream.subscribe(query, 'Item', clientId, component)
+    this.stream.subscribe({ name: query, resultName: 'Item', clientId, componentName: component })
     this.stream.addPermits(clientId, permits)
+  }
+
+  subscribe(name: string, resultName = 'Item'): void {
+    const { clientId, componentName } = this.stream
+    this.stream.subscribe({ name, resultName, clientId, componentName })
   }
 
   get inbound(): NonNullable<QueryProviderInbound['request']>[] {

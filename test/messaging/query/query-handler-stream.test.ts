@@ -1,4 +1,6 @@
 import t from 'tap'
+import { contextRemoved } from '../../../src/messaging/context-end.js'
+import { REGISTRATIONS_MAX } from '../../../src/messaging/handlers/handler-stream.js'
 import { ServerError } from '../../../src/wire/index.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from './fixtures.js'
 
@@ -82,7 +84,7 @@ t.test('the queue of a query handler', async t => {
       const tooMuch = new Caller()
       queries.query('default', queryRequest({ id: 'q12', priority: 1 }), tooMuch)
       t.same(tooMuch.results, ['AXONIQ-1900'])
-      t.equal(queries.active, 11)
+      t.equal(queries.inProgress, 11)
     }
   )
 
@@ -120,7 +122,7 @@ t.test('registrations of query handlers', async t => {
   t.test('several result names of one query are one registration', async t => {
     const { queries, topology } = queriesWith()
     const handler = new Handler(queries)
-    handler.stream.subscribe('find', 'Other', 'handler', 'answers')
+    handler.subscribe('find', 'Other')
     t.same(topology, ['+find@handler'])
     queries.query('default', queryRequest({ id: 'q1' }), new Caller())
     t.same(handler.calls, ['query q1'])
@@ -144,7 +146,7 @@ t.test('registrations of query handlers', async t => {
     handler.answer('q1')
     handler.complete('q1')
     t.same(caller.results, ['answer'])
-    handler.stream.subscribe('find', 'Item', 'handler', 'answers')
+    handler.subscribe('find', 'Item')
     queries.query('default', queryRequest({ id: 'q2' }), new Caller())
     t.same(handler.calls, ['query q1', 'query q2'])
   })
@@ -152,7 +154,12 @@ t.test('registrations of query handlers', async t => {
   t.test('a stream keeps the client id and component name of its first registration', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
-    handler.stream.subscribe('more', 'Item', 'somebody else', 'other')
+    handler.stream.subscribe({
+      name: 'more',
+      resultName: 'Item',
+      clientId: 'somebody else',
+      componentName: 'other'
+    })
     t.match(
       [...queries.registrations('default')],
       [
@@ -164,13 +171,12 @@ t.test('registrations of query handlers', async t => {
   })
 
   t.test('the number of registrations per stream is limited', async t => {
-    const { queries } = queriesWith({ registrationsMax: 2 })
+    const { queries } = queriesWith()
     const handler = new Handler(queries)
-    handler.stream.subscribe('two', 'Item', 'handler', 'answers')
-    const subscribe = () => handler.stream.subscribe('three', 'Item', 'handler', 'answers')
-    t.throws(subscribe, { code: 'AXONIQ-1900' })
-    handler.stream.subscribe('two', 'Other', 'handler', 'answers')
-    t.equal([...queries.registrations('default')].length, 2)
+    for (let count = 1; count < REGISTRATIONS_MAX; count++) handler.subscribe(`query-${count}`)
+    t.throws(() => handler.subscribe('one more'), { code: 'AXONIQ-1900' })
+    handler.subscribe('find', 'Other')
+    t.equal([...queries.registrations('default')].length, REGISTRATIONS_MAX)
   })
 
   t.test('an unsubscribe before the first subscribe is ignored', async t => {
@@ -203,7 +209,7 @@ t.test('the end of a query handler stream', async t => {
     }
     t.same(callers[2]!.results, ['AXONIQ-4001', 'answer'])
     for (const caller of callers) t.equal(caller.outcome, 'ended')
-    t.equal(queries.active, 0)
+    t.equal(queries.inProgress, 0)
     t.equal(a.stream.tasks.size + b.stream.tasks.size, 0)
     t.equal(a.stream.queue.waiting, 0)
     t.same(
@@ -265,7 +271,7 @@ t.test('the end of a query handler stream', async t => {
     const handler = new Handler(queries)
     handler.stream.close('gone')
     handler.stream.close('gone')
-    handler.stream.subscribe('find', 'Item', 'handler', 'answers')
+    handler.subscribe('find', 'Item')
     handler.stream.addPermits('handler', 1)
     handler.stream.write(Buffer.alloc(1))
     handler.answer('q1')
@@ -313,10 +319,10 @@ t.test('closing of query streams', async t => {
     subscriber.permits(10)
     subscriber.subscribe('s1')
     queries.query('default', queryRequest({ id: 'q1' }), caller)
-    queries.closeContext('default')
+    queries.closeContext('default', contextRemoved('default'))
     t.equal(handler.out.outcome, 'ended')
     t.match([caller.error, subscriber.error], [{ code: 'AXONIQ-1302' }, { code: 'AXONIQ-1302' }])
-    t.equal(queries.active, 0)
+    t.equal(queries.inProgress, 0)
     t.equal(queries.subscriptions.active, 0)
     queries.query('other', queryRequest({ id: 'q2' }), new Caller())
     t.same(elsewhere.calls, ['query q2'])

@@ -271,9 +271,9 @@ t.test('handlers of subscription queries that come and go', async t => {
     other.subscribe('s2')
     const late = new Handler(queries, { clientId: 'late' })
     t.same(late.log, ['subscribe s1', 'subscribe s2'])
-    late.stream.subscribe('find', 'Another', 'late', 'answers')
+    late.subscribe('find', 'Another')
     late.stream.unsubscribe('find')
-    late.stream.subscribe('find', 'Item', 'late', 'answers')
+    late.subscribe('find', 'Item')
     t.equal(late.log.length, 2)
   })
 
@@ -318,7 +318,7 @@ t.test('a thousand subscription queries in a row cost no permits and leave no st
 t.test('no state is kept for a subscription and a handler after one of them has gone', async t => {
   const { queries, subscriber } = subscribed()
   const handler = new Handler(queries, { clientId: 'second' })
-  const entries = () => [...queries.contexts()].map(([, { subscriptions }]) => subscriptions.entries)
+  const entries = () => [...queries.contexts()].map(({ subscriptions }) => subscriptions.entries)
   t.same(entries(), [4])
   handler.stream.close('gone')
   t.same(entries(), [2])

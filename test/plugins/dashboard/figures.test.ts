@@ -137,7 +137,7 @@ t.test(
     const [a, b] = [cluster.get('a'), cluster.get('b')]
     handler(a.commands, { permits: 1, names: ['order', 'cancel'] })
     const answering = new Handler(a.queries, { permits: 1 })
-    answering.stream.subscribe('list', 'Item', 'handler', 'answers')
+    answering.subscribe('list', 'Item')
     connect(b, { clientId: 'caller' })
     cluster.network.settle()
     for (const name of ['order', 'order', 'order', 'cancel'])

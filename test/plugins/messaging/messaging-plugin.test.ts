@@ -35,7 +35,7 @@ function withWaitingCommand() {
   const registered = register()
   const { messaging } = registered
   const stream = messaging.commands.openHandlerStream('default', new FakeStream())
-  stream.subscribe({ command: 'com.acme.Order', clientId: 'handler', componentName: 'orders', loadFactor: 0 })
+  stream.subscribe({ name: 'com.acme.Order', clientId: 'handler', componentName: 'orders', loadFactor: 0 })
   stream.addPermits('handler', 1)
   messaging.commands.dispatch('default', command({ id: 'c1', name: 'com.acme.Order' }), () => {})
   messaging.commands.dispatch('default', command({ id: 'c2', name: 'com.acme.Order' }), () => {})
@@ -81,7 +81,7 @@ t.test('the properties for commands take effect', async t => {
     [`${prefix}.cache-close-rate`]: 100
   })
   const stream = messaging.commands.openHandlerStream('default', new FakeStream())
-  stream.subscribe({ command: 'order', clientId: 'handler', componentName: 'orders', loadFactor: 0 })
+  stream.subscribe({ name: 'order', clientId: 'handler', componentName: 'orders', loadFactor: 0 })
   stream.addPermits('handler', 1)
   const codes: string[] = []
   const reply = (response: Buffer) => codes.push(/AXONIQ-\d+/.exec(response.toString('latin1'))?.[0] ?? '')

@@ -59,6 +59,7 @@ export class QueryWorld {
       { ...DEFAULT_QUERY_OPTIONS, ...options },
       {
         clock: systemClock,
+        log: silentLogger,
         randomId,
         clients: new ClientRegistry(randomId, systemClock),
         handlers: { handlerAdded() {}, handlerRemoved() {} },

@@ -1,13 +1,13 @@
 import t from 'tap'
-import { queryHealth } from '../../../plugins/messaging/query-health.js'
-import { queryMetrics } from '../../../plugins/messaging/query-metrics.js'
+import { routerHealth } from '../../../plugins/messaging/router-health.js'
+import { queryMetrics } from '../../../plugins/messaging/router-metrics.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from '../../messaging/query/fixtures.js'
 
 t.test(
   'health shows queue and permits of every handler, and warns when queries wait without permits',
   async t => {
     const { queries } = queriesWith()
-    const health = queryHealth(queries)
+    const health = routerHealth('query', queries)
     t.equal(health.name, 'query')
     t.same(await health.check(), { status: 'UP', details: {} })
     const handler = new Handler(queries, { permits: 1 })

@@ -17,13 +17,14 @@ async function serveMessaging(t: Test) {
   const commandHandler = (context: string, clientId: string, componentName: string, commands: string[]) => {
     const out = new FakeStream()
     const stream = messaging.commands.openHandlerStream(context, out)
-    for (const name of commands) stream.subscribe({ command: name, clientId, componentName, loadFactor: 100 })
+    for (const name of commands) stream.subscribe({ name, clientId, componentName, loadFactor: 100 })
     stream.addPermits(clientId, 100)
     return { out, stream }
   }
   const queryHandler = (context: string, clientId: string, componentName: string, queries: string[][]) => {
     const stream = messaging.queries.openHandlerStream(context, new FakeStream())
-    for (const [query, result] of queries) stream.subscribe(query!, result!, clientId, componentName)
+    for (const [query, result] of queries)
+      stream.subscribe({ name: query!, resultName: result!, clientId, componentName })
     stream.addPermits(clientId, 100)
     return stream
   }
@@ -149,7 +150,7 @@ t.test('subscription queries are counted by component and by query', async t => 
   const { byQuery, byComponent } = (() => {
     messaging.queries.openSubscription('default', new FakeStream())
     messaging.queries.openSubscription('other', new FakeStream())
-    return [...messaging.queries.contexts()].find(([name]) => name === 'default')![1].subscriptions
+    return [...messaging.queries.contexts()].find(({ name }) => name === 'default')!.subscriptions
   })()
   Object.assign(byComponent.get('callers'), { total: 5, active: 2, updates: 7 })
   Object.assign(byQuery.get('find'), { total: 3, active: 1, updates: 4 })

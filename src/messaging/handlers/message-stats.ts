@@ -2,17 +2,19 @@ import { type Clock, RateMeter } from '../../kernel/index.js'
 import type { ErrorCode } from '../../wire/index.js'
 import { TimerTable } from '../flow/timer-table.js'
 
-/** Counts and durations of queries, for metrics. */
-export class QueryStats {
-  /** By context. */
+/** Counters and latencies of either commands or queries, for metrics. */
+export class MessageStats {
+  /** Arrival rates by context. */
   readonly rates = new Map<string, RateMeter>()
   readonly timers = new TimerTable()
-  /** Errors of the server itself, by code. */
+  /** Number of error responses that the server generated itself, by error code. */
   readonly failures = new Map<ErrorCode, number>()
-  /** Responses that were errors of the handler. */
+  /** Number of error responses from handlers. */
   handlerErrors = 0
-  /** Responses to queries that were no longer awaited. */
+  /** Number of responses that arrived when their request was no longer in progress. */
   lateResponses = 0
+  /** Number of commands that were rerouted because their handler left before delivery. Not counted for queries. */
+  rerouted = 0
 
   constructor(private readonly clock: Clock) {}
 

@@ -1,0 +1,72 @@
+import type { ClientRegistrationRequest, HandlerStream } from '../../src/messaging/index.js'
+import { FlowControl } from '../../src/wire/generated/common.js'
+import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import { decodeMessage } from '../../src/wire/index.js'
+import {
+  type InstructionFields,
+  InstructionStream,
+  type InstructionStreamOptions
+} from './instruction-stream.js'
+import type { KeptInstructions } from './kept-instructions.js'
+
+/** Field numbers that `CommandProviderOutbound` and `QueryProviderOutbound` have in common. */
+const FIELDS = { subscribe: 1, unsubscribe: 2, flowControl: 3, response: 4 }
+
+/** The differences between the `OpenStream` rpcs of command handlers and query handlers. */
+export interface HandlerProtocol<S> {
+  readonly fields: InstructionFields
+  /** Decodes a `CommandSubscription` or a `QuerySubscription`. */
+  decodeSubscription(bytes: Buffer): ClientRegistrationRequest
+  /** Processes an instruction that only this kind of handler sends. Returns false if the field is unknown. */
+  processOther?(stream: S, field: number, request: Buffer): boolean
+}
+
+export type ServeOptions = Pick<InstructionStreamOptions, 'nodeName' | 'log'>
+
+/** Returns the listener that applies the instructions of an `OpenStream` call to its handler stream. */
+export function serveHandler<S extends HandlerStream>(
+  call: StreamCall,
+  stream: S,
+  protocol: HandlerProtocol<S>,
+  { nodeName, log }: ServeOptions
+): StreamListener {
+  const { fields } = protocol
+  const process = (field: number, request: Buffer, kept: KeptInstructions): boolean => {
+    switch (field) {
+      case FIELDS.response:
+        stream.respond(request)
+        return true
+      case FIELDS.flowControl: {
+        const { clientId, permits } = decodeMessage(FlowControl, request)
+        kept.identify(request)
+        stream.addPermits(clientId, permits)
+        return true
+      }
+      case FIELDS.subscribe: {
+        const subscription = protocol.decodeSubscription(request)
+        stream.subscribe(subscription)
+        // A repeated command subscription replaces the previous one, whereas a repeated query subscription adds a result name.
+        if (stream.kind === 'command') kept.replace(subscription.name, request)
+        else kept.add(subscription.name, request)
+        return true
+      }
+      case FIELDS.unsubscribe: {
+        const { name } = protocol.decodeSubscription(request)
+        stream.unsubscribe(name)
+        kept.remove(name)
+        return true
+      }
+      default:
+        return field === fields.ack || protocol.processOther?.(stream, field, request) === true
+    }
+  }
+  return new InstructionStream({
+    call,
+    stream,
+    fields,
+    nodeName,
+    log,
+    sender: `${stream.kind} handler`,
+    process
+  })
+}

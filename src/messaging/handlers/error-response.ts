@@ -1,0 +1,43 @@
+import { QueryResponse } from '../../wire/generated/query.js'
+import { type ErrorCode, encodeMessage } from '../../wire/index.js'
+import type { Handler } from './handler.js'
+
+/** An error that the server returns to a caller instead of a handler's response. */
+export interface Failure {
+  readonly code: ErrorCode
+  readonly message: string
+}
+
+/** Encodes a failure as a `CommandResponse` or a `QueryResponse`. The two messages have the same wire format. */
+export function encodeErrorResponse(messageId: string, requestId: string, failure: Failure): Buffer {
+  return encodeMessage(QueryResponse, errorResponse(messageId, requestId, failure))
+}
+
+/** Builds the response that reports a failure, for embedding in another message. */
+export function errorResponse(
+  messageId: string,
+  requestId: string,
+  { code, message }: Failure
+): QueryResponse {
+  return {
+    messageIdentifier: messageId,
+    errorCode: code,
+    errorMessage: { message, location: 'AxonServer', details: [], errorCode: '' },
+    payload: undefined,
+    metaData: {},
+    processingInstructions: [],
+    requestIdentifier: requestId
+  }
+}
+
+/** Returns the failure for an exceeded limit (AXONIQ-1900). */
+export function limitExceeded(message: string): Failure {
+  return { code: 'AXONIQ-1900', message }
+}
+
+/** Returns the failure for the message `name`, which the handler's full queue has rejected. */
+export function queueFull(name: string, { clientId, queue }: Handler): Failure {
+  return limitExceeded(
+    `The queue for handler ${clientId} is full (${queue.waiting} messages). Retry ${name} later.`
+  )
+}

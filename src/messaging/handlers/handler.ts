@@ -1,0 +1,112 @@
+import type { PermitQueue } from '../flow/permit-queue.js'
+
+const DEFAULT_LOAD_FACTOR = 100
+
+export type MessageKind = 'command' | 'query'
+
+/** A request to handle the commands or queries of one name. Sent to other nodes as JSON, so its members must not be renamed. */
+export interface RegistrationRequest {
+  readonly name: string
+  /** Commands only: the handler's weight on the hash ring. Defaults to 100 if absent or 0. */
+  readonly loadFactor?: number
+  /** Queries only: the name of the result type. */
+  readonly resultName?: string
+}
+
+/** Records that one stream handles the commands or queries of one name. */
+export interface HandlerRegistration {
+  readonly kind: MessageKind
+  readonly context: string
+  /** The command or query name. */
+  readonly name: string
+  readonly clientId: string
+  readonly clientStreamId: string
+  readonly componentName: string
+  /** The handler's weight on the hash ring; 0 for queries. */
+  readonly loadFactor: number
+  /** The most recently registered result name; empty for commands. */
+  readonly resultName: string
+}
+
+/** Receives registration changes, in order. A changed load factor is reported as another addition. */
+export interface HandlerListener {
+  handlerAdded(registration: HandlerRegistration): void
+  handlerRemoved(registration: HandlerRegistration): void
+}
+
+/** Lists the command registrations or the query registrations. */
+export interface HandlerDirectory {
+  /** Returns the current registrations of a context, including those on other nodes. */
+  registrations(context: string): Iterable<HandlerRegistration>
+}
+
+/** The routing state of one context, as seen by its handlers. */
+export interface HandlerOwner<H> {
+  readonly kind: MessageKind
+  /** The context name. */
+  readonly name: string
+  /** Called for every registration request, including a repeated one for the same name. */
+  subscribed(handler: H, registration: HandlerRegistration): void
+  unsubscribed(handler: H, registration: HandlerRegistration): void
+}
+
+/** A client stream that receives commands or queries. It is connected to this node (`HandlerStream`) or another (`RemoteHandler`). */
+export abstract class Handler {
+  abstract readonly clientId: string
+  abstract readonly streamId: string
+  abstract readonly componentName: string
+  /** The client's tags. */
+  abstract readonly tags: ReadonlyMap<string, string>
+  /** Whether the client was asked to reconnect, and is therefore expected to register again. */
+  abstract readonly isMoving: boolean
+  /** The node that the client is connected to, or undefined for this node. */
+  abstract readonly node: string | undefined
+  /** Messages waiting for permits. All handlers on the same remote node share one queue. */
+  abstract readonly queue: PermitQueue<unknown>
+  protected abstract readonly owner: HandlerOwner<this>
+  protected readonly byName = new Map<string, HandlerRegistration>()
+
+  get kind(): MessageKind {
+    return this.owner.kind
+  }
+
+  get context(): string {
+    return this.owner.name
+  }
+
+  get registrations(): Iterable<HandlerRegistration> {
+    return this.byName.values()
+  }
+
+  handles(name: string): boolean {
+    return this.byName.has(name)
+  }
+
+  /** Adds or replaces the registration for a name. All result names of one query count as a single registration. */
+  register({ name, loadFactor, resultName = '' }: RegistrationRequest): void {
+    const registration: HandlerRegistration = {
+      kind: this.kind,
+      context: this.context,
+      name,
+      clientId: this.clientId,
+      clientStreamId: this.streamId,
+      componentName: this.componentName,
+      loadFactor: this.kind === 'command' ? loadFactor || DEFAULT_LOAD_FACTOR : 0,
+      resultName
+    }
+    this.byName.set(name, registration)
+    this.owner.subscribed(this, registration)
+  }
+
+  /** Removes the registration for a name, if there is one. */
+  unsubscribe(name: string): void {
+    const registration = this.byName.get(name)
+    if (registration === undefined) return
+    this.byName.delete(name)
+    this.owner.unsubscribed(this, registration)
+  }
+
+  unsubscribeAll(): void {
+    for (const name of [...this.byName.keys()]) this.unsubscribe(name)
+  }
+}

@@ -1,0 +1,108 @@
+import type { Timer } from '../../kernel/index.js'
+import { nodeStops } from '../admission.js'
+import type { ContextEnd } from '../context-end.js'
+import type { OutboundStream } from '../flow/outbound-stream.js'
+import type { Handler, HandlerDirectory, HandlerRegistration } from './handler.js'
+import type { HandlerStream } from './handler-stream.js'
+import type { MessageStats } from './message-stats.js'
+import type { RouterContext } from './router-context.js'
+
+/** The base of the command router and the query router: manages the lifecycle of their contexts and handler streams. */
+export abstract class MessageRouter<
+  H extends Handler = Handler,
+  S extends H & HandlerStream = H & HandlerStream,
+  C extends RouterContext<H, S> = RouterContext<H, S>
+> implements HandlerDirectory
+{
+  protected readonly byName = new Map<string, C>()
+  readonly #expiry: Timer
+
+  constructor(protected readonly shared: C['shared']) {
+    this.#expiry = shared.clock.every(shared.options.scanIntervalMs, () => {
+      for (const context of this.contexts()) context.expire()
+    })
+  }
+
+  get stats(): MessageStats {
+    return this.shared.stats
+  }
+
+  /** Number of messages in progress on this node. */
+  get inProgress(): number {
+    return this.shared.inProgress
+  }
+
+  /** Total size of the messages in progress on this node. */
+  get heldBytes(): number {
+    return this.shared.held.bytes
+  }
+
+  /** Returns the routing state of a context, creating it on first use. */
+  context(name: string): C {
+    let context = this.byName.get(name)
+    if (context === undefined) {
+      context = this.createContext(name)
+      this.byName.set(name, context)
+    }
+    return context
+  }
+
+  contexts(): Iterable<C> {
+    return this.byName.values()
+  }
+
+  /** Opens a handler stream; the client identifies itself in its first message. Throws if `Admission` rejects the stream. */
+  openHandlerStream(context: string, out: OutboundStream): S {
+    this.shared.admission.check(context)
+    return this.context(context).openStream(out)
+  }
+
+  /** Returns the local handlers whose clients have identified themselves. */
+  *handlers(): Iterable<S> {
+    for (const { streams } of this.contexts()) {
+      for (const stream of streams) if (stream.streamId !== '') yield stream
+    }
+  }
+
+  /** Returns `handlers()`, followed by the handlers on other nodes. */
+  *allHandlers(): Iterable<H> {
+    yield* this.handlers()
+    for (const { remote } of this.contexts()) yield* remote
+  }
+
+  registrations(context: string): Iterable<HandlerRegistration> {
+    return this.byName.get(context)?.registrations() ?? []
+  }
+
+  /** Prepares for shutdown: local handlers now receive only the messages that work in progress needs. The rest go to other nodes. */
+  retireHandlers(): void {
+    for (const { streams, routes, awaited } of this.contexts()) {
+      for (const stream of streams) {
+        for (const { name } of stream.registrations) if (routes.retire(name, stream)) awaited.expect(name)
+      }
+    }
+  }
+
+  /** Terminates all handler streams of a client, as if it had disconnected. */
+  closeClient(context: string, clientId: string, reason: string, error: unknown): void {
+    for (const stream of [...(this.byName.get(context)?.streams ?? [])]) {
+      if (stream.clientId === clientId && stream.streamId !== '') stream.terminate(reason, error)
+    }
+  }
+
+  /** Terminates all streams of a context, fails its messages in progress, and discards its state. */
+  closeContext(context: string, { reason, error }: ContextEnd): void {
+    this.byName.get(context)?.close(reason, error)
+    this.byName.delete(context)
+    this.stats.removeContext(context)
+  }
+
+  /** Rejects all further messages, terminates all streams, and fails the messages in progress. */
+  stop(): void {
+    this.shared.admission.close()
+    this.#expiry.cancel()
+    for (const context of this.contexts()) context.close('server stopped', nodeStops())
+  }
+
+  protected abstract createContext(name: string): C
+}

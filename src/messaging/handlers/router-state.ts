@@ -1,0 +1,93 @@
+import type { Clock, Logger } from '../../kernel/index.js'
+import type { Admission } from '../admission.js'
+import type { ClientRegistry } from '../clients/client-registry.js'
+import { HeldBytes } from '../flow/held-bytes.js'
+import { type Failure, limitExceeded } from './error-response.js'
+import type { HandlerListener, MessageKind } from './handler.js'
+import { MessageStats } from './message-stats.js'
+
+/** Limits and timeouts for one kind of message. A message that would exceed a limit is rejected with AXONIQ-1900. */
+export interface RouterOptions {
+  /** Maximum number of messages in progress on this node. */
+  readonly inProgressMax: number
+  /** Maximum number of messages in progress in one context. */
+  readonly inProgressPerContextMax: number
+  /** Maximum total size of the messages in progress on this node. Subscription queries have a separate budget of the same size. */
+  readonly heldBytesMax: number
+  /** Maximum number of messages queued for one handler stream; see `PermitQueue`. */
+  readonly waitingMax: number
+  /** Age at which an unfinished message fails. Does not apply to streaming queries. */
+  readonly timeoutMs: number
+  /** Interval between checks for timed-out messages. */
+  readonly scanIntervalMs: number
+}
+
+export interface RouterPorts {
+  readonly clock: Clock
+  readonly log: Logger
+  readonly randomId: () => string
+  readonly clients: ClientRegistry
+  readonly handlers: HandlerListener
+  readonly admission: Admission
+}
+
+/** The state that all contexts of one router share: its dependencies, its statistics, and the messages counted against its limits. */
+export class RouterState<Options extends RouterOptions = RouterOptions> implements RouterPorts {
+  readonly clock: Clock
+  readonly log: Logger
+  readonly randomId: () => string
+  readonly clients: ClientRegistry
+  readonly handlers: HandlerListener
+  readonly admission: Admission
+  readonly stats: MessageStats
+  readonly held: HeldBytes
+  /** Number of messages between `acquire` and `release`. */
+  inProgress = 0
+
+  constructor(
+    readonly kind: MessageKind,
+    readonly options: Options,
+    ports: RouterPorts
+  ) {
+    this.clock = ports.clock
+    this.log = ports.log
+    this.randomId = ports.randomId
+    this.clients = ports.clients
+    this.handlers = ports.handlers
+    this.admission = ports.admission
+    this.stats = new MessageStats(ports.clock)
+    this.held = new HeldBytes(options.heldBytesMax)
+  }
+
+  /** Returns the failure for a new message that would exceed a limit, or undefined if it can be admitted. */
+  checkLimits(
+    name: string,
+    bytes: number,
+    context: string,
+    inProgressInContext: number
+  ): Failure | undefined {
+    const { inProgressMax, inProgressPerContextMax } = this.options
+    if (this.inProgress >= inProgressMax) return this.#tooMany(name, 'on this server', inProgressMax)
+    if (inProgressInContext >= inProgressPerContextMax)
+      return this.#tooMany(name, `in context ${context}`, inProgressPerContextMax)
+    return this.held.hasRoom(bytes) ? undefined : limitExceeded(this.held.refusal(name))
+  }
+
+  /** Counts a message against the limits until `release`. */
+  acquire(message: object, bytes: number): void {
+    this.held.hold(message, bytes)
+    this.inProgress++
+  }
+
+  release(message: object): void {
+    this.held.release(message)
+    this.inProgress--
+  }
+
+  #tooMany(name: string, scope: string, limit: number): Failure {
+    const messages = this.kind === 'command' ? 'commands' : 'queries'
+    return limitExceeded(
+      `Too many ${messages} are in progress ${scope} (the limit is ${limit}). Retry ${name} later.`
+    )
+  }
+}

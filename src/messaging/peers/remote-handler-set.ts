@@ -1,0 +1,93 @@
+import type { PermitQueue } from '../flow/permit-queue.js'
+import { Handler, type HandlerOwner, type RegistrationRequest } from '../handlers/handler.js'
+import type { RouterContext } from '../handlers/router-context.js'
+import { type HandlerText, type LinkRecord, RECORD_KINDS, type RemovalText, textOf } from './link-records.js'
+import type { RecordOutput } from './record-output.js'
+
+/** The outbound link to another node, which all handlers on that node share. */
+export interface RemoteLink {
+  readonly node: string
+  readonly output: RecordOutput
+  /** Maximum number of commands, and of queries, that may be queued for the node; see `PermitQueue`. */
+  readonly waitingMax: number
+  close(reason: string): void
+}
+
+/** The local proxy for a handler that is connected to another node. `Item` is the type of its queued messages. */
+export class RemoteHandler<Item> extends Handler {
+  readonly node: string
+  readonly queue: PermitQueue<Item>
+  readonly clientId: string
+  readonly streamId: string
+  readonly componentName: string
+  tags: ReadonlyMap<string, string>
+  isMoving = false
+  protected readonly owner: HandlerOwner<Handler>
+
+  constructor(
+    /** Identifies the handler in the records of its link. */
+    readonly number: number,
+    { clientId, streamId, componentName, tags }: HandlerText,
+    protected readonly set: { link: RemoteLink; queue: PermitQueue<Item>; context: HandlerOwner<Handler> }
+  ) {
+    super()
+    this.owner = set.context
+    this.node = set.link.node
+    this.queue = set.queue
+    this.clientId = clientId
+    this.streamId = streamId
+    this.componentName = componentName
+    this.tags = new Map(Object.entries(tags))
+  }
+}
+
+/** Mirrors the command handlers or the query handlers that another node reports for one context. */
+export abstract class RemoteHandlerSet<H extends RemoteHandler<unknown>> {
+  abstract readonly context: RouterContext
+  /** The handlers by their number on the link. */
+  protected readonly handlers = new Map<number, H>()
+
+  /** Adds a new handler, or updates the tags of a known one. */
+  describe(number: number, text: HandlerText): void {
+    const { clients } = this.context.shared
+    const existing = this.handlers.get(number)
+    const handler = this.createHandler(number, text)
+    clients.countTags(handler, 1)
+    if (existing === undefined) {
+      this.handlers.set(number, handler)
+      this.context.remote.add(handler)
+    } else {
+      clients.countTags(existing, -1)
+      existing.tags = handler.tags
+    }
+  }
+
+  protected abstract createHandler(number: number, text: HandlerText): H
+
+  /** Applies an `added` or `removed` record. Ignores all other kinds. */
+  protected updateRegistrations(handler: H, record: LinkRecord): void {
+    if (record.kind === RECORD_KINDS.added) handler.register(textOf<RegistrationRequest>(record))
+    else if (record.kind === RECORD_KINDS.removed) {
+      const { name, isMoving } = textOf<RemovalText>(record)
+      handler.isMoving = isMoving
+      handler.unsubscribe(name)
+    }
+  }
+
+  /** Removes a handler from its context. Idempotent. */
+  protected detach(handler: H): void {
+    handler.unsubscribeAll()
+    if (this.context.remote.delete(handler)) this.context.shared.clients.countTags(handler, -1)
+  }
+
+  /** Removes and returns all handlers after the link has closed. Their clients are expected to register again, on any node. */
+  protected detachAll(): H[] {
+    const handlers = [...this.handlers.values()]
+    this.handlers.clear()
+    for (const handler of handlers) {
+      handler.isMoving = true
+      this.detach(handler)
+    }
+    return handlers
+  }
+}
