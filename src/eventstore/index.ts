@@ -1,6 +1,6 @@
+export { appendAwareThrottle } from './core/append/append-aware-throttle.js'
 export { type AppendLimits, checkSize } from './core/append/append-limits.js'
 export { asClassicEvent, asDcbEvent } from './core/append/event-views.js'
-export { GivingWay } from './core/append/giving-way.js'
 export { withEvent, withoutTags } from './core/append/stored-event.js'
 export { BACKUP_SUFFIX } from './core/backup/event-file-names.js'
 export type {

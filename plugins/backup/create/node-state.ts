@@ -1,9 +1,8 @@
 import { ADMIN_CONTEXT, ADMIN_GROUP, SavedCluster } from '../../../src/cluster/index.js'
 import type { EventStore, GroupCheckpoint, PinnedState, Sequencer } from '../../../src/eventstore/index.js'
-import type { Clock } from '../../../src/kernel/index.js'
+import { type Clock, sleep } from '../../../src/kernel/index.js'
 import { ServerError } from '../../../src/wire/index.js'
 import type { Gap } from '../gaps.js'
-import { sleep } from './throttle.js'
 
 /** Cluster metadata and contexts of a node at one checkpoint. */
 export interface NodeState {

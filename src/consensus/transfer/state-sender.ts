@@ -1,13 +1,14 @@
+import type { Throttle } from '../../kernel/index.js'
 import type { StateSource } from '../ports.js'
 import type { FrameStream } from './frame-stream.js'
 import { decodeNumber, encodeNumber, encodePieceFrame, FrameKind, unexpected } from './frames.js'
-import type { RateLimit } from './rate-limit.js'
 import { asFailure, TransferFailure } from './transfer-failure.js'
 
 export interface StateSenderOptions {
   readonly frames: FrameStream
   readonly source: StateSource
-  readonly rate: RateLimit
+  /** Charged with bytes, and shared by all outgoing streams of the node. */
+  readonly throttle: Throttle
   readonly windowPieces: number
   readonly stallMs: number
   readonly installMs: number
@@ -54,7 +55,7 @@ export class StateSender {
   }
 
   async #sendPieces(have: Buffer): Promise<void> {
-    const { frames, source, rate, windowPieces, stallMs, onPiece } = this.options
+    const { frames, source, throttle, windowPieces, stallMs, onPiece } = this.options
     const pieces = source.pieces(have)[Symbol.asyncIterator]()
     try {
       for (;;) {
@@ -62,7 +63,7 @@ export class StateSender {
           frames.within(own(pieces.next()), stallMs, 'this node read no data')
         )
         if (next.done === true) return
-        await this.#orFailing(rate.take(next.value.length))
+        await this.#orFailing(throttle.wait(next.value.length))
         await this.#until(() => this.pieces - this.#acknowledged < windowPieces)
         await this.#orFailing(frames.write(encodePieceFrame({ number: ++this.pieces, bytes: next.value })))
         this.bytes += next.value.length

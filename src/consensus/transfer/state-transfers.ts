@@ -1,10 +1,9 @@
-import { type Clock, defaultNumber, type Logger, reasonOf } from '../../kernel/index.js'
+import { type Clock, defaultNumber, type Logger, reasonOf, Throttle } from '../../kernel/index.js'
 import { RefusalLog } from '../../peers/index.js'
 import type { Index } from '../core/index.js'
 import type { GroupPosition, PeerStream, StateSink, StateSource } from '../ports.js'
 import { FrameStream } from './frame-stream.js'
 import { FrameKind } from './frames.js'
-import { RateLimit } from './rate-limit.js'
 import { StateReceiver } from './state-receiver.js'
 import { StateSender } from './state-sender.js'
 import { asFailure, type FailureReason, TransferFailure } from './transfer-failure.js'
@@ -92,7 +91,7 @@ export class StateTransfers {
     failures: { busy: 0, refused: 0, broken: 0, timeout: 0, failed: 0 }
   }
   readonly #limits: TransferLimits
-  readonly #rate: RateLimit
+  readonly #throttle: Throttle
   readonly #sources = new Set<{ readonly group: number; readonly index: Index }>()
   readonly #running = new Set<Running>()
   /** A failed transfer is retried every second for as long as the cause persists, so only the first failure is logged. */
@@ -111,7 +110,12 @@ export class StateTransfers {
     }
   ) {
     this.#limits = { ...TRANSFER_DEFAULTS, ...options.limits }
-    this.#rate = new RateLimit(options.clock, this.#limits.bytesPerSecondMax)
+    const { bytesPerSecondMax } = this.#limits
+    this.#throttle = new Throttle({
+      clock: options.clock,
+      costMs: bytes => (bytesPerSecondMax === 0 ? 0 : (1000 * bytes) / bytesPerSecondMax),
+      burstMs: 1000
+    })
     const { smallOutMax, outMax } = this.#limits
     this.#places = { small: new TransferPlaces(smallOutMax), large: new TransferPlaces(outMax) }
     const { log, clock } = options
@@ -198,7 +202,7 @@ export class StateTransfers {
       this.stats.sentBytes += bytes
       request.onPiece?.(bytes)
     }
-    const sender = new StateSender({ ...this.#limits, frames, source, rate: this.#rate, onPiece })
+    const sender = new StateSender({ ...this.#limits, frames, source, throttle: this.#throttle, onPiece })
     await sender.run().catch((error: unknown) => this.#tellPeer(frames, asFailure(error, 'failed')))
     return { ok: true, position: source.position, pieces: sender.pieces, bytes: sender.bytes }
   }

@@ -4,8 +4,8 @@ import { sleep } from './sleep.js'
 export interface ThrottleOptions {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>
   /**
-   * The policy: the pause, in milliseconds, that an amount of work costs. For a rate limit the amount is in bytes. For a duty cycle it is
-   * the time worked, in milliseconds: `workedMs => 4 * workedMs` leaves the work a fifth of the time.
+   * The policy: the pause that an amount of work costs, as a finite number of milliseconds. For a rate limit the amount is in bytes. For a
+   * duty cycle it is the time worked, in milliseconds: `workedMs => 4 * workedMs` leaves the work a fifth of the time.
    */
   readonly costMs: (amount: number) => number
   /** Caps the cost of one pause; the excess is forgiven. Default: no cap. */
@@ -16,7 +16,7 @@ export interface ThrottleOptions {
    */
   readonly burstMs?: number
   /** Aborting it makes the current wait and all later ones reject with its reason. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /**

@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Consensus, Member } from '../../../consensus/index.js'
 import {
+  appendAwareThrottle,
   type ContextStore,
   type EventStore,
-  GivingWay,
   placeholdersIn,
   type Sequencer
 } from '../../../eventstore/index.js'
-import { type Clock, Mutex, reasonOf } from '../../../kernel/index.js'
+import { Mutex, reasonOf } from '../../../kernel/index.js'
 import {
   ClosedSegments,
   StorageDamagedError,
@@ -24,7 +24,6 @@ export interface AttesterOptions {
   readonly eventStore: EventStore
   readonly sequencer: Sequencer
   readonly consensus: Pick<Consensus, 'membershipOf'>
-  readonly clock: Clock
 }
 
 /** With two, one more disk can fail right after a purge. */
@@ -100,18 +99,11 @@ export class Attester {
 
   /** Reads every file with tokens of the range from this node's disk. Events that retention has deleted for good need no replica. */
   async #verify(store: ContextStore, { from, to, last, placeholders = [] }: AttestCall): Promise<void> {
-    const { clock } = this.options
     const { segments, options } = store.state
     const summaries = segments.summaries()
     await segments.flush()
-    const throttle = new GivingWay(store)
-    let beganMs = clock.monotonicMs()
-    const beforeRead = async () => {
-      throttle.workedSince(beganMs)
-      const pauseMs = throttle.takePauseMs()
-      if (pauseMs > 0) await new Promise<void>(resolve => clock.after(pauseMs, resolve))
-      beganMs = clock.monotonicMs()
-    }
+    const throttle = appendAwareThrottle(store)
+    const beforeRead = () => throttle.waitAfterStep()
     const files = new ClosedSegments(options)
     // The caller may have the real event.
     const refusePlaceholders = (record: TransactionRecord) => {

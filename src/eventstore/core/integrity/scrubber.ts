@@ -1,8 +1,7 @@
-import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
+import { type Clock, DelayedTask, type Logger, Mutex, reasonOf, Throttle } from '../../../kernel/index.js'
 import { type KeyRange, type KeyValueStore, StorageFullError } from '../../../storage/index.js'
 import type { ContextStore } from '../context-store.js'
 import { KeyKind } from '../state/keys.js'
-import { ScrubThrottle } from './scrub-throttle.js'
 
 export interface ScrubOptions {
   /** myelin.scrub.interval: the time that a background pass aims to take. */
@@ -47,7 +46,10 @@ interface Pass {
   readonly isRequested: boolean
   /** Undefined: all contexts, and the state store. */
   readonly context: string | undefined
-  readonly throttle: ScrubThrottle
+  /** Aborted when the pass is replaced by another, or the scrubber stops. */
+  readonly cancellation: AbortController
+  /** Charged with bytes. Its waits reject once the pass is cancelled. */
+  readonly throttle: Throttle
   readonly bytesTotal: number
   bytesDone: number
   problem?: string
@@ -72,18 +74,20 @@ export class Scrubber {
   readonly stats = { bytes: 0, passes: 0 }
   #saved: Saved = { cursor: [0, 0], runMs: 0, suspects: [] }
   #savedAtMs = 0
-  #saving: Promise<void> = Promise.resolve()
+  readonly #saves = new Mutex()
   #pass: Pass | undefined
   #last: Pass | undefined
   #problem: string | undefined
-  #running: Promise<void> = Promise.resolve()
-  #checking: Promise<void> = Promise.resolve()
+  readonly #passes = new Mutex()
+  readonly #suspectChecks = new Mutex()
   /** The running replicas whose suspects have been verified, so that they know their corrupt segments themselves. */
   readonly #checked = new WeakSet<ContextStore>()
-  #timer: Timer | undefined
+  readonly #nextPass: DelayedTask
   #phase: 'new' | 'started' | 'stopped' = 'new'
 
-  constructor(private readonly options: ScrubberOptions) {}
+  constructor(private readonly options: ScrubberOptions) {
+    this.#nextPass = new DelayedTask(options.clock, () => void this.#begin(false, undefined))
+  }
 
   get progress(): ScrubProgress {
     const pass = this.#pass
@@ -106,8 +110,9 @@ export class Scrubber {
     if (this.#phase !== 'new') return
     this.#phase = 'started'
     for (const store of this.options.stores()) this.opened(store)
-    this.#running = this.#checking
-    this.#rest(FIRST_PASS_AFTER_MS)
+    const suspectsChecked = this.#suspectChecks.idle()
+    void this.#passes.run(() => suspectsChecked)
+    this.#nextPass.reschedule(FIRST_PASS_AFTER_MS)
   }
 
   /** Begins a pass at the highest rate, in place of the running one. Resolves when it is over, or has given way to another. */
@@ -121,7 +126,7 @@ export class Scrubber {
     if (this.#phase !== 'started') return
     const suspects = this.#saved.suspects.filter(([contextId]) => contextId === store.options.contextId)
     if (suspects.length === 0) this.#checked.add(store)
-    else this.#checking = this.#checking.then(() => this.#checkSuspects(store, suspects))
+    else void this.#checkSuspects(store, suspects)
   }
 
   /** Call this when the corrupt segments have changed. Those of a replica that does not run stay suspects. */
@@ -138,31 +143,29 @@ export class Scrubber {
   /** Ends the pass. Resolves when the scrubber does not use files or the state store any more. */
   async stop(): Promise<void> {
     this.#phase = 'stopped'
-    this.#timer?.cancel()
-    this.#pass?.throttle.cancel()
-    await this.#running
-    await this.#checking
-    await this.#saving
+    this.#nextPass.stop()
+    this.#pass?.cancellation.abort()
+    await this.#passes.idle()
+    await this.#suspectChecks.idle()
+    await this.#saves.idle()
   }
 
   async #checkSuspects(store: ContextStore, suspects: Saved['suspects']): Promise<void> {
-    for (const [, segment] of suspects) {
-      if (this.#phase !== 'started' || store.streamsEnded.aborted) return
-      // The next pass meets the same failure, and reports it.
-      await store.state.segments.integrity.check(segment).catch(() => {})
-    }
-    this.#checked.add(store)
+    await this.#suspectChecks.run(async () => {
+      for (const [, segment] of suspects) {
+        if (this.#phase !== 'started' || store.streamsEnded.aborted) return
+        // The next pass meets the same failure, and reports it.
+        await store.state.segments.integrity.check(segment).catch(() => {})
+      }
+      this.#checked.add(store)
+    })
   }
 
-  #rest(delayMs: number): void {
-    this.#timer = this.options.clock.after(delayMs, () => void this.#begin(false, undefined))
-  }
-
-  #begin(isRequested: boolean, context: string | undefined): Promise<void> {
+  async #begin(isRequested: boolean, context: string | undefined): Promise<void> {
     const { clock, intervalMs, bytesPerSecondMax } = this.options
-    if (this.#phase === 'stopped') return this.#running
-    this.#timer?.cancel()
-    this.#pass?.throttle.cancel()
+    if (this.#phase === 'stopped') return this.#passes.idle()
+    this.#nextPass.cancel()
+    this.#pass?.cancellation.abort()
     const stores = this.options
       .stores()
       .filter(({ name }) => context === undefined || name === context)
@@ -170,14 +173,13 @@ export class Scrubber {
     const bytesTotal = stores.reduce((sum, { state }) => sum + state.segments.stats.bytes, 0)
     // Half of the interval is left for the indexes.
     const needed = Math.max(BYTES_PER_SECOND_MIN, (2000 * bytesTotal) / intervalMs)
-    const throttle = new ScrubThrottle(
-      clock,
-      isRequested ? bytesPerSecondMax : Math.min(needed, bytesPerSecondMax)
-    )
-    const pass: Pass = { isRequested, context, throttle, bytesTotal, bytesDone: 0 }
+    const bytesPerSecond = isRequested ? bytesPerSecondMax : Math.min(needed, bytesPerSecondMax)
+    const cancellation = new AbortController()
+    const costMs = (bytes: number) => (1000 * bytes) / bytesPerSecond
+    const throttle = new Throttle({ clock, costMs, signal: cancellation.signal })
+    const pass: Pass = { isRequested, context, cancellation, throttle, bytesTotal, bytesDone: 0 }
     this.#pass = pass
-    this.#running = this.#running.then(() => this.#run(pass, stores))
-    return this.#running
+    await this.#passes.run(() => this.#run(pass, stores))
   }
 
   async #run(pass: Pass, stores: readonly ContextStore[]): Promise<void> {
@@ -187,7 +189,8 @@ export class Scrubber {
     this.#savedAtMs = clock.monotonicMs()
     for (const store of stores) await this.#scrubReplica(pass, store, from)
     if (isWhole) await this.#step(pass, 'the state store', () => this.#scrubStateStore(pass))
-    if (pass.throttle.isCancelled) return isWhole && this.#phase === 'stopped' ? this.#save() : undefined
+    if (pass.cancellation.signal.aborted)
+      return isWhole && this.#phase === 'stopped' ? this.#save() : undefined
     if (isWhole) {
       this.#saved = { ...this.#saved, cursor: [0, 0], runMs: 0, completedAtMs: clock.now() }
       this.#problem = pass.problem
@@ -201,12 +204,12 @@ export class Scrubber {
     pass.bytesDone = pass.bytesTotal
     this.#last = pass
     this.#pass = undefined
-    this.#rest(BETWEEN_PASSES_MS)
+    this.#nextPass.reschedule(BETWEEN_PASSES_MS)
   }
 
   async #scrubReplica(pass: Pass, store: ContextStore, from: Saved['cursor']): Promise<void> {
     const { contextId } = store.options
-    const isOpen = () => !store.streamsEnded.aborted && !pass.throttle.isCancelled
+    const isOpen = () => !store.streamsEnded.aborted && !pass.cancellation.signal.aborted
     const what = `the files of ${store.name}`
     for (let token = 0; isOpen() && token < store.state.segments.nextToken; ) {
       const { state } = store
@@ -216,11 +219,11 @@ export class Scrubber {
       const bytesDone = pass.bytesDone + (segments.old.isDropped(firstToken) ? 0 : fileLength)
       if (contextId > from[0] || (contextId === from[0] && nextToken > from[1])) {
         const check = async () => {
-          await pass.throttle.take(FILE_COST_BYTES)
+          await pass.throttle.wait(FILE_COST_BYTES)
           await segments.integrity.check(firstToken, bytes => this.#take(pass, bytes, true))
         }
         await this.#step(pass, what, check, () => isOpen() && store.state === state)
-        if (pass.context === undefined && !pass.throttle.isCancelled)
+        if (pass.context === undefined && !pass.cancellation.signal.aborted)
           this.#saved.cursor = [contextId, nextToken]
       }
       pass.bytesDone = bytesDone
@@ -253,10 +256,10 @@ export class Scrubber {
   /** A failure does not keep the pass from the rest. It counts only while `isRelevant`: a replica may be closed or replaced at any time. */
   async #step(pass: Pass, what: string, step: () => Promise<void>, isRelevant = () => true): Promise<void> {
     try {
-      if (!pass.throttle.isCancelled) await step()
+      if (!pass.cancellation.signal.aborted) await step()
     } catch (error) {
       // A full disk has its own finding.
-      if (pass.throttle.isCancelled || !isRelevant() || error instanceof StorageFullError) return
+      if (pass.cancellation.signal.aborted || !isRelevant() || error instanceof StorageFullError) return
       pass.problem = `${what} cannot be read: ${reasonOf(error)}`
       if (pass.problem !== this.#problem)
         this.options.log.error({ reason: pass.problem }, 'a scrub has failed')
@@ -268,7 +271,7 @@ export class Scrubber {
     this.stats.bytes += bytes
     if (areEvents) pass.bytesDone += bytes
     if (pass.context === undefined) this.#saveIfDue()
-    return pass.throttle.take(bytes)
+    return pass.throttle.wait(bytes)
   }
 
   #saveIfDue(): void {
@@ -286,8 +289,8 @@ export class Scrubber {
       batch.put(KEY, Buffer.from(JSON.stringify(this.#saved), 'utf8'))
       await batch.write({ sync })
     }
-    this.#saving = this.#saving
-      .then(write)
+    this.#saves
+      .run(write)
       .catch((error: unknown) =>
         this.options.log.debug({ error }, 'the progress of the scrub was not stored')
       )

@@ -1,6 +1,6 @@
-import { type Clock, yieldToEventLoop } from '../../../kernel/index.js'
+import { type Clock, Semaphore, type Throttle, yieldToEventLoop } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
-import { type AppendedTo, GivingWay } from '../append/giving-way.js'
+import { appendAwareThrottle, type ThrottledContext } from '../append/append-aware-throttle.js'
 
 /** What steps of a search cost, in units of about 50 ns. Work is counted and not timed, so that simulations repeat exactly. */
 export const Cost = { posting: 2, term: 4, event: 30, block: 100, key: 200 } as const
@@ -68,33 +68,33 @@ export class Pace {
 
 /** Lets the long searches of a context take turns: together they get at most one slice in each turn of the event loop. */
 export class SearchTurns {
-  running = 0
   slices = 0
   /** Each waiting search belongs to an open call, so the number of calls bounds this queue. */
-  readonly #entering: (() => void)[] = []
+  readonly #permits = new Semaphore(LONG_SEARCHES_MAX)
   readonly #paused: (() => void)[] = []
-  readonly #way: GivingWay
+  readonly #throttle: Throttle
   /** Since when the search that was resumed last is running. */
   #resumedMs: number | undefined
 
-  constructor(private readonly context: AppendedTo) {
-    this.#way = new GivingWay(context)
+  constructor(private readonly context: ThrottledContext) {
+    this.#throttle = appendAwareThrottle(context)
+  }
+
+  get running(): number {
+    return LONG_SEARCHES_MAX - this.#permits.available
   }
 
   get waiting(): number {
-    return this.#entering.length
+    return this.#permits.waiting
   }
 
-  async enter(): Promise<void> {
-    if (this.running < LONG_SEARCHES_MAX) this.running++
-    else await new Promise<void>(resolve => this.#entering.push(resolve))
+  enter(): Promise<void> {
+    return this.#permits.acquire()
   }
 
   leave(): void {
     this.#endSlice()
-    const next = this.#entering.shift()
-    if (next === undefined) this.running--
-    else next()
+    this.#permits.release()
   }
 
   next(): Promise<void> {
@@ -104,13 +104,14 @@ export class SearchTurns {
   }
 
   #endSlice(): void {
-    if (this.#resumedMs !== undefined) this.#way.workedSince(this.#resumedMs)
+    if (this.#resumedMs !== undefined)
+      this.#throttle.charge(this.context.options.clock.monotonicMs() - this.#resumedMs)
     this.#resumedMs = undefined
   }
 
   #resumeOne(): void {
     const { clock } = this.context.options
-    const pauseMs = this.#way.takePauseMs()
+    const pauseMs = this.#throttle.reserve()
     if (pauseMs > 0) {
       clock.after(pauseMs, () => this.#resumeOne())
       return

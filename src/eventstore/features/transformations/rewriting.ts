@@ -141,7 +141,7 @@ function replacementsOf({ state, waits }: Workplace, transformation: Transformat
   const events = new Map<number, Buffer>()
   let loadedTo = 0
   return async (from: number, to: number): Promise<ReadonlyMap<number, Buffer>> => {
-    await waits.giveWay()
+    await waits.throttle()
     for (const token of events.keys()) if (token < from) events.delete(token)
     while (loadedTo < Math.min(to, end)) {
       const { changes, next } = await state.stored.changes(transformation, Math.max(from, loadedTo), end)

@@ -1,5 +1,5 @@
-import { sleep } from '../../../kernel/index.js'
-import { GivingWay } from '../../core/append/giving-way.js'
+import { sleep, type Throttle } from '../../../kernel/index.js'
+import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
 import type { ContextState } from '../../core/context-state.js'
 import type { ContextStore } from '../../core/context-store.js'
 import { requireFeatureVersion } from '../../core/feature-version.js'
@@ -29,10 +29,10 @@ const LOOK_AGAIN_MS = 20
 
 /** The operations of the service EventTransformationService. All but `list` need the leader. A refused one changes nothing. */
 export class TransformationCalls {
-  readonly #way: GivingWay
+  readonly #throttle: Throttle
 
   constructor(private readonly store: ContextStore) {
-    this.#way = new GivingWay(store)
+    this.#throttle = appendAwareThrottle(store)
   }
 
   /** All transformations of the context, the newest first. */
@@ -61,8 +61,7 @@ export class TransformationCalls {
     const { id, sequence } = requests[0]!
     const expected = { id, lastSequence: sequence - 1 }
     const { clock } = this.store.options
-    const pauseMs = this.#way.takePauseMs()
-    if (pauseMs > 0) await sleep(clock, pauseMs)
+    await this.#throttle.wait()
     const beganMs = clock.monotonicMs()
     await this.store.caughtUp()
     throwIfRefused(refuseUnexpected(this.#state.saved.newest, expected))
@@ -74,7 +73,7 @@ export class TransformationCalls {
       { kind: 'change', ...expected, tokens, extent },
       changes.map(({ event }) => event)
     )
-    this.#way.workedSince(beganMs)
+    this.#throttle.charge(clock.monotonicMs() - beganMs)
     return changes.length
   }
 

@@ -101,7 +101,7 @@ export class TransformationWork {
     const { state, waits } = this.#place
     await this.#checkpoint()
     for (let { from, to } = transformation.extent; from < to; ) {
-      await waits.giveWay()
+      await waits.throttle()
       const { changes, next } = await state.stored.changes(transformation, from, to)
       await state.stored.deleteChanges(transformation, changes)
       from = next

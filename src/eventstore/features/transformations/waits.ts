@@ -1,4 +1,5 @@
-import { GivingWay } from '../../core/append/giving-way.js'
+import { sleep, type Throttle } from '../../../kernel/index.js'
+import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
 import type { ContextStore } from '../../core/context-store.js'
 
 const LOOK_AGAIN_MS = 500
@@ -11,34 +12,28 @@ export class Waits {
   obstacle: string | undefined
   /** The current wait has lasted for a minute. */
   isOverdue = false
-  #isStopped = false
-  #interrupt: (() => void) | undefined
-  readonly #way: GivingWay
-  #stepBeganMs: number | undefined
+  readonly #stopped = new AbortController()
+  readonly #throttle: Throttle
 
   constructor(private readonly store: ContextStore) {
-    this.#way = new GivingWay(store)
+    this.#throttle = appendAwareThrottle(store, this.#stopped.signal)
   }
 
   get isStopped(): boolean {
-    return this.#isStopped || this.store.streamsEnded.aborted
+    return this.#stopped.signal.aborted || this.store.streamsEnded.aborted
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#interrupt?.()
+    this.#stopped.abort()
   }
 
   throwIfStopped(): void {
     if (this.isStopped) throw new Error(`context ${this.store.name} is being closed`)
   }
 
-  /** Between two steps of a long task. */
-  async giveWay(): Promise<void> {
-    if (this.#stepBeganMs !== undefined) this.#way.workedSince(this.#stepBeganMs)
-    const pauseMs = this.#way.takePauseMs()
-    if (pauseMs > 0) await this.#sleep(pauseMs)
-    this.#stepBeganMs = this.store.options.clock.monotonicMs()
+  /** Call this between the steps of a long task. Pauses while the context receives appends, and rejects once it is being closed. */
+  async throttle(): Promise<void> {
+    await this.#throttle.waitAfterStep()
     this.throwIfStopped()
   }
 
@@ -62,13 +57,7 @@ export class Waits {
 
   async #sleep(ms: number): Promise<void> {
     this.throwIfStopped()
-    await new Promise<void>(resolve => {
-      const timer = this.store.options.clock.after(ms, resolve)
-      this.#interrupt = () => {
-        timer.cancel()
-        resolve()
-      }
-    })
+    await sleep(this.store.options.clock, ms, this.#stopped.signal)
     this.throwIfStopped()
   }
 }

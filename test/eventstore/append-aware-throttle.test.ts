@@ -1,17 +1,18 @@
 import t from 'tap'
-import { GivingWay } from '../../src/eventstore/core/append/giving-way.js'
+import { appendAwareThrottle } from '../../src/eventstore/core/append/append-aware-throttle.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 t.test('long work pauses only while events are appended, and never for long', async t => {
   const clock = new ManualClock()
   let lastToken = 5
-  const way = new GivingWay({ options: { clock }, lastToken: () => lastToken })
+  const throttle = appendAwareThrottle({ options: { clock }, lastToken: () => lastToken })
   const pauseMsAfter = (workMs: number, appended: number) => {
-    const beganMs = clock.monotonicMs()
     clock.advance(workMs)
     lastToken += appended
-    way.workedSince(beganMs)
-    return way.takePauseMs()
+    throttle.charge(workMs)
+    const pauseMs = throttle.reserve()
+    clock.advance(pauseMs)
+    return pauseMs
   }
   t.equal(pauseMsAfter(2, 0), 0)
   t.equal(pauseMsAfter(2, 1), 8)
