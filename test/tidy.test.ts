@@ -16,13 +16,25 @@ const code = files.filter(isCode).map(file => ({ file, text: readFileSync(join(r
 
 t.test('time and randomness come in through ports', t => {
   const areas = /^src\/(consensus|eventstore|storage|messaging|cluster)\//
-  // A scan yields only after megabytes of one file, which no simulated run has, and its callers have no clock.
-  const mayYield = /^src\/(messaging\/|storage\/(testing\/|segments\/record-scan))/
   const banned = /\b(Date\.now|new Date\(\)|setTimeout|setInterval|Math\.random|performance\.now)\b/
   for (const { file, text } of code) {
     if (areas.test(file) && banned.test(text)) t.fail(`${file}: ${banned.exec(text)?.[0]}`)
-    if (areas.test(file) && !mayYield.test(file) && text.includes('setImmediate'))
-      t.fail(`${file}: use Clock.defer`)
+    if (areas.test(file) && text.includes('setImmediate')) t.fail(`${file}: use Clock.defer`)
+  }
+  t.end()
+})
+
+t.test('sleeps and mutexes come from src/kernel/async', t => {
+  const exempt = /^(src\/kernel\/async|plugins\/dashboard\/page)\//
+  // These wait while nothing else may be keeping the process alive, which the timers of a Clock do not.
+  const mayUseNodeTimers = /^(src\/cli|plugins\/(journal|rocksdb|[^/]+\/commands))\//
+  const inlineSleep =
+    /new Promise(<\w+>)?\((setImmediate\)|\(?(\w+)\)? =>[\s{]*(void )?[\w.#]*(after|defer|setTimeout|setImmediate)\([^\n]*\b\3\b)/
+  const promiseChain = /(#\w+)[^\n]*= Promise\.resolve\(\)\n[\s\S]*this\.\1\s*\.then\(/
+  for (const { file, text } of code.filter(({ file }) => !exempt.test(file))) {
+    if (inlineSleep.test(text) || (text.includes('node:timers/promises') && !mayUseNodeTimers.test(file)))
+      t.fail(`${file}: use sleep or yieldToEventLoop`)
+    if (promiseChain.test(text)) t.fail(`${file}: use Mutex`)
   }
   t.end()
 })

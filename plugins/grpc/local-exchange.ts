@@ -1,3 +1,4 @@
+import { systemClock, yieldToEventLoop } from '../../src/kernel/index.js'
 import type {
   GrpcMethod,
   LocalCaller,
@@ -108,7 +109,7 @@ export class LocalExchange implements StreamCall, UnaryCall {
         this.#wake = resolve
       })
     // Yield to the event loop, or a service that always has more data and a consumer that never waits would starve it.
-    await new Promise(setImmediate)
+    await yieldToEventLoop(systemClock)
     this.#isFull = false
     if (!this.#isOver) this.#listener?.onDrain?.()
   }

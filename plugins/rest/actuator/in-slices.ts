@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { systemClock, yieldToEventLoop } from '../../../src/kernel/index.js'
 
 const ITEMS_PER_SLICE = 1000
 
@@ -8,7 +8,7 @@ export async function* inSlices<T>(items: Iterable<T>): AsyncGenerator<T[]> {
   for (const item of items) {
     if (slice.push(item) < ITEMS_PER_SLICE) continue
     yield slice.splice(0)
-    await nextTurn()
+    await yieldToEventLoop(systemClock)
   }
   yield slice
 }

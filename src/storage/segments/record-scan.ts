@@ -1,4 +1,4 @@
-import { setImmediate } from 'node:timers/promises'
+import { systemClock, yieldToEventLoop } from '../../kernel/index.js'
 import { ChecksumChain } from './checksum-chain.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from './event-frames.js'
 import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES, type RecordHeader } from './record-header.js'
@@ -145,7 +145,8 @@ class RecordScan implements ScanResult {
   async #giveWay(): Promise<void> {
     this.#sliceEvents = 0
     this.#sliceBytes = 0
-    await setImmediate()
+    // A scan yields only after megabytes of one file, which no simulated run has, so it can do without an injected clock.
+    await yieldToEventLoop(systemClock)
   }
 
   #refuse(offset: number, what: string): never {

@@ -1,3 +1,4 @@
+import { systemClock, yieldToEventLoop } from '../../../kernel/index.js'
 import {
   beginning,
   type CreateStore,
@@ -96,7 +97,7 @@ export function testBatches(t: SuiteTest, create: CreateStore): void {
       const batch = store.batch()
       for (let i = 0; i < 100_000; i++) {
         batch.put(key(`bulk${i}`), key(`${i}`))
-        if (i % 1000 === 0) await new Promise(resolve => setImmediate(resolve))
+        if (i % 1000 === 0) await yieldToEventLoop(systemClock)
       }
       t.equal(batch.length, 100_000)
       t.same(await keysOf(store, { ...beginning('bulk'), limit: 1 }), [])
