@@ -77,7 +77,7 @@ export { removeSegments } from './segments/segment-removal.js'
 export { type RebuildOptions, rebuildSegment, repairClosedFile } from './segments/segment-repair.js'
 export { isStubFile, writeStub, writeSynced } from './segments/segment-stub.js'
 export { sameSegment, scanFile, verifySegment } from './segments/segment-summary.js'
-export { MISSING_FILE, surveySegment, type Throttle } from './segments/segment-survey.js'
+export { type BeforeRead, MISSING_FILE, surveySegment } from './segments/segment-survey.js'
 export { SegmentViews } from './segments/segment-views.js'
 export type {
   Corrections,

@@ -12,7 +12,7 @@ import type { SegmentFilesOptions } from './segment-recovery.js'
 import { patchFile, rebuildSegment } from './segment-repair.js'
 import { decodeStub, STUB_BYTES } from './segment-stub.js'
 import { sameSegment, summaryOf } from './segment-summary.js'
-import { readUnverified, surveySegment, type Throttle } from './segment-survey.js'
+import { type BeforeRead, readUnverified, surveySegment } from './segment-survey.js'
 import type { SegmentVersions } from './segment-versions.js'
 import type { Corruption, CorruptSegment, RecordSource, Repairs } from './types.js'
 
@@ -87,7 +87,7 @@ export class SegmentIntegrity {
   /**
    * Verifies the whole file of the segment that starts with this token, and records the result. A corrupt stub is rewritten immediately.
    */
-  check(firstToken: number, throttle?: Throttle): Promise<void> {
+  check(firstToken: number, throttle?: BeforeRead): Promise<void> {
     const segment = this.parts.segments.find(firstToken)
     return segment === undefined ? Promise.resolve() : this.#track(this.#check(segment, throttle))
   }
@@ -148,7 +148,7 @@ export class SegmentIntegrity {
     return check
   }
 
-  async #check(segment: Segment, throttle?: Throttle): Promise<void> {
+  async #check(segment: Segment, throttle?: BeforeRead): Promise<void> {
     const { fs } = this.options
     const { signal } = this.parts.blocks.closing
     signal.throwIfAborted()

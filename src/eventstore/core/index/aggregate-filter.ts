@@ -71,7 +71,8 @@ export class AggregateFilter {
     // These two happen at the same moment, so each aggregate is either listed or reaches `add`.
     this.#state = 'building'
     const slices = this.listIds()
-    while (this.#state === 'building') await this.options.indexMemory.inTurn(() => this.#addNext(slices))
+    while (this.#state === 'building')
+      await this.options.indexMemory.runFilterStep(() => this.#addNext(slices))
   }
 
   async #addNext(slices: AsyncIterator<readonly string[]>): Promise<void> {

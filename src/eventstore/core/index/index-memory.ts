@@ -46,7 +46,7 @@ export class IndexMemory {
   }
 
   /** Runs a step of building a filter. The contexts take turns, and client calls are served between any two steps. */
-  inTurn<T>(step: () => Promise<T>): Promise<T> {
+  runFilterStep<T>(step: () => Promise<T>): Promise<T> {
     return this.#filterSteps.run(() => yieldToEventLoop(this.clock).then(step))
   }
 

@@ -217,7 +217,7 @@ export class Integrity {
   /** Tries at once to repair the corrupt files of a context, also from this folder and those named before. Returns the repaired tokens. */
   repairNow(context: ContextName, folder?: NamedFolder): Promise<TokenRange[]> {
     const corruptTokens = () => this.#find(context)?.corrupt.flatMap(({ ranges }) => ranges) ?? []
-    return this.repairer.inTurn(async () => {
+    return this.repairer.runExclusive(async () => {
       const replica = this.#find(context)
       if (replica === undefined) return []
       const before = corruptTokens()
@@ -244,7 +244,7 @@ export class Integrity {
 
   /** From now on, accepting a loss neither uses nor misses the folders that were named so far. */
   forgetFolders(contextId: number): Promise<void> {
-    return this.repairer.inTurn(() => this.#folders.forget(contextId))
+    return this.repairer.runExclusive(() => this.#folders.forget(contextId))
   }
 
   /**
@@ -253,7 +253,7 @@ export class Integrity {
    * that such a folder, on any member, has had.
    */
   acceptLoss(context: ContextName, folder?: NamedFolder): Promise<TokenRange[]> {
-    return this.repairer.inTurn(async () => {
+    return this.repairer.runExclusive(async () => {
       const lost: TokenRange[] = []
       const replica = this.#find(context)
       if (replica === undefined) return lost
@@ -280,7 +280,7 @@ export class Integrity {
 
   /** Replaces the stub of a partly deleted segment by a file, which other members may not have any more. */
   restoreStub(context: ContextName, segment: number): Promise<void> {
-    return this.repairer.inTurn(async () => {
+    return this.repairer.runExclusive(async () => {
       const replica = this.#find(context)
       if (replica !== undefined) await restoreRemaining(replica, segment, this.#withPeers(context, []))
     })

@@ -103,7 +103,7 @@ export class Repairer {
   }
 
   /** Runs the work while no attempt does. */
-  inTurn<T>(work: () => Promise<T>): Promise<T> {
+  runExclusive<T>(work: () => Promise<T>): Promise<T> {
     return this.#mutex.run(async () => {
       try {
         return await work()
@@ -114,7 +114,7 @@ export class Repairer {
     })
   }
 
-  /** One attempt. Resolves with its error, if it fails. Must run `inTurn`. */
+  /** One attempt. Resolves with its error, if it fails. Call it inside `runExclusive`. */
   async attempt(replica: ReplicaFiles, segment: number, sources: RepairSources): Promise<unknown> {
     const { log, clock } = this.options
     const fields = { context: replica.definition.name, segment }
@@ -179,7 +179,9 @@ export class Repairer {
     const task = due.find(({ waiters, replica }) => waiters.size > 0 || replica.isClosed) ?? due[0]
     this.#isWorking = true
     if (task !== undefined)
-      await this.inTurn(async () => this.attempt(task.replica, task.segment, await sourcesOf(task.replica)))
+      await this.runExclusive(async () =>
+        this.attempt(task.replica, task.segment, await sourcesOf(task.replica))
+      )
     this.#isWorking = false
     this.#schedule()
   }

@@ -6,7 +6,11 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     name: 'no-scrub',
     description: 'no scrub runs in the background',
     patches: [
-      { file: 'src/eventstore/core/integrity/scrubber', find: 'this.#nextPass.reschedule(FIRST_PASS_AFTER_MS)', replace: '' }
+      {
+        file: 'src/eventstore/core/integrity/scrubber',
+        find: 'this.#nextPass.reschedule(FIRST_PASS_AFTER_MS)',
+        replace: ''
+      }
     ],
     rule: 'truthful status',
     with: ['bitFlips'],

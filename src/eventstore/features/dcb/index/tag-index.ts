@@ -1,12 +1,12 @@
 import { BackgroundTask, reasonOf } from '../../../../kernel/index.js'
 import {
+  type BeforeRead,
   type EventSegments,
   FRAME_HEADER_BYTES,
   iterateEvents,
   PART_BYTES,
   RECORD_HEADER_BYTES,
   type RecordLocation,
-  type Throttle,
   type TransactionRecord
 } from '../../../../storage/index.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
@@ -158,7 +158,7 @@ export class TagIndex {
   }
 
   /** Reads all tables, and builds the corrupt ones again. */
-  async verify(throttle: Throttle): Promise<void> {
+  async verify(throttle: BeforeRead): Promise<void> {
     for (const table of [...this.#tables]) {
       await table.verify(throttle).catch((error: unknown) => {
         if (!(error instanceof UnusableTableError)) throw error

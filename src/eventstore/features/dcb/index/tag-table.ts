@@ -1,5 +1,5 @@
 import { reasonOf } from '../../../../kernel/index.js'
-import { type OpenFile, partKey, type ReadCache, type Throttle } from '../../../../storage/index.js'
+import { type BeforeRead, type OpenFile, partKey, type ReadCache } from '../../../../storage/index.js'
 import { Cost } from '../../../core/read/pace.js'
 import type { Term } from '../../../core/tags/terms.js'
 import type { PostingSource, Postings } from './postings.js'
@@ -111,7 +111,7 @@ export class TagTable implements PostingSource, TableRange {
   }
 
   /** Reads every block, without the cache. The filter was verified when the table was opened, and is in memory. */
-  async verify(throttle: Throttle): Promise<void> {
+  async verify(throttle: BeforeRead): Promise<void> {
     const { blocks } = this.options
     for (let first = 0; first < blocks; first += BLOCKS_PER_CHECK) {
       const count = Math.min(BLOCKS_PER_CHECK, blocks - first)
