@@ -47,9 +47,9 @@ t.test('errors without a code are reported as AXONIQ-0001, including malformed m
   const cancelled = { status: GrpcStatus.CANCELLED, errorCode: 'AXONIQ-0001' }
   t.strictSame(statusOf(new Error('disk')), { ...cancelled, description: 'disk' })
   t.strictSame(statusOf('words'), { ...cancelled, description: 'words' })
-  t.match(statusOf(new MalformedMessageError('a number is cut off', 3, 7)), {
+  t.match(statusOf(new MalformedMessageError('a varint is truncated', 3, 7)), {
     ...cancelled,
-    description: 'The message is malformed: a number is cut off (field 3, byte 7)'
+    description: 'The message is malformed: a varint is truncated (field 3, byte 7)'
   })
 })
 

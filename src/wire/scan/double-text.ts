@@ -1,6 +1,6 @@
 /**
- * A double as Java's `Double.toString` writes it, because it is compared with tags of Java clients: at least one digit after
- * the point, and `d.dddEn` outside of 10^-3 to 10^7.
+ * Formats a double like Java's `Double.toString`, so that it compares equal to the tags of Java clients: with at least one fractional
+ * digit, and as `d.dddEn` outside the range 10^-3 to 10^7.
  */
 export function doubleText(value: number): string {
   if (value === 0) return Object.is(value, -0) ? '-0.0' : '0.0'

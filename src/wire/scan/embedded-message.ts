@@ -1,8 +1,8 @@
 import { FieldReader, WireType } from './field-reader.js'
 
 /**
- * The bytes of an embedded message as the sender wrote them, unknown fields included; undefined without the field. If the
- * field occurs several times, its values are parts of one message and are joined (protobuf encoding, "Last One Wins").
+ * Returns the original bytes of an embedded message, including unknown fields, or undefined if the field is absent. Multiple occurrences
+ * are concatenated, which merges them (protobuf encoding guide, "Last One Wins").
  */
 export function embeddedMessage(bytes: Buffer, field: number): Buffer | undefined {
   const wanted = (field << 3) | WireType.lengthDelimited

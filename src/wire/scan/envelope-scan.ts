@@ -2,8 +2,8 @@ import assert from 'node:assert'
 import { FieldReader, WireType } from './field-reader.js'
 
 /**
- * The members of `oneof request` in the outer messages of the handler streams, as a set of bits. The key is the field number of
- * `instruction_id`, which is different in each of these messages.
+ * The field numbers of `oneof request` in each handler stream envelope, as a bit set. The key is the field number of `instruction_id`,
+ * which is unique to each envelope type.
  */
 const REQUEST_FIELDS: Readonly<Record<number, number>> = {
   0: bits(1, 2, 3, 4), // query.SubscriptionQueryRequest, which has no instruction id
@@ -15,19 +15,20 @@ const REQUEST_FIELDS: Readonly<Record<number, number>> = {
   12: bits(1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 13) // control.PlatformOutboundInstruction
 }
 
+/** The result of scanning the outer message of a handler stream. */
 export interface Envelope {
-  /** The member of the `oneof` that is set (the last one, if several are); 0 if none that this server knows. */
+  /** Field number of the `oneof` member that is set (the last one wins), or 0 if there is none that this server knows. */
   readonly field: number
-  /** Its message lies in `[start, end)` of the bytes scanned. */
+  /** That member's message is the range [`start`, `end`) of the scanned bytes. */
   readonly start: number
   readonly end: number
   readonly instructionId: string
 }
 
-/** Opens the outer message of a handler stream. `instructionIdField` is the number of its field `instruction_id`. */
+/** Scans the outer message of a handler stream, whose type is identified by the field number of its `instruction_id`. */
 export function scanEnvelope(bytes: Buffer, instructionIdField: number): Envelope {
   const known = REQUEST_FIELDS[instructionIdField]
-  assert(known !== undefined, 'no handler stream has messages with instruction_id in this field')
+  assert(known !== undefined, 'no handler stream envelope has instruction_id at this field number')
   const instructionIdTag = (instructionIdField << 3) | WireType.lengthDelimited
   const reader = new FieldReader(bytes)
   let field = 0

@@ -1,7 +1,7 @@
 import { FieldReader } from './field-reader.js'
 import { checkMessage, WHOLE_EVENT } from './shape.js'
 
-/** event.proto, `Event`: tags of the fields that the event store looks at. */
+/** Tags of the `Event` fields (event.proto) that the event store reads. */
 const TAGS = {
   aggregateIdentifier: 18,
   sequenceNumber: 24,
@@ -10,24 +10,25 @@ const TAGS = {
   payload: 50,
   snapshot: 64
 }
-/** common.proto, `SerializedObject`. */
+/** Tags of `SerializedObject` (common.proto). */
 const PAYLOAD_TAGS = { type: 10, revision: 18 }
 
+/** The fields of an `Event` that the event store needs in order to store it. */
 export interface EventHead {
   readonly aggregateIdentifier: string
   readonly sequenceNumber: number
-  /** True for an event of an aggregate: its aggregate type is not empty. */
+  /** Whether the event belongs to an aggregate, which is the case if its aggregate type is not empty. */
   readonly isDomainEvent: boolean
   readonly timestampMs: number
   readonly snapshot: boolean
 }
 
-/** Reads those fields of an `Event` that are needed to store it. Payload and metadata are skipped. */
+/** Reads the `EventHead` of an encoded `Event`, skipping payload and metadata. Throws `MalformedMessageError`. */
 export function scanEvent(event: Buffer): EventHead {
   return new EventScanner(event).read(0, event.length)
 }
 
-/** Like `scanEvent`, for many events in one buffer. `read` returns the same object each time, with new values, to save memory. */
+/** Like `scanEvent`, for many events in one buffer. To avoid allocations, `read` updates and returns the same object each time. */
 export class EventScanner implements EventHead {
   aggregateIdentifier = ''
   sequenceNumber = 0
@@ -79,7 +80,7 @@ export class EventScanner implements EventHead {
     return this
   }
 
-  /** Consecutive events often belong to one aggregate. Comparing bytes is cheaper than decoding the same text again. */
+  /** Consecutive events often belong to the same aggregate, and comparing bytes is cheaper than decoding the string again. */
   #identify(start: number, end: number): void {
     const isSame = this.#isIdentifier(start, end)
     this.#identifierStart = start
@@ -97,7 +98,7 @@ export class EventScanner implements EventHead {
   }
 }
 
-/** Throws if clients could not decode one of the events: every client that reads the events of the context would stop there. */
+/** Throws `MalformedMessageError` if clients could not decode one of the events. Once stored, such an event would block every reader. */
 export function checkEvents(events: readonly Buffer[]): void {
   for (const event of events) checkMessage(new FieldReader(event), WHOLE_EVENT)
 }
@@ -109,6 +110,7 @@ export interface EventPayloadType {
 
 const NO_TYPE: EventPayloadType = { type: '', revision: '' }
 
+/** Reads the payload type and revision of an encoded `Event`. Both are empty if it has no payload. */
 export function scanEventPayloadType(event: Buffer): EventPayloadType {
   const reader = new FieldReader(event)
   let found = NO_TYPE
@@ -130,10 +132,10 @@ function scanPayloadType(reader: FieldReader): EventPayloadType {
   return { type, revision }
 }
 
-/** event.proto, `GetEventsRequest`: tag of `force_read_from_leader`. */
+/** Tag of `GetEventsRequest.force_read_from_leader` (event.proto). */
 const FORCE_READ_FROM_LEADER = 56
 
-/** Whether an event stream that begins with this `GetEventsRequest` is to be read from the leader. */
+/** Returns whether an encoded `GetEventsRequest` asks for its stream to be read from the leader. */
 export function scanReadFromLeader(request: Buffer): boolean {
   const reader = new FieldReader(request)
   let isForced = false

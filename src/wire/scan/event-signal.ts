@@ -1,9 +1,9 @@
 import { varintSize, writeVarint } from './varint.js'
 
-/** persistent-streams.proto: `StreamSignal` holds a `PersistentStreamEvent`, and that an `EventWithToken`. */
+/** Tags from persistent-streams.proto, where a `StreamSignal` contains a `PersistentStreamEvent`, which contains an `EventWithToken`. */
 const TAGS = { segment: 8, streamEvent: 18, withToken: 10, replay: 16, token: 8, event: 18 }
 
-/** A `StreamSignal` with this encoded `Event`, which is copied only once. */
+/** Wraps an encoded `Event` in a `StreamSignal`, copying the event only once. */
 export function eventSignal(
   event: Buffer,
   { segment, token, isReplay }: { segment: number; token: number; isReplay: boolean }

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { MalformedMessageError } from '../malformed-message-error.js'
 
+/** The wire types (protobuf encoding guide, "Message Structure"). */
 export const WireType = {
   varint: 0,
   fixed64: 1,
@@ -14,14 +15,14 @@ const GROUP_DEPTH_MAX = 100
 const TWO_TO32 = 4294967296
 
 /**
- * Walks the fields of one message without decoding it. Refuses what no valid message contains: field number 0, the end of a
- * group without its start, wire types 6 and 7, varints of more than ten bytes, lengths beyond the end.
+ * Iterates over the fields of a protobuf message without decoding it. Throws `MalformedMessageError` on invalid input: field number 0, an
+ * unmatched end-group tag, wire types 6 and 7, a varint longer than ten bytes, or a length that overruns the message.
  */
 export class FieldReader {
   buffer: Buffer
   position: number
   end: number
-  /** Offset of the tag that was read last. */
+  /** Offset of the most recently read tag. */
   fieldStart = 0
   #tag = 0
 
@@ -31,13 +32,13 @@ export class FieldReader {
     this.end = end
   }
 
-  /** Continues with another part of the buffer. */
+  /** Repositions the reader to the range [`position`, `end`) of the same buffer. */
   moveTo(position: number, end: number): void {
     this.position = position
     this.end = end
   }
 
-  /** The next tag (field number × 8 + wire type), or 0 at the end. */
+  /** Reads the next tag (field number × 8 + wire type). Returns 0 at the end of the message. */
   next(): number {
     if (this.position >= this.end) return 0
     this.fieldStart = this.position
@@ -50,7 +51,7 @@ export class FieldReader {
     return this.#longTag()
   }
 
-  /** Skips to the value of the next field with this tag. False at the end. */
+  /** Advances to the value of the next field with the given tag. Returns false if there is none. */
   find(wanted: number): boolean {
     for (let tag = this.next(); tag !== 0; tag = this.next()) {
       if (tag === wanted) return true
@@ -59,31 +60,31 @@ export class FieldReader {
     return false
   }
 
-  /** A length-delimited value, as a view into the buffer. */
+  /** Reads a length-delimited value as a view of the buffer. */
   view(): Buffer {
     return this.buffer.subarray(this.bytes(), this.position)
   }
 
-  /** The start of a length-delimited value; `position` moves behind it, so that it lies in `[start, position)`. */
+  /** Advances past a length-delimited value and returns its start, so that the value is the range [start, `position`). */
   bytes(): number {
     const length = this.#length()
     const start = this.position
-    if (length > this.end - start) throw this.malformed('a length reaches beyond the end')
+    if (length > this.end - start) throw this.malformed('a length exceeds the remaining bytes')
     this.position = start + length
     return start
   }
 
-  /** Refuses what is not UTF-8, as protobuf libraries do. */
+  /** Reads a string. Like other protobuf libraries, it rejects invalid UTF-8. */
   string(): string {
     const start = this.bytes()
     if (start === this.position) return ''
     const text = this.buffer.toString('utf8', start, this.position)
-    // Invalid bytes are decoded as this character, but it may also be in the text. Only the bytes tell.
+    // Invalid bytes decode to U+FFFD, but that character can also appear legitimately, so check the bytes.
     if (text.includes('\ufffd')) this.#checkText(start)
     return text
   }
 
-  /** Skips a text, but refuses invalid UTF-8 like `string`. Fast for ASCII, which nearly all texts are. */
+  /** Skips a string, but rejects invalid UTF-8 as `string` does. Has a fast path for ASCII, which is the common case. */
   skipText(): void {
     const start = this.bytes()
     const { buffer, position: end } = this
@@ -92,7 +93,7 @@ export class FieldReader {
     if (bits >= 0x80) this.#checkText(start)
   }
 
-  /** A reader of the embedded message at the current position. */
+  /** Returns a reader for the embedded message at the current position, and advances past it. */
   message(): FieldReader {
     const start = this.bytes()
     return new FieldReader(this.buffer, start, this.position)
@@ -102,7 +103,7 @@ export class FieldReader {
     return this.int64() !== 0
   }
 
-  /** int64, clamped to the safe integers: clients send Long.MAX_VALUE for "no limit". */
+  /** Reads an int64, clamped to the safe integer range, because clients send Long.MAX_VALUE to mean "no limit". */
   int64(): number {
     const first = this.buffer[this.position] as number
     if (first < 0x80 && this.position < this.end) {
@@ -113,25 +114,25 @@ export class FieldReader {
     return clamp(this.#high * TWO_TO32 + low)
   }
 
-  /** int64, exact. */
+  /** Reads an int64 without loss of precision. */
   bigInt64(): bigint {
     const low = this.#varint()
     return (BigInt(this.#high) << 32n) | BigInt(low)
   }
 
-  /** int32 or enum: the lower 32 bits of the number, as in every decoder. */
+  /** Reads an int32 or an enum. Like other decoders, it truncates the varint to 32 bits. */
   int32(): number {
     return this.#varint() | 0
   }
 
-  /** sint64 as an exact decimal. */
+  /** Reads a ZigZag-encoded sint64 as an exact decimal string. */
   sint64Text(): string {
     const low = this.#varint()
     const zigzag = (BigInt(this.#high >>> 0) << 32n) | BigInt(low)
     return ((zigzag >> 1n) ^ -(zigzag & 1n)).toString()
   }
 
-  /** sint64, clamped like `int64`. */
+  /** Reads a ZigZag-encoded sint64, clamped like `int64`. */
   sint64(): number {
     const low = this.#varint()
     const sign = -(low & 1)
@@ -172,17 +173,17 @@ export class FieldReader {
     return new MalformedMessageError(reason, this.#tag >>> 3, this.position)
   }
 
-  /** Upper half of the varint read last, as a signed 32-bit number. */
+  /** The upper 32 bits of the most recently read varint, as a signed integer. */
   #high = 0
 
-  /** Reads a varint of up to 64 bits; returns its lower half, unsigned. */
+  /** Reads a varint of up to 64 bits and returns the lower 32, unsigned (protobuf encoding guide, "Base 128 Varints"). */
   #varint(): number {
     const { buffer, end } = this
     let { position } = this
     let low = 0
     let high = 0
     for (let shift = 0; shift < 70; shift += 7) {
-      if (position >= end) throw this.malformed('a number is cut off')
+      if (position >= end) throw this.malformed('a varint is truncated')
       const byte = buffer[position++] as number
       const bits = byte & 0x7f
       if (shift < 28) low |= bits << shift
@@ -196,11 +197,12 @@ export class FieldReader {
         return low >>> 0
       }
     }
-    throw this.malformed('a number has more than ten bytes')
+    throw this.malformed('a varint is longer than ten bytes')
   }
 
   #checkText(start: number): void {
-    if (!isUtf8(this.buffer.subarray(start, this.position))) throw this.malformed('a text is not UTF-8')
+    if (!isUtf8(this.buffer.subarray(start, this.position)))
+      throw this.malformed('a string is not valid UTF-8')
   }
 
   #length(): number {
@@ -218,7 +220,7 @@ export class FieldReader {
       }
     }
     const low = this.#varint()
-    if (this.#high !== 0) throw this.malformed('a length reaches beyond the end')
+    if (this.#high !== 0) throw this.malformed('a length exceeds the remaining bytes')
     return low
   }
 
@@ -231,7 +233,7 @@ export class FieldReader {
   }
 
   #advance(bytes: number): void {
-    if (bytes > this.end - this.position) throw this.malformed('a number is cut off')
+    if (bytes > this.end - this.position) throw this.malformed('a fixed-width value is truncated')
     this.position += bytes
   }
 
@@ -239,10 +241,11 @@ export class FieldReader {
     const open = [outermost]
     while (open.length > 0) {
       const tag = this.next()
-      if (tag === 0) throw this.malformed('a group does not end')
+      if (tag === 0) throw this.malformed('a group is not terminated')
       const kind = tag & 7
       if (kind === WireType.endGroup) {
-        if (open.pop() !== tag >>> 3) throw this.malformed('the end of a group does not match its start')
+        if (open.pop() !== tag >>> 3)
+          throw this.malformed('an end-group tag does not match its start-group tag')
       } else if (kind === WireType.startGroup) {
         open.push(tag >>> 3)
         if (open.length > GROUP_DEPTH_MAX) throw this.malformed('groups are nested too deeply')

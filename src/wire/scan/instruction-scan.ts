@@ -1,7 +1,7 @@
 import type { FieldReader } from './field-reader.js'
 import { checkEmbedded, SERIALIZED_OBJECT } from './shape.js'
 
-/** common.proto, `ProcessingKey`. */
+/** Values of `ProcessingKey` (common.proto). */
 export const PROCESSING_KEYS = {
   routingKey: 0,
   priority: 1,
@@ -11,12 +11,12 @@ export const PROCESSING_KEYS = {
   clientSupportsStreaming: 8
 } as const
 
-/** common.proto, `ProcessingInstruction`. */
+/** Tags of `ProcessingInstruction` (common.proto). */
 const TAGS = { key: 8, value: 18 }
-/** common.proto, `MetaDataValue`; its five fields are a `oneof`, so the last one that is set counts. */
+/** Tags of `MetaDataValue` (common.proto). Its five fields form a `oneof`, so the last one wins. */
 const VALUE_TAGS = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
 
-/** One processing instruction. At most one of the three values is defined: the one that was sent. */
+/** One processing instruction. At most one of the three values is defined, depending on the type that was sent. */
 export interface ProcessingInstructionHead {
   readonly key: number
   readonly text: string | undefined

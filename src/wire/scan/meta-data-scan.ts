@@ -1,17 +1,17 @@
 import { doubleText } from './double-text.js'
 import { FieldReader } from './field-reader.js'
 
-/** A map entry: `key` 1, `value` 2. */
+/** Tags of a map entry (protobuf encoding guide, "Maps"). */
 const ENTRY_TAGS = { key: 10, value: 18 }
-/** common.proto, `MetaDataValue`. */
+/** Tags of `MetaDataValue` (common.proto). */
 const VALUE_TAGS = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
 
-/** Metadata as text, for comparing with the tags of clients; a value that has no text (bytes) is undefined. */
+/** Metadata with its values converted to strings, for comparison with client tags. A binary value is undefined. */
 export type MetaDataText = ReadonlyMap<string, string | undefined>
 
 const NO_META_DATA: MetaDataText = new Map()
 
-/** Reads the field with the tag `metaDataTag`, a `map<string, MetaDataValue>`. The last entry of a key counts. */
+/** Reads the `map<string, MetaDataValue>` field with the tag `metaDataTag`. For a duplicate key, the last entry wins. */
 export function scanMetaData(message: Buffer, metaDataTag: number): MetaDataText {
   const reader = new FieldReader(message)
   let found: Map<string, string | undefined> | undefined

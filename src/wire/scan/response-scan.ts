@@ -2,7 +2,7 @@ import { FieldReader } from './field-reader.js'
 
 /** Tags that `CommandResponse` (command.proto) and `QueryResponse` (query.proto) have in common. */
 const TAGS = { errorCode: 18, errorMessage: 26, requestIdentifier: 58 }
-/** query.proto, `SubscriptionQueryResponse`. */
+/** Tags of `SubscriptionQueryResponse` (query.proto). */
 const SUBSCRIPTION_TAGS = {
   subscriptionIdentifier: 18,
   initialResult: 26,
@@ -46,10 +46,11 @@ export type SubscriptionQueryResponseKind = 'initialResult' | 'update' | 'comple
 
 export interface SubscriptionQueryResponseHead {
   readonly subscriptionIdentifier: string
-  /** Undefined when the response is empty or of a kind that this server does not know. */
+  /** Undefined if the response is empty or of a kind that this server does not know. */
   readonly kind: SubscriptionQueryResponseKind | undefined
 }
 
+/** Reads the routing fields of a `SubscriptionQueryResponse`. */
 export function scanSubscriptionQueryResponse(response: Buffer): SubscriptionQueryResponseHead {
   const reader = new FieldReader(response)
   let subscriptionIdentifier = ''

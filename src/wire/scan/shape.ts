@@ -2,18 +2,18 @@ import type { FieldReader } from './field-reader.js'
 
 const TEXT = 'text'
 
-/** The fields that readers of a message must be able to decode, by tag: its texts and embedded messages. */
+/** The fields of a message type that can fail to decode, by tag: its strings and embedded messages. */
 interface Shape {
   readonly [tag: number]: typeof TEXT | Shape
 }
 
-/** common.proto, `SerializedObject`: `type` and `revision`. */
+/** The shape of `SerializedObject` (common.proto), whose strings are `type` and `revision`. */
 export const SERIALIZED_OBJECT: Shape = { 10: TEXT, 18: TEXT }
 
-/** An entry of `map<string, MetaDataValue>`; of a value, `text_value` and `bytes_value` are checked. */
+/** The shape of a `map<string, MetaDataValue>` entry. Within the value, `text_value` and `bytes_value` are checked. */
 export const META_DATA_ENTRY: Shape = { 10: TEXT, 18: { 10: TEXT, 42: SERIALIZED_OBJECT } }
 
-/** event.proto, `Event`. */
+/** The shape of a classic `Event` (event.proto). */
 export const WHOLE_EVENT: Shape = {
   10: TEXT,
   18: TEXT,
@@ -22,16 +22,16 @@ export const WHOLE_EVENT: Shape = {
   58: META_DATA_ENTRY
 }
 
-/** An entry of `map<string, string>`. */
+/** The shape of a `map<string, string>` entry. */
 const TEXT_ENTRY: Shape = { 10: TEXT, 18: TEXT }
 
-/** dcb.proto, `Event`. */
+/** The shape of a DCB `Event` (dcb.proto). */
 export const DCB_EVENT: Shape = { 10: TEXT, 26: TEXT, 34: TEXT, 50: TEXT_ENTRY }
 
-/** dcb.proto, `Snapshot`. */
+/** The shape of a DCB `Snapshot` (dcb.proto). */
 export const DCB_SNAPSHOT: Shape = { 10: TEXT, 18: TEXT, 42: TEXT_ENTRY }
 
-/** Reads the message to its end. Throws if a text or an embedded message cannot be decoded. */
+/** Validates the rest of the message. Throws `MalformedMessageError` if a string or an embedded message cannot be decoded. */
 export function checkMessage(reader: FieldReader, shape: Shape): void {
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     const field = shape[tag]
@@ -41,7 +41,7 @@ export function checkMessage(reader: FieldReader, shape: Shape): void {
   }
 }
 
-/** Checks the embedded message at the current position, and moves the reader behind it. */
+/** Validates the embedded message at the current position and advances the reader past it. */
 export function checkEmbedded(reader: FieldReader, shape: Shape): void {
   const { end } = reader
   const start = reader.bytes()

@@ -2,25 +2,25 @@ import { FieldReader, WireType } from './field-reader.js'
 import { PROCESSING_KEYS, scanProcessingInstruction } from './instruction-scan.js'
 import { varintSize, writeVarint } from './varint.js'
 
-/** event.proto, `EventWithToken`. */
+/** Tags of `EventWithToken` (event.proto). */
 const TOKEN_TAG = 8
 const EVENT_TAG = 18
-/** event.proto, `Event`. */
+/** Tags of `Event` (event.proto). */
 const TIMESTAMP_TAG = 40
 const SNAPSHOT_TAG = 64
-/** query.proto, `QueryRequest.processing_instructions`. */
+/** Tag of `QueryRequest.processing_instructions` (query.proto). */
 const INSTRUCTION_TAG = 58
 
 const SNAPSHOT_TRUE = Buffer.of(SNAPSHOT_TAG, 1)
 const NUMBER_FIELD_BYTES_MAX = 15
 
 export interface InstructionId {
-  /** Number of the field `instruction_id` of the outer message. */
+  /** Field number of `instruction_id` in the outer message. */
   readonly field: number
   readonly value: string
 }
 
-/** An outer message with `payload`, the bytes of a message, as its field `field`. */
+/** Wraps an encoded message as field number `field` of a new outer message, optionally with an instruction ID. */
 export function wrapMessage(field: number, payload: Buffer, instructionId?: InstructionId): Buffer {
   const tag = (field << 3) | WireType.lengthDelimited
   const wrappedSize = varintSize(tag) + varintSize(payload.length) + payload.length
@@ -37,7 +37,7 @@ export function wrapMessage(field: number, payload: Buffer, instructionId?: Inst
   return bytes
 }
 
-/** An `EventWithToken`. */
+/** Wraps an encoded `Event` in an `EventWithToken`. */
 export function eventWithToken(token: number, event: Buffer): Buffer {
   const tokenSize = token === 0 ? 0 : 1 + varintSize(token)
   const bytes = Buffer.allocUnsafe(tokenSize + 1 + varintSize(event.length) + event.length)
@@ -52,22 +52,22 @@ export function eventWithToken(token: number, event: Buffer): Buffer {
   return bytes
 }
 
-/** A copy of the `Event` with `snapshot` set to true. */
+/** Returns a copy of an encoded `Event` with `snapshot` set to true. */
 export function markSnapshot(event: Buffer): Buffer {
   return replaceFields(event, tag => tag === SNAPSHOT_TAG, SNAPSHOT_TRUE)
 }
 
-/** A copy of the `Event` with this timestamp instead of its own. */
+/** Returns a copy of an encoded `Event` with its timestamp replaced. */
 export function withTimestamp(event: Buffer, timestampMs: number): Buffer {
   return withInt64(event, TIMESTAMP_TAG, timestampMs)
 }
 
-/** A copy of the message in which the field with this tag has this value. */
+/** Returns a copy of the message with the int64 field that has the tag `fieldTag` set to `value`. */
 export function withInt64(message: Buffer, fieldTag: number, value: number): Buffer {
   return replaceFields(message, tag => tag === fieldTag, int64Fields([value], fieldTag >>> 3))
 }
 
-/** A message with these numbers in consecutive fields. A zero is written too, as a field of a `oneof` needs it. */
+/** Encodes the values as int64 fields with consecutive field numbers. Zeros are written too, as members of a `oneof` require. */
 export function int64Fields(values: readonly number[], firstField = 1): Buffer {
   const bytes = Buffer.allocUnsafe(values.length * NUMBER_FIELD_BYTES_MAX)
   let at = 0
@@ -76,7 +76,7 @@ export function int64Fields(values: readonly number[], firstField = 1): Buffer {
   return bytes.subarray(0, at)
 }
 
-/** A copy of the message with `embedded` as the only value of its field `field`. */
+/** Returns a copy of the message with `embedded` as the only value of field number `field`. */
 export function withEmbeddedMessage(message: Buffer, field: number, embedded: Buffer): Buffer {
   return replaceFields(message, tag => tag >>> 3 === field, wrapMessage(field, embedded))
 }
@@ -86,7 +86,7 @@ export interface QueryInstructionChanges {
   readonly serverSupportsStreaming?: boolean
 }
 
-/** A copy of the `QueryRequest` in which these instructions replace those with the same keys. All other bytes stay the same. */
+/** Returns a copy of an encoded `QueryRequest` with the given processing instructions set. All other bytes are preserved. */
 export function withProcessingInstructions(request: Buffer, changes: QueryInstructionChanges): Buffer {
   const { timeoutMs, serverSupportsStreaming } = changes
   const added: Buffer[] = []
@@ -104,7 +104,7 @@ export function withProcessingInstructions(request: Buffer, changes: QueryInstru
   return replaceFields(request, isReplaced, Buffer.concat(added))
 }
 
-/** Copies the fields for which `isReplaced` is false, in their order, and appends `added`. */
+/** Returns a copy of the message without the fields for which `isReplaced` is true, and with `added` appended. */
 export function replaceFields(
   message: Buffer,
   isReplaced: (tag: number, value: FieldReader) => boolean,

@@ -3,23 +3,23 @@ import { embeddedMessage } from './embedded-message.js'
 import { FieldReader, WireType } from './field-reader.js'
 
 /**
- * A `MetaDataValue` or a `QueryValue`, which have the same fields. An integer is a `bigint` and a double a `number`; the generated codecs
- * cannot keep integers beyond 2^53.
+ * The value of a `MetaDataValue` or a `QueryValue`, which have the same fields. Integers are `bigint` and doubles are `number`; the
+ * generated codecs would lose precision beyond 2^53.
  */
 export type TypedValue = string | bigint | number | boolean | null
 
 const VALUE_TAGS = { text: 10, number: 16, boolean: 24, double: 33, bytes: 42 }
 const ENTRY = { key: 1, value: 2 }
-/** common.proto, `SerializedObject.data` */
+/** Field number of `SerializedObject.data` (common.proto). */
 const DATA = 3
 const EMPTY = Buffer.alloc(0)
 
-/** The values of a repeated field. Bytes are read as UTF-8. */
+/** Reads a repeated field of typed values. Binary values are decoded as UTF-8. */
 export function readTypedList(message: Buffer, field: number): TypedValue[] {
   return occurrences(message, field).map(readValue)
 }
 
-/** The entries of a map field whose keys are texts. Bytes are read as UTF-8. */
+/** Reads a map field from strings to typed values. Binary values are decoded as UTF-8. */
 export function readTypedMap(message: Buffer, field: number): Map<string, TypedValue> {
   return new Map(
     occurrences(message, field).map(entry => [
@@ -29,14 +29,14 @@ export function readTypedMap(message: Buffer, field: number): Map<string, TypedV
   )
 }
 
-/** A repeated field, to be joined with the other fields of its message. */
+/** Encodes a repeated field of typed values, to be concatenated with the other fields of its message. */
 export function encodeTypedList(field: number, values: Iterable<TypedValue>): Uint8Array {
   const writer = new BinaryWriter()
   for (const value of values) writeValue(writer, field, value)
   return writer.finish()
 }
 
-/** A map field, to be joined with the other fields of its message. */
+/** Encodes a map field of typed values, to be concatenated with the other fields of its message. */
 export function encodeTypedMap(field: number, entries: Iterable<readonly [string, TypedValue]>): Uint8Array {
   const writer = new BinaryWriter()
   for (const [key, value] of entries) {

@@ -1,4 +1,4 @@
-/** Bytes that `value`, a safe integer, takes as an int64. */
+/** Returns the size in bytes of a safe integer encoded as an int64 varint. Negative values always take ten bytes. */
 export function varintSize(value: number): number {
   if (value < 0) return 10
   let size = 1
@@ -6,7 +6,7 @@ export function varintSize(value: number): number {
   return size
 }
 
-/** Writes `value`, a safe integer, as an int64; returns the offset behind it. */
+/** Writes a safe integer as an int64 varint and returns the offset after it. */
 export function writeVarint(target: Buffer, value: number, offset: number): number {
   return value < 0 ? writeNegative(target, value, offset) : writePositive(target, value, offset)
 }

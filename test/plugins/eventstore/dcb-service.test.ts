@@ -56,11 +56,11 @@ t.test('bad input is refused with its cause, and changes nothing', async t => {
     ['/Append', /would not fit/, appendRequest([{ ...ONE, payloadBytes: 980 }])],
     ['/Append', /UTF-8/, wrapMessage(2, wrapMessage(1, wrapMessage(3, Buffer.of(0xff))))],
     ['/Append', /two events/, wrapMessage(2, Buffer.of(10, 0, 10, 0))],
-    ['/Append', /beyond the end/, wrapMessage(2, wrapMessage(2, Buffer.of(10, 5)))],
+    ['/Append', /exceeds the remaining bytes/, wrapMessage(2, wrapMessage(2, Buffer.of(10, 5)))],
     ['/Source', /at most 3 tags and names/, sourceRequest(wide)],
     ['/Stream', /at most 3 tags and names/, sourceRequest(wide)],
     ['/AddTags', /at most 2 tags/, tagsRequest(0, ['c=1'])],
-    ['/AddTags', /beyond the end/, wrapMessage(2, Buffer.of(10, 5))],
+    ['/AddTags', /exceeds the remaining bytes/, wrapMessage(2, Buffer.of(10, 5))],
     ['/AddTags', /has no event 1/, tagsRequest(1, ['c=1'])],
     ['/Add', /UTF-8/, wrapMessage(4, wrapMessage(1, Buffer.of(0xff)))]
   ]
