@@ -84,16 +84,19 @@ module.exports = {
       to: { pathNot: '^src/consensus/core/' }
     },
     {
-      name: 'driver-parts-not-the-whole',
+      name: 'driver-components-declare-their-needs',
       comment:
-        'a part of the driver states what it needs, and takes neither a whole group nor all that groups share',
+        'a driver component declares what it needs, and depends on neither the whole group nor all shared resources',
       severity: 'error',
-      from: { path: '^src/consensus/driver/', pathNot: '/driver/(consensus|group/group|group/parts)\\.ts$' },
-      to: { path: '^src/consensus/driver/(consensus|shared|group/group|group/parts)\\.ts$' }
+      from: {
+        path: '^src/consensus/driver/',
+        pathNot: '/driver/(consensus|group/group|group/components)\\.ts$'
+      },
+      to: { path: '^src/consensus/driver/(consensus|shared|group/group|group/components)\\.ts$' }
     },
     {
       name: 'driver-without-cycles',
-      comment: 'of two parts of the driver, at most one knows the other, even as a type',
+      comment: 'driver components must not depend on each other in a cycle, even through types',
       severity: 'error',
       from: { path: '^src/consensus/driver/' },
       to: { circular: true }

@@ -12,7 +12,7 @@ export function consensusSettings(
   'timing' | 'limits' | 'minActiveBackups' | 'replicationRoundsMax' | 'stateOnJoin' | 'transfer' | 'raft'
 > {
   return {
-    timing: timingOf(settings),
+    timing: readTiming(settings),
     limits: {
       queueBytesMax: settings.number('myelin.journal.queue-bytes-max'),
       batchBytesMax: settings.number('myelin.journal.batch-bytes-max')
@@ -20,22 +20,22 @@ export function consensusSettings(
     minActiveBackups: settings.number(`${PREFIX}.min-active-backups`),
     replicationRoundsMax: settings.number(`${PREFIX}.max-replication-round`),
     stateOnJoin: settings.boolean(`${PREFIX}.force-snapshot-on-join`),
-    transfer: { windowPieces: settings.number(`${PREFIX}.snapshot-flow-buffer`) },
+    transfer: { windowChunks: settings.number(`${PREFIX}.snapshot-flow-buffer`) },
     raft: { inflightMessagesMax: settings.number(`${PREFIX}.flow-buffer`) }
   }
 }
 
-function timingOf(settings: Settings): Partial<Timing> {
+function readTiming(settings: Settings): Partial<Timing> {
   const minElectionMs = settings.number(`${PREFIX}.min-election-timeout`)
   const maxElectionMs = settings.number(`${PREFIX}.max-election-timeout`)
   const heartbeatMs = settings.number(`${PREFIX}.heartbeat-timeout`)
   if (maxElectionMs < minElectionMs) {
-    refuse(
+    throwInvalid(
       `max-election-timeout (${maxElectionMs} ms) must not be less than min-election-timeout (${minElectionMs} ms)`
     )
   }
   if (heartbeatMs >= minElectionMs) {
-    refuse(
+    throwInvalid(
       `heartbeat-timeout (${heartbeatMs} ms) must be less than min-election-timeout (${minElectionMs} ms)`
     )
   }
@@ -50,6 +50,6 @@ function timingOf(settings: Settings): Partial<Timing> {
   }
 }
 
-function refuse(reason: string): never {
+function throwInvalid(reason: string): never {
   throw new Error(`${PREFIX}: ${reason}`)
 }

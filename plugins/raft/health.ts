@@ -7,15 +7,15 @@ export function consensusHealth(consensus: Consensus): HealthCheck {
     name: 'consensus',
     check: () => {
       const details: Record<string, unknown> = {}
-      let isWell = true
+      let isHealthy = true
       for (const group of consensus.groups()) {
         const status = consensus.status(group)
         if (status === undefined) continue
         const { role, term, leader = null, commit, applied, failure } = status
         details[`group.${group}`] = { role, term, leader, commit, applied, ...(failure && { failure }) }
-        if (leader === null || role === 'fatal' || role === 'removed') isWell = false
+        if (leader === null || role === 'fatal' || role === 'removed') isHealthy = false
       }
-      return { status: isWell ? 'UP' : 'WARN', details }
+      return { status: isHealthy ? 'UP' : 'WARN', details }
     }
   }
 }

@@ -39,7 +39,8 @@ export default definePlugin({
           bound.get(Fatal).end('exiting because log entries can no longer be stored reliably', error)
       })
     })
-    services.bind(Sequencer, bound => bound.get(ConsensusToken))
+    // Many members of `Sequencer` are optional, so only this check notices if one is renamed on one side.
+    services.bind(Sequencer, bound => bound.get(ConsensusToken) satisfies Required<Sequencer>)
     services.add(HealthCheck, bound => consensusHealth(bound.get(ConsensusToken)))
     services.add(MetricsSource, bound => raftMetrics(bound.get(ConsensusToken)))
   }

@@ -45,7 +45,7 @@ export function raftMetrics(consensus: Consensus): MetricsSource {
       yield gauge(
         'myelin.raft.groups.resting',
         'Quiescent groups, which are idle and send fewer heartbeats',
-        consensus.metrics.restingGroups
+        consensus.metrics.quiescentGroups
       )
       const { queuedBytes } = consensus
       yield gauge('Total size of pending proposals', 'Proposals without an answer', queuedBytes, {}, 'bytes')

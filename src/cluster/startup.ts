@@ -117,7 +117,7 @@ export class Startup {
     // Before any group runs: otherwise a survivor would tell the nodes of the old cluster that they are removed, and they would obey.
     link.belongTo(isSurvivor ? newId : oldId)
     const position = checkpoint?.position
-    const isLost = position !== undefined && consensus.found.hasLost(ADMIN_GROUP, position)
+    const isLost = position !== undefined && consensus.recoveredLog.isLost(ADMIN_GROUP, position)
     await admin.open(
       checkpoint,
       logs.find(({ group }) => group === ADMIN_GROUP),

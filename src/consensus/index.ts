@@ -10,7 +10,7 @@ export {
   RetryReadError
 } from './driver/errors.js'
 export type { GroupStatus, PeerStatus } from './driver/group/status.js'
-export { FOUNDING_TERM } from './driver/members/membership.js'
+export { BOOTSTRAP_TERM } from './driver/members/membership.js'
 export type { MemberChange } from './driver/members/membership-plan.js'
 export { ConsensusMetrics } from './driver/metrics.js'
 export type { ConsensusOptions, Limits } from './driver/options.js'

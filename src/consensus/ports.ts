@@ -100,18 +100,18 @@ export interface StateMachine {
   /** Called after each round of applied entries. The next round waits for the returned promise. */
   endRound(): Promise<void> | undefined
   /** Called whenever the leader changes, with whether this node is now the leader. */
-  leads?(isLeader: boolean): void
+  leaderChanged?(isLeader: boolean): void
   /** Whether this node is rejecting proposals because its disk is nearly full. If so, leadership should move to another member. */
-  readonly isShortOfSpace?: boolean
+  readonly isLowOnDiskSpace?: boolean
   /**
    * Whether to fsync the commit index before applying an entry, so that a restart can replay the entry without a leader. This costs an
    * extra fsync per batch. Otherwise, a crash may roll the state back to its last checkpoint until a leader makes contact.
    */
   readonly needsDurableCommit?: boolean
   /** The highest feature version that this build supports. Defaults to 1. */
-  readonly rulesMax?: number
+  readonly featureVersionMax?: number
   /** Sets the feature version for all subsequent entries. Also called at startup, before anything is applied. */
-  useRules?(version: number): void
+  useFeatureVersion?(version: number): void
   /**
    * Returns a 32-bit checksum of the effect of the last `apply`, or of the whole state after it. It must be the same on all members, across
    * releases, and cheap, because it is called after every `apply`. If absent, members do not compare their states.
@@ -147,7 +147,7 @@ export interface StateSource {
    * Yields the chunks that the receiver is missing according to `have`, its response to the manifest. Chunks are at most 1 MiB, in an order
    * that the sink accepts. Can only be iterated once.
    */
-  pieces(have: Buffer): AsyncIterable<Buffer>
+  chunks(have: Buffer): AsyncIterable<Buffer>
   release(): void
 }
 
@@ -155,7 +155,7 @@ export interface StateSink {
   /** Returns a description of the data that is already present and verified, including data from an interrupted transfer. */
   begin(manifest: Buffer): Promise<Buffer>
   /** Writes a chunk. Resolves once it is durable enough that a resumed transfer can skip it. */
-  write(piece: Buffer): Promise<void>
+  write(chunk: Buffer): Promise<void>
   /**
    * Atomically and durably replaces the old state with the new one. The state machine neither prepares nor applies entries meanwhile. If
    * the promise rejects, the old state remains in use. Rejects with `ForkedStateError` if the new state does not continue the old one.
@@ -198,7 +198,7 @@ export interface TransportReceiver {
 /** An ordered, bidirectional stream of chunks. */
 export interface PeerStream {
   /** Writes a chunk. Resolves when the stream can accept more, and rejects if the stream has failed. */
-  write(piece: Buffer): Promise<void>
+  write(chunk: Buffer): Promise<void>
   /** Yields incoming chunks until the peer calls `end`. Throws if the stream has failed. */
   [Symbol.asyncIterator](): AsyncIterator<Buffer>
   end(): void

@@ -272,10 +272,10 @@ async function recover(node: MemoryNode, scope: RecoveryScope) {
 
 /** Begins a recovery, which hangs before it changes the members of this group. */
 function interrupt(node: MemoryNode, group: number, scope: RecoveryScope): Promise<void> {
-  const surviveAlone = node.consensus.surviveAlone.bind(node.consensus)
+  const forceSingleMember = node.consensus.forceSingleMember.bind(node.consensus)
   return new Promise((resolve, reject) => {
-    node.consensus.surviveAlone = (other, ...rest) =>
-      other === group ? new Promise(() => resolve()) : surviveAlone(other, ...rest)
+    node.consensus.forceSingleMember = (other, ...rest) =>
+      other === group ? new Promise(() => resolve()) : forceSingleMember(other, ...rest)
     recover(node, scope).catch(reject)
   })
 }

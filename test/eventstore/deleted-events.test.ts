@@ -20,7 +20,7 @@ const withTag = (tag: string, from = 0) => ({ from, criteria: [{ tags: [tag] }] 
 
 async function open(options: MemberOptions): Promise<Member> {
   const member = await Member.open(options)
-  member.machine.useRules!(member.machine.rulesMax!)
+  member.machine.useFeatureVersion!(member.machine.featureVersionMax!)
   return member
 }
 

@@ -22,7 +22,7 @@ const FEATURES: { name: string; version: number; use(member: Member): Promise<un
 for (const { name, version, use } of FEATURES)
   t.test(`${name} are refused with the reason until all members can apply them`, async t => {
     const member = await Member.open(disk(new GroupHistory()))
-    member.machine.useRules!(version - 1)
+    member.machine.useFeatureVersion!(version - 1)
     let isAnswered = false
     const attempt = use(member).finally(() => (isAnswered = true))
     const refused = t.rejects(attempt, {
@@ -35,6 +35,6 @@ for (const { name, version, use } of FEATURES)
     }
     await refused
 
-    member.machine.useRules!(version)
+    member.machine.useFeatureVersion!(version)
     await t.resolves(use(member))
   })

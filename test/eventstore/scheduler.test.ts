@@ -18,7 +18,7 @@ t.test('a due event is published by the current leader, even if another node sch
   follower.clock.advance(2000)
   await new Promise(resolve => setImmediate(resolve))
   t.equal(history.lastIndex, lastIndex, 'a follower publishes nothing')
-  follower.machine.leads!(true)
+  follower.machine.leaderChanged!(true)
   follower.clock.advance(0)
   await eventually(
     () => follower.store.lastToken() === 0,
@@ -26,7 +26,7 @@ t.test('a due event is published by the current leader, even if another node sch
   )
   follower.clock.advance(3000)
   await eventually(() => follower.store.lastToken() === 1, 'the next event is published when it is due')
-  follower.machine.leads!(false)
+  follower.machine.leaderChanged!(false)
   follower.clock.advance(10_000)
   await new Promise(resolve => setImmediate(resolve))
   t.equal(follower.store.lastToken(), 1, 'the node publishes nothing after it lost the leadership')

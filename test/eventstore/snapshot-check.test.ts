@@ -16,7 +16,7 @@ t.test('members with different settings make the same decision about a snapshot'
     const history = new GroupHistory()
     const leader = await member(history, isChecked)
     const follower = await member(history, !isChecked, { isLeader: false })
-    for (const { machine } of [leader, follower]) machine.useRules!(2)
+    for (const { machine } of [leader, follower]) machine.useFeatureVersion!(2)
     await leader.store.parts.aggregates.append([event('a', 0)])
     const ahead = leader.store.parts.snapshots.append(event('a', 5))
     if (isChecked) await t.rejects(ahead, { code: 'AXONIQ-2000' })

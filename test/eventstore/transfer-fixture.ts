@@ -55,7 +55,7 @@ class HistorySequencer implements Sequencer {
   async start(_group: number, machine: StateMachine, applied: GroupPosition): Promise<void> {
     this.machine = machine
     this.position = applied
-    machine.leads?.(this.isLeader)
+    machine.leaderChanged?.(this.isLeader)
     await this.follow(this.known())
   }
 
@@ -216,7 +216,7 @@ export async function receive(
   const moved = { pieces: 0, bytes: 0 }
   try {
     const have = await sink.begin(source.manifest)
-    for await (const piece of source.pieces(have)) {
+    for await (const piece of source.chunks(have)) {
       if (moved.pieces === options.breakAt) throw new BrokenOff('the stream broke')
       await options.onPiece?.(moved.pieces)
       await sink.write(piece)

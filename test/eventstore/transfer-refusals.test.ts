@@ -12,7 +12,7 @@ t.test('pieces that come twice change nothing; pieces that do not follow are ref
   const source = await leader.transfer.openSource()
   const sink = await joined.transfer.openSink()
   const pieces: Buffer[] = []
-  for await (const piece of source.pieces(await sink.begin(source.manifest))) pieces.push(piece)
+  for await (const piece of source.chunks(await sink.begin(source.manifest))) pieces.push(piece)
   const segments = pieces.filter(piece => piece[0] === 1)
   await t.rejects(sink.write(segments[1]!.subarray(0, 4)))
   await sink.write(segments[0]!)
@@ -44,8 +44,8 @@ t.test('a changed piece is detected before anything is installed', async t => {
     position: source.position,
     manifest: source.manifest,
     release: () => source.release(),
-    async *pieces(have: Buffer) {
-      for await (const piece of source.pieces(have)) {
+    async *chunks(have: Buffer) {
+      for await (const piece of source.chunks(have)) {
         if (piece[0] === 1) piece[300]! ^= 1
         yield piece
       }
@@ -98,7 +98,7 @@ t.test(
     const joined = await Member.open(options)
     const source = await leader.transfer.openSource()
     const sink = await joined.transfer.openSink()
-    for await (const piece of source.pieces(await sink.begin(source.manifest))) await sink.write(piece)
+    for await (const piece of source.chunks(await sink.begin(source.manifest))) await sink.write(piece)
     const asked: Promise<unknown>[] = []
     const fs = options.fs as FaultyFileSystem
     fs.injectFault(operation => {
@@ -165,7 +165,7 @@ t.test('a source contains the requested log index, or is refused when that does 
   oldest.release()
   const again = await leader.transfer.openSource()
   again.release()
-  await t.rejects(first(again.pieces(Buffer.from('{"segments":[],"ranges":[]}'))), { code: 'AXONIQ-2200' })
+  await t.rejects(first(again.chunks(Buffer.from('{"segments":[],"ranges":[]}'))), { code: 'AXONIQ-2200' })
   await leader.close()
 })
 
@@ -264,7 +264,7 @@ t.test('a piece that is being written while its context is deleted leaves no fil
   const joined = await Member.open(options)
   const source = await leader.transfer.openSource()
   const sink = await joined.transfer.openSink()
-  const piece = await first(source.pieces(await sink.begin(source.manifest)))
+  const piece = await first(source.chunks(await sink.begin(source.manifest)))
   const fs = options.fs as FaultyFileSystem
   const open = fs.open.bind(fs)
   const slowDisk = new Gate()

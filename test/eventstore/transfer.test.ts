@@ -130,7 +130,7 @@ async function piecesLeft(from: Member, to: Member): Promise<number> {
   const sink = await to.transfer.openSink()
   let bytes = 0
   const have = await sink.begin(source.manifest)
-  for await (const piece of source.pieces(have)) bytes += piece.length
+  for await (const piece of source.chunks(have)) bytes += piece.length
   await sink.abort()
   source.release()
   return bytes

@@ -179,7 +179,9 @@ function staysUsable({ membership, peers, sinceMs }: GroupFacts, { id, role }: M
   const others = membership.members.filter(member => member.role === 'PRIMARY' && member.id !== id)
   const isThere = (member: Member) =>
     member.id === membership.self ||
-    peers.some(({ id: peer, isActive, heardMs = 0 }) => peer === member.id && isActive && heardMs > sinceMs)
+    peers.some(
+      ({ id: peer, isActive, lastContactMs = 0 }) => peer === member.id && isActive && lastContactMs > sinceMs
+    )
   return others.filter(isThere).length * 2 > others.length
 }
 

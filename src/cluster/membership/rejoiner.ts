@@ -10,7 +10,7 @@ import { ClusterRpc } from '../rpc/protocol.js'
 export interface RejoinerOptions {
   readonly admin: AdminGroup
   readonly rpc: RpcClient
-  readonly consensus: Pick<Consensus, 'found'>
+  readonly consensus: Pick<Consensus, 'recoveredLog'>
   readonly describe: () => NodeDescription
   readonly connected: () => readonly string[]
   /** Called if the cluster has removed this node while it was away. */
@@ -103,7 +103,7 @@ export class Rejoiner {
     const renewed = asSuccessor(position, member)
     if (isOwnMember(renewed))
       throw new Error('the journal is an older copy of the right one. Move its whole directory away')
-    await admin.renew(renewed, () => consensus.found.resumeAt(ADMIN_GROUP, renewed))
+    await admin.renew(renewed, () => consensus.recoveredLog.resumeAt(ADMIN_GROUP, renewed))
     log.info({ through: node, member, before }, 'this node has a new member id, and fetches what it lacks')
   }
 }

@@ -152,7 +152,7 @@ export class AdminGroup {
     const position = restored?.position ?? START
     this.#checkpointedIndex = position.index
     if (here?.kind === 'left') this.options.sequencer.remove(ADMIN_GROUP)
-    else if (opened?.damage !== undefined) this.#refuse(opened.damage, restored)
+    else if (opened?.corruption !== undefined) this.#refuse(opened.corruption, restored)
     else if (isJournalLost && here?.kind !== 'leaving') {
       this.#isJournalLost = true
       this.#corruptAt = position
@@ -256,8 +256,8 @@ export class AdminGroup {
       }),
       // A revoked token must stay revoked, and a deleted context deleted, also on a node that restarts without a leader.
       needsDurableCommit: true,
-      rulesMax: this.featureVersionMax,
-      useRules: version => {
+      featureVersionMax: this.featureVersionMax,
+      useFeatureVersion: version => {
         this.#featureVersion = version
       },
       prepare: () => undefined,

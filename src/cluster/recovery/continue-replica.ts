@@ -7,7 +7,7 @@ import type { OrphanedReplicas } from '../replicas/orphaned-replicas.js'
 
 export interface ContinueReplicaOptions {
   readonly eventStore: EventStore
-  readonly consensus: Pick<Consensus, 'status' | 'observed' | 'stop' | 'surviveAlone'>
+  readonly consensus: Pick<Consensus, 'status' | 'observed' | 'stop' | 'forceSingleMember'>
   readonly log: Logger
   readonly orphans: OrphanedReplicas
 }
@@ -60,7 +60,7 @@ async function dropOthers(
     throw new Error(`${name} cannot continue alone before its log is applied: see whether the disk is full`)
   await eventStore.closeContext(record, () => consensus.stop(group))
   try {
-    await consensus.surviveAlone(
+    await consensus.forceSingleMember(
       group,
       eventStore.checkpointer.newest(group)?.position ?? { index: 0, term: 0 },
       dropped

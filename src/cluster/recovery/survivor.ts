@@ -13,7 +13,7 @@ export interface SurvivorOptions {
   readonly node: string
   readonly groups: readonly number[]
   readonly checkpointer: EventStore['checkpointer']
-  readonly consensus: Pick<Consensus, 'surviveAlone' | 'found'>
+  readonly consensus: Pick<Consensus, 'forceSingleMember' | 'recoveredLog'>
   readonly log: Logger
 }
 
@@ -42,7 +42,7 @@ export async function continueAlone(lostCluster: string, options: SurvivorOption
     )
     return false
   }
-  const isJournalLost = consensus.found.hasLost(ADMIN_GROUP, admin!.position)
+  const isJournalLost = consensus.recoveredLog.isLost(ADMIN_GROUP, admin!.position)
   // Without a journal `_admin` comes last, so that a start after a crash finds the loss again.
   const ordered = isJournalLost ? [...groups].sort((a, b) => b - a) : groups
   for (const group of ordered) {
@@ -50,7 +50,7 @@ export async function continueAlone(lostCluster: string, options: SurvivorOption
     const hasLog = !isJournalLost && !isOfLostJournal(position, ownIdAt(admin!.position))
     const hasState = position.index > 0 || isOwnMember(position)
     const surviving =
-      !hasLog && hasState ? surviveWithoutLog(group, options) : consensus.surviveAlone(group, position)
+      !hasLog && hasState ? surviveWithoutLog(group, options) : consensus.forceSingleMember(group, position)
     await surviving.catch((error: unknown) => {
       // A context that is corrupt, or has no events here yet, must not keep the others from going on.
       if (group === ADMIN_GROUP || !(error instanceof StorageDamagedError)) throw error
@@ -101,7 +101,7 @@ export async function renameCluster(
 /** The logs of a running node, as a start would find them. */
 export function foundLogs(
   { contexts }: AdminGroup['metadata'],
-  { eventStore, consensus }: { eventStore: EventStore; consensus: Pick<Consensus, 'groups' | 'found'> }
+  { eventStore, consensus }: { eventStore: EventStore; consensus: Pick<Consensus, 'groups' | 'recoveredLog'> }
 ): OpenedGroup[] {
   const { refused, checkpointer, integrity } = eventStore
   // A replica with a corrupt log is not opened again, so no repair would learn of its corrupt event files.
@@ -114,7 +114,7 @@ export function foundLogs(
   const groups = new Set([...consensus.groups(), ...checkpointer.positions().keys(), ...corruptions.keys()])
   return [...groups].map(group => ({
     group,
-    lastIndex: consensus.found.lastIndex(group),
+    lastIndex: consensus.recoveredLog.lastIndex(group),
     ...(corruptions.has(group) && { damage: corruptions.get(group)! })
   }))
 }

@@ -134,7 +134,7 @@ export class LocalReplicas {
   async discover(logs: readonly OpenedGroup[]): Promise<void> {
     const { eventStore, metadata, ownIdIn, orphans } = this.options
     const { checkpointer } = eventStore
-    const corruptions = new Map(logs.map(({ group, damage }) => [group, damage]))
+    const corruptions = new Map(logs.map(({ group, corruption: damage }) => [group, damage]))
     const groups = new Set([...checkpointer.positions().keys(), ...corruptions.keys()])
     groups.delete(ADMIN_GROUP)
     const records = metadata().contexts.filter(({ group }) => groups.has(group))

@@ -10,7 +10,7 @@ import { askLeader, type LeaderHistoryOptions, relationTo } from './leader-histo
 export interface OrphanedReplicasOptions extends LeaderHistoryOptions {
   readonly admin: Pick<AdminGroup, 'isJournalLost' | 'ownId'>
   readonly eventStore: EventStore
-  readonly consensus: Pick<Consensus, 'found'>
+  readonly consensus: Pick<Consensus, 'recoveredLog'>
   readonly log: Logger
 }
 
@@ -67,7 +67,7 @@ export class OrphanedReplicas {
     // Primaries would offload to a new replica on a bare mount point, where the volume would then hide those events (ADR 25).
     if (role === 'SECONDARY') await eventStore.files.requireMounted(record)
     if (await this.#hasForked(record)) return 'superseded'
-    await consensus.found.resumeAt(record.group, position)
+    await consensus.recoveredLog.resumeAt(record.group, position)
     await eventStore.openContext({ ...record, resumeAt: asSuccessor(position, id) })
     return eventStore.refused.has(record.name) ? 'removed' : undefined
   }

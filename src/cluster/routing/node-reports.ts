@@ -1,4 +1,4 @@
-import { type Consensus, FOUNDING_TERM, type GroupStatus } from '../../consensus/index.js'
+import { BOOTSTRAP_TERM, type Consensus, type GroupStatus } from '../../consensus/index.js'
 import { type Clock, DelayedTask, type Timer } from '../../kernel/index.js'
 import type { FoundingFacts } from '../metadata/first-quorum.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
@@ -305,7 +305,7 @@ function reportOf(group: number, { consensus, waitsFor, followers }: NodeReports
     term,
     ...(role === 'leader' && { leads: term }),
     role: membership.members.find(({ id }) => id === self)?.role,
-    ...(status.lastTerm <= FOUNDING_TERM && { isNew: true }),
+    ...(status.lastTerm <= BOOTSTRAP_TERM && { isNew: true }),
     ...(consensus.isStuck(group) && { isStuck: true }),
     fork,
     stateDiffersAt,

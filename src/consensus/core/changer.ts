@@ -1,4 +1,4 @@
-import { type ConfChange, type ConfChangeStep, ConfChangeType, leavesItself } from './conf-change.js'
+import { type ConfChange, type ConfChangeStep, ConfChangeType, isAutoLeave } from './conf-change.js'
 import type { GroupConfig } from './group-config.js'
 import { invariant } from './invariant.js'
 import { Progress } from './progress.js'
@@ -32,7 +32,7 @@ export class Changer {
     if (this.#config.isJoint) throw new ConfChangeError("can't apply simple config change in joint config")
     this.#apply(changes)
     const { voters } = this.tracker.config
-    if (differing(voters, this.#config.voters) > 1) {
+    if (countChangedMembers(voters, this.#config.voters) > 1) {
       throw new ConfChangeError('more than one voter changed without entering joint config')
     }
     return this.#finish()
@@ -44,7 +44,7 @@ export class Changer {
     if (this.#config.voters.size === 0) throw new ConfChangeError("can't make a zero-voter config joint")
     this.#config.outgoing = new Set(this.#config.voters)
     this.#apply(change.changes)
-    this.#config.autoLeave = leavesItself({ ...change, context: Buffer.alloc(0) })
+    this.#config.autoLeave = isAutoLeave({ ...change, context: Buffer.alloc(0) })
     return this.#finish()
   }
 
@@ -129,7 +129,7 @@ export class Changer {
   }
 }
 
-function differing(before: ReadonlySet<MemberId>, after: ReadonlySet<MemberId>): number {
+function countChangedMembers(before: ReadonlySet<MemberId>, after: ReadonlySet<MemberId>): number {
   let count = 0
   for (const id of before) if (!after.has(id)) count++
   for (const id of after) if (!before.has(id)) count++

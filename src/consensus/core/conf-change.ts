@@ -61,7 +61,7 @@ export function decodeConfChange(data: Buffer): ConfChange {
   return { transition: data[1]!, changes, context: data.subarray(end) }
 }
 
-export function isLeave({ transition, changes }: ConfChange): boolean {
+export function isLeaveJoint({ transition, changes }: ConfChange): boolean {
   return changes.length === 0 && transition === Transition.auto
 }
 
@@ -71,7 +71,7 @@ export function entersJoint({ transition, changes }: ConfChange): boolean {
 }
 
 /** Returns whether the leader leaves the resulting joint configuration automatically. */
-export function leavesItself({ transition }: ConfChange): boolean {
+export function isAutoLeave({ transition }: ConfChange): boolean {
   return transition !== Transition.jointExplicit
 }
 

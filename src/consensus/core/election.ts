@@ -5,13 +5,13 @@ import { messageName } from './names.js'
 import type { Raft } from './raft.js'
 import { broadcastAppend } from './replication.js'
 import { type MemberId, NONE, Role } from './types.js'
-import { attachCommit, learnCommit } from './vote-commit.js'
+import { attachCommitInfo, maybeCommitByVote } from './vote-commit.js'
 
 /** The type of a campaign. `transfer` is requested by the leader, so it skips the pre-vote and voters ignore the leader's lease. */
-export type Campaign = 'preElection' | 'election' | 'transfer'
+export type CampaignType = 'preElection' | 'election' | 'transfer'
 
 /** Starts a campaign if this node is eligible. Called after an election timeout, or when the leader transfers leadership to this node. */
-export function hup(raft: Raft, campaign: Campaign): void {
+export function hup(raft: Raft, campaign: CampaignType): void {
   if (raft.role === Role.leader) {
     raft.trace.debug(() => `${raft.hex} ignoring MsgHup because already leader`)
     return
@@ -32,7 +32,7 @@ export function hup(raft: Raft, campaign: Campaign): void {
 }
 
 /** Requests votes from all voters (Raft §5.2). A pre-vote (dissertation §9.6) uses the next term without incrementing this node's term. */
-export function startCampaign(raft: Raft, campaign: Campaign): void {
+export function startCampaign(raft: Raft, campaign: CampaignType): void {
   const isPreElection = campaign === 'preElection'
   if (isPreElection) raft.becomePreCandidate()
   else raft.becomeCandidate()
@@ -53,7 +53,7 @@ function voteForSelf(raft: Raft, isPreElection: boolean, term: number): void {
 function requestVote(
   raft: Raft,
   to: MemberId,
-  { campaign, term }: { campaign: Campaign; term: number }
+  { campaign, term }: { campaign: CampaignType; term: number }
 ): void {
   const type = campaign === 'preElection' ? MessageType.preVote : MessageType.vote
   const { lastIndex, lastTerm } = raft.log
@@ -66,7 +66,7 @@ function requestVote(
   request.index = lastIndex
   request.logTerm = lastTerm
   request.force = campaign === 'transfer'
-  attachCommit(raft, request)
+  attachCommitInfo(raft, request)
   raft.send(request)
 }
 
@@ -75,13 +75,13 @@ function requestVote(
  * configuration that they have not seen yet.
  */
 export function handleVoteRequest(raft: Raft, request: Message): void {
-  learnCommit(raft, request)
+  maybeCommitByVote(raft, request)
   const { type, from, term, index, logTerm } = request
   const isPreVote = type === MessageType.preVote
-  const isFree =
+  const canVote =
     raft.vote === from || (raft.vote === NONE && raft.leader === NONE) || (isPreVote && term > raft.term)
   const response = new Message(isPreVote ? MessageType.preVoteResponse : MessageType.voteResponse, from)
-  if (isFree && raft.log.isUpToDate(index, logTerm)) {
+  if (canVote && raft.log.isUpToDate(index, logTerm)) {
     raft.trace.info(() => describeCast(raft, request))
     // A granted pre-vote carries the candidate's future term, not this node's term.
     response.term = term
@@ -95,7 +95,7 @@ export function handleVoteRequest(raft: Raft, request: Message): void {
   raft.trace.info(() => describeVote(raft, 'rejected', request))
   response.term = raft.term
   response.reject = true
-  attachCommit(raft, response)
+  attachCommitInfo(raft, response)
   raft.send(response)
 }
 
@@ -103,13 +103,13 @@ export function handleVoteRequest(raft: Raft, request: Message): void {
 export function handleVoteResponse(raft: Raft, response: Message): void {
   const { from, type, reject } = response
   if (reject) {
-    learnCommit(raft, response)
+    maybeCommitByVote(raft, response)
     // The rejection may have revealed a committed configuration change. This node is then a follower again until it has applied it.
     if (raft.role !== Role.candidate && raft.role !== Role.preCandidate) return
   }
-  const verdict = reject ? ' rejection' : ''
+  const suffix = reject ? ' rejection' : ''
   raft.trace.info(
-    () => `${raft.hex} received ${messageName(type)}${verdict} from ${from.toString(16)} at term ${raft.term}`
+    () => `${raft.hex} received ${messageName(type)}${suffix} from ${from.toString(16)} at term ${raft.term}`
   )
   raft.tracker.recordVote(from, !reject)
   const { granted, rejected, result } = raft.tracker.tallyVotes()

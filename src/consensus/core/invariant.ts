@@ -4,6 +4,6 @@ export class InvariantError extends Error {
 }
 
 /** Throws `InvariantError` unless the condition holds. Pass a function to build the message lazily. */
-export function invariant(holds: boolean, words: string | (() => string)): asserts holds {
-  if (!holds) throw new InvariantError(typeof words === 'string' ? words : words())
+export function invariant(condition: boolean, message: string | (() => string)): asserts condition {
+  if (!condition) throw new InvariantError(typeof message === 'string' ? message : message())
 }

@@ -228,7 +228,7 @@ export class RaftLog {
     if (from >= offset) return limitSize(this.unstable.slice(from, to), bytesMax)
     const stored = this.options.view.entries(from, Math.min(to, offset), bytesMax)
     if (stored === undefined || to <= offset || stored.length < offset - from) return stored
-    return joined(stored, this.unstable.slice(offset, to), bytesMax)
+    return concatWithinLimit(stored, this.unstable.slice(offset, to), bytesMax)
   }
 
   stableTo(index: Index, term: Term): void {
@@ -265,7 +265,11 @@ export class RaftLog {
   }
 }
 
-function joined(stored: readonly Entry[], unstable: readonly Entry[], bytesMax: number): readonly Entry[] {
+function concatWithinLimit(
+  stored: readonly Entry[],
+  unstable: readonly Entry[],
+  bytesMax: number
+): readonly Entry[] {
   let bytes = 0
   for (const entry of stored) bytes += entrySize(entry)
   if (bytes >= bytesMax) return stored

@@ -7,7 +7,7 @@ export type VoteResult = (typeof VoteResult)[keyof typeof VoteResult]
  * Returns the highest index that a majority of the voters has acknowledged (Raft §5.3). A missing acknowledgement counts as 0. Returns
  * `UNLIMITED` if there are no voters, so that an empty `outgoing` set does not constrain a joint quorum.
  */
-export function majorityCommitted(
+export function majorityCommittedIndex(
   voters: ReadonlySet<MemberId>,
   acknowledged: (id: MemberId) => Index | undefined
 ): Index {
@@ -19,7 +19,7 @@ export function majorityCommitted(
 }
 
 /** Tallies a vote (Raft §5.2). It is won once a majority has granted it, and lost once that is impossible. An empty voter set wins. */
-export function majorityVote(
+export function majorityVoteResult(
   voters: ReadonlySet<MemberId>,
   votes: (id: MemberId) => boolean | undefined
 ): VoteResult {

@@ -1,9 +1,9 @@
 import { Changer } from './changer.js'
-import { type ConfChange, encodeConfChange, entersJoint, isLeave, LEAVE_JOINT } from './conf-change.js'
+import { type ConfChange, encodeConfChange, entersJoint, isLeaveJoint, LEAVE_JOINT } from './conf-change.js'
 import type { GateRule } from './gate.js'
 import { Message, MessageType } from './message.js'
 import type { Raft } from './raft.js'
-import { answerConfirmed, releaseEarlyReads } from './reads.js'
+import { releaseConfirmedReads, releasePostponedReads } from './reads.js'
 import { broadcastAppend, maybeCommit, maybeSendAppend } from './replication.js'
 import { restoreConfig } from './restore.js'
 import { type ConfState, EntryKind, type Index, isMember, NONE, Role, type SnapshotMeta } from './types.js'
@@ -14,21 +14,21 @@ const NO_LIMITS = { inflightMessagesMax: 1, inflightBytesMax: 0 }
 export interface AppliedChange {
   readonly change: ConfChange
   /** Computes the commit gate for the new configuration. If undefined, the gate is unchanged. */
-  readonly gateOf: ((conf: ConfState) => GateRule) | undefined
+  readonly computeGate: ((conf: ConfState) => GateRule) | undefined
 }
 
 /**
  * Applies the configuration change at `index` and returns the resulting configuration. Skips a change that an installed snapshot already
  * covers, because applying it to the newer configuration could fail or undo a later change.
  */
-export function applyConfChange(raft: Raft, index: Index, { change, gateOf }: AppliedChange): ConfState {
+export function applyConfChange(raft: Raft, index: Index, { change, computeGate }: AppliedChange): ConfState {
   if (index <= raft.confIndex) return raft.tracker.config.toConfState()
   const changer = new Changer(raft.tracker, raft.log.lastIndex)
-  if (isLeave(change)) raft.tracker = changer.leaveJoint()
+  if (isLeaveJoint(change)) raft.tracker = changer.leaveJoint()
   else if (entersJoint(change)) raft.tracker = changer.enterJoint(change)
   else raft.tracker = changer.simple(change.changes)
   // Update the gate before the commit index is recomputed, because the old gate does not include the new members.
-  if (gateOf !== undefined) raft.gate.set(gateOf(raft.tracker.config.toConfState()))
+  if (computeGate !== undefined) raft.gate.set(computeGate(raft.tracker.config.toConfState()))
   raft.confIndex = index
   return switchToConfig(raft)
 }
@@ -49,12 +49,12 @@ export function switchToConfig(raft: Raft): ConfState {
   if (conf.voters.length === 0) return conf
   // The new quorum may be smaller, in which case pending entries can be committed immediately.
   if (maybeCommit(raft)) {
-    releaseEarlyReads(raft)
+    releasePostponedReads(raft)
     broadcastAppend(raft)
   } else {
     for (const id of tracker.ids) if (id !== raft.id) maybeSendAppend(raft, id, false)
   }
-  answerConfirmed(raft)
+  releaseConfirmedReads(raft)
   if (raft.leadTransferee !== NONE && !tracker.voterIds().includes(raft.leadTransferee)) raft.abortTransfer()
   return conf
 }
@@ -125,7 +125,7 @@ export function describeConfState(conf: ConfState): string {
 /** Returns the configuration that results from applying `change` to `conf`. Has no side effects. */
 export function confStateAfter(conf: ConfState, change: ConfChange): ConfState {
   const changer = new Changer(restoreConfig(conf, 0, NO_LIMITS), 0)
-  if (isLeave(change)) return changer.leaveJoint().config.toConfState()
+  if (isLeaveJoint(change)) return changer.leaveJoint().config.toConfState()
   const tracker = entersJoint(change) ? changer.enterJoint(change) : changer.simple(change.changes)
   return tracker.config.toConfState()
 }

@@ -40,7 +40,7 @@ export interface RaftOptions {
   readonly proposalForwarding: boolean
   readonly validateConfChanges: boolean
   /** Whether the driver may call `forgetLeader`. That would be unsafe with lease-based reads, which this core does not implement. */
-  readonly forgetsLeader: boolean
+  readonly allowForgetLeader: boolean
   /** Maximum number of reads awaiting confirmation. Further reads are dropped. */
   readonly waitingReadsMax: number
   /** Whether vote messages carry the sender's commit index. Without it, a demoted leader can block every election (raft-rs #411). */
@@ -54,7 +54,7 @@ export interface RaftOptions {
    * Whether the commit of a single entry is piggybacked on the next append or heartbeat, or sent later by `sendCommitIndex`. If false,
    * every commit is broadcast immediately, at the cost of a round trip to each peer.
    */
-  readonly holdsCommits: boolean
+  readonly deferCommitNotices: boolean
 }
 
 export type RaftDefaults = Omit<
@@ -80,11 +80,11 @@ export const RAFT_DEFAULTS: RaftDefaults = {
   stepDownOnRemoval: true,
   proposalForwarding: false,
   validateConfChanges: true,
-  forgetsLeader: true,
+  allowForgetLeader: true,
   waitingReadsMax: 10_000,
   commitInVotes: true,
   votesAfterAppend: true,
-  holdsCommits: false
+  deferCommitNotices: false
 }
 
 /** Throws `InvariantError` if an option is out of range. */

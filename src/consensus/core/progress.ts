@@ -31,7 +31,7 @@ export class Progress {
   /** Whether the next entries for this peer are being loaded from disk. */
   loading = false
   /** Whether the peer must receive a snapshot first, even if the log has all the entries it needs. */
-  needsState = false
+  needsSnapshot = false
   /** The last commit index sent to the peer. It regresses if the peer turns out to be missing entries. */
   sentCommit: Index = 0
   readonly inflights: Inflights
@@ -58,7 +58,7 @@ export class Progress {
     copy.recentActive = this.recentActive
     copy.paused = this.paused
     copy.loading = this.loading
-    copy.needsState = this.needsState
+    copy.needsSnapshot = this.needsSnapshot
     copy.sentCommit = this.sentCommit
     return copy
   }
@@ -79,7 +79,7 @@ export class Progress {
   becomeSnapshot(index: Index): void {
     this.#become(ProgressState.snapshot)
     this.pendingSnapshot = index
-    this.needsState = false
+    this.needsSnapshot = false
     this.next = index + 1
     this.sentCommit = index
   }

@@ -5,9 +5,15 @@ import { applyConfChange } from './membership.js'
 import { isLocal, isResponse, Message, MessageType } from './message.js'
 import type { RaftOptions } from './options.js'
 import { Raft, type StepError } from './raft.js'
-import { releaseEarlyReads } from './reads.js'
+import { releasePostponedReads } from './reads.js'
 import type { Ready } from './ready.js'
-import { broadcastAppend, maybeCommit, resumeLoaded, resumeSnapshots, tellCommit } from './replication.js'
+import {
+  broadcastAppend,
+  maybeCommit,
+  resumeAfterLoad,
+  resumeSnapshots,
+  sendCommitIndex
+} from './replication.js'
 import {
   APPEND_THREAD,
   APPLY_THREAD,
@@ -105,14 +111,14 @@ export class RaftCore {
   }
 
   /** Applies a configuration change and updates the gate atomically, so that a commit never combines a new quorum with an old gate. */
-  applyConfChange(index: Index, change: ConfChange, gateOf?: (conf: ConfState) => GateRule): ConfState {
-    return applyConfChange(this.raft, index, { change, gateOf })
+  applyConfChange(index: Index, change: ConfChange, computeGate?: (conf: ConfState) => GateRule): ConfState {
+    return applyConfChange(this.raft, index, { change, computeGate })
   }
 
   /** Sets whether the peer must receive a snapshot before any log entries. The flag is reset when the leader changes. */
-  giveState(peer: MemberId, isNeeded: boolean): void {
+  setNeedsSnapshot(peer: MemberId, isNeeded: boolean): void {
     const progress = this.raft.tracker.progress.get(peer)
-    if (progress !== undefined) progress.needsState = isNeeded
+    if (progress !== undefined) progress.needsSnapshot = isNeeded
   }
 
   /** Signals that a snapshot that was temporarily unavailable may be available now. */
@@ -123,19 +129,19 @@ export class RaftCore {
   /** Signals that the log view has loaded the requested entries into memory. */
   entriesLoaded(): void {
     this.raft.log.entriesLoaded()
-    if (this.raft.role === Role.leader) resumeLoaded(this.raft)
+    if (this.raft.role === Role.leader) resumeAfterLoad(this.raft)
   }
 
   /** Sends a deferred commit index to the peers that have not received it yet. Returns the number of peers notified. */
-  tellCommit(index: Index): number {
-    return this.raft.role === Role.leader ? tellCommit(this.raft, index) : 0
+  sendCommitIndex(index: Index): number {
+    return this.raft.role === Role.leader ? sendCommitIndex(this.raft, index) : 0
   }
 
   /** Sets the commit gate, which applies only while this node is the leader. Relaxing it may commit pending entries immediately. */
   setGate(rule: GateRule): void {
     this.raft.gate.set(rule)
     if (this.raft.role !== Role.leader || !maybeCommit(this.raft)) return
-    releaseEarlyReads(this.raft)
+    releasePostponedReads(this.raft)
     broadcastAppend(this.raft)
   }
 
@@ -165,7 +171,7 @@ export class RaftCore {
     const committed = raft.log.nextCommitted(!this.options.asyncStorageWrites)
     const soft = this.#changedSoft()
     const hard = this.#changedHard()
-    const mustSync = entries.length > 0 || (hard !== undefined && this.#differsInPromise(hard))
+    const mustSync = entries.length > 0 || (hard !== undefined && this.#termOrVoteChanged(hard))
     const { asyncStorageWrites } = this.options
     // This runs for every batch. A single literal with all fields keeps it fast.
     const ready: Ready = {
@@ -207,7 +213,7 @@ export class RaftCore {
     return sameHardState(hard, this.#hard) ? undefined : hard
   }
 
-  #differsInPromise({ term, vote }: HardState): boolean {
+  #termOrVoteChanged({ term, vote }: HardState): boolean {
     return term !== this.#hard.term || vote !== this.#hard.vote
   }
 
@@ -280,7 +286,7 @@ export class RaftCore {
     if (hard !== undefined) this.#hard = hard
     raft.readStates = []
     raft.messages = []
-    raft.reads.roundsLeft()
+    raft.reads.markRoundSent()
     raft.afterAppend = []
     raft.log.unstable.acceptInProgress()
     const last = committed.at(-1)

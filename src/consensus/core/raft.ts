@@ -1,4 +1,4 @@
-import { describeStart } from './describe.js'
+import { describeNewRaft } from './describe.js'
 import { handleVoteRequest, hup } from './election.js'
 import { Gate } from './gate.js'
 import { invariant } from './invariant.js'
@@ -12,9 +12,9 @@ import { restoreConfig, restoreState } from './restore.js'
 import { stepCandidate } from './role/candidate.js'
 import { stepFollower } from './role/follower.js'
 import { stepLeader } from './role/leader.js'
-import { applied, stored } from './storage-responses.js'
-import { answerLowerTerm, meetHigherTerm } from './terms.js'
-import { drawElectionTimeout, tickElection, tickLeader } from './ticks.js'
+import { handleStorageAppendResponse, handleStorageApplyResponse } from './storage-responses.js'
+import { handleHigherTerm, handleLowerTerm } from './terms.js'
+import { randomElectionTimeout, tickElection, tickLeader } from './ticks.js'
 import { Trace } from './trace.js'
 import type { ProgressTracker } from './tracker.js'
 import {
@@ -51,7 +51,7 @@ export class Raft {
   tracker: ProgressTracker
   reads = new ReadQueue()
   /** ReadIndex requests that are postponed until this leader has committed an entry in its own term. */
-  earlyReads: Message[] = []
+  postponedReads: Message[] = []
   readStates: ReadState[] = []
   messages: Message[] = []
   afterAppend: Message[] = []
@@ -86,7 +86,7 @@ export class Raft {
     switchToConfig(this)
     restoreState(this, options)
     this.becomeFollower(this.term, NONE)
-    this.trace.info(() => describeStart(this))
+    this.trace.info(() => describeNewRaft(this))
   }
 
   get hex(): string {
@@ -118,9 +118,9 @@ export class Raft {
 
   step(message: Message): StepError | undefined {
     if (message.term > this.term) {
-      if (!meetHigherTerm(this, message)) return undefined
+      if (!handleHigherTerm(this, message)) return undefined
     } else if (message.term !== 0 && message.term < this.term) {
-      answerLowerTerm(this, message)
+      handleLowerTerm(this, message)
       return undefined
     }
     return this.#dispatch(message)
@@ -169,7 +169,7 @@ export class Raft {
     this.tracker.resetVotes()
     this.leader = NONE
     this.role = Role.preCandidate
-    this.randomizedElectionTimeout = drawElectionTimeout(this.options)
+    this.randomizedElectionTimeout = randomElectionTimeout(this.options)
     this.trace.info(() => `${this.hex} became pre-candidate at term ${this.term}`)
   }
 
@@ -229,10 +229,10 @@ export class Raft {
         hup(this, this.options.preVote ? 'preElection' : 'election')
         return undefined
       case MessageType.storageAppendResponse:
-        stored(this, message)
+        handleStorageAppendResponse(this, message)
         return undefined
       case MessageType.storageApplyResponse:
-        applied(this, message.entries)
+        handleStorageApplyResponse(this, message.entries)
         return undefined
       case MessageType.vote:
       case MessageType.preVote:
@@ -264,14 +264,14 @@ export class Raft {
     this.electionElapsed = 0
     this.heartbeatElapsed = 0
     this.quorumElapsed = 0
-    this.randomizedElectionTimeout = drawElectionTimeout(this.options)
+    this.randomizedElectionTimeout = randomElectionTimeout(this.options)
     this.abortTransfer()
     this.tracker.resetVotes()
     this.tracker.resetProgress(this.log.lastIndex, this.id)
     this.pendingConfIndex = 0
     this.uncommittedBytes = 0
     this.reads = new ReadQueue()
-    this.earlyReads = []
+    this.postponedReads = []
   }
 
   #increaseUncommitted(entries: readonly Entry[]): boolean {

@@ -19,7 +19,7 @@ export class ReadQueue {
   #requests: ReadRequest[] = []
   #lastSequence = 0
   /** Whether the heartbeats of the latest round are queued but not sent yet. */
-  #isLeaving = false
+  #isRoundQueued = false
   readonly #confirmed = new Map<MemberId, number>()
 
   /** Number of the latest round. */
@@ -42,17 +42,17 @@ export class ReadQueue {
     const newest = this.#requests.at(-1)
     if (newest === undefined || newest.sequence <= this.#lastSequence) return
     this.#lastSequence = newest.sequence
-    this.#isLeaving = true
+    this.#isRoundQueued = true
   }
 
   /** Records that the driver has taken the queued heartbeats, so later requests need a new round. */
-  roundsLeft(): void {
-    this.#isLeaving = false
+  markRoundSent(): void {
+    this.#isRoundQueued = false
   }
 
   /** Queues a request for the next round to be sent. A round that was sent before the request arrived cannot confirm it. */
   add(index: Index, from: MemberId, context: number): void {
-    const sequence = this.#isLeaving ? this.#lastSequence : this.#lastSequence + 1
+    const sequence = this.#isRoundQueued ? this.#lastSequence : this.#lastSequence + 1
     this.#requests.push({ sequence, index, from, context })
   }
 

@@ -1,4 +1,4 @@
-import { jointCommitted } from './joint.js'
+import { jointCommittedIndex } from './joint.js'
 import { Message, MessageType } from './message.js'
 import type { Raft, StepError } from './raft.js'
 import type { ReadRequest } from './read-queue.js'
@@ -7,18 +7,18 @@ import { NONE, UNLIMITED } from './types.js'
 
 /** Handles a ReadIndex request on the leader (dissertation §6.4). Returns 'dropped' if too many reads are pending. */
 export function handleReadIndex(raft: Raft, request: Message): StepError | undefined {
-  if (raft.earlyReads.length + raft.reads.length >= raft.options.waitingReadsMax) return 'dropped'
+  if (raft.postponedReads.length + raft.reads.length >= raft.options.waitingReadsMax) return 'dropped'
   // A leader, even a sole voter, does not know the true commit index until it has committed an entry in its own term (Raft §8).
-  if (!raft.hasCommittedInTerm) raft.earlyReads.push(request)
+  if (!raft.hasCommittedInTerm) raft.postponedReads.push(request)
   else startRead(raft, request)
   return undefined
 }
 
 /** Starts the postponed reads once the leader has committed an entry in its own term. */
-export function releaseEarlyReads(raft: Raft): void {
-  if (raft.earlyReads.length === 0 || !raft.hasCommittedInTerm) return
-  const requests = raft.earlyReads
-  raft.earlyReads = []
+export function releasePostponedReads(raft: Raft): void {
+  if (raft.postponedReads.length === 0 || !raft.hasCommittedInTerm) return
+  const requests = raft.postponedReads
+  raft.postponedReads = []
   for (const request of requests) startRead(raft, request)
 }
 
@@ -26,7 +26,7 @@ function startRead(raft: Raft, { from, context }: Message): void {
   const requester = from === NONE ? raft.id : from
   const { committed } = raft.log
   if (raft.tracker.isSingleton) {
-    answer(raft, { sequence: 0, index: committed, from: requester, context })
+    respondToRead(raft, { sequence: 0, index: committed, from: requester, context })
     return
   }
   raft.reads.add(committed, requester, context)
@@ -45,22 +45,24 @@ function sendRoundIfDue(raft: Raft): void {
 export function confirmReads(raft: Raft, peer: number, sequence: number): void {
   if (raft.reads.length === 0) return
   raft.reads.confirm(peer, sequence)
-  answerConfirmed(raft)
+  releaseConfirmedReads(raft)
 }
 
 /** Responds to the reads that a quorum has confirmed. Also called after a configuration change, which may shrink the quorum. */
-export function answerConfirmed(raft: Raft): void {
+export function releaseConfirmedReads(raft: Raft): void {
   if (raft.reads.length === 0) return
-  for (const request of raft.reads.take(confirmedSequence(raft))) answer(raft, request)
+  for (const request of raft.reads.take(confirmedSequence(raft))) respondToRead(raft, request)
   sendRoundIfDue(raft)
 }
 
 function confirmedSequence(raft: Raft): number {
   const { voters, outgoing } = raft.tracker.config
-  return jointCommitted(voters, outgoing, id => (id === raft.id ? UNLIMITED : raft.reads.confirmedBy(id)))
+  return jointCommittedIndex(voters, outgoing, id =>
+    id === raft.id ? UNLIMITED : raft.reads.confirmedBy(id)
+  )
 }
 
-function answer(raft: Raft, { index, from, context }: ReadRequest): void {
+function respondToRead(raft: Raft, { index, from, context }: ReadRequest): void {
   if (from === raft.id) {
     raft.readStates.push({ index, context })
     return

@@ -13,19 +13,19 @@ export function broadcastAppend(raft: Raft): void {
  * immediately, so that peers can apply them while waiting for more. So are configuration changes, because a leader that removes itself must
  * not be the only node that knows about the commit.
  */
-export function announceCommit(raft: Raft, before: Index): void {
+export function maybeBroadcastCommit(raft: Raft, before: Index): void {
   const { options, log } = raft
-  const isLone = log.committed === before + 1 && log.committed === log.lastIndex
-  if (!options.holdsCommits || !isLone || log.hasUnappliedConfChange) broadcastAppend(raft)
+  const isSingleEntry = log.committed === before + 1 && log.committed === log.lastIndex
+  if (!options.deferCommitNotices || !isSingleEntry || log.hasUnappliedConfChange) broadcastAppend(raft)
 }
 
 /** Sends the commit index to the peers whose commit index it could advance. Returns the number of peers notified. */
-export function tellCommit(raft: Raft, index: Index): number {
-  let told = 0
+export function sendCommitIndex(raft: Raft, index: Index): number {
+  let notified = 0
   for (const [id, progress] of raft.tracker.progress) {
-    if (id !== raft.id && progress.canBumpCommit(index) && maybeSendAppend(raft, id, true)) told++
+    if (id !== raft.id && progress.canBumpCommit(index) && maybeSendAppend(raft, id, true)) notified++
   }
-  return told
+  return notified
 }
 
 export function sendAppend(raft: Raft, to: MemberId): void {
@@ -46,7 +46,7 @@ export function maybeSendAppend(raft: Raft, to: MemberId, sendIfEmpty: boolean):
   if (progress === undefined || progress.isPaused) return false
   const previous = progress.next - 1
   const previousTerm = raft.log.term(previous)
-  if (previousTerm === undefined || progress.next < raft.log.firstIndex || progress.needsState) {
+  if (previousTerm === undefined || progress.next < raft.log.firstIndex || progress.needsSnapshot) {
     return maybeSendSnapshot(raft, to, progress)
   }
   const entries = nextEntries(raft, progress)
@@ -72,7 +72,7 @@ function nextEntries(raft: Raft, progress: Progress): readonly Entry[] {
 }
 
 /** Resumes replication to the peers whose entries had to be loaded from disk. */
-export function resumeLoaded(raft: Raft): void {
+export function resumeAfterLoad(raft: Raft): void {
   for (const id of raft.tracker.ids) {
     const progress = raft.tracker.progress.get(id)!
     if (!progress.loading || id === raft.id) continue
@@ -83,8 +83,8 @@ export function resumeLoaded(raft: Raft): void {
 
 /** Resumes replication to the peers that are waiting for a snapshot. */
 export function resumeSnapshots(raft: Raft): void {
-  for (const [id, { next, needsState }] of raft.tracker.progress) {
-    if (id !== raft.id && (needsState || next < raft.log.firstIndex)) sendAppend(raft, id)
+  for (const [id, { next, needsSnapshot }] of raft.tracker.progress) {
+    if (id !== raft.id && (needsSnapshot || next < raft.log.firstIndex)) sendAppend(raft, id)
   }
 }
 

@@ -3,19 +3,19 @@ import type { Raft } from './raft.js'
 import { type Entry, entrySize, payloadSize, type SnapshotMeta } from './types.js'
 
 /** Marks the entries and the snapshot of a completed write as stable. */
-export function stored(raft: Raft, { index, logTerm, snapshot }: Message): void {
+export function handleStorageAppendResponse(raft: Raft, { index, logTerm, snapshot }: Message): void {
   if (index !== 0) raft.log.stableTo(index, logTerm)
-  if (snapshot !== undefined) installed(raft, snapshot)
+  if (snapshot !== undefined) appliedSnapshot(raft, snapshot)
 }
 
 /** Marks a snapshot as stable and applied. */
-export function installed(raft: Raft, { index }: SnapshotMeta): void {
+export function appliedSnapshot(raft: Raft, { index }: SnapshotMeta): void {
   raft.log.stableSnapshotTo(index)
   raft.appliedTo(index, 0)
 }
 
 /** Advances the applied index, and releases the entries' share of the apply and uncommitted size limits. */
-export function applied(raft: Raft, entries: readonly Entry[]): void {
+export function handleStorageApplyResponse(raft: Raft, entries: readonly Entry[]): void {
   const last = entries.at(-1)
   if (last === undefined) return
   let bytes = 0

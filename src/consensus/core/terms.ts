@@ -2,14 +2,14 @@ import { describeLease, describeVote } from './describe.js'
 import { isVoteRequest, Message, MessageType } from './message.js'
 import { messageName } from './names.js'
 import type { Raft } from './raft.js'
-import { installed } from './storage-responses.js'
+import { appliedSnapshot } from './storage-responses.js'
 import { NONE } from './types.js'
-import { attachCommit, learnCommit } from './vote-commit.js'
+import { attachCommitInfo, maybeCommitByVote } from './vote-commit.js'
 
 /** Handles a message with a higher term, usually by becoming a follower (Raft §5.1). Returns false if the message must be ignored. */
-export function meetHigherTerm(raft: Raft, message: Message): boolean {
+export function handleHigherTerm(raft: Raft, message: Message): boolean {
   const { type, term, from } = message
-  if (isVoteRequest(type) && !message.force && hearsLeader(raft)) {
+  if (isVoteRequest(type) && !message.force && isInLease(raft)) {
     // Ignore candidates within the minimum election timeout of the last contact with the leader (dissertation §4.2.3).
     raft.trace.info(() => `${describeVote(raft, 'ignored', message)}: ${describeLease(raft)}`)
     return false
@@ -30,20 +30,20 @@ export function meetHigherTerm(raft: Raft, message: Message): boolean {
  * Handles a message with a stale term (Raft §5.1), replying with the current term where that is useful. Only information that holds in any
  * term is still used: the sender's commit index, or an installed snapshot.
  */
-export function answerLowerTerm(raft: Raft, message: Message): void {
+export function handleLowerTerm(raft: Raft, message: Message): void {
   const { checkQuorum, preVote } = raft.options
   const { type, from } = message
-  learnCommit(raft, message)
+  maybeCommitByVote(raft, message)
   if ((checkQuorum || preVote) && (type === MessageType.heartbeat || type === MessageType.append)) {
     // The response makes the stale leader step down. Otherwise a node that has a higher term but cannot win an election would be stuck.
     raft.send(new Message(MessageType.appendResponse, from))
   } else if (type === MessageType.preVote) {
     raft.trace.info(() => describeVote(raft, 'rejected', message))
-    const denial = new Message(MessageType.preVoteResponse, from)
-    denial.term = raft.term
-    denial.reject = true
-    attachCommit(raft, denial)
-    raft.send(denial)
+    const rejection = new Message(MessageType.preVoteResponse, from)
+    rejection.term = raft.term
+    rejection.reject = true
+    attachCommitInfo(raft, rejection)
+    raft.send(rejection)
   } else if (type === MessageType.storageAppendResponse) {
     // The write is from an earlier term, so its entries may have been overwritten since.
     if (message.index !== 0) {
@@ -52,7 +52,7 @@ export function answerLowerTerm(raft: Raft, message: Message): void {
           `${raft.hex} [term: ${raft.term}] ignored entry appends from a MsgStorageAppendResp message with lower term [term: ${message.term}]`
       )
     }
-    if (message.snapshot !== undefined) installed(raft, message.snapshot)
+    if (message.snapshot !== undefined) appliedSnapshot(raft, message.snapshot)
   } else {
     raft.trace.info(
       () =>
@@ -61,6 +61,6 @@ export function answerLowerTerm(raft: Raft, message: Message): void {
   }
 }
 
-function hearsLeader({ options, leader, electionElapsed }: Raft): boolean {
+function isInLease({ options, leader, electionElapsed }: Raft): boolean {
   return options.checkQuorum && leader !== NONE && electionElapsed < options.electionTicks
 }

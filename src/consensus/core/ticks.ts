@@ -4,7 +4,7 @@ import type { Raft } from './raft.js'
 import { NONE, Role } from './types.js'
 
 /** Returns a random election timeout in [electionTicks, electionTicksMax]. Randomization makes split votes unlikely (Raft §5.2). */
-export function drawElectionTimeout({ electionTicks, electionTicksMax, random }: Raft['options']): number {
+export function randomElectionTimeout({ electionTicks, electionTicksMax, random }: Raft['options']): number {
   return electionTicks + Math.floor(random() * (electionTicksMax - electionTicks + 1))
 }
 

@@ -1,5 +1,5 @@
 import { ascending, GroupConfig } from './group-config.js'
-import { jointCommitted, jointVote } from './joint.js'
+import { jointCommittedIndex, jointVoteResult } from './joint.js'
 import { VoteResult } from './majority.js'
 import { Progress, type ProgressLimits } from './progress.js'
 import type { Index, MemberId } from './types.js'
@@ -35,7 +35,7 @@ export class ProgressTracker {
 
   /** Returns the highest index that a quorum has stored durably. */
   committed(): Index {
-    return jointCommitted(this.config.voters, this.config.outgoing, id => this.progress.get(id)?.match)
+    return jointCommittedIndex(this.config.voters, this.config.outgoing, id => this.progress.get(id)?.match)
   }
 
   /** Returns whether a quorum of voters has responded since the last check. */
@@ -73,6 +73,6 @@ export class ProgressTracker {
   }
 
   #result(votes: (id: MemberId) => boolean | undefined): VoteResult {
-    return jointVote(this.config.voters, this.config.outgoing, votes)
+    return jointVoteResult(this.config.voters, this.config.outgoing, votes)
   }
 }

@@ -64,8 +64,9 @@ export class Unstable {
    */
   stableTo(index: Index, term: Term): void {
     if (index < this.offset) {
-      const words = this.snapshot?.index === index ? 'matched unstable snapshot' : 'missing from unstable log'
-      this.trace.info(() => `entry at index ${index} ${words}; ignoring`)
+      const reason =
+        this.snapshot?.index === index ? 'matched unstable snapshot' : 'missing from unstable log'
+      this.trace.info(() => `entry at index ${index} ${reason}; ignoring`)
       return
     }
     const own = this.term(index)

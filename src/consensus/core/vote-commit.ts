@@ -7,7 +7,7 @@ import { Role } from './types.js'
  * rejects every candidate, and the member that could win never learns that the configuration that allows it to is committed (etcd #10563,
  * raft-rs #411).
  */
-export function attachCommit(raft: Raft, message: Message): void {
+export function attachCommitInfo(raft: Raft, message: Message): void {
   if (!raft.options.commitInVotes) return
   message.voteCommit = raft.log.committed
   message.voteCommitTerm = raft.log.term(raft.log.committed) ?? 0
@@ -18,7 +18,7 @@ export function attachCommit(raft: Raft, message: Message): void {
  * match too (Raft §5.3). A commit holds in every term, so stale messages count as well: a node that incremented its term in a failed
  * campaign may need one to learn of the configuration in which it can win.
  */
-export function learnCommit(raft: Raft, { voteCommit, voteCommitTerm }: Message): void {
+export function maybeCommitByVote(raft: Raft, { voteCommit, voteCommitTerm }: Message): void {
   const { log } = raft
   if (raft.role === Role.leader || voteCommit <= log.committed || voteCommitTerm === 0) return
   if (!log.matches(voteCommit, voteCommitTerm)) return

@@ -3,41 +3,42 @@ import type { RaftCore } from '../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../ports.js'
 import type { StateTransfers } from '../transfer/index.js'
 import {
-  beingStarted,
-  beingStopped,
   GroupFailedError,
   NotLeaderError,
   NotStoredError,
   RetryReadError,
-  readRefusal
+  shuttingDownError,
+  stillStartingError,
+  stoppedGroupReadError
 } from './errors.js'
+import type { GroupComponents } from './group/components.js'
 import { Group } from './group/group.js'
-import type { Parts } from './group/parts.js'
-import { type GroupStatus, statusOf } from './group/status.js'
-import { finishGroups, handOverAll } from './lifecycle/closing.js'
-import { FoundLog } from './lifecycle/found-log.js'
-import { foundationOf } from './lifecycle/foundation.js'
-import { startGroup } from './lifecycle/starting.js'
-import { surviveAlone } from './lifecycle/survivor.js'
+import { collectStatus, type GroupStatus } from './group/status.js'
+import { loadInitialState } from './lifecycle/initial-state.js'
+import { forceSingleMember } from './lifecycle/quorum-recovery.js'
+import { RecoveredLog } from './lifecycle/recovered-log.js'
+import { drainAndCloseGroups, transferAllLeaderships } from './lifecycle/shutdown.js'
+import { startGroup } from './lifecycle/startup.js'
 import type { LogCache } from './log/log-cache.js'
 import type { MemberChange } from './members/membership-plan.js'
-import { Inbound } from './messages/inbound.js'
+import { InboundRouter } from './messages/inbound-router.js'
 import { ObservedGroups } from './messages/observed-groups.js'
 import type { ConsensusMetrics } from './metrics.js'
 import type { ConsensusEvents, ConsensusOptions } from './options.js'
 import type { Loop } from './scheduling/loop.js'
 import { Supervisor } from './scheduling/supervisor.js'
 import { Ticker } from './scheduling/ticker.js'
-import { createShared, type Shared } from './shared.js'
+import { createSharedResources, type SharedResources } from './shared.js'
 
 /** A group found in the log at startup. */
 export interface OpenedGroup {
   readonly group: number
   readonly lastIndex: number
-  readonly damage?: string
+  /** Describes the corruption in the group's log, if any. */
+  readonly corruption?: string
 }
 
-const NOT_HERE = 'it is not running on this node'
+const NOT_RUNNING = 'it is not running on this node'
 
 /**
  * Runs all replication groups of a process (Multi-Raft). The groups share one loop, group commit to the log, and one transport call per
@@ -50,9 +51,9 @@ export class Consensus {
   readonly transfers: StateTransfers
   /** The groups in which this node has the MESSAGING_ONLY role. */
   readonly observed: ObservedGroups
-  readonly found: FoundLog
+  readonly recoveredLog: RecoveredLog
   readonly #groups = new Map<number, Group>()
-  readonly #shared: Shared
+  readonly #shared: SharedResources
   readonly #ticker: Ticker
   readonly #supervisor: Supervisor
   /** Whether `close` is transferring leadership. Groups in which this node is the sole voter already reject proposals. */
@@ -60,7 +61,7 @@ export class Consensus {
   #isClosed = false
 
   constructor(private readonly options: ConsensusOptions) {
-    const shared = createShared(options)
+    const shared = createSharedResources(options)
     this.#shared = shared
     this.loop = shared.loop
     this.metrics = shared.metrics
@@ -75,13 +76,13 @@ export class Consensus {
       metrics: this.metrics,
       tick: nowMs => this.#supervisor.tick(nowMs)
     })
-    this.found = new FoundLog(options.log, () =>
-      [...this.#groups.values()].map(({ parts }) => parts.replica.membership)
+    this.recoveredLog = new RecoveredLog(options.log, () =>
+      [...this.#groups.values()].map(({ components }) => components.replica.membership)
     )
     this.observed = new ObservedGroups(options.node, ({ group, leader, term }) =>
       shared.events.leaderChanged(group, leader, term)
     )
-    options.transport?.receive(new Inbound(this.#groups, this.observed, this.metrics, shared.heardNodes))
+    options.transport?.receive(new InboundRouter(this.#groups, this.observed, this.metrics, shared.liveness))
   }
 
   /** Registers a listener for the events of all groups. */
@@ -102,11 +103,10 @@ export class Consensus {
   /** Opens and recovers the log. `checkpoints` gives, for each group, the position that its state already covers. */
   async open(checkpoints: ReadonlyMap<number, GroupPosition>): Promise<OpenedGroup[]> {
     const recovered = await this.options.log.open(checkpoints)
-    return recovered.map(({ group, lastIndex, damage }) => ({
-      group,
-      lastIndex,
-      ...(damage === undefined ? {} : { damage })
-    }))
+    return recovered.map(
+      ({ group, lastIndex, damage: corruption }): OpenedGroup =>
+        corruption === undefined ? { group, lastIndex } : { group, lastIndex, corruption }
+    )
   }
 
   /** Sets the node name for each of these member ids in all groups, overriding any stale name in a group's membership. */
@@ -117,19 +117,24 @@ export class Consensus {
   }
 
   /** Recovers from quorum loss by making this node the group's only member (`quorum-recovery.ts`). Must be called before `start`. */
-  surviveAlone(group: number, applied: GroupPosition, dropped: readonly number[] = []): Promise<void> {
-    return surviveAlone({ group, position: applied, dropped }, this.#shared)
+  forceSingleMember(group: number, applied: GroupPosition, excluded: readonly number[] = []): Promise<void> {
+    return forceSingleMember({ group, position: applied, excluded }, this.#shared)
   }
 
   /** Starts a group from the position `applied`. Resolves once it has replayed the entries known to be committed and accepts proposals. */
   async start(group: number, machine: StateMachine, applied: GroupPosition): Promise<void> {
     if (this.#groups.has(group)) throw new GroupFailedError(`replication group ${group} is already running`)
     await this.options.log.beginGroup(group)
-    const foundation = await foundationOf(group, applied, this.#shared, machine.transfer?.recentDigestsMax)
-    const started = new Group({ id: group, machine, foundation }, this.#shared)
+    const initialState = await loadInitialState(
+      group,
+      applied,
+      this.#shared,
+      machine.transfer?.recentDigestsMax
+    )
+    const started = new Group({ id: group, machine, initialState }, this.#shared)
     this.#groups.set(group, started)
     this.observed.forget(group)
-    this.#shared.events.created(group, started.parts.replica.core)
+    this.#shared.events.created(group, started.components.replica.core)
     this.#ticker.start()
     // The group's log now accounts for the cached entries, so release the reservation.
     this.cache.release(group)
@@ -146,8 +151,8 @@ export class Consensus {
    * stored (`errors.ts`).
    */
   propose(group: number, data: Buffer): Promise<unknown> {
-    const target = this.#groups.get(group)?.parts
-    const refusal = this.#refusalOf(group, data.length)
+    const target = this.#groups.get(group)?.components
+    const refusal = this.#checkProposal(group, data.length)
     if (target === undefined || refusal !== undefined) {
       this.metrics.refusedProposals++
       return Promise.reject(refusal)
@@ -156,7 +161,7 @@ export class Consensus {
     return new Promise((resolve, reject) => {
       const proposedMs = this.#shared.now()
       target.pending.add({ data, resolve, reject, proposedMs, index: 0, term: 0 })
-      this.loop.wake(target.turn)
+      this.loop.wake(target.stepper)
     })
   }
 
@@ -165,25 +170,25 @@ export class Consensus {
    * (dissertation §6.4). Rejects with `RetryReadError` or `NotLeaderError` if that cannot be confirmed.
    */
   readBarrier(group: number): Promise<void> {
-    const target = this.#groups.get(group)?.parts
-    if (target === undefined) return Promise.reject(new RetryReadError(group, NOT_HERE))
+    const target = this.#groups.get(group)?.components
+    if (target === undefined) return Promise.reject(new RetryReadError(group, NOT_RUNNING))
     if (this.#isClosed) return Promise.reject(new RetryReadError(group, 'this node is shutting down'))
     const { failure, isSoleVoter } = target.replica
-    if (failure !== undefined) return Promise.reject(readRefusal(group, failure, isSoleVoter))
+    if (failure !== undefined) return Promise.reject(stoppedGroupReadError(group, failure, isSoleVoter))
     if (target.replica.isCurrent) return Promise.resolve()
     return target.reader.wait()
   }
 
   /** Returns whether this node is a backup that has had no leader for at least `wait-for-leader-timeout`. */
-  isLeftAlone(group: number): boolean {
-    return this.#groups.get(group)?.parts.reader.isLeftAlone ?? false
+  isLeaderlessBackup(group: number): boolean {
+    return this.#groups.get(group)?.components.reader.isLeaderlessBackup ?? false
   }
 
   /** Stops a group after its pending writes have completed, so that it can be started again. */
   async stop(group: number): Promise<void> {
     const stopped = this.#groups.get(group)
     if (stopped === undefined) return
-    await finishGroups([stopped], this.#shared)
+    await drainAndCloseGroups([stopped], this.#shared)
     this.halt(group)
     await this.#shared.writer.written()
   }
@@ -191,7 +196,7 @@ export class Consensus {
   /** Like `stop`, but transfers leadership first, so that the other members do not have to wait for an election timeout. */
   async resign(group: number): Promise<void> {
     const target = this.#groups.get(group)
-    if (target !== undefined) await handOverAll([target], this.#shared)
+    if (target !== undefined) await transferAllLeaderships([target], this.#shared)
     await this.stop(group)
   }
 
@@ -211,7 +216,7 @@ export class Consensus {
 
   /** Compacts the group's log up to a checkpoint that has become durable. */
   checkpointed(group: number, position: GroupPosition): void {
-    const target = this.#groups.get(group)?.parts
+    const target = this.#groups.get(group)?.components
     if (target === undefined)
       this.options.log.dropPrefix(group, { index: position.index, term: position.term })
     else target.stateSender.checkpointed(position)
@@ -224,15 +229,15 @@ export class Consensus {
 
   /** Returns the applied position. The caller stores it with each checkpoint, and passes it to `start` after a restart. */
   applied(group: number): GroupPosition {
-    return this.#groups.get(group)?.parts.replica.position ?? { index: 0, term: 0 }
+    return this.#groups.get(group)?.components.replica.position ?? { index: 0, term: 0 }
   }
 
   /**
    * Returns whether this node is an initial member with peers that has not stored the bootstrap entries yet, for example because the disk
    * is full. Those entries count as applied before they are stored.
    */
-  isUnwritten(group: number): boolean {
-    return this.found.hasLost(group, this.applied(group))
+  isBootstrapPending(group: number): boolean {
+    return this.recoveredLog.isLost(group, this.applied(group))
   }
 
   /** Transfers leadership to `node`, or to the best candidate if it is omitted. Resolves with the new leader's node name. */
@@ -260,17 +265,17 @@ export class Consensus {
 
   /** Starts an election immediately. Intended for tests and operators. */
   campaign(group: number): void {
-    this.#running(group).replica.tell(core => core.campaign())
+    this.#running(group).replica.withCore(core => core.campaign())
   }
 
   status(group: number): GroupStatus | undefined {
-    const target = this.#groups.get(group)?.parts
-    return target === undefined ? undefined : statusOf(group, target)
+    const target = this.#groups.get(group)?.components
+    return target === undefined ? undefined : collectStatus(group, target)
   }
 
   /** Returns the node name of the group's leader, if known. Unlike `status`, it is cheap enough to call for every client request. */
   leaderOf(group: number): string | undefined {
-    const target = this.#groups.get(group)?.parts
+    const target = this.#groups.get(group)?.components
     // A group that has stopped on this node is not the leader, and no longer learns of leader changes.
     if (target?.replica.failure !== undefined) return undefined
     // The membership table may still have this node's previous name.
@@ -284,7 +289,7 @@ export class Consensus {
   }
 
   membershipOf(group: number): Membership | undefined {
-    return this.#groups.get(group)?.parts.replica.membership
+    return this.#groups.get(group)?.components.replica.membership
   }
 
   groups(): number[] {
@@ -293,7 +298,7 @@ export class Consensus {
 
   /** Returns the group's Raft core. Intended for the simulator and tests. */
   raftOf(group: number): RaftCore | undefined {
-    return this.#groups.get(group)?.parts.replica.core
+    return this.#groups.get(group)?.components.replica.core
   }
 
   /** Transfers leadership of all groups, drains pending work, and closes the transport and the log. */
@@ -301,17 +306,17 @@ export class Consensus {
     if (this.#isClosing) return
     this.#isClosing = true
     const groups = [...this.#groups.values()]
-    await handOverAll(groups, this.#shared)
+    await transferAllLeaderships(groups, this.#shared)
     this.#isClosed = true
-    await finishGroups(groups, this.#shared)
+    await drainAndCloseGroups(groups, this.#shared)
     this.#ticker.stop()
     await this.transfers.close()
     await this.options.transport?.close()
     await this.options.log.close()
   }
 
-  #running(group: number): Parts {
-    const target = this.#groups.get(group)?.parts
+  #running(group: number): GroupComponents {
+    const target = this.#groups.get(group)?.components
     if (target === undefined || this.#isClosed) throw this.#notRunning(group)
     if (target.replica.failure !== undefined) throw target.replica.failure
     return target
@@ -321,22 +326,22 @@ export class Consensus {
     const leader = this.observed.get(group)?.leader
     if (leader !== undefined) return new NotLeaderError(group, leader)
     // This member was just removed or has not started yet, so another member may accept the proposal.
-    if (!this.#groups.has(group)) return new NotStoredError(group, NOT_HERE)
+    if (!this.#groups.has(group)) return new NotStoredError(group, NOT_RUNNING)
     return new GroupFailedError(`replication group ${group} is not running`)
   }
 
   /** Returns the error with which to reject a proposal of this size, or undefined to accept it. */
-  #refusalOf(group: number, bytes: number): Error | undefined {
-    const target = this.#groups.get(group)?.parts
+  #checkProposal(group: number, bytes: number): Error | undefined {
+    const target = this.#groups.get(group)?.components
     if (target === undefined || (this.#isClosing && target.replica.isSoleVoter))
       return this.#notRunning(group)
     // While this node is starting or shutting down, another node may accept the proposal.
-    if (this.#isClosed) return beingStopped(group)
-    if (target.replica.failure === undefined && !target.replica.isRunning) return beingStarted(group)
-    return target.proposer.refusal() ?? this.#refusalForRoom(bytes)
+    if (this.#isClosed) return shuttingDownError(group)
+    if (target.replica.failure === undefined && !target.replica.isRunning) return stillStartingError(group)
+    return target.proposer.refusal() ?? this.#checkQueueLimit(bytes)
   }
 
-  #refusalForRoom(bytes: number): StorageBusyError | undefined {
+  #checkQueueLimit(bytes: number): StorageBusyError | undefined {
     const { budget, limits } = this.#shared
     if (budget.bytes === 0 || budget.bytes + bytes <= limits.queueBytesMax) return undefined
     return new StorageBusyError(

@@ -41,11 +41,11 @@ export class NotStoredError extends ServerError {
 }
 
 /** Creates the error for a proposal that arrives during shutdown. The client may retry on another node. */
-export function beingStopped(group: number): NotStoredError {
+export function shuttingDownError(group: number): NotStoredError {
   return new NotStoredError(group, 'this node is shutting down')
 }
 
-export function beingStarted(group: number): NotStoredError {
+export function stillStartingError(group: number): NotStoredError {
   return new NotStoredError(group, 'this node is still starting')
 }
 
@@ -74,7 +74,7 @@ export class RetryReadError extends ServerError {
 }
 
 /** Returns the error for a read from a group that has stopped on this node. It is retryable unless this node is the sole voter. */
-export function readRefusal(group: number, failure: Error, isSoleVoter: boolean): Error {
+export function stoppedGroupReadError(group: number, failure: Error, isSoleVoter: boolean): Error {
   return isSoleVoter ? failure : new RetryReadError(group, failure.message)
 }
 

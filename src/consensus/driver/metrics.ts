@@ -8,7 +8,7 @@ export class ConsensusMetrics {
   commitNotices = 0
   failedGroups = 0
   /** Number of quiescent groups as of the last tick. */
-  restingGroups = 0
+  quiescentGroups = 0
   droppedMessages = 0
   misdirectedMessages = 0
   receivedMessages = 0

@@ -3,7 +3,7 @@ import type { LogStorage } from '../../storage/index.js'
 import { RAFT_DEFAULTS, type RaftCore, type RaftDefaults } from '../core/index.js'
 import type { Transport } from '../ports.js'
 import type { TransferLimits } from '../transfer/index.js'
-import { TIMING_DEFAULTS, type Ticks, type Timing, ticksOf } from './timing.js'
+import { computeTicks, TIMING_DEFAULTS, type Ticks, type Timing } from './timing.js'
 
 /** Abstracts event loop scheduling, so that a simulator can control it. */
 export interface Runtime {
@@ -97,16 +97,16 @@ export interface DriverSettings {
   readonly stateOnJoin: boolean
 }
 
-export function settingsOf(options: ConsensusOptions): DriverSettings {
+export function resolveSettings(options: ConsensusOptions): DriverSettings {
   const timing = { ...TIMING_DEFAULTS, ...options.timing }
-  const ticks = ticksOf(timing)
+  const ticks = computeTicks(timing)
   const { tickMs: _, ...raftTicks } = ticks
   return {
     node: options.node,
-    limits: limitsOf(options),
+    limits: resolveLimits(options),
     timing,
     ticks,
-    raft: { ...RAFT_DEFAULTS, ...raftTicks, holdsCommits: timing.commitNoticeMs > 0, ...options.raft },
+    raft: { ...RAFT_DEFAULTS, ...raftTicks, deferCommitNotices: timing.commitNoticeMs > 0, ...options.raft },
     minActiveBackups:
       options.minActiveBackups ?? defaultNumber('axoniq.axonserver.replication.min-active-backups'),
     replicationRoundsMax:
@@ -115,7 +115,7 @@ export function settingsOf(options: ConsensusOptions): DriverSettings {
   }
 }
 
-function limitsOf({ limits = {} }: ConsensusOptions): Limits {
+function resolveLimits({ limits = {} }: ConsensusOptions): Limits {
   const all = { ...LIMITS_DEFAULTS, ...limits }
   for (const [name, value] of Object.entries(all)) {
     if (!(value > 0)) throw new Error(`${name} must be greater than 0`)

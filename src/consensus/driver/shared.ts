@@ -3,20 +3,20 @@ import type { LogStorage } from '../../storage/index.js'
 import type { Transport } from '../ports.js'
 import { StateTransfers } from '../transfer/index.js'
 import { EventHub } from './event-hub.js'
-import { BatchRoom } from './log/batch-room.js'
+import { BatchWaiters } from './log/batch-waiters.js'
 import { DiskWatchdog } from './log/disk-watchdog.js'
 import { LogCache } from './log/log-cache.js'
 import { LogWriter } from './log/log-writer.js'
 import { CommitNotices } from './messages/commit-notices.js'
 import { Outbox } from './messages/outbox.js'
 import { ConsensusMetrics } from './metrics.js'
-import { type ConsensusOptions, type DriverSettings, settingsOf } from './options.js'
+import { type ConsensusOptions, type DriverSettings, resolveSettings } from './options.js'
 import type { ProposalBudget } from './requests/pending-proposals.js'
-import { HeardNodes } from './scheduling/heard-nodes.js'
 import { Loop } from './scheduling/loop.js'
+import { NodeLiveness } from './scheduling/node-liveness.js'
 
 /** The resources shared by all groups of a process. Only `Consensus` and `Group` see all of them; each component gets what it needs. */
-export interface Shared extends DriverSettings {
+export interface SharedResources extends DriverSettings {
   readonly log: LogStorage
   readonly transport: Transport | undefined
   readonly clock: Clock
@@ -25,13 +25,13 @@ export interface Shared extends DriverSettings {
   readonly now: () => number
   readonly loop: Loop
   readonly writer: LogWriter
-  readonly batchRoom: BatchRoom
+  readonly batchWaiters: BatchWaiters
   readonly watchdog: DiskWatchdog
   readonly cache: LogCache
   readonly budget: ProposalBudget
   /** Node names by member id. See `Consensus.locateMembers`. */
   readonly locatedNodes: Map<number, string>
-  readonly heardNodes: HeardNodes
+  readonly liveness: NodeLiveness
   readonly outbox: Outbox
   readonly commitNotices: CommitNotices
   readonly transfers: StateTransfers
@@ -39,14 +39,14 @@ export interface Shared extends DriverSettings {
   readonly metrics: ConsensusMetrics
 }
 
-export function createShared(options: ConsensusOptions): Shared {
+export function createSharedResources(options: ConsensusOptions): SharedResources {
   const { clock, log, logger, runtime, transport, random, onFatal } = options
-  const settings = settingsOf(options)
+  const settings = resolveSettings(options)
   const { limits, timing } = settings
   const metrics = new ConsensusMetrics()
   const now = () => clock.monotonicMs()
   const outbox = new Outbox(transport)
-  const batchRoom = new BatchRoom()
+  const batchWaiters = new BatchWaiters()
   const writer = new LogWriter({
     log,
     now,
@@ -61,7 +61,7 @@ export function createShared(options: ConsensusOptions): Shared {
       // Send first, so that the leader's write runs in parallel with replication (dissertation §10.2.1).
       outbox.flush()
       writer.submit()
-      if (writer.fillingBytes === 0) batchRoom.opened()
+      if (writer.fillingBytes === 0) batchWaiters.wakeAll()
     }
   })
   return {
@@ -74,11 +74,11 @@ export function createShared(options: ConsensusOptions): Shared {
     now,
     loop,
     writer,
-    batchRoom,
+    batchWaiters,
     watchdog: new DiskWatchdog({ writer, timing, logger, onFatal }),
     cache: new LogCache(log, limits),
     locatedNodes: new Map(),
-    heardNodes: new HeardNodes(2 * settings.ticks.heartbeatTicks),
+    liveness: new NodeLiveness(2 * settings.ticks.heartbeatTicks),
     budget: { bytes: 0 },
     outbox,
     commitNotices: new CommitNotices(timing.commitNoticeMs, clock, metrics),

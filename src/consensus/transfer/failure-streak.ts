@@ -15,7 +15,7 @@ const PROGRESS_BYTES = 256 * 1024 * 1024
 const IN_FLIGHT_BYTES = 64 * 1024 * 1024
 
 /** Returns the streak after an attempt that sent `bytes`, or undefined if the streak is over. A busy node does not count as a failure. */
-export function streakAfter(
+export function updateStreak(
   streak: FailureStreak | undefined,
   result: TransferResult,
   bytes: number
@@ -30,6 +30,6 @@ export function streakAfter(
 }
 
 /** Returns whether the current attempt, which has sent `bytes`, is past the point at which the previous attempts failed. */
-export function isOvercome(streak: FailureStreak, bytes: number): boolean {
+export function isPastFailurePoint(streak: FailureStreak, bytes: number): boolean {
   return bytes > streak.bytes + IN_FLIGHT_BYTES
 }

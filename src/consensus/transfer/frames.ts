@@ -8,8 +8,8 @@ import { TransferFailure } from './transfer-failure.js'
  */
 export const FrameKind = {
   begin: 1,
-  part: 2,
-  piece: 3,
+  continuation: 2,
+  chunk: 3,
   end: 4,
   have: 11,
   ack: 12,
@@ -17,14 +17,14 @@ export const FrameKind = {
   refused: 14
 } as const
 
-export interface PieceFrame {
+export interface ChunkFrame {
   readonly number: number
   readonly bytes: Buffer
 }
 
 const BLOB_HEADER_BYTES = 9
-const PIECE_HEADER_BYTES = 9
-const PART_BYTES = 512 * 1024
+const CHUNK_HEADER_BYTES = 9
+const FRAGMENT_BYTES = 512 * 1024
 /** Large enough for the manifest of a state with 100,000 segments. */
 const BLOB_BYTES_MAX = 64 * 1024 * 1024
 
@@ -40,17 +40,17 @@ export function decodeNumber(frame: Buffer): number {
 }
 
 /** Encodes a chunk as `u8 kind, u32 number, u32 CRC-32, bytes`. */
-export function encodePieceFrame({ number, bytes }: PieceFrame): Buffer {
-  const header = Buffer.allocUnsafe(PIECE_HEADER_BYTES)
-  header.writeUInt8(FrameKind.piece, 0)
+export function encodeChunkFrame({ number, bytes }: ChunkFrame): Buffer {
+  const header = Buffer.allocUnsafe(CHUNK_HEADER_BYTES)
+  header.writeUInt8(FrameKind.chunk, 0)
   header.writeUInt32BE(number, 1)
   header.writeUInt32BE(crc32(bytes), 5)
   return Buffer.concat([header, bytes])
 }
 
 /** Decodes a chunk frame. Throws `TransferFailure` on a checksum mismatch. */
-export function decodePieceFrame(frame: Buffer): PieceFrame {
-  const bytes = frame.subarray(PIECE_HEADER_BYTES)
+export function decodeChunkFrame(frame: Buffer): ChunkFrame {
+  const bytes = frame.subarray(CHUNK_HEADER_BYTES)
   const number = decodeNumber(frame)
   if (crc32(bytes) === frame.readUInt32BE(5)) return { number, bytes }
   throw new TransferFailure('broken', `Checksum mismatch in chunk ${number} of the state transfer`)
@@ -62,9 +62,9 @@ export function* encodeBlob(kind: number, bytes: Buffer): Iterable<Buffer> {
   header.writeUInt8(kind, 0)
   header.writeUInt32BE(bytes.length, 1)
   header.writeUInt32BE(crc32(bytes), 5)
-  yield Buffer.concat([header, bytes.subarray(0, PART_BYTES)])
-  for (let at = PART_BYTES; at < bytes.length; at += PART_BYTES)
-    yield Buffer.concat([Buffer.from([FrameKind.part]), bytes.subarray(at, at + PART_BYTES)])
+  yield Buffer.concat([header, bytes.subarray(0, FRAGMENT_BYTES)])
+  for (let at = FRAGMENT_BYTES; at < bytes.length; at += FRAGMENT_BYTES)
+    yield Buffer.concat([Buffer.from([FrameKind.continuation]), bytes.subarray(at, at + FRAGMENT_BYTES)])
 }
 
 /** Reassembles a payload written by `encodeBlob`. Throws `TransferFailure` if it is larger than 64 MiB or its checksum does not match. */
@@ -75,15 +75,15 @@ export async function decodeBlob(first: Buffer, next: () => Promise<Buffer>): Pr
       'broken',
       `The peer announced ${length} bytes, which exceeds the limit of ${BLOB_BYTES_MAX}`
     )
-  const parts = [first.subarray(BLOB_HEADER_BYTES)]
-  let bytes = parts[0]!.length
+  const fragments = [first.subarray(BLOB_HEADER_BYTES)]
+  let bytes = fragments[0]!.length
   while (bytes < length) {
     const frame = await next()
-    if (frame[0] !== FrameKind.part) throw unexpected(frame)
-    parts.push(frame.subarray(1))
+    if (frame[0] !== FrameKind.continuation) throw unexpectedFrameError(frame)
+    fragments.push(frame.subarray(1))
     bytes += frame.length - 1
   }
-  const blob = Buffer.concat(parts)
+  const blob = Buffer.concat(fragments)
   if (blob.length === length && crc32(blob) === first.readUInt32BE(5)) return blob
   throw new TransferFailure(
     'broken',
@@ -91,6 +91,6 @@ export async function decodeBlob(first: Buffer, next: () => Promise<Buffer>): Pr
   )
 }
 
-export function unexpected(frame: Buffer): TransferFailure {
+export function unexpectedFrameError(frame: Buffer): TransferFailure {
   return new TransferFailure('broken', `The peer sent an unexpected frame of kind ${frame[0]}`)
 }

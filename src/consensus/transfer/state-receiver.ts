@@ -1,6 +1,6 @@
 import type { GroupPosition, StateSink } from '../ports.js'
 import type { FrameStream } from './frame-stream.js'
-import { decodeNumber, decodePieceFrame, encodeNumber, FrameKind, unexpected } from './frames.js'
+import { decodeChunkFrame, decodeNumber, encodeNumber, FrameKind, unexpectedFrameError } from './frames.js'
 import { asFailure, TransferFailure } from './transfer-failure.js'
 
 export interface StateReceiverOptions {
@@ -8,12 +8,12 @@ export interface StateReceiverOptions {
   readonly self: number
   readonly accept: (position: GroupPosition, manifest: Buffer) => Promise<StateSink>
   readonly install: (commit: () => Promise<void>, position: GroupPosition) => Promise<void>
-  readonly onPiece: (bytes: number) => void
+  readonly onChunk: (bytes: number) => void
 }
 
 /** Runs the receiving side of one state transfer. This node's state is unchanged until the new one is installed atomically. */
 export class StateReceiver {
-  pieces = 0
+  chunks = 0
   bytes = 0
   position: GroupPosition | undefined
 
@@ -21,16 +21,16 @@ export class StateReceiver {
 
   async run(): Promise<GroupPosition> {
     const { frames, accept, install } = this.options
-    const position = this.#ownPosition(await this.#blob())
+    const position = this.#ownPosition(await this.#readBlob())
     this.position = position
-    const manifest = await this.#blob()
-    const sink = await this.#here(() => accept(position, manifest))
+    const manifest = await this.#readBlob()
+    const sink = await this.#runLocally(() => accept(position, manifest))
     let isCommitted = false
     try {
-      const have = await this.#here(() => sink.begin(manifest))
+      const have = await this.#runLocally(() => sink.begin(manifest))
       await frames.writeBlob(FrameKind.have, have)
-      await this.#takePieces(sink)
-      await this.#here(() => install(() => sink.commit(position), position))
+      await this.#receiveChunks(sink)
+      await this.#runLocally(() => install(() => sink.commit(position), position))
       isCommitted = true
     } finally {
       if (!isCommitted) await sink.abort()
@@ -40,31 +40,31 @@ export class StateReceiver {
     return position
   }
 
-  async #takePieces(sink: StateSink): Promise<void> {
-    const { frames, onPiece } = this.options
+  async #receiveChunks(sink: StateSink): Promise<void> {
+    const { frames, onChunk } = this.options
     for (;;) {
       const frame = await frames.read()
-      if (frame[0] === FrameKind.end && decodeNumber(frame) === this.pieces) return
+      if (frame[0] === FrameKind.end && decodeNumber(frame) === this.chunks) return
       if (frame[0] === FrameKind.refused)
         throw new TransferFailure('refused', (await frames.readBlob(frame)).toString('utf8'))
-      if (frame[0] !== FrameKind.piece) throw unexpected(frame)
-      const { number, bytes } = decodePieceFrame(frame)
-      if (number !== this.pieces + 1)
+      if (frame[0] !== FrameKind.chunk) throw unexpectedFrameError(frame)
+      const { number, bytes } = decodeChunkFrame(frame)
+      if (number !== this.chunks + 1)
         throw new TransferFailure(
           'broken',
-          `Chunk ${number} of the state transfer arrived out of order, after chunk ${this.pieces}`
+          `Chunk ${number} of the state transfer arrived out of order, after chunk ${this.chunks}`
         )
-      await this.#here(() => sink.write(bytes))
-      this.pieces = number
+      await this.#runLocally(() => sink.write(bytes))
+      this.chunks = number
       this.bytes += bytes.length
-      onPiece(bytes.length)
+      onChunk(bytes.length)
       await frames.write(encodeNumber(FrameKind.ack, number))
     }
   }
 
-  async #blob(): Promise<Buffer> {
+  async #readBlob(): Promise<Buffer> {
     const first = await this.options.frames.read()
-    if (first[0] !== FrameKind.begin) throw unexpected(first)
+    if (first[0] !== FrameKind.begin) throw unexpectedFrameError(first)
     return this.options.frames.readBlob(first)
   }
 
@@ -78,7 +78,7 @@ export class StateReceiver {
   }
 
   /** Runs a local step of the transfer. If the step fails, sends the error message to the peer. */
-  async #here<T>(task: () => Promise<T>): Promise<T> {
+  async #runLocally<T>(task: () => Promise<T>): Promise<T> {
     try {
       return await task()
     } catch (error) {

@@ -1,7 +1,7 @@
 import type { Throttle } from '../../kernel/index.js'
 import type { StateSource } from '../ports.js'
 import type { FrameStream } from './frame-stream.js'
-import { decodeNumber, encodeNumber, encodePieceFrame, FrameKind, unexpected } from './frames.js'
+import { decodeNumber, encodeChunkFrame, encodeNumber, FrameKind, unexpectedFrameError } from './frames.js'
 import { asFailure, TransferFailure } from './transfer-failure.js'
 
 export interface StateSenderOptions {
@@ -9,37 +9,37 @@ export interface StateSenderOptions {
   readonly source: StateSource
   /** Charged with bytes, and shared by all outgoing streams of the node. */
   readonly throttle: Throttle
-  readonly windowPieces: number
+  readonly windowChunks: number
   readonly stallMs: number
   readonly installMs: number
-  readonly onPiece: (bytes: number) => void
+  readonly onChunk: (bytes: number) => void
 }
 
 /** Runs the sending side of one state transfer. Sends the chunks that the peer is missing, with at most `windowChunks` unacknowledged. */
 export class StateSender {
-  pieces = 0
+  chunks = 0
   bytes = 0
   #acknowledged = 0
   #installed = false
   #wake: () => void = () => {}
   #fail: (failure: TransferFailure) => void = () => {}
   /** Rejects when the peer rejects the transfer or the incoming side of the stream fails. */
-  readonly #failing: Promise<never>
+  readonly #failure: Promise<never>
 
   constructor(private readonly options: StateSenderOptions) {
-    this.#failing = new Promise((_, reject) => {
+    this.#failure = new Promise((_, reject) => {
       this.#fail = reject
     })
-    this.#failing.catch(() => {})
+    this.#failure.catch(() => {})
   }
 
   async run(): Promise<void> {
     const { frames, installMs } = this.options
     const have = await this.#offer()
     void this.#listen()
-    await this.#sendPieces(have)
-    await this.#until(() => this.#acknowledged === this.pieces)
-    await this.#orFailing(frames.write(encodeNumber(FrameKind.end, this.pieces)))
+    await this.#sendChunks(have)
+    await this.#until(() => this.#acknowledged === this.chunks)
+    await this.#raceFailure(frames.write(encodeNumber(FrameKind.end, this.chunks)))
     await this.#until(() => this.#installed, installMs)
   }
 
@@ -49,29 +49,29 @@ export class StateSender {
     await frames.writeBlob(FrameKind.begin, position)
     await frames.writeBlob(FrameKind.begin, source.manifest)
     // The peer may need time to verify the data that it already has.
-    const answer = await frames.read(installMs)
-    if (answer[0] === FrameKind.have) return frames.readBlob(answer)
-    throw answer[0] === FrameKind.refused ? await this.#refusal(answer) : unexpected(answer)
+    const response = await frames.read(installMs)
+    if (response[0] === FrameKind.have) return frames.readBlob(response)
+    throw response[0] === FrameKind.refused ? await this.#refusal(response) : unexpectedFrameError(response)
   }
 
-  async #sendPieces(have: Buffer): Promise<void> {
-    const { frames, source, throttle, windowPieces, stallMs, onPiece } = this.options
-    const pieces = source.pieces(have)[Symbol.asyncIterator]()
+  async #sendChunks(have: Buffer): Promise<void> {
+    const { frames, source, throttle, windowChunks, stallMs, onChunk } = this.options
+    const chunks = source.chunks(have)[Symbol.asyncIterator]()
     try {
       for (;;) {
-        const next = await this.#orFailing(
-          frames.within(own(pieces.next()), stallMs, 'this node read no data')
+        const next = await this.#raceFailure(
+          frames.within(asLocalFailure(chunks.next()), stallMs, 'this node read no data')
         )
         if (next.done === true) return
-        await this.#orFailing(throttle.wait(next.value.length))
-        await this.#until(() => this.pieces - this.#acknowledged < windowPieces)
-        await this.#orFailing(frames.write(encodePieceFrame({ number: ++this.pieces, bytes: next.value })))
+        await this.#raceFailure(throttle.wait(next.value.length))
+        await this.#until(() => this.chunks - this.#acknowledged < windowChunks)
+        await this.#raceFailure(frames.write(encodeChunkFrame({ number: ++this.chunks, bytes: next.value })))
         this.bytes += next.value.length
-        onPiece(next.value.length)
+        onChunk(next.value.length)
       }
     } finally {
       // Not awaited, because the iterator may still be stuck in the read that timed out.
-      pieces.return?.().catch(() => {})
+      chunks.return?.().catch(() => {})
     }
   }
 
@@ -83,7 +83,7 @@ export class StateSender {
         const frame = await frames.read(installMs)
         if (frame[0] === FrameKind.ack) this.#acknowledge(decodeNumber(frame))
         else if (frame[0] === FrameKind.installed) this.#installed = true
-        else throw frame[0] === FrameKind.refused ? await this.#refusal(frame) : unexpected(frame)
+        else throw frame[0] === FrameKind.refused ? await this.#refusal(frame) : unexpectedFrameError(frame)
         this.#wake()
       }
     } catch (error) {
@@ -92,10 +92,10 @@ export class StateSender {
   }
 
   #acknowledge(number: number): void {
-    if (number < this.#acknowledged || number > this.pieces)
+    if (number < this.#acknowledged || number > this.chunks)
       throw new TransferFailure(
         'broken',
-        `The peer acknowledged chunk ${number} out of sequence (${this.pieces} sent)`
+        `The peer acknowledged chunk ${number} out of sequence (${this.chunks} sent)`
       )
     this.#acknowledged = number
   }
@@ -106,12 +106,12 @@ export class StateSender {
       const woken = new Promise<void>(resolve => {
         this.#wake = resolve
       })
-      await this.#orFailing(this.options.frames.within(woken, ms, 'the peer acknowledged nothing'))
+      await this.#raceFailure(this.options.frames.within(woken, ms, 'the peer acknowledged nothing'))
     }
   }
 
-  #orFailing<T>(promise: Promise<T>): Promise<T> {
-    return Promise.race([promise, this.#failing])
+  #raceFailure<T>(promise: Promise<T>): Promise<T> {
+    return Promise.race([promise, this.#failure])
   }
 
   async #refusal(frame: Buffer): Promise<TransferFailure> {
@@ -119,7 +119,7 @@ export class StateSender {
   }
 }
 
-async function own<T>(promise: Promise<T>): Promise<T> {
+async function asLocalFailure<T>(promise: Promise<T>): Promise<T> {
   try {
     return await promise
   } catch (error) {

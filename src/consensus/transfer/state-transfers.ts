@@ -8,7 +8,7 @@ import { StateReceiver } from './state-receiver.js'
 import { StateSender } from './state-sender.js'
 import { asFailure, type FailureReason, TransferFailure } from './transfer-failure.js'
 import { encodeTransferHeader, type TransferHeader } from './transfer-header.js'
-import { TransferPlaces } from './transfer-places.js'
+import { TransferSlots } from './transfer-slots.js'
 
 export interface TransferLimits {
   /** Maximum number of concurrent outgoing and incoming transfers of large states. */
@@ -18,7 +18,7 @@ export interface TransferLimits {
   readonly smallOutMax: number
   readonly smallInMax: number
   /** Maximum number of unacknowledged chunks (`axoniq.axonserver.replication.snapshot-flow-buffer`). */
-  readonly windowPieces: number
+  readonly windowChunks: number
   /** Combined rate limit for all outgoing transfers, or 0 for no limit. */
   readonly bytesPerSecondMax: number
   /** A transfer is aborted if the peer neither accepts nor sends data for this long. */
@@ -32,7 +32,7 @@ export const TRANSFER_DEFAULTS: TransferLimits = {
   inMax: 1,
   smallOutMax: 12,
   smallInMax: 48,
-  windowPieces: defaultNumber('axoniq.axonserver.replication.snapshot-flow-buffer'),
+  windowChunks: defaultNumber('axoniq.axonserver.replication.snapshot-flow-buffer'),
   bytesPerSecondMax: 0,
   stallMs: 60_000,
   installMs: 300_000
@@ -41,16 +41,16 @@ export const TRANSFER_DEFAULTS: TransferLimits = {
 export interface TransferStats {
   sending: number
   receiving: number
-  sentPieces: number
+  sentChunks: number
   sentBytes: number
-  receivedPieces: number
+  receivedChunks: number
   receivedBytes: number
   completed: number
   readonly failures: Record<FailureReason, number>
 }
 
 export type TransferResult =
-  | { readonly ok: true; readonly position: GroupPosition; readonly pieces: number; readonly bytes: number }
+  | { readonly ok: true; readonly position: GroupPosition; readonly chunks: number; readonly bytes: number }
   | { readonly ok: false; readonly reason: FailureReason; readonly message: string }
 
 export interface SendRequest {
@@ -60,7 +60,7 @@ export interface SendRequest {
   readonly isSmall?: boolean
   open(header: Buffer): PeerStream
   /** Called after each chunk is sent. */
-  onPiece?(bytes: number): void
+  onChunk?(bytes: number): void
 }
 
 export interface ReceiveRequest {
@@ -73,7 +73,7 @@ export interface ReceiveRequest {
   install(commit: () => Promise<void>, position: GroupPosition): Promise<void>
 }
 
-interface Running {
+interface RunningTransfer {
   readonly stream: PeerStream
   readonly done: Promise<unknown>
 }
@@ -83,9 +83,9 @@ export class StateTransfers {
   readonly stats: TransferStats = {
     sending: 0,
     receiving: 0,
-    sentPieces: 0,
+    sentChunks: 0,
     sentBytes: 0,
-    receivedPieces: 0,
+    receivedChunks: 0,
     receivedBytes: 0,
     completed: 0,
     failures: { busy: 0, refused: 0, broken: 0, timeout: 0, failed: 0 }
@@ -93,11 +93,11 @@ export class StateTransfers {
   readonly #limits: TransferLimits
   readonly #throttle: Throttle
   readonly #sources = new Set<{ readonly group: number; readonly index: Index }>()
-  readonly #running = new Set<Running>()
+  readonly #running = new Set<RunningTransfer>()
   /** A failed transfer is retried every second for as long as the cause persists, so only the first failure is logged. */
   readonly #failures: RefusalLog
-  readonly #withoutOffer: RefusalLog
-  readonly #places: Readonly<Record<'small' | 'large', TransferPlaces>>
+  readonly #offerFailures: RefusalLog
+  readonly #slots: Readonly<Record<'small' | 'large', TransferSlots>>
   readonly #largeOut = new Set<SendRequest>()
   readonly #largeIn = new Set<ReceiveRequest>()
   #closed = false
@@ -117,22 +117,22 @@ export class StateTransfers {
       burstMs: 1000
     })
     const { smallOutMax, outMax } = this.#limits
-    this.#places = { small: new TransferPlaces(smallOutMax), large: new TransferPlaces(outMax) }
+    this.#slots = { small: new TransferSlots(smallOutMax), large: new TransferSlots(outMax) }
     const { log, clock } = options
     this.#failures = new RefusalLog(log, clock, 'state transfer failed')
-    this.#withoutOffer = new RefusalLog(log, clock, 'failed to prepare a state transfer')
+    this.#offerFailures = new RefusalLog(log, clock, 'failed to prepare a state transfer')
   }
 
   /** Number of groups waiting to start an outgoing transfer. */
   get waiting(): number {
-    return this.#places.small.waiting + this.#places.large.waiting
+    return this.#slots.small.waiting + this.#slots.large.waiting
   }
 
   /**
    * Returns the slots that a group must acquire before opening its state. Small states have their own, so they never wait for large ones.
    */
-  places(isSmall: boolean): TransferPlaces {
-    return this.#places[isSmall ? 'small' : 'large']
+  slots(isSmall: boolean): TransferSlots {
+    return this.#slots[isSmall ? 'small' : 'large']
   }
 
   /**
@@ -174,8 +174,8 @@ export class StateTransfers {
   }
 
   /** Logs that no state could be opened for a peer, suppressing repeats. */
-  notOffered(group: number, peer: number, error: unknown): void {
-    this.#withoutOffer.refused(`${group} ${peer}`, { group, peer, reason: reasonOf(error) })
+  logOfferFailure(group: number, peer: number, error: unknown): void {
+    this.#offerFailures.refused(`${group} ${peer}`, { group, peer, reason: reasonOf(error) })
   }
 
   /** Returns the lowest index among the group's outgoing transfers, if any. The receivers still need the log above that index. */
@@ -197,31 +197,31 @@ export class StateTransfers {
 
   async #send(request: SendRequest, frames: FrameStream): Promise<TransferResult> {
     const { source } = request
-    const onPiece = (bytes: number) => {
-      this.stats.sentPieces++
+    const onChunk = (bytes: number) => {
+      this.stats.sentChunks++
       this.stats.sentBytes += bytes
-      request.onPiece?.(bytes)
+      request.onChunk?.(bytes)
     }
-    const sender = new StateSender({ ...this.#limits, frames, source, throttle: this.#throttle, onPiece })
-    await sender.run().catch((error: unknown) => this.#tellPeer(frames, asFailure(error, 'failed')))
-    return { ok: true, position: source.position, pieces: sender.pieces, bytes: sender.bytes }
+    const sender = new StateSender({ ...this.#limits, frames, source, throttle: this.#throttle, onChunk })
+    await sender.run().catch((error: unknown) => this.#notifyPeer(frames, asFailure(error, 'failed')))
+    return { ok: true, position: source.position, chunks: sender.chunks, bytes: sender.bytes }
   }
 
-  async #tellPeer(frames: FrameStream, failure: TransferFailure): Promise<never> {
+  async #notifyPeer(frames: FrameStream, failure: TransferFailure): Promise<never> {
     if (failure.reason === 'failed')
       await frames.writeBlob(FrameKind.refused, Buffer.from(failure.message, 'utf8')).catch(() => {})
     throw failure
   }
 
   async #receive(request: ReceiveRequest, frames: FrameStream): Promise<TransferResult> {
-    const most = this.#limits.inMax + this.#limits.smallInMax
-    if (this.#closed || this.stats.receiving > most) {
-      const failure = busy('receives', most)
+    const limit = this.#limits.inMax + this.#limits.smallInMax
+    if (this.#closed || this.stats.receiving > limit) {
+      const failure = busy('receives', limit)
       await frames.writeBlob(FrameKind.refused, Buffer.from(failure.message, 'utf8'))
       throw failure
     }
-    const onPiece = (bytes: number) => {
-      this.stats.receivedPieces++
+    const onChunk = (bytes: number) => {
+      this.stats.receivedChunks++
       this.stats.receivedBytes += bytes
     }
     const receiver = new StateReceiver({
@@ -229,10 +229,10 @@ export class StateTransfers {
       self: request.header.to,
       accept: (position, manifest) => this.#accept(request, position, manifest),
       install: (commit, position) => request.install(commit, position),
-      onPiece
+      onChunk
     })
     const position = await receiver.run()
-    return { ok: true, position, pieces: receiver.pieces, bytes: receiver.bytes }
+    return { ok: true, position, chunks: receiver.chunks, bytes: receiver.bytes }
   }
 
   #accept(request: ReceiveRequest, position: GroupPosition, manifest: Buffer): Promise<StateSink> {
@@ -269,8 +269,11 @@ export class StateTransfers {
   #ended(header: TransferHeader, result: TransferResult): TransferResult {
     this.stats.completed++
     if (result.ok) {
-      const { pieces, bytes, position } = result
-      this.options.log.info({ ...header, index: position.index, pieces, bytes }, 'state transfer completed')
+      const { chunks, bytes, position } = result
+      this.options.log.info(
+        { ...header, index: position.index, pieces: chunks, bytes },
+        'state transfer completed'
+      )
     }
     return result
   }
@@ -290,6 +293,6 @@ export function isBusy({ message }: { readonly message: string }): boolean {
   return message.endsWith(BUSY)
 }
 
-function busy(what: string, most: number): TransferFailure {
-  return new TransferFailure('busy', `This node ${what} the state of ${most} ${BUSY}`)
+function busy(what: string, limit: number): TransferFailure {
+  return new TransferFailure('busy', `This node ${what} the state of ${limit} ${BUSY}`)
 }

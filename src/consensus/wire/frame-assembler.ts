@@ -36,17 +36,17 @@ export class FrameAssembler {
     const messages: GroupMessage[] = []
     while (body.remaining > 0) {
       const tag = body.u8()
-      const part = body.part(body.u32())
+      const section = body.part(body.u32())
       const countMax = FRAME_MESSAGES_MAX - messages.length
       switch (tag) {
         case Section.heartbeats:
-          append(messages, readColumns(part, MessageType.heartbeat, countMax))
+          append(messages, readColumns(section, MessageType.heartbeat, countMax))
           break
         case Section.heartbeatResponses:
-          append(messages, readColumns(part, MessageType.heartbeatResponse, countMax))
+          append(messages, readColumns(section, MessageType.heartbeatResponse, countMax))
           break
         case Section.records:
-          this.#records(part, messages)
+          this.#records(section, messages)
           break
         default: // Skip sections added by newer versions.
       }
@@ -78,10 +78,10 @@ export class FrameAssembler {
     return this.#known(readRecord(new ByteReader(record)))
   }
 
-  #records(part: ByteReader, messages: GroupMessage[]): void {
-    while (part.remaining > 0) {
-      if (messages.length >= FRAME_MESSAGES_MAX) part.fail(`more than ${FRAME_MESSAGES_MAX} messages`)
-      const message = this.#known(readRecord(part.part(part.u32())))
+  #records(section: ByteReader, messages: GroupMessage[]): void {
+    while (section.remaining > 0) {
+      if (messages.length >= FRAME_MESSAGES_MAX) section.fail(`more than ${FRAME_MESSAGES_MAX} messages`)
+      const message = this.#known(readRecord(section.part(section.u32())))
       if (message !== undefined) messages.push(message)
     }
   }

@@ -142,14 +142,14 @@ function writeSnapshot(writer: ByteWriter, { index, term, conf }: SnapshotMeta):
 }
 
 function readSnapshot(reader: ByteReader): SnapshotMeta {
-  const part = reader.part(reader.u32())
-  const index = part.varint()
-  const term = part.varint()
-  const voters = readIds(part)
-  const outgoing = readIds(part)
-  const learners = readIds(part)
-  const learnersNext = readIds(part)
-  const autoLeave = part.u8() !== 0
+  const section = reader.part(reader.u32())
+  const index = section.varint()
+  const term = section.varint()
+  const voters = readIds(section)
+  const outgoing = readIds(section)
+  const learners = readIds(section)
+  const learnersNext = readIds(section)
+  const autoLeave = section.u8() !== 0
   return { index, term, conf: { voters, outgoing, learners, learnersNext, autoLeave } }
 }
 

@@ -24,7 +24,7 @@ export function* packFrames(messages: readonly GroupMessage[]): Generator<Buffer
   while (from < messages.length) {
     const first = messages[from] as GroupMessage
     if (recordBytesMax(first) + CHUNK_HEAD_BYTES > FRAME_BYTES_MAX) {
-      yield* chunksOf(first)
+      yield* packChunks(first)
       from++
     } else {
       const to = endOfFrame(messages, from)
@@ -85,12 +85,12 @@ function section(writer: ByteWriter, tag: number, write: () => void): void {
 }
 
 /** Splits a message into chunk frames. Large payloads are copied lazily, one chunk at a time. */
-function* chunksOf(message: GroupMessage): Generator<Buffer> {
+function* packChunks(message: GroupMessage): Generator<Buffer> {
   const writer = new ByteWriter(RECORD_HEAD_BYTES, { gathers: true })
   writeRecord(writer, message)
-  const parts = writer.finishParts()
-  const total = parts.reduce((sum, part) => sum + part.length, 0)
-  const source = new PartReader(parts)
+  const buffers = writer.finishParts()
+  const total = buffers.reduce((sum, buffer) => sum + buffer.length, 0)
+  const source = new BufferListReader(buffers)
   const bytesMax = FRAME_BYTES_MAX - CHUNK_HEAD_BYTES
   for (let offset = 0; offset < total; offset += bytesMax) {
     const length = Math.min(bytesMax, total - offset)
@@ -103,22 +103,22 @@ function* chunksOf(message: GroupMessage): Generator<Buffer> {
   }
 }
 
-class PartReader {
-  #part = 0
+class BufferListReader {
+  #index = 0
   #offset = 0
 
-  constructor(private readonly parts: readonly Buffer[]) {}
+  constructor(private readonly buffers: readonly Buffer[]) {}
 
   copyTo(writer: ByteWriter, length: number): void {
-    let left = length
-    while (left > 0) {
-      const part = this.parts[this.#part] as Buffer
-      const piece = part.subarray(this.#offset, this.#offset + left)
-      writer.bytes(piece)
-      left -= piece.length
-      this.#offset += piece.length
-      if (this.#offset < part.length) continue
-      this.#part++
+    let remaining = length
+    while (remaining > 0) {
+      const buffer = this.buffers[this.#index] as Buffer
+      const slice = buffer.subarray(this.#offset, this.#offset + remaining)
+      writer.bytes(slice)
+      remaining -= slice.length
+      this.#offset += slice.length
+      if (this.#offset < buffer.length) continue
+      this.#index++
       this.#offset = 0
     }
   }

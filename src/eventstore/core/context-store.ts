@@ -154,10 +154,10 @@ export class ContextStore {
    */
   caughtUp(): Promise<void> | undefined {
     const { sequencer, group } = this.options
-    const isLeftAlone = () => sequencer.isLeftAlone?.(group) === true
-    if (isLeftAlone()) return undefined
+    const isLeaderlessBackup = () => sequencer.isLeaderlessBackup?.(group) === true
+    if (isLeaderlessBackup()) return undefined
     return sequencer.readBarrier?.(group).catch((error: unknown) => {
-      if (!isLeftAlone()) throw error
+      if (!isLeaderlessBackup()) throw error
     })
   }
 

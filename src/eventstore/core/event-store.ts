@@ -141,7 +141,7 @@ export class EventStore {
     const { sequencer, store, log } = this.ports
     const { otherDirectories } = this.options
     const opened = await sequencer.open(this.checkpointer.positions())
-    const { found } = sequencer
+    const { recoveredLog: found } = sequencer
     if (found !== undefined) await pairWithLog({ store, found, otherDirectories, log })
     return opened
   }
@@ -377,7 +377,7 @@ export class EventStore {
   /** Cuts the files back to the checkpoint, which also drops what a failed fsync has left, and applies the log. Not if they are damaged. */
   async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
     const { group } = definition
-    const { found } = this.ports.sequencer
+    const { recoveredLog: found } = this.ports.sequencer
     if (
       found === undefined ||
       this.unavailable.is('damaged', definition) ||
@@ -435,7 +435,8 @@ export class EventStore {
 
   #hasState(group: number): boolean {
     return (
-      this.checkpointer.newest(group) !== undefined || (this.ports.sequencer.found?.lastIndex(group) ?? 1) > 0
+      this.checkpointer.newest(group) !== undefined ||
+      (this.ports.sequencer.recoveredLog?.lastIndex(group) ?? 1) > 0
     )
   }
 

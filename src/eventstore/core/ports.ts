@@ -2,7 +2,7 @@ import type { CommittedEntry, GroupPosition, OpenedGroup, StateMachine } from '.
 import { token } from '../../kernel/index.js'
 
 /** The log at the start of the node, before any group runs. The event store compares its own files with it. */
-export interface FoundLog {
+export interface RecoveredLog {
   /** A number that identifies this log; 0 when it has none. */
   readonly identity: number
   /** Nothing was ever written to it. */
@@ -15,7 +15,7 @@ export interface FoundLog {
    * True when this node is the only member of the group, whose state is at `position`. Then no other node relies on entries that the log
    * has lost.
    */
-  isAlone(position: GroupPosition): boolean
+  isSingleMember(position: GroupPosition): boolean
   /** Lets a group have a log again if one with its number was removed. `Sequencer.start` does this too. */
   reuse?(group: number): Promise<void>
   /** Stores durably that the entries up to this one, which the log has, are committed. */
@@ -29,7 +29,7 @@ export interface Sequencer {
   /** Opens the log. `checkpoints` gives, by group, the last log position that the state already contains. */
   open(checkpoints: ReadonlyMap<number, GroupPosition>): Promise<readonly OpenedGroup[]>
   /** Available once the log is open. Absent when the log cannot be older or newer than the state. */
-  readonly found?: FoundLog
+  readonly recoveredLog?: RecoveredLog
   /** Applies the log entries after `applied`, then accepts proposals. */
   start(group: number, machine: StateMachine, applied: GroupPosition): Promise<void>
   /** Resolves with the result of `apply`. Rejects when the entry was certainly not stored, or when its outcome stays unknown. */
@@ -44,7 +44,7 @@ export interface Sequencer {
   beginErasure?(group?: number): Promise<() => Promise<boolean>> | undefined
   applied(group: number): GroupPosition
   /** True while the first entries of a new group count as applied, and are not on disk yet. */
-  isUnwritten?(group: number): boolean
+  isBootstrapPending?(group: number): boolean
   /**
    * Resolves when this node has applied everything that any node confirmed before the call. Rejects, on every role, unless a quorum has
    * confirmed the read index. Absent where there are no other nodes.
@@ -53,7 +53,7 @@ export interface Sequencer {
   /** Name of the node that leads the group, as far as this node knows. */
   leaderOf?(group: number): string | undefined
   /** True on a backup node that has had no leader for as long as a read waits for one. It then answers reads from its own copy. */
-  isLeftAlone?(group: number): boolean
+  isLeaderlessBackup?(group: number): boolean
   /** Bytes of log that a restart would have to read again. */
   readonly replayBytes: number
   /** Finishes running operations and closes the log. */

@@ -55,7 +55,7 @@ const REPAIR_POLL_MS = 1000
 
 /** A running context, and the state machine of its group. It connects the state with the log, checkpoints, transfers and clients. */
 export class RunningContext implements StateMachine {
-  readonly rulesMax = FEATURE_VERSION_MAX
+  readonly featureVersionMax = FEATURE_VERSION_MAX
   readonly store: ContextStore
   readonly transfer: ContextTransfer
   readonly files: OpenFiles
@@ -145,11 +145,11 @@ export class RunningContext implements StateMachine {
   }
 
   /** Makes a leader hand over, which one that cannot apply its log must do too. */
-  get isShortOfSpace(): boolean {
+  get isLowOnDiskSpace(): boolean {
     return this.#writeRefusal !== undefined || this.#awaitsRepair
   }
 
-  useRules(version: number): void {
+  useFeatureVersion(version: number): void {
     this.state.featureVersion = version
   }
 
@@ -169,7 +169,7 @@ export class RunningContext implements StateMachine {
     return this.state.endRound()
   }
 
-  leads(isLeader: boolean): void {
+  leaderChanged(isLeader: boolean): void {
     this.#isLeader = isLeader
     this.#renewLeaderWork()
   }

@@ -10,7 +10,7 @@ import type { GroupRole, Member, MemberChange } from '../../../src/consensus/ind
 interface Peer {
   readonly isActive?: boolean
   readonly match?: number
-  readonly heardMs?: number
+  readonly lastContactMs?: number
   readonly state?: 'probe' | 'snapshot'
 }
 
@@ -45,7 +45,7 @@ function facts(members: readonly Member[], peers: Readonly<Record<number, Peer>>
       isActive: peers[id]?.isActive ?? true,
       isLearner: role !== P,
       applied: undefined,
-      heardMs: peers[id]?.heardMs ?? 2000
+      lastContactMs: peers[id]?.lastContactMs ?? 2000
     }))
   }
 }
@@ -198,7 +198,7 @@ const TABLE: readonly [claim: string, wanted: Member[], GroupFacts, Step | 'wait
   [
     'a primary keeps its role while it is uncertain whether the others are alive',
     [member(1), member(2, AB), member(3)],
-    facts([member(1), member(2), member(3)], { 3: { heardMs: 900 } }),
+    facts([member(1), member(2), member(3)], { 3: { lastContactMs: 900 } }),
     'wait'
   ],
   [

@@ -1,5 +1,9 @@
-import { jointCommitted, jointVote } from '../../../src/consensus/core/joint.js'
-import { majorityCommitted, majorityVote, VoteResult } from '../../../src/consensus/core/majority.js'
+import { jointCommittedIndex, jointVoteResult } from '../../../src/consensus/core/joint.js'
+import {
+  majorityCommittedIndex,
+  majorityVoteResult,
+  VoteResult
+} from '../../../src/consensus/core/majority.js'
 import { type Index, type MemberId, UNLIMITED } from '../../../src/consensus/core/types.js'
 import type { ScriptHandler } from '../script/replay.js'
 import type { Directive } from '../script/script.js'
@@ -30,11 +34,11 @@ function committed(quorum: QuorumCase): string {
   const union = new Set([...incoming, ...(outgoing ?? [])])
   const drawing = drawQuorum(union, known)
   if (outgoing === undefined) {
-    const index = majorityCommitted(incoming, acknowledged)
+    const index = majorityCommittedIndex(incoming, acknowledged)
     return `${drawing}${checkMajority(incoming, known, index)}${describeIndex(index)}\n`
   }
-  const index = jointCommitted(incoming, outgoing, acknowledged)
-  const swapped = jointCommitted(outgoing, incoming, acknowledged)
+  const index = jointCommittedIndex(incoming, outgoing, acknowledged)
+  const swapped = jointCommittedIndex(outgoing, incoming, acknowledged)
   return `${drawing}${difference(index, swapped, 'via symmetry')}${describeIndex(index)}\n`
 }
 
@@ -46,14 +50,14 @@ function checkMajority(
 ): string {
   const acknowledged = (id: MemberId) => known.get(id)
   let lines = difference(index, countedCommitted(voters, acknowledged), 'via alternative computation')
-  lines += difference(index, jointCommitted(voters, new Set(), acknowledged), 'via zero-joint quorum')
-  lines += difference(index, jointCommitted(voters, voters, acknowledged), 'via self-joint quorum')
+  lines += difference(index, jointCommittedIndex(voters, new Set(), acknowledged), 'via zero-joint quorum')
+  lines += difference(index, jointCommittedIndex(voters, voters, acknowledged), 'via self-joint quorum')
   for (const id of voters) {
     const own = known.get(id) ?? 0
     if (own === 0 || own >= index) continue
     // The index is already lower, so lowering it further cannot change the result.
     for (const lower of [own - 1, 0]) {
-      const lowered = majorityCommitted(voters, other => (other === id ? lower : known.get(other)))
+      const lowered = majorityCommittedIndex(voters, other => (other === id ? lower : known.get(other)))
       lines += difference(index, lowered, `overlaying ${id}->${lower}`)
     }
   }
@@ -73,9 +77,9 @@ const VOTE_NAMES: Record<VoteResult, string> = {
 function vote({ ids, votes, incoming, outgoing }: QuorumCase): string {
   const known = byVoter(ids, votes, value => value === 'y')
   const of = (id: MemberId) => known.get(id)
-  if (outgoing === undefined) return `${VOTE_NAMES[majorityVote(incoming, of)]}\n`
-  const result = VOTE_NAMES[jointVote(incoming, outgoing, of)]
-  const swapped = VOTE_NAMES[jointVote(outgoing, incoming, of)]
+  if (outgoing === undefined) return `${VOTE_NAMES[majorityVoteResult(incoming, of)]}\n`
+  const result = VOTE_NAMES[jointVoteResult(incoming, outgoing, of)]
+  const swapped = VOTE_NAMES[jointVoteResult(outgoing, incoming, of)]
   return `${swapped === result ? '' : `${swapped} <-- via symmetry\n`}${result}\n`
 }
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { GateRule } from '../../../src/consensus/core/gate.js'
-import { drawElectionTimeout } from '../../../src/consensus/core/ticks.js'
+import { randomElectionTimeout } from '../../../src/consensus/core/ticks.js'
 import { type Index, type MemberId, Role, type Term } from '../../../src/consensus/core/types.js'
 import { change, type Step } from './conf-changes.js'
 import { ack, only, progressOf } from './peers.js'
@@ -237,7 +237,7 @@ t.test(
     t.equal(progressOf(net.at(2), 3).match, 1)
     const draws = (options: NodeOptions) => {
       const member = node(options)
-      return Array.from({ length: 300 }, () => drawElectionTimeout(member.raft.options))
+      return Array.from({ length: 300 }, () => randomElectionTimeout(member.raft.options))
     }
     t.ok(Math.max(...draws(preferred)) <= 12)
     t.ok(Math.max(...draws(others)) > 30)

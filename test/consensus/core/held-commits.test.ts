@@ -4,7 +4,7 @@ import { ack, only, replicating } from './peers.js'
 import { node, type TestNode } from './support/harness.js'
 
 function leading(): TestNode {
-  const leader = node({ voters: [1, 2, 3], holdsCommits: true }).becomeLeader()
+  const leader = node({ voters: [1, 2, 3], deferCommitNotices: true }).becomeLeader()
   return replicating(leader, 2, 3)
 }
 
@@ -24,7 +24,7 @@ t.test('a commit that is held back is sent with the next append', async t => {
       [3, last]
     ]
   )
-  t.equal(leader.raw.tellCommit(last), 0, 'all peers know it now')
+  t.equal(leader.raw.sendCommitIndex(last), 0, 'all peers know it now')
   t.same(leader.take(), [])
 })
 
@@ -65,8 +65,8 @@ t.test('when no append follows, `tellCommit` sends the commit to the peers that 
   const last = leader.raft.log.lastIndex
   leader.take()
   ack(leader, 2, last)
-  t.equal(leader.raw.tellCommit(last - 1), 0, 'the older commit is known')
-  t.equal(leader.raw.tellCommit(last), 2)
+  t.equal(leader.raw.sendCommitIndex(last - 1), 0, 'the older commit is known')
+  t.equal(leader.raw.sendCommitIndex(last), 2)
   t.same(
     only(leader.take(), 'append').map(({ to, commit, entries }) => [to, commit, entries.length]),
     [
@@ -74,7 +74,7 @@ t.test('when no append follows, `tellCommit` sends the commit to the peers that 
       [3, last, 0]
     ]
   )
-  t.equal(leader.raw.tellCommit(last), 0)
+  t.equal(leader.raw.sendCommitIndex(last), 0)
 })
 
 t.test('the commit of a configuration change is not held back', async t => {
@@ -93,6 +93,6 @@ t.test('the commit of a configuration change is not held back', async t => {
 })
 
 t.test('only a leader sends commits', async t => {
-  const follower = node({ voters: [1, 2, 3], holdsCommits: true })
-  t.equal(follower.raw.tellCommit(1), 0)
+  const follower = node({ voters: [1, 2, 3], deferCommitNotices: true })
+  t.equal(follower.raw.sendCommitIndex(1), 0)
 })

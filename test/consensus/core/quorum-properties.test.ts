@@ -1,7 +1,11 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { jointCommitted, jointVote } from '../../../src/consensus/core/joint.js'
-import { majorityCommitted, majorityVote, VoteResult } from '../../../src/consensus/core/majority.js'
+import { jointCommittedIndex, jointVoteResult } from '../../../src/consensus/core/joint.js'
+import {
+  majorityCommittedIndex,
+  majorityVoteResult,
+  VoteResult
+} from '../../../src/consensus/core/majority.js'
 import type { Index, MemberId } from '../../../src/consensus/core/types.js'
 import { countedCommitted } from '../../conformance/quorum/second-algorithm.js'
 
@@ -27,8 +31,8 @@ t.test('the committed index of a quorum is the same that simple counting finds',
       const first = countedCommitted(incoming, acknowledged)
       const second = countedCommitted(outgoing, acknowledged)
       return (
-        majorityCommitted(incoming, acknowledged) === first &&
-        jointCommitted(incoming, outgoing, acknowledged) === Math.min(first, second)
+        majorityCommittedIndex(incoming, acknowledged) === first &&
+        jointCommittedIndex(incoming, outgoing, acknowledged) === Math.min(first, second)
       )
     })
   )
@@ -40,7 +44,7 @@ t.test('more acknowledgements never lower the committed index', async t => {
       const before = (id: MemberId) => known.get(id)
       const after = (id: MemberId): Index | undefined =>
         id === one ? (known.get(id) ?? 0) + more : known.get(id)
-      return majorityCommitted(voters, after) >= majorityCommitted(voters, before)
+      return majorityCommittedIndex(voters, after) >= majorityCommittedIndex(voters, before)
     })
   )
 })
@@ -50,8 +54,8 @@ t.test('an election is decided exactly when the missing answers cannot change it
     check([half, half, answers], (incoming, outgoing, known) => {
       const of = (id: MemberId) => known.get(id)
       return (
-        majorityVote(incoming, of) === outcome([incoming], known) &&
-        jointVote(incoming, outgoing, of) === outcome([incoming, outgoing], known)
+        majorityVoteResult(incoming, of) === outcome([incoming], known) &&
+        jointVoteResult(incoming, outgoing, of) === outcome([incoming, outgoing], known)
       )
     })
   )

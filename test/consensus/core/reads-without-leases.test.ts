@@ -17,13 +17,13 @@ t.test('a leader asks the others before every read, however recently they answer
 t.test(
   'a follower forgets its leader when told to, unless it relies on the lease; a leader does not forget itself',
   async t => {
-    for (const forgetsLeader of [true, false]) {
-      const member = node({ forgetsLeader, checkQuorum: true }).becomeFollower(1, 2)
+    for (const allowForgetLeader of [true, false]) {
+      const member = node({ allowForgetLeader, checkQuorum: true }).becomeFollower(1, 2)
       member.raw.forgetLeader()
-      t.equal(member.raft.leader, forgetsLeader ? 0 : 2)
+      t.equal(member.raft.leader, allowForgetLeader ? 0 : 2)
       t.equal(member.raft.term, 1)
       const sent = member.answer(message('preVote', { from: 3, to: 1, term: 2 }))
-      t.equal(sent.length, forgetsLeader ? 1 : 0, 'a node without a leader grants a pre-vote at once')
+      t.equal(sent.length, allowForgetLeader ? 1 : 0, 'a node without a leader grants a pre-vote at once')
     }
     const leader = node({ checkQuorum: true }).becomeLeader()
     leader.raw.forgetLeader()

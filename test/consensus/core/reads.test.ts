@@ -144,12 +144,12 @@ t.test('a leader that steps down never answers the reads that waited', async t =
   waiting.settle()
   const early = node({ terms: [1], commit: 1 }).becomeLeader()
   early.raw.readIndex(1)
-  t.equal(early.raft.earlyReads.length, 1)
+  t.equal(early.raft.postponedReads.length, 1)
   for (const leader of [waiting, early]) {
     const { term } = leader.raft
     leader.answer(message('heartbeat', { from: 2, to: 1, term: term + 1 }))
     t.equal(leader.raft.reads.length, 0)
-    t.equal(leader.raft.earlyReads.length, 0)
+    t.equal(leader.raft.postponedReads.length, 0)
     leader.becomeLeader()
     for (const from of [2, 3]) {
       leader.answer(message('heartbeatResponse', { from, to: 1, term, readSequence: 1 }))
@@ -170,7 +170,7 @@ t.test('the number of waiting reads is limited, and more are refused at once', a
     for (let context = 1; context <= waitingReadsMax; context++)
       t.equal(leader.raw.readIndex(context), undefined)
     t.equal(leader.raw.readIndex(9), 'dropped')
-    t.equal(leader.raft.reads.length + leader.raft.earlyReads.length, waitingReadsMax)
+    t.equal(leader.raft.reads.length + leader.raft.postponedReads.length, waitingReadsMax)
   }
   established.settle()
   confirmRound(established, 2, 1)

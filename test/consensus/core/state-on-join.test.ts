@@ -22,8 +22,8 @@ t.test('a new member gets the log if that goes back far enough', async t => {
 
 t.test('a new member that must start with a state gets it once, even if others join meanwhile', async t => {
   const leader = joining()
-  leader.raw.giveState(4, true)
-  leader.raw.giveState(9, true)
+  leader.raw.setNeedsSnapshot(4, true)
+  leader.raw.setNeedsSnapshot(9, true)
   apply(leader, change(['addLearner', 5]))
   leader.settle()
   t.same(typesOf(answerTo(leader)), ['snapshot'])
@@ -35,8 +35,8 @@ t.test('a new member that must start with a state gets it once, even if others j
 t.test('a member does not wait for a state that cannot be sent', async t => {
   const leader = joining()
   leader.disk.offered = undefined
-  leader.raw.giveState(4, true)
+  leader.raw.setNeedsSnapshot(4, true)
   t.same(answerTo(leader), [])
-  leader.raw.giveState(4, false)
+  leader.raw.setNeedsSnapshot(4, false)
   t.equal(only(heartbeatAnswer(leader, 4), 'append', 4).length, 1)
 })

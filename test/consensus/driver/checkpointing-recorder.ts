@@ -63,7 +63,7 @@ export class CheckpointingRecorder extends Recorder {
     return {
       position,
       manifest: Buffer.from(`${state.length}`),
-      async *pieces() {
+      async *chunks() {
         for (let at = 0, piece = 0; at < state.length; at += PIECE_ENTRIES, piece++) {
           if (piece >= recorder.breaksAtPiece) throw new Error('the source broke')
           yield Buffer.from(JSON.stringify(state.slice(at, at + PIECE_ENTRIES)))

@@ -1,20 +1,20 @@
 import t from 'tap'
 import { EntryKind, Message, MessageType } from '../../../src/consensus/core/index.js'
-import { soleMembership } from '../../../src/consensus/driver/members/membership.js'
+import { singleNodeMembership } from '../../../src/consensus/driver/members/membership.js'
 import {
-  attachDisk,
+  attachDiskIdentity,
   attachLogDigest,
   attachReport,
-  diskIn,
+  decodeExclusion,
+  decodeMembersNotice,
+  decodeStateDigest,
   encodeExclusion,
-  encodeMembers,
+  encodeMembersNotice,
   encodeStateDigest,
-  exclusionIn,
   type IdentifiedLog,
-  logDigestIn,
-  membersIn,
-  reportIn,
-  stateDigestIn
+  readDiskIdentity,
+  readLogDigest,
+  readReport
 } from '../../../src/consensus/driver/messages/extensions.js'
 
 // Nodes of other versions read these fields, so each test states them and does not only read back what it wrote.
@@ -26,20 +26,20 @@ function message(type: MessageType, fields: Partial<Message> = {}): Message {
 
 t.test('the disk travels in `vote`, but not with appends, heartbeats and snapshots', async t => {
   const response = message(MessageType.appendResponse)
-  attachDisk(response, 99)
+  attachDiskIdentity(response, 99)
   t.same(response, message(MessageType.appendResponse, { vote: 99 }))
-  t.equal(diskIn(response), 99)
+  t.equal(readDiskIdentity(response), 99)
   for (const type of [MessageType.append, MessageType.heartbeat, MessageType.snapshot]) {
     const plain = message(type)
-    attachDisk(plain, 99)
+    attachDiskIdentity(plain, 99)
     t.same(plain, message(type))
   }
 })
 
 t.test('the periodic digest in a heartbeat of release 0.3.0 is not taken for that of the commit', async t => {
-  t.equal(logDigestIn(message(MessageType.heartbeat, { commit: 7, context: 5 })), 5)
-  t.equal(logDigestIn(message(MessageType.heartbeat, { commit: 7, index: 10_000, context: 5 })), undefined)
-  t.equal(logDigestIn(message(MessageType.append, { index: 7 })), undefined)
+  t.equal(readLogDigest(message(MessageType.heartbeat, { commit: 7, context: 5 })), 5)
+  t.equal(readLogDigest(message(MessageType.heartbeat, { commit: 7, index: 10_000, context: 5 })), undefined)
+  t.equal(readLogDigest(message(MessageType.append, { index: 7 })), undefined)
 })
 
 t.test(
@@ -61,48 +61,49 @@ t.test('the state digest travels in a message of its own', async t => {
   const digest = { index: 40, since: 3, value: 5 }
   const sent = encodeStateDigest(ENVELOPE, digest)
   t.same(sent, message(MessageType.stateDigest, { ...ENVELOPE, index: 40, hint: 3, context: 5 }))
-  t.same(stateDigestIn(sent), digest)
+  t.same(decodeStateDigest(sent), digest)
 })
 
 t.test('the response to a heartbeat carries the report', async t => {
   const response = message(MessageType.heartbeatResponse)
-  t.same(reportIn(response), { applied: 0, rules: 1, isDiskStalled: false })
-  const report = { applied: 40, rules: 3, isDiskStalled: true }
+  t.same(readReport(response), { applied: 0, featureVersionMax: 1, isDiskStalled: false })
+  const report = { applied: 40, featureVersionMax: 3, isDiskStalled: true }
   attachReport(response, report)
   t.same(response, message(MessageType.heartbeatResponse, { index: 40, context: 3, hint: 1 }))
-  t.same(reportIn(response), report)
+  t.same(readReport(response), report)
 })
 
 t.test('removal and refusal are rejected pre-votes with `force`', async t => {
   for (const [exclusion, fields] of [
     [{ kind: 'removal', index: 12 }, { index: 12 }],
-    [{ kind: 'refusal', disk: 99 }, { hint: 99 }]
+    [{ kind: 'diskMismatch', disk: 99 }, { hint: 99 }]
   ] as const) {
     const notice = encodeExclusion(ENVELOPE, exclusion)
     t.same(
       notice,
       message(MessageType.preVoteResponse, { ...ENVELOPE, reject: true, force: true, ...fields })
     )
-    t.same(exclusionIn(notice), exclusion)
+    t.same(decodeExclusion(notice), exclusion)
   }
 })
 
 t.test('the members travel in an append with `force`', async t => {
-  const content = { epoch: 4, members: soleMembership('a').members }
-  const notice = encodeMembers(ENVELOPE, content)
+  const content = { epoch: 4, members: singleNodeMembership('a').members }
+  const notice = encodeMembersNotice(ENVELOPE, content)
   const entries = [{ index: 4, term: 7, kind: EntryKind.confChange }]
   t.has(notice, { ...ENVELOPE, type: MessageType.append, force: true, entries })
-  t.same(membersIn(notice), content)
+  t.same(decodeMembersNotice(notice), content)
 })
 
 t.test('what Raft itself says in these fields is not taken for an addition', async t => {
-  const { entries } = encodeMembers(ENVELOPE, { epoch: 4, members: [] })
+  const { entries } = encodeMembersNotice(ENVELOPE, { epoch: 4, members: [] })
   for (const plain of [
     message(MessageType.append, { index: 3, entries }),
     message(MessageType.appendResponse, { index: 3, reject: true, hint: 2 }),
     message(MessageType.preVoteResponse, { reject: true }),
     message(MessageType.vote, { index: 3, force: true })
   ]) {
-    for (const read of [stateDigestIn, reportIn, exclusionIn, membersIn]) t.equal(read(plain), undefined)
+    for (const read of [decodeStateDigest, readReport, decodeExclusion, decodeMembersNotice])
+      t.equal(read(plain), undefined)
   }
 })

@@ -27,7 +27,7 @@ class Group implements WritingGroup {
     this.stories.push(`stored ${responses.map(({ index }) => index)}`)
   }
 
-  noRoom(error: Error): void {
+  diskFull(error: Error): void {
     this.stories.push(`no room: ${error.message}`)
   }
 

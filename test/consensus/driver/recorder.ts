@@ -9,11 +9,11 @@ export class Recorder implements StateMachine {
   failsAt = ''
   slow: Promise<void> | undefined
   slowRound: Promise<void> | undefined
-  rulesMax = 1
-  isShortOfSpace = false
+  featureVersionMax = 1
+  isLowOnDiskSpace = false
   stateDigest: () => number = () => 0
 
-  useRules(version: number): void {
+  useFeatureVersion(version: number): void {
     this.usedRules.push(version)
   }
 

@@ -5,7 +5,7 @@ import { TestCluster, type TestNode } from './test-cluster.js'
 const GROUPS = 6
 const LAST = GROUPS
 
-const restingOf = ({ nodes }: TestCluster) => nodes.map(({ consensus }) => consensus.metrics.restingGroups)
+const restingOf = ({ nodes }: TestCluster) => nodes.map(({ consensus }) => consensus.metrics.quiescentGroups)
 const changesOf = ({ nodes }: TestCluster) => nodes.map(({ consensus }) => consensus.metrics.leaderChanges)
 const ledBy = ({ consensus }: TestNode) =>
   consensus.groups().filter(group => consensus.status(group)?.role === 'leader').length

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { foundationOf } from '../../../src/consensus/driver/lifecycle/foundation.js'
+import { loadInitialState } from '../../../src/consensus/driver/lifecycle/initial-state.js'
 import { LogCache } from '../../../src/consensus/driver/log/log-cache.js'
 import { LIMITS_DEFAULTS } from '../../../src/consensus/driver/options.js'
 import { MemoryLogStorage } from '../../../src/storage/index.js'
@@ -24,7 +24,7 @@ async function starting(cacheBytesMax: number) {
   }
   const limits = { ...LIMITS_DEFAULTS, cacheBytesMax, loadBytesMax: 10 * BYTES }
   const cache = new LogCache(log, limits)
-  const start = (group: number) => foundationOf(group, START, { log, limits, cache, node: 'node-1' })
+  const start = (group: number) => loadInitialState(group, START, { log, limits, cache, node: 'node-1' })
   return { cache, start }
 }
 
@@ -40,16 +40,16 @@ t.test('groups that start at the same time share the memory for entries that the
       return foundation
     })
   )
-  const kept = foundations.filter(foundation => foundation.kept.length > 0)
+  const kept = foundations.filter(foundation => foundation.cachedEntries.length > 0)
   t.ok(bytesMax <= 3.5 * logBytes, `${bytesMax} bytes`)
   t.equal(cache.bytes, kept.length * logBytes, 'memory is reserved only for entries that are kept')
   t.ok(kept.length < GROUPS)
   t.ok(
-    kept.every(foundation => foundation.kept.length === ENTRIES),
+    kept.every(foundation => foundation.cachedEntries.length === ENTRIES),
     'a group keeps all of its entries or none'
   )
 
   for (const group of groups) cache.release(group)
   t.equal(cache.bytes, 0)
-  t.equal((await start(1)).kept.length, ENTRIES, 'there is space again')
+  t.equal((await start(1)).cachedEntries.length, ENTRIES, 'there is space again')
 })

@@ -116,7 +116,7 @@ t.test('nothing is applied and no term changes while a state is being installed'
       go = resolve
     })
   cluster.network.heal()
-  await cluster.until(() => cluster.c.consensus.transfers.stats.receivedPieces === 5)
+  await cluster.until(() => cluster.c.consensus.transfers.stats.receivedChunks === 5)
   await cluster.advance(5000)
   const { term } = cluster.c.status
   t.equal(term, cluster.a.status.term, 'it did not campaign')
@@ -135,7 +135,7 @@ t.test('a read times out as usual while a state is being installed', async t => 
       go = resolve
     })
   cluster.network.heal()
-  await cluster.until(() => cluster.c.consensus.transfers.stats.receivedPieces === 5)
+  await cluster.until(() => cluster.c.consensus.transfers.stats.receivedChunks === 5)
   const read = outcome(cluster.c.consensus.readBarrier(GROUP))
   await cluster.advance(5500)
   t.equal(cluster.c.status.pendingReads, 0)
@@ -187,7 +187,7 @@ t.test('log entries after a state that is being sent are not deleted', async t =
       go = resolve
     })
   cluster.network.heal()
-  await cluster.until(() => cluster.c.consensus.transfers.stats.receivedPieces === 5)
+  await cluster.until(() => cluster.c.consensus.transfers.stats.receivedChunks === 5)
   const first = cluster.a.log.firstIndex(GROUP)
   for (let i = 0; i < 10; i++) await cluster.propose(cluster.a, `more ${i}`)
   recorderOf(cluster.a).takeCheckpoint!()
@@ -211,7 +211,7 @@ t.test(
     const { consensus } = cluster.c
     const { stats } = consensus.transfers
     cluster.network.heal()
-    await cluster.until(() => stats.receivedPieces === 6)
+    await cluster.until(() => stats.receivedChunks === 6)
     consensus.remove(GROUP)
     finish()
     await cluster.until(() => stats.receiving === 0)

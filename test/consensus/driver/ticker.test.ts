@@ -1,6 +1,6 @@
 import t from 'tap'
 import { Ticker } from '../../../src/consensus/driver/scheduling/ticker.js'
-import { TIMING_DEFAULTS, ticksOf } from '../../../src/consensus/driver/timing.js'
+import { computeTicks, TIMING_DEFAULTS } from '../../../src/consensus/driver/timing.js'
 import { ConsensusMetrics } from '../../../src/consensus/index.js'
 import { TestCluster } from './test-cluster.js'
 
@@ -19,7 +19,7 @@ function ticker() {
       }
     },
     runtime: { defer: task => deferred.push(task) },
-    ticks: ticksOf(TIMING_DEFAULTS),
+    ticks: computeTicks(TIMING_DEFAULTS),
     timing: TIMING_DEFAULTS,
     metrics,
     tick: () => ticks.push(nowMs)
@@ -34,8 +34,8 @@ function ticker() {
 
 t.test('a tick is a heartbeat or a fifth of an election timeout, between 10 and 100 ms', t => {
   const ticksFor = (heartbeatMs: number, minElectionMs: number, maxElectionMs: number) =>
-    ticksOf({ ...TIMING_DEFAULTS, heartbeatMs, minElectionMs, maxElectionMs })
-  t.same(ticksOf(TIMING_DEFAULTS), {
+    computeTicks({ ...TIMING_DEFAULTS, heartbeatMs, minElectionMs, maxElectionMs })
+  t.same(computeTicks(TIMING_DEFAULTS), {
     tickMs: 100,
     electionTicks: 10,
     electionTicksMax: 25,

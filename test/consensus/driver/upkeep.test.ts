@@ -6,7 +6,7 @@ import { GROUP, outcome, TestCluster } from './test-cluster.js'
 
 function withRules(rulesMax: number): Recorder {
   const recorder = new Recorder()
-  recorder.rulesMax = rulesMax
+  recorder.featureVersionMax = rulesMax
   return recorder
 }
 
@@ -82,15 +82,15 @@ t.test('a leader whose disk is full hands over to a member with free space', asy
 t.test('a leader with little free space hands over, unless the others have too little as well', async t => {
   const cluster = await TestCluster.start()
   await cluster.advance(700)
-  cluster.a.machine.isShortOfSpace = true
+  cluster.a.machine.isLowOnDiskSpace = true
   await cluster.until(() => cluster.leader !== cluster.a)
   const second = cluster.leader!
   t.equal(await cluster.propose(second, 'x'), 'result of x')
   await cluster.advance(700)
-  second.machine.isShortOfSpace = true
+  second.machine.isLowOnDiskSpace = true
   await cluster.advance(10_000)
   t.equal(cluster.leader, second, 'one member with space is no majority')
-  cluster.a.machine.isShortOfSpace = false
+  cluster.a.machine.isLowOnDiskSpace = false
   await cluster.until(() => cluster.leader !== second)
 })
 

@@ -1,9 +1,9 @@
 import t from 'tap'
 import {
-  isOvercome,
+  isPastFailurePoint,
   StateTransfers,
-  streakAfter,
-  type TransferResult
+  type TransferResult,
+  updateStreak
 } from '../../../src/consensus/transfer/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 
@@ -18,7 +18,7 @@ const failure = (reason: 'refused' | 'broken' | 'timeout'): TransferResult => ({
 
 t.test('which attempts count as failures in a row', async t => {
   const cases = [
-    ['a success', { ok: true, position: POSITION, pieces: 1, bytes: 1 }, 1, undefined],
+    ['a success', { ok: true, position: POSITION, chunks: 1, bytes: 1 }, 1, undefined],
     ['a refusal', failure('refused'), 0, { count: 3, message: 'now', bytes: 0 }],
     ['a refusal after a long copy', failure('refused'), 9 * GB, { count: 3, message: 'now', bytes: GB }],
     ['a timeout', failure('timeout'), 5, { count: 3, message: 'now', bytes: 5 }],
@@ -26,17 +26,17 @@ t.test('which attempts count as failures in a row', async t => {
     ['a stream that breaks after a long copy', failure('broken'), GB, undefined]
   ] as const
   for (const [name, result, bytes, wanted] of cases)
-    t.strictSame(streakAfter(TWICE, result, bytes), wanted, name)
-  t.strictSame([isOvercome(TWICE, GB + 1000), isOvercome(TWICE, 2 * GB)], [false, true])
+    t.strictSame(updateStreak(TWICE, result, bytes), wanted, name)
+  t.strictSame([isPastFailurePoint(TWICE, GB + 1000), isPastFailurePoint(TWICE, 2 * GB)], [false, true])
 })
 
 t.test('a node with too many transfers is no failure, on either side', async t => {
   const transfers = new StateTransfers({ clock: systemClock, log: silentLogger, limits: { outMax: 0 } })
   const busy = await transfers.send({
     header: { group: 1, from: 1, to: 2, term: 1 },
-    source: { position: POSITION, manifest: Buffer.alloc(0), async *pieces() {}, release() {} },
+    source: { position: POSITION, manifest: Buffer.alloc(0), async *chunks() {}, release() {} },
     open: () => t.fail('no stream is opened') as never
   })
-  t.equal(streakAfter(TWICE, busy, 0), TWICE)
-  t.equal(streakAfter(TWICE, { ...busy, reason: 'refused' } as TransferResult, 0), TWICE)
+  t.equal(updateStreak(TWICE, busy, 0), TWICE)
+  t.equal(updateStreak(TWICE, { ...busy, reason: 'refused' } as TransferResult, 0), TWICE)
 })

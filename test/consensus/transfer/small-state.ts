@@ -29,7 +29,7 @@ export class SmallSource implements StateSource {
     this.manifest = Buffer.alloc(manifestBytes, 1)
   }
 
-  async *pieces(have: Buffer): AsyncGenerator<Buffer> {
+  async *chunks(have: Buffer): AsyncGenerator<Buffer> {
     for (let i = have.readUInt32BE(0); i < this.count; i++) {
       this.asked++
       yield Buffer.alloc(this.pieceBytes, i % 256)

@@ -77,20 +77,20 @@ t.test(
       new SmallSource(300, 100, 2_000_000),
       new SmallSink()
     )
-    t.match(await sent, { ok: true, pieces: 300, bytes: 30_000, position: POSITION })
-    t.match(await received, { ok: true, pieces: 300, bytes: 30_000, position: { index: 120 } })
+    t.match(await sent, { ok: true, chunks: 300, bytes: 30_000, position: POSITION })
+    t.match(await received, { ok: true, chunks: 300, bytes: 30_000, position: { index: 120 } })
     t.equal(sink.pieces.length, 300)
     t.equal(sink.manifest?.length, 2_000_000, 'a manifest may be longer than a piece')
     t.match(sink.committed, { ...POSITION, membership: { ...POSITION.membership, self: 2 } })
     t.equal(source.released, 1)
     t.equal(sink.aborts, 0)
-    t.match(nodes.sender.stats, { sending: 0, sentPieces: 300, sentBytes: 30_000, completed: 1 })
-    t.match(nodes.receiver.stats, { receiving: 0, receivedPieces: 300, receivedBytes: 30_000, completed: 1 })
+    t.match(nodes.sender.stats, { sending: 0, sentChunks: 300, sentBytes: 30_000, completed: 1 })
+    t.match(nodes.receiver.stats, { receiving: 0, receivedChunks: 300, receivedBytes: 30_000, completed: 1 })
   }
 )
 
 t.test('no more pieces are on their way than the window allows', async t => {
-  const nodes = new Nodes({ windowPieces: 5 })
+  const nodes = new Nodes({ windowChunks: 5 })
   const sink = new SmallSink()
   let go: () => void = () => {}
   const held = new Promise<void>(resolve => {
@@ -99,10 +99,10 @@ t.test('no more pieces are on their way than the window allows', async t => {
   sink.onWrite = () => held
   const { source, sent } = nodes.attempt(new SmallSource(40), sink, { room: 1000 })
   for (let i = 0; i < 20; i++) await turn()
-  t.equal(nodes.sender.stats.sentPieces, 5)
+  t.equal(nodes.sender.stats.sentChunks, 5)
   t.equal(source.asked, 6, 'one more piece was read')
   go()
-  t.match(await sent, { ok: true, pieces: 40 })
+  t.match(await sent, { ok: true, chunks: 40 })
 })
 
 t.test(
@@ -124,7 +124,7 @@ t.test(
       if (isCommitted) continue
       const kept = sink.pieces.length
       const second = nodes.attempt(new SmallSource(12), sink)
-      t.match(await second.sent, { ok: true, pieces: 12 - kept })
+      t.match(await second.sent, { ok: true, chunks: 12 - kept })
       t.equal(sink.pieces.length, 12)
       t.equal(nodes.sender.stats.failures.broken, 1)
     }
@@ -176,7 +176,7 @@ t.test('the sender gets the reason when the receiver refuses a state', async t =
 
 t.test('a sender that cannot read its state reports the reason', async t => {
   const source = new SmallSource(3)
-  source.pieces = async function* () {
+  source.chunks = async function* () {
     yield Buffer.alloc(10)
     throw new ServerError('AXONIQ-9000', 'a segment was deleted')
   }
@@ -207,7 +207,7 @@ t.test('every wait has a time limit', async t => {
     [
       'a sender that reads nothing',
       ({ source }) => {
-        source.pieces = async function* () {
+        source.chunks = async function* () {
           await new Promise(() => {})
           yield Buffer.alloc(1)
         }

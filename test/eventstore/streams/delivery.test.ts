@@ -61,10 +61,10 @@ t.test('a segment moves when its client has let go, or after a bounded wait', as
   await fixture.pass(1)
   t.equal(second.segments.size, 4)
 
-  fixture.member.machine.leads!(false)
+  fixture.member.machine.leaderChanged!(false)
   t.same([second.call.outcome, second.segments.size], ['AXONIQ-1400', 0])
   t.equal((await fixture.connect()).call.outcome, 'AXONIQ-1400')
-  fixture.member.machine.leads!(true)
+  fixture.member.machine.leaderChanged!(true)
   const third = await fixture.connect()
   t.equal(third.segments.size, 0, 'so may the clients of a former leader')
   await fixture.pass(1000)

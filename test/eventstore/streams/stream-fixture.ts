@@ -37,7 +37,7 @@ export class StreamFixture {
       tailBytesMax: 1 << 22
     }
     const fixture = new StreamFixture(await Member.open(disk(new GroupHistory(), { event })))
-    fixture.member.machine.useRules!(STREAM_FEATURE_VERSION)
+    fixture.member.machine.useFeatureVersion!(STREAM_FEATURE_VERSION)
     await fixture.streams.create('s', streamProperties(properties))
     return fixture
   }

@@ -12,7 +12,7 @@ export const SECRET = 'Jane Roe, 12 High Street'
 
 export async function openMember(options: MemberOptions): Promise<Member> {
   const member = await Member.open(options)
-  member.machine.useRules!(member.machine.rulesMax!)
+  member.machine.useFeatureVersion!(member.machine.featureVersionMax!)
   return member
 }
 

@@ -22,8 +22,8 @@ export const ELECTIONS = [
     ],
     [
       'a vote is granted to a log that is behind',
-      'isFree && raft.log.isUpToDate(index, logTerm)',
-      'isFree',
+      'canVote && raft.log.isUpToDate(index, logTerm)',
+      'canVote',
       'elections-votes'
     ],
     ['a pre-vote is recorded like a vote', 'if (!isPreVote) {', 'if (true) {', 'elections-votes'],
@@ -163,7 +163,7 @@ export const ELECTIONS = [
     ],
     [
       'a node that relies on the lease of its leader forgets it',
-      'if (!raft.options.forgetsLeader) {',
+      'if (!raft.options.allowForgetLeader) {',
       'if (false) {',
       'reads-without-leases'
     ],

@@ -57,7 +57,7 @@ export const LEADING = [
     ['a dropped change is waited for', 'raft.pendingConfIndex = pendingBefore;', '', 'late-answers'],
     [
       'changes are not checked',
-      'refusal === undefined || !raft.options.validateConfChanges',
+      'failedCheck === undefined || !raft.options.validateConfChanges',
       'true',
       'membership'
     ],
@@ -87,13 +87,13 @@ export const LEADING = [
     ],
     [
       'an acknowledgement of what was known does not end probing',
-      '!isNews && !(progress.match === index && progress.state === ProgressState.probe)',
-      '!isNews',
+      '!isUpdated && !(progress.match === index && progress.state === ProgressState.probe)',
+      '!isUpdated',
       'progress'
     ],
     [
       'an old acknowledgement has effects',
-      '!isNews && !(progress.match === index && progress.state === ProgressState.probe)',
+      '!isUpdated && !(progress.match === index && progress.state === ProgressState.probe)',
       'false',
       'late-answers'
     ],
@@ -118,26 +118,26 @@ export const LEADING = [
     ],
     [
       'a follower behind the commit index is not told',
-      'isOther && !raft.options.holdsCommits && progress.canBumpCommit(raft.log.committed)',
+      'isPeer && !raft.options.deferCommitNotices && progress.canBumpCommit(raft.log.committed)',
       'false',
       'scenarios'
     ],
     [
       'a new commit index is not told',
-      'releaseEarlyReads(raft);\n        announceCommit(raft, before);',
-      'releaseEarlyReads(raft);',
+      'releasePostponedReads(raft);\n        maybeBroadcastCommit(raft, before);',
+      'releasePostponedReads(raft);',
       'replication-leader'
     ],
     [
       'a peer that answers late is told a held commit',
-      'isOther && !raft.options.holdsCommits &&',
-      'isOther &&',
+      'isPeer && !raft.options.deferCommitNotices &&',
+      'isPeer &&',
       'held-commits'
     ],
     ['an acknowledgement brings no more entries', 'sendAllAppends(raft, from);', '', 'flow-control'],
     [
       'a target that has caught up is not told to campaign',
-      'checkTransfer(raft, from, progress);',
+      'maybeSendTimeoutNow(raft, from, progress);',
       '',
       'transfer'
     ],
@@ -155,7 +155,7 @@ export const LEADING = [
       'const outcome',
       'snapshots'
     ],
-    ['early reads are never released', 'releaseEarlyReads(raft);', '', 'reads'],
+    ['early reads are never released', 'releasePostponedReads(raft);', '', 'reads'],
     [
       'an unreachable peer is sent to as before',
       'progress.becomeProbe();\n    raft.trace.debug(',
@@ -217,7 +217,7 @@ export const LEADING = [
     ],
     [
       'only confirmed reads are limited',
-      'raft.earlyReads.length + raft.reads.length',
+      'raft.postponedReads.length + raft.reads.length',
       'raft.reads.length',
       'reads'
     ],
@@ -236,8 +236,8 @@ export const LEADING = [
     ['each read has a round of its own', 'if (raft.reads.isRoundDue)', 'if (true)', 'reads-rounds'],
     [
       'the next round waits for a heartbeat',
-      'answer(raft, request);\n    sendRoundIfDue(raft);',
-      'answer(raft, request);',
+      'respondToRead(raft, request);\n    sendRoundIfDue(raft);',
+      'respondToRead(raft, request);',
       'reads-rounds'
     ],
     ['the answer does not say which read', 'response.context = context;', '', 'reads'],
@@ -246,17 +246,17 @@ export const LEADING = [
   ...mutationsOf('read-queue', [
     [
       'a round under way takes reads along',
-      'this.#isLeaving ? this.#lastSequence : this.#lastSequence + 1',
+      'this.#isRoundQueued ? this.#lastSequence : this.#lastSequence + 1',
       'Math.max(1, this.#lastSequence)',
       'reads-confirmation'
     ],
     [
       'reads do not join a round that has not left',
-      'this.#isLeaving ? this.#lastSequence : this.#lastSequence + 1',
+      'this.#isRoundQueued ? this.#lastSequence : this.#lastSequence + 1',
       'this.#lastSequence + 1',
       'reads-rounds'
     ],
-    ['a round never leaves', 'this.#isLeaving = false;', '', 'reads-confirmation'],
+    ['a round never leaves', 'this.#isRoundQueued = false;', '', 'reads-confirmation'],
     [
       'a heartbeat without new reads can be joined',
       'newest === undefined || newest.sequence <= this.#lastSequence',

@@ -196,7 +196,7 @@ export const LOG = [
     ],
     [
       'a changed vote need not be synced',
-      'entries.length > 0 || (hard !== undefined && this.#differsInPromise(hard))',
+      'entries.length > 0 || (hard !== undefined && this.#termOrVoteChanged(hard))',
       'entries.length > 0',
       'scenarios'
     ],
@@ -208,14 +208,14 @@ export const LOG = [
     ],
     [
       'a relaxed gate tells nobody',
-      'releaseEarlyReads(this.raft);\n        broadcastAppend(this.raft);',
-      'releaseEarlyReads(this.raft);',
+      'releasePostponedReads(this.raft);\n        broadcastAppend(this.raft);',
+      'releasePostponedReads(this.raft);',
       'gate'
     ],
-    ['reads join a round that has left', 'raft.reads.roundsLeft();', '', 'reads-rounds'],
+    ['reads join a round that has left', 'raft.reads.markRoundSent();', '', 'reads-rounds'],
     [
       'nobody is given a state that could do with the log',
-      'progress.needsState = isNeeded;',
+      'progress.needsSnapshot = isNeeded;',
       '',
       'state-on-join'
     ],

@@ -14,7 +14,7 @@ export const MEMBERSHIP = [
       'return switchToConfig(raft);',
       'membership'
     ],
-    ['a change is counted with the gate before it', 'if (gateOf !== undefined)', 'if (false)', 'gate'],
+    ['a change is counted with the gate before it', 'if (computeGate !== undefined)', 'if (false)', 'gate'],
     ['a smaller quorum does not commit what waits', 'if (maybeCommit(raft)) {', 'if (false) {', 'membership'],
     [
       'a transfer to a removed node goes on',
@@ -35,7 +35,7 @@ export const MEMBERSHIP = [
       'own === undefined',
       'membership-safety'
     ],
-    ['a smaller quorum does not confirm the reads that wait', 'answerConfirmed(raft);', '', 'reads'],
+    ['a smaller quorum does not confirm the reads that wait', 'releaseConfirmedReads(raft);', '', 'reads'],
     ['a new member is not sent to', 'maybeSendAppend(raft, id, false);', '', 'scenarios'],
     ['a joint configuration is never left by itself', '!config.autoLeave || ', 'true || ', 'membership'],
     ['an explicit joint configuration is left by itself', '!config.autoLeave || ', '', 'membership'],
@@ -76,7 +76,7 @@ export const MEMBERSHIP = [
     ],
     [
       'two voters change without a joint configuration',
-      'differing(voters, this.#config.voters) > 1',
+      'countChangedMembers(voters, this.#config.voters) > 1',
       'false',
       'conf-change-limits'
     ],
@@ -95,7 +95,7 @@ export const MEMBERSHIP = [
     ],
     [
       'a joint configuration is always left by itself',
-      'this.#config.autoLeave = leavesItself({ ...change, context: Buffer.alloc(0) });',
+      'this.#config.autoLeave = isAutoLeave({ ...change, context: Buffer.alloc(0) });',
       'this.#config.autoLeave = true;',
       'membership'
     ],

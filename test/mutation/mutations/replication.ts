@@ -99,7 +99,7 @@ export const REPLICATION = [
     ['heartbeats carry no read round', 'heartbeat.readSequence = raft.reads.lastSequence;', '', 'reads'],
     ['empty appends are always sent', 'entries.length === 0 && !sendIfEmpty', 'false', 'flow-control'],
     ['the commit of a change is held back', ' || log.hasUnappliedConfChange', '', 'held-commits'],
-    ['a commit is never held back', '!options.holdsCommits ||', 'true ||', 'held-commits'],
+    ['a commit is never held back', '!options.deferCommitNotices ||', 'true ||', 'held-commits'],
     ['the commit of several entries is held back', 'log.committed === before + 1 && ', '', 'held-commits'],
     ['a commit is held back under load', ' && log.committed === log.lastIndex', '', 'held-commits'],
     [
@@ -124,13 +124,13 @@ export const REPLICATION = [
   ...mutationsOf('progress', [
     [
       'a state is given for ever',
-      'this.needsState = false;\n        this.next',
+      'this.needsSnapshot = false;\n        this.next',
       'this.next',
       'state-on-join'
     ],
     [
       'a change of the configuration forgets which peer needs a state',
-      'copy.needsState = this.needsState;',
+      'copy.needsSnapshot = this.needsSnapshot;',
       '',
       'state-on-join'
     ],

@@ -2,19 +2,19 @@ import { mutationsOf } from '../mutation.js'
 
 export const TERMS = [
   ...mutationsOf('terms', [
-    ['a commit position of a lower term is not heard', 'learnCommit(raft, message);', '', 'vote-commit'],
+    [
+      'a commit position of a lower term is not heard',
+      'maybeCommitByVote(raft, message);',
+      '',
+      'vote-commit'
+    ],
     [
       'votes are heard inside the lease',
-      'isVoteRequest(type) && !message.force && hearsLeader(raft)',
+      'isVoteRequest(type) && !message.force && isInLease(raft)',
       'false',
       'stickiness'
     ],
-    [
-      'a forced vote waits for the lease',
-      '!message.force && hearsLeader(raft)',
-      'hearsLeader(raft)',
-      'transfer'
-    ],
+    ['a forced vote waits for the lease', '!message.force && isInLease(raft)', 'isInLease(raft)', 'transfer'],
     ['the lease never ends', 'electionElapsed < options.electionTicks', 'true', 'stickiness'],
     [
       'there is a lease without a known leader',
@@ -59,7 +59,7 @@ export const TERMS = [
       'else if (false) {',
       'elections-network'
     ],
-    ['the denial of an old pre-vote does not say so', 'denial.reject = true;', '', 'elections-network'],
+    ['the denial of an old pre-vote does not say so', 'rejection.reject = true;', '', 'elections-network'],
     [
       'a write of an earlier term counts',
       'if (message.index !== 0) {',
@@ -123,13 +123,13 @@ export const TERMS = [
     ],
     [
       'the timeout is drawn once',
-      'this.quorumElapsed = 0;\n        this.randomizedElectionTimeout = drawElectionTimeout(this.options);',
+      'this.quorumElapsed = 0;\n        this.randomizedElectionTimeout = randomElectionTimeout(this.options);',
       'this.quorumElapsed = 0;',
       'elections-timers'
     ],
     [
       'a pre-candidate keeps its timeout',
-      'this.role = Role.preCandidate;\n        this.randomizedElectionTimeout = drawElectionTimeout(this.options);',
+      'this.role = Role.preCandidate;\n        this.randomizedElectionTimeout = randomElectionTimeout(this.options);',
       'this.role = Role.preCandidate;',
       'elections-timers'
     ],
@@ -176,7 +176,7 @@ export const TERMS = [
       'check-quorum'
     ],
     ['waiting reads are kept over terms', 'this.reads = new ReadQueue();', '', 'reads'],
-    ['early reads are kept over terms', 'this.earlyReads = [];', '', 'reads'],
+    ['early reads are kept over terms', 'this.postponedReads = [];', '', 'reads'],
     [
       'a new leader does not wait for the changes in its log',
       'this.pendingConfIndex = this.log.lastIndex;',
@@ -275,25 +275,25 @@ export const TERMS = [
   ...mutationsOf('joint', [
     [
       'a joint commit needs only the new half',
-      'majorityCommitted(outgoing, acknowledged)',
+      'majorityCommittedIndex(outgoing, acknowledged)',
       'Number.MAX_SAFE_INTEGER',
       'membership-safety'
     ],
     [
       'a joint commit needs only the old half',
-      'majorityCommitted(incoming, acknowledged)',
-      '(outgoing.size > 0 ? Number.MAX_SAFE_INTEGER : majorityCommitted(incoming, acknowledged))',
+      'majorityCommittedIndex(incoming, acknowledged)',
+      '(outgoing.size > 0 ? Number.MAX_SAFE_INTEGER : majorityCommittedIndex(incoming, acknowledged))',
       'membership-safety'
     ],
     [
       'a joint commit needs either half',
-      'Math.min(majorityCommitted(incoming, acknowledged), majorityCommitted(outgoing, acknowledged))',
-      '(outgoing.size > 0 ? Math.max(majorityCommitted(incoming, acknowledged), majorityCommitted(outgoing, acknowledged)) : majorityCommitted(incoming, acknowledged))',
+      'Math.min(majorityCommittedIndex(incoming, acknowledged), majorityCommittedIndex(outgoing, acknowledged))',
+      '(outgoing.size > 0 ? Math.max(majorityCommittedIndex(incoming, acknowledged), majorityCommittedIndex(outgoing, acknowledged)) : majorityCommittedIndex(incoming, acknowledged))',
       'membership-safety'
     ],
     [
       'a joint election needs only the new half',
-      'majorityVote(outgoing, votes)',
+      'majorityVoteResult(outgoing, votes)',
       'first',
       'membership-safety'
     ],

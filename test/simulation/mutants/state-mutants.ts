@@ -13,8 +13,8 @@ export function applyingTwice(machine: StateMachine): StateMachine {
 
 /** Uses the newest rules that this node knows, instead of those that the group has agreed on. */
 export function newRulesAtOnce(machine: StateMachine): StateMachine {
-  const useRules = () => machine.useRules?.(machine.rulesMax ?? 1)
-  return { ...forwarding(machine, { apply: entry => machine.apply(entry) }), useRules }
+  const useFeatureVersion = () => machine.useFeatureVersion?.(machine.featureVersionMax ?? 1)
+  return { ...forwarding(machine, { apply: entry => machine.apply(entry) }), useFeatureVersion }
 }
 
 /** Skips some entries. */
@@ -76,10 +76,10 @@ export function unsyncedStore(store: KeyValueStore): KeyValueStore {
 }
 
 function forwarding(machine: StateMachine, { apply }: Pick<StateMachine, 'apply'>): StateMachine {
-  const { transfer, rulesMax = 1 } = machine
+  const { transfer, featureVersionMax = 1 } = machine
   return {
-    rulesMax,
-    useRules: version => machine.useRules?.(version),
+    featureVersionMax,
+    useFeatureVersion: version => machine.useFeatureVersion?.(version),
     prepare: data => machine.prepare(data),
     apply,
     endRound: () => machine.endRound(),

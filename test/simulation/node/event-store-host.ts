@@ -39,7 +39,7 @@ export async function bootEventStore(options: EventStoreHostOptions): Promise<Ho
       observer.applied.loaded(process.id, { index, conf: membership!.conf, digest: undefined })
     )
   }
-  for (const { group, damage } of await consensus.open(positions)) {
+  for (const { group, corruption: damage } of await consensus.open(positions)) {
     if (damage !== undefined) host.damages.set(group, damage)
   }
   return host
@@ -200,7 +200,7 @@ class EventStoreHost implements Host {
       ...(this.#isDcb && { readBarrier: (group: number) => consensus.readBarrier(group) }),
       remove: group => consensus.remove(group),
       checkpointed: (group, position) => consensus.checkpointed(group, position as GroupPosition),
-      isUnwritten: group => consensus.isUnwritten(group),
+      isBootstrapPending: group => consensus.isBootstrapPending(group),
       applied: group => consensus.applied(group),
       get replayBytes() {
         return consensus.replayBytes

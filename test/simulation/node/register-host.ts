@@ -49,7 +49,7 @@ export async function bootRegisters(options: RegisterHostOptions): Promise<Host>
       group.observer.applied.loaded(process.id, { index, conf: membership!.conf, digest: state.digest })
     )
     const hooked = world.hooks.machine?.(machine) ?? machine
-    const damage = opened.find(each => each.group === group.id)?.damage
+    const damage = opened.find(each => each.group === group.id)?.corruption
     starts.push(() => {
       // A damaged group is not started, as in the server.
       if (damage !== undefined) return world.losses.startFailed(process, new Error(damage))

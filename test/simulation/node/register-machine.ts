@@ -23,7 +23,7 @@ export interface RegisterMachineOptions {
 export class RegisterMachine implements StateMachine {
   register: Register
   readonly transfer: StateTransfer
-  readonly rulesMax: number
+  readonly featureVersionMax: number
   #rules = 1
   #checkpointing: Promise<void> | undefined
 
@@ -33,10 +33,10 @@ export class RegisterMachine implements StateMachine {
   ) {
     this.register = new Register(state)
     this.transfer = new RegisterTransfer(this)
-    this.rulesMax = options.process.version
+    this.featureVersionMax = options.process.version
   }
 
-  useRules(version: number): void {
+  useFeatureVersion(version: number): void {
     this.#rules = version
   }
 

@@ -41,7 +41,7 @@ function sourceOf({ position, state }: StoredState): StateSource {
   return {
     position,
     manifest: Buffer.from(JSON.stringify(manifest)),
-    async *pieces(have) {
+    async *chunks(have) {
       for (let from = have.readUInt32BE(0); from < length; from += VALUES_PER_PIECE) {
         yield Buffer.from(JSON.stringify(values.slice(from, Math.min(length, from + VALUES_PER_PIECE))))
       }

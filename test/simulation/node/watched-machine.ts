@@ -19,8 +19,8 @@ export function watched(
   const { transfer } = machine
   let rules = 1
   return {
-    rulesMax: process.version,
-    useRules: version => {
+    featureVersionMax: process.version,
+    useFeatureVersion: version => {
       rules = version
     },
     prepare: data => machine.prepare(data),

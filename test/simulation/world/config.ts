@@ -106,6 +106,6 @@ function drawRaft(seed: number, faults: FaultSet): Partial<RaftDefaults> {
     waitingReadsMax: pick(random, [1, 3, 1000]),
     asyncStorageWrites: random.chance(0.75),
     // Chosen by the number of the seed and not drawn, so that the runs of kept seeds do not change.
-    holdsCommits: seed % 3 === 0
+    deferCommitNotices: seed % 3 === 0
   }
 }

@@ -9,15 +9,15 @@ export function stepFollower(raft: Raft, message: Message): StepError | undefine
     case MessageType.propose:
       return forwardProposal(raft, message)
     case MessageType.append:
-      hearLeader(raft, message)
+      recordLeaderContact(raft, message)
       handleAppend(raft, message)
       return undefined
     case MessageType.heartbeat:
-      hearLeader(raft, message)
+      recordLeaderContact(raft, message)
       handleHeartbeat(raft, message)
       return undefined
     case MessageType.snapshot:
-      hearLeader(raft, message)
+      recordLeaderContact(raft, message)
       handleSnapshot(raft, message)
       return undefined
     case MessageType.transferLeader:
@@ -42,7 +42,7 @@ export function stepFollower(raft: Raft, message: Message): StepError | undefine
   }
 }
 
-function hearLeader(raft: Raft, { from }: Message): void {
+function recordLeaderContact(raft: Raft, { from }: Message): void {
   raft.electionElapsed = 0
   raft.leader = from
 }
@@ -58,9 +58,9 @@ function forwardProposal(raft: Raft, message: Message): StepError | undefined {
   return forward(raft, message, 'dropping proposal')
 }
 
-function forward(raft: Raft, message: Message, verb: string): StepError | undefined {
+function forward(raft: Raft, message: Message, action: string): StepError | undefined {
   if (raft.leader === NONE) {
-    raft.trace.info(() => `${raft.hex} no leader at term ${raft.term}; ${verb}`)
+    raft.trace.info(() => `${raft.hex} no leader at term ${raft.term}; ${action}`)
     return 'dropped'
   }
   const forwarded = new Message(message.type, raft.leader, message.from)
@@ -72,7 +72,7 @@ function forward(raft: Raft, message: Message, verb: string): StepError | undefi
 
 /** Forgets a leader that is known to be down, so that pre-votes are granted without waiting for its lease to expire. */
 function forgetLeader(raft: Raft): void {
-  if (!raft.options.forgetsLeader) {
+  if (!raft.options.allowForgetLeader) {
     raft.trace.error(() => 'ignoring MsgForgetLeader due to ReadOnlyLeaseBased')
     return
   }
@@ -121,9 +121,9 @@ export function handleSnapshot(raft: Raft, { from, snapshot }: Message): void {
   if (snapshot === undefined) return
   const { index, term } = snapshot
   const isRestored = restoreSnapshot(raft, snapshot)
-  const verb = isRestored ? 'restored' : 'ignored'
+  const action = isRestored ? 'restored' : 'ignored'
   raft.trace.info(
-    () => `${raft.hex} [commit: ${raft.log.committed}] ${verb} snapshot [index: ${index}, term: ${term}]`
+    () => `${raft.hex} [commit: ${raft.log.committed}] ${action} snapshot [index: ${index}, term: ${term}]`
   )
   const response = new Message(MessageType.appendResponse, from)
   response.index = isRestored ? raft.log.lastIndex : raft.log.committed

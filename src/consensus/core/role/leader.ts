@@ -3,17 +3,17 @@ import { invariant } from '../invariant.js'
 import { type Message, MessageType } from '../message.js'
 import { type Progress, ProgressState } from '../progress.js'
 import type { Raft, StepError } from '../raft.js'
-import { confirmReads, handleReadIndex, releaseEarlyReads } from '../reads.js'
+import { confirmReads, handleReadIndex, releasePostponedReads } from '../reads.js'
 import {
-  announceCommit,
   broadcastAppend,
   broadcastHeartbeat,
+  maybeBroadcastCommit,
   maybeCommit,
   sendAllAppends,
   sendAppend
 } from '../replication.js'
 import { type Entry, EntryKind, NONE } from '../types.js'
-import { checkTransfer, handleTransfer } from './transfer.js'
+import { handleTransfer, maybeSendTimeoutNow } from './transfer.js'
 
 export function stepLeader(raft: Raft, message: Message): StepError | undefined {
   switch (message.type) {
@@ -95,19 +95,19 @@ function handleProposal(raft: Raft, { entries }: Message): StepError | undefined
 /** Allows one configuration change at a time (dissertation §4.1). A change that is not allowed yet is replaced by an empty entry. */
 function admitConfChange(raft: Raft, entry: Entry, position: number): Pick<Entry, 'kind' | 'data'> {
   const change = decodeConfChange(entry.data)
-  const refusal = refuseConfChange(raft, change.changes.length === 0)
-  if (refusal === undefined || !raft.options.validateConfChanges) {
+  const failedCheck = checkConfChange(raft, change.changes.length === 0)
+  if (failedCheck === undefined || !raft.options.validateConfChanges) {
     raft.pendingConfIndex = raft.log.lastIndex + position + 1
     return entry
   }
   raft.trace.info(
     () =>
-      `${raft.hex} ignoring conf change ${describeConfChange(change)} at config ${raft.tracker.config}: ${refusal}`
+      `${raft.hex} ignoring conf change ${describeConfChange(change)} at config ${raft.tracker.config}: ${failedCheck}`
   )
   return { kind: EntryKind.normal, data: Buffer.alloc(0) }
 }
 
-function refuseConfChange(raft: Raft, isLeave: boolean): string | undefined {
+function checkConfChange(raft: Raft, isLeave: boolean): string | undefined {
   const isJoint = raft.tracker.config.outgoing.size > 0
   if (raft.pendingConfIndex > raft.log.applied) {
     return `possible unapplied conf change at index ${raft.pendingConfIndex} (applied to ${raft.log.applied})`
@@ -137,20 +137,20 @@ function backtrack(raft: Raft, { from, index, hint, logTerm }: Message, progress
 }
 
 function acknowledge(raft: Raft, { from, index }: Message, progress: Progress): void {
-  const isNews = progress.maybeUpdate(index)
-  if (!isNews && !(progress.match === index && progress.state === ProgressState.probe)) return
+  const isUpdated = progress.maybeUpdate(index)
+  if (!isUpdated && !(progress.match === index && progress.state === ProgressState.probe)) return
   resumeAfterAcknowledge(raft, from, index)
-  const isOther = from !== raft.id
+  const isPeer = from !== raft.id
   const before = raft.log.committed
   if (maybeCommit(raft)) {
-    releaseEarlyReads(raft)
-    announceCommit(raft, before)
-  } else if (isOther && !raft.options.holdsCommits && progress.canBumpCommit(raft.log.committed)) {
+    releasePostponedReads(raft)
+    maybeBroadcastCommit(raft, before)
+  } else if (isPeer && !raft.options.deferCommitNotices && progress.canBumpCommit(raft.log.committed)) {
     sendAppend(raft, from)
   }
-  if (!isOther) return
+  if (!isPeer) return
   sendAllAppends(raft, from)
-  checkTransfer(raft, from, progress)
+  maybeSendTimeoutNow(raft, from, progress)
 }
 
 function resumeAfterAcknowledge(raft: Raft, from: number, index: number): void {

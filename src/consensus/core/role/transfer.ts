@@ -15,7 +15,7 @@ export function handleTransfer(raft: Raft, target: MemberId, progress: Progress)
     )
     return
   }
-  if (!replacePrevious(raft, target)) return
+  if (!abortPreviousTransfer(raft, target)) return
   if (target === raft.id) {
     raft.trace.debug(() => `${raft.hex} is already leader. Ignored transferring leadership to self`)
     return
@@ -36,7 +36,7 @@ export function handleTransfer(raft: Raft, target: MemberId, progress: Progress)
 }
 
 /** Aborts any transfer to a different target. Returns false if a transfer to this target is in progress; its timeout is not reset. */
-function replacePrevious(raft: Raft, target: MemberId): boolean {
+function abortPreviousTransfer(raft: Raft, target: MemberId): boolean {
   const previous = raft.leadTransferee
   if (previous === NONE) return true
   if (previous === target) {
@@ -54,7 +54,7 @@ function replacePrevious(raft: Raft, target: MemberId): boolean {
 }
 
 /** Sends MsgTimeoutNow to the transfer target once it has caught up with the leader's log. */
-export function checkTransfer(raft: Raft, from: MemberId, progress: Progress): void {
+export function maybeSendTimeoutNow(raft: Raft, from: MemberId, progress: Progress): void {
   if (from !== raft.leadTransferee || progress.match !== raft.log.lastIndex) return
   raft.trace.info(() => `${raft.hex} sent MsgTimeoutNow to ${from.toString(16)} after received MsgAppResp`)
   sendTimeoutNow(raft, from)

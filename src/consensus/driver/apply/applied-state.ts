@@ -5,7 +5,7 @@ import { GroupFailedError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
 import type { StoredLog } from '../log/stored-log.js'
 import type { CommitGate } from '../members/commit-gate.js'
-import { afterChange } from '../members/membership.js'
+import { membershipAfter } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
 import type { Inbox } from '../messages/inbox.js'
 import type { ConsensusMetrics } from '../metrics.js'
@@ -18,7 +18,7 @@ export interface AppliedStateNeeds {
     Replica,
     'group' | 'core' | 'applied' | 'membership' | 'history' | 'stateDigest' | 'stop' | 'wake' | 'changed'
   >
-  readonly machine: Pick<StateMachine, 'rulesMax' | 'useRules' | 'stateDigest'>
+  readonly machine: Pick<StateMachine, 'featureVersionMax' | 'useFeatureVersion' | 'stateDigest'>
   readonly pending: Pick<PendingProposals, 'applied'>
   readonly reads: Pick<ReadBarriers, 'applied'>
   readonly inbox: Pick<Inbox, 'deliver'>
@@ -84,10 +84,10 @@ export class AppliedState implements ApplyingGroup {
     const change = decodeConfChange(entry.data)
     const before = replica.membership
     replica.core.applyConfChange(entry.index, change, conf => {
-      replica.membership = afterChange(before, conf, change)
+      replica.membership = membershipAfter(before, conf, change)
       return gate.rule
     })
-    if (replica.membership.rules !== before.rules) useRules(machine, replica)
+    if (replica.membership.rules !== before.rules) applyFeatureVersion(machine, replica)
     configured(before, entry.index)
   }
 
@@ -103,7 +103,7 @@ export class AppliedState implements ApplyingGroup {
     replica.history.reset(position)
     replica.stateDigest.reset(index, stateDigest)
     replica.applied = { index, term }
-    useRules(machine, replica)
+    applyFeatureVersion(machine, replica)
   }
 
   /** Stops the group on this node, because skipping the entry would make this replica diverge. Other groups keep running. */
@@ -125,16 +125,16 @@ export class AppliedState implements ApplyingGroup {
  * Switches the state machine to the membership's feature version. The version changes through a log entry, so all members switch at the
  * same index. Throws `GroupFailedError` if this build does not support it.
  */
-export function useRules(
-  machine: Pick<StateMachine, 'rulesMax' | 'useRules'>,
+export function applyFeatureVersion(
+  machine: Pick<StateMachine, 'featureVersionMax' | 'useFeatureVersion'>,
   { group, membership }: Pick<Replica, 'group' | 'membership'>
 ): void {
-  const { rules = 1 } = membership
-  const { rulesMax = 1 } = machine
-  if (rules > rulesMax) {
+  const { rules: featureVersion = 1 } = membership
+  const { featureVersionMax = 1 } = machine
+  if (featureVersion > featureVersionMax) {
     throw new GroupFailedError(
-      `Replication group ${group} requires feature version ${rules}, but this node only supports up to ${rulesMax}: upgrade this node`
+      `Replication group ${group} requires feature version ${featureVersion}, but this node only supports up to ${featureVersionMax}: upgrade this node`
     )
   }
-  machine.useRules?.(rules)
+  machine.useFeatureVersion?.(featureVersion)
 }

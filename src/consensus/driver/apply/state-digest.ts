@@ -2,7 +2,7 @@ import type { Index } from '../../core/index.js'
 import type { StateDigestValue } from '../../ports.js'
 
 /** The state digest after applying the entry at `index`. */
-export interface DigestAt extends StateDigestValue {
+export interface IndexedDigest extends StateDigestValue {
   readonly index: Index
 }
 
@@ -19,7 +19,7 @@ export class StateDigest {
   #since: Index = 0
   #value = 0
   #index: Index = 0
-  #expected: DigestAt | undefined
+  #expected: IndexedDigest | undefined
 
   constructor(
     index: Index,
@@ -55,13 +55,13 @@ export class StateDigest {
   }
 
   /** Compares with the leader's digest, either now or once its index is applied. A digest for an earlier index is ignored. */
-  expect(leaders: DigestAt): void {
-    if (leaders.index === this.#index) this.#compare(leaders)
+  expect(leaderDigest: IndexedDigest): void {
+    if (leaderDigest.index === this.#index) this.#compare(leaderDigest)
     // Keep the older expectation, or a lagging replica would never reach one.
-    else if (leaders.index > this.#index) this.#expected ??= leaders
+    else if (leaderDigest.index > this.#index) this.#expected ??= leaderDigest
   }
 
-  #compare({ index, since, value }: DigestAt): void {
+  #compare({ index, since, value }: IndexedDigest): void {
     if (since !== this.#since) {
       this.#since = since
       this.#value = value | 0

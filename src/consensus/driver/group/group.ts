@@ -1,8 +1,8 @@
 import { type Index, type MemberId, NONE, Role, type SoftState } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../../ports.js'
-import { GroupFailedError, readRefusal } from '../errors.js'
-import type { Shared } from '../shared.js'
-import { createParts, type GroupOrigin, type Parts } from './parts.js'
+import { GroupFailedError, stoppedGroupReadError } from '../errors.js'
+import type { SharedResources } from '../shared.js'
+import { createComponents, type GroupComponents, type GroupOptions } from './components.js'
 
 /**
  * One replication group on this node. It dispatches the events that affect several of its components (`components.ts`): ticks, leader and
@@ -10,17 +10,17 @@ import { createParts, type GroupOrigin, type Parts } from './parts.js'
  */
 export class Group {
   readonly id: number
-  readonly parts: Parts
+  readonly components: GroupComponents
   readonly #machine: StateMachine
   #leader: MemberId = NONE
 
   constructor(
-    origin: GroupOrigin,
-    private readonly shared: Shared
+    options: GroupOptions,
+    private readonly shared: SharedResources
   ) {
-    this.id = origin.id
-    this.#machine = origin.machine
-    this.parts = createParts(origin, shared, {
+    this.id = options.id
+    this.#machine = options.machine
+    this.components = createComponents(options, shared, {
       roleChanged: now => this.#roleChanged(now),
       configured: (before, index) => this.#configured(before, index),
       installed: position => this.#installed(position),
@@ -30,7 +30,7 @@ export class Group {
 
   /** Whether the group has pending writes, storage responses or committed entries. */
   get isBusy(): boolean {
-    const { inbox, applier, appender } = this.parts
+    const { inbox, applier, appender } = this.components
     return !appender.isIdle || !applier.isIdle || inbox.hasResponses
   }
 
@@ -39,15 +39,15 @@ export class Group {
    * machine is making no progress. Reads should then go to another node.
    */
   get isStuck(): boolean {
-    const { replica, state } = this.parts
+    const { replica, state } = this.components
     const { watchdog, timing } = this.shared
     return replica.failure !== undefined || watchdog.isStalled || state.idleMs > 2 * timing.minElectionMs
   }
 
   tick(nowMs: number): void {
-    const { replica, proposer, reader, state, turn } = this.parts
+    const { replica, proposer, reader, state, stepper } = this.components
     if (replica.failure !== undefined) return
-    turn.tick()
+    stepper.tick()
     state.checkProgress(nowMs)
     proposer.expire(nowMs)
     reader.expire(nowMs)
@@ -55,33 +55,41 @@ export class Group {
   }
 
   /** Runs the periodic maintenance tasks. Called once a second. */
-  upkeep(nowMs: number): void {
-    const { replica, gate, stateSender, notices, leadership, preference, agreements, stateComparison } =
-      this.parts
+  runMaintenance(nowMs: number): void {
+    const {
+      replica,
+      gate,
+      stateSender,
+      notices,
+      leadership,
+      preferredLeader,
+      metadataProposer,
+      stateComparison
+    } = this.components
     if (replica.failure !== undefined) return
     gate.checkRelaxed(nowMs)
     notices.repeat(nowMs)
-    stateSender.tidy(nowMs)
+    stateSender.expireOffers(nowMs)
     replica.history.compact(Math.min(replica.core.raft.log.firstIndex - 1, replica.applied.index))
     stateComparison.send(nowMs)
-    const better = preference.find(nowMs)
+    const better = preferredLeader.find(nowMs)
     if (!replica.isLeader || !replica.isRunning) return
-    agreements.agreeOnRules()
-    agreements.agreeOnDisks()
-    if (better !== undefined) leadership.handOver(better)
+    metadataProposer.proposeFeatureVersion()
+    metadataProposer.proposeDiskIdentities()
+    if (better !== undefined) leadership.startTransfer(better)
     // This leader would reject every append, even though other members may have free space.
-    else if (this.#machine.isShortOfSpace === true) leadership.handOverIfDispensable()
+    else if (this.#machine.isLowOnDiskSpace === true) leadership.transferIfQuorumRemains()
   }
 
-  agreeOnPurgeFloor(): void {
-    const { replica, agreements } = this.parts
+  proposePurgeFloor(): void {
+    const { replica, metadataProposer } = this.components
     const { failure, isLeader, isRunning } = replica
-    if (failure === undefined && isLeader && isRunning) agreements.agreeOnPurgeFloor()
+    if (failure === undefined && isLeader && isRunning) metadataProposer.proposePurgeFloor()
   }
 
   /** Releases all resources, and rejects pending proposals and reads with the error. */
   close(error: GroupFailedError): void {
-    const { view, replica, stateSender, inbox, commits, pending, reads, applier, appender } = this.parts
+    const { view, replica, stateSender, inbox, commits, pending, reads, applier, appender } = this.components
     replica.failure ??= error
     inbox.clear()
     applier.stop()
@@ -90,27 +98,27 @@ export class Group {
     commits.cancel()
     view.close()
     pending.rejectAll(error)
-    reads.rejectAll(readRefusal(this.id, error, replica.isSoleVoter))
+    reads.rejectAll(stoppedGroupReadError(this.id, error, replica.isSoleVoter))
     replica.changed()
   }
 
   remove(): void {
-    const { applier, turn } = this.parts
+    const { applier, stepper } = this.components
     this.close(new GroupFailedError(`replication group ${this.id} was removed`))
-    this.shared.loop.forget(turn, applier)
+    this.shared.loop.forget(stepper, applier)
   }
 
   #failed(failure: GroupFailedError): void {
-    const { replica, pending } = this.parts
+    const { replica, pending } = this.components
     this.shared.metrics.failedGroups++
-    if (!replica.isSoleVoter) pending.leaveToOthers(failure)
+    if (!replica.isSoleVoter) pending.rejectAsUnknown(failure)
     this.close(failure)
     this.shared.events.failed(this.id, failure)
   }
 
   #roleChanged({ leader, role }: SoftState): void {
-    const { replica, peers, reads, rest, forkGuard } = this.parts
-    rest.roleChanged()
+    const { replica, peers, reads, quiescence, forkGuard } = this.components
+    quiescence.roleChanged()
     forkGuard.leaderChanged()
     const { id } = this
     const { events, logger, metrics } = this.shared
@@ -123,36 +131,36 @@ export class Group {
     if (role === Role.leader) logger.debug({ group: id, term }, 'became leader')
     else logger.debug({ group: id, term, leader: name }, 'leader changed')
     this.#membersOrLeaderChanged()
-    this.#machine.leads?.(leader === replica.membership.self)
+    this.#machine.leaderChanged?.(leader === replica.membership.self)
     events.leaderChanged(id, name, term)
     replica.changed()
   }
 
   #configured(before: Membership, index: Index): void {
-    const { replica, stateSender, notices } = this.parts
-    stateSender.giveToNewcomers(before)
+    const { replica, stateSender, notices } = this.components
+    stateSender.requireForNewMembers(before)
     this.#membersOrLeaderChanged()
-    notices.tellRemoved(before, index)
+    notices.notifyRemoved(before, index)
     const { removed = [], self } = replica.membership
-    if (removed.includes(self)) replica.removedFromGroup()
+    if (removed.includes(self)) replica.markRemoved()
     replica.changed()
   }
 
   #installed(position: GroupPosition): void {
-    const { replica, stateSender, pending, reads, state } = this.parts
+    const { replica, stateSender, pending, reads, state } = this.components
     state.installed(position)
     stateSender.received(position)
     this.#membersOrLeaderChanged()
-    pending.passed(position.index)
+    pending.rejectThrough(position.index)
     reads.applied(position.index)
     replica.changed()
   }
 
   #membersOrLeaderChanged(): void {
-    const { peers, gate, disks, notices } = this.parts
+    const { peers, gate, disks, notices } = this.components
     peers.membershipChanged()
     disks.membershipChanged()
     gate.membershipChanged()
-    notices.tellMembers()
+    notices.sendMembers()
   }
 }

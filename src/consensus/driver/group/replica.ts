@@ -15,7 +15,7 @@ import { StateDigest } from '../apply/state-digest.js'
 import { describeFork, GroupFailedError } from '../errors.js'
 import type { EventHub } from '../event-hub.js'
 import type { History } from '../history/history.js'
-import type { Foundation } from '../lifecycle/foundation.js'
+import type { InitialState } from '../lifecycle/initial-state.js'
 import { isSoleVoter, memberById, type Position } from '../members/membership.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
@@ -57,7 +57,7 @@ export class Replica {
 
   constructor(
     readonly group: number,
-    { position, membership, hardState, confEntries, history }: Foundation,
+    { position, membership, hardState, confEntries, history }: InitialState,
     private readonly needs: ReplicaNeeds
   ) {
     this.applied = { index: position.index, term: position.term }
@@ -76,7 +76,7 @@ export class Replica {
       applied: position.index,
       conf: membership.conf,
       confIndexes: confEntries.map(({ index }) => index),
-      random: () => shapedTimeout(needs.random(), this.membership),
+      random: () => biasByPriority(needs.random(), this.membership),
       trace: traceTo(needs.logger, group)
     })
   }
@@ -121,7 +121,7 @@ export class Replica {
   }
 
   /** Runs an action on the core outside a step, and schedules a step to handle its output. Does nothing if the group has stopped. */
-  tell(action: (core: RaftCore) => void): void {
+  withCore(action: (core: RaftCore) => void): void {
     if (this.failure !== undefined) return
     this.guarded(action)
     this.wake()
@@ -154,8 +154,8 @@ export class Replica {
   /**
    * Resolves with true once the condition holds, rechecking it after every change. Resolves with false on timeout, or if the group stops.
    */
-  until(withinMs: number, holds: () => boolean): Promise<boolean> {
-    if (holds()) return Promise.resolve(true)
+  waitUntil(withinMs: number, condition: () => boolean): Promise<boolean> {
+    if (condition()) return Promise.resolve(true)
     return new Promise(resolve => {
       const finish = (result: boolean) => {
         timer.cancel()
@@ -163,15 +163,15 @@ export class Replica {
         resolve(result)
       }
       const check = () => {
-        if (holds()) finish(true)
+        if (condition()) finish(true)
         else if (this.failure !== undefined) finish(false)
       }
-      const timer = this.needs.clock.after(withinMs, () => finish(holds()))
+      const timer = this.needs.clock.after(withinMs, () => finish(condition()))
       const unwatch = this.watch(check)
     })
   }
 
-  removedFromGroup(): void {
+  markRemoved(): void {
     if (this.isRemoved) return
     this.isRemoved = true
     this.needs.logger.info({ group: this.group }, 'this node was removed from the replication group')
@@ -179,7 +179,7 @@ export class Replica {
     this.changed()
   }
 
-  forked(fork: Fork): void {
+  failOnFork(fork: Fork): void {
     if (this.failure !== undefined) return
     this.fork = fork
     this.needs.metrics.forks++
@@ -219,7 +219,7 @@ export class Replica {
  * Biases a random number in [0, 1) so that the members with the highest priority usually campaign first. Their election timeout falls in
  * the first third of the range, and the others' in the remainder. Priority never affects how a member votes.
  */
-function shapedTimeout(drawn: number, membership: Membership): number {
+function biasByPriority(random: number, membership: Membership): number {
   const own = memberById(membership, membership.self)?.priority ?? 0
   let highest = 0
   let lowest = 255
@@ -228,8 +228,8 @@ function shapedTimeout(drawn: number, membership: Membership): number {
     highest = Math.max(highest, priority)
     lowest = Math.min(lowest, priority)
   }
-  if (highest <= lowest) return drawn
-  return own === highest ? drawn / 3 : (1 + 2 * drawn) / 3
+  if (highest <= lowest) return random
+  return own === highest ? random / 3 : (1 + 2 * random) / 3
 }
 
 /** Forwards the core's errors to the logger at error level, and its warnings at debug level. */

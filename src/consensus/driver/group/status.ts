@@ -23,7 +23,7 @@ export interface PeerStatus {
   /** The applied index that the member last reported. */
   readonly applied: Index | undefined
   /** Monotonic time of the member's last heartbeat response. */
-  readonly heardMs?: number | undefined
+  readonly lastContactMs?: number | undefined
   /** The number of consecutive failed state transfers to the member, and the last error message. */
   readonly transferFailures?: { readonly count: number; readonly message: string } | undefined
 }
@@ -58,7 +58,7 @@ export interface GroupStatus {
 }
 
 /** The components from which a group's status is collected. */
-export interface DescribedGroup {
+export interface StatusSources {
   readonly replica: Pick<
     Replica,
     'core' | 'membership' | 'applied' | 'isLeader' | 'isRemoved' | 'failure' | 'fork' | 'stateDigest'
@@ -85,7 +85,7 @@ const STATE_NAMES = {
   [ProgressState.snapshot]: 'snapshot'
 } as const
 
-export function statusOf(id: number, group: DescribedGroup): GroupStatus {
+export function collectStatus(id: number, group: StatusSources): GroupStatus {
   const { replica, peers } = group
   const { raft } = replica.core
   return {
@@ -113,16 +113,16 @@ export function statusOf(id: number, group: DescribedGroup): GroupStatus {
   }
 }
 
-function roleOf({ replica }: DescribedGroup): GroupStatus['role'] {
+function roleOf({ replica }: StatusSources): GroupStatus['role'] {
   if (replica.isRemoved) return 'removed'
   return replica.failure === undefined ? ROLE_NAMES[replica.core.raft.role] : 'fatal'
 }
 
-function peersOf({ replica, peers, stateSender }: DescribedGroup): PeerStatus[] {
+function peersOf({ replica, peers, stateSender }: StatusSources): PeerStatus[] {
   const { tracker } = replica.core.raft
   return tracker.ids
     .filter(id => id !== replica.membership.self)
-    .map(id => {
+    .map((id): PeerStatus => {
       const { match, next, state, isLearner } = tracker.progress.get(id)!
       return {
         id,
@@ -133,7 +133,7 @@ function peersOf({ replica, peers, stateSender }: DescribedGroup): PeerStatus[] 
         isActive: peers.isActive(id),
         isLearner,
         applied: peers.reportOf(id)?.applied,
-        heardMs: peers.reportOf(id)?.heardMs,
+        lastContactMs: peers.reportOf(id)?.lastContactMs,
         transferFailures: stateSender.failuresOf(id)
       }
     })

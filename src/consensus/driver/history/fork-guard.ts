@@ -4,19 +4,27 @@ import type { Fork, GroupPosition, LogHead } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import type { Peers } from '../members/peers.js'
 import {
+  decodeForkNotice,
   encodeForkNotice,
-  followsAcknowledged,
-  forkNoticeIn,
-  logDigestIn,
-  termSampleIn
+  followsAcknowledgedEntry,
+  readLogDigest,
+  readTermSample
 } from '../messages/extensions.js'
 import type { Sender } from '../messages/sender.js'
-import { nextDigest, termIn } from './history.js'
+import { findTerm, nextDigest } from './history.js'
 
 export interface ForkGuardNeeds {
   readonly replica: Pick<
     Replica,
-    'group' | 'core' | 'history' | 'applied' | 'membership' | 'isLeader' | 'hasLeader' | 'termAt' | 'forked'
+    | 'group'
+    | 'core'
+    | 'history'
+    | 'applied'
+    | 'membership'
+    | 'isLeader'
+    | 'hasLeader'
+    | 'termAt'
+    | 'failOnFork'
   >
   readonly peers: Pick<Peers, 'nodeOf'>
   readonly sender: Pick<Sender, 'send'>
@@ -57,7 +65,7 @@ export class ForkGuard {
       case MessageType.heartbeat:
         return isCurrent && this.#interceptRollback(message, message.commit, undefined)
       case MessageType.forkNotice:
-        if (isCurrent) this.stop(message.from, forkNoticeIn(message))
+        if (isCurrent) this.stop(message.from, decodeForkNotice(message))
         return true
       case MessageType.preVote:
       case MessageType.preVoteResponse:
@@ -76,9 +84,9 @@ export class ForkGuard {
     const firstRecent = index - recentDigests.length
     return (
       this.#contradicts(index, term, digest) ||
-      (committed < index && this.#contradicts(committed, termIn(position, committed), undefined)) ||
+      (committed < index && this.#contradicts(committed, findTerm(position, committed), undefined)) ||
       recentDigests.some((value, i) =>
-        this.#contradicts(firstRecent + i, termIn(position, firstRecent + i), value)
+        this.#contradicts(firstRecent + i, findTerm(position, firstRecent + i), value)
       ) ||
       terms.some(([startTerm, first, ...digests]) =>
         digests.some((value, i) => this.#contradicts(first + i, startTerm, value))
@@ -93,14 +101,14 @@ export class ForkGuard {
   stop(leader: MemberId, head: LogHead): void {
     const { replica } = this.needs
     if (replica.applied.index >= replica.core.raft.log.committed)
-      replica.forked(this.#fork('diverged', leader, head))
+      replica.failOnFork(this.#fork('diverged', leader, head))
   }
 
   /** The core only compares terms, and does not check entries at or below its commit index at all. */
   #interceptAppend(append: Message): boolean {
     const { from, term, index, logTerm, entries, commit } = append
-    if (!this.#contradicts(index, logTerm, logDigestIn(append)) && !this.#contradictsEntries(append))
-      return followsAcknowledged(append) && this.#interceptRollback(append, index, logTerm)
+    if (!this.#contradicts(index, logTerm, readLogDigest(append)) && !this.#contradictsEntries(append))
+      return followsAcknowledgedEntry(append) && this.#interceptRollback(append, index, logTerm)
     this.stop(from, { index: Math.max(commit, index + entries.length), term })
     return true
   }
@@ -112,7 +120,7 @@ export class ForkGuard {
     if (append.index >= lastIndex) return false
     // A leader on an older release sends no digest. In that case only the entries are compared, not the log that precedes them.
     const isAttached = this.needs.replica.termAt(append.index) === append.logTerm
-    let digest = logDigestIn(append) ?? (isAttached ? history.digestAt(append.index) : undefined)
+    let digest = readLogDigest(append) ?? (isAttached ? history.digestAt(append.index) : undefined)
     for (const entry of append.entries) {
       if (entry.index > lastIndex) break
       if (digest !== undefined) digest = nextDigest(digest, entry)
@@ -128,7 +136,8 @@ export class ForkGuard {
     const { raft } = replica.core
     if (reject || term !== raft.term || !replica.isLeader) return false
     const { lastIndex } = raft.log
-    if (index <= lastIndex && !this.#differs(index, logTerm || undefined, logDigestIn(response))) return false
+    if (index <= lastIndex && !this.#differs(index, logTerm || undefined, readLogDigest(response)))
+      return false
     sender.send(encodeForkNotice({ to: from, from: replica.membership.self, term }, lastIndex))
     if (!this.#logged.has(from))
       logger.error(
@@ -147,8 +156,8 @@ export class ForkGuard {
     const { replica } = this.needs
     const { committed, lastIndex } = replica.core.raft.log
     if (index <= committed) return false
-    if (index <= lastIndex && !this.#differs(index, term, logDigestIn(message))) return false
-    replica.forked(this.#fork('rolledBack', message.from, { index, term: message.term }))
+    if (index <= lastIndex && !this.#differs(index, term, readLogDigest(message))) return false
+    replica.failOnFork(this.#fork('rolledBack', message.from, { index, term: message.term }))
     return true
   }
 
@@ -159,7 +168,7 @@ export class ForkGuard {
   #interceptVote(message: Message): boolean {
     const { from, voteCommit: index, voteCommitTerm: term } = message
     if (term === 0) return false
-    if (!this.#contradicts(index, term, logDigestIn(message)) && !this.#contradictsSample(message))
+    if (!this.#contradicts(index, term, readLogDigest(message)) && !this.#contradictsSample(message))
       return false
     if (!this.needs.replica.hasLeader)
       this.#blockedElection = this.#fork('blockedElection', from, { index, term })
@@ -168,7 +177,7 @@ export class ForkGuard {
 
   #contradictsSample(vote: Message): boolean {
     const { voteCommit, voteCommitTerm: term } = vote
-    const sample = termSampleIn(vote)
+    const sample = readTermSample(vote)
     if (sample === undefined) return false
     // If the sender has not committed the entry, this log may legitimately have one from a different term at that index.
     const isComparable = sample.index <= voteCommit || this.needs.replica.termAt(sample.index) === term

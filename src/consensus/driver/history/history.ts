@@ -16,7 +16,7 @@ export function nextDigest(digest: number, { term, data }: Entry): number {
 }
 
 /** Returns the term of an entry at or below a position, or undefined if the entry predates the terms that the position records. */
-export function termIn({ terms = [] }: Pick<GroupPosition, 'terms'>, index: Index): Term | undefined {
+export function findTerm({ terms = [] }: Pick<GroupPosition, 'terms'>, index: Index): Term | undefined {
   return terms.findLast(([, first]) => first <= index)?.[0]
 }
 
@@ -113,7 +113,7 @@ export class History {
 
   /** Returns the term of an applied entry, even a compacted one, or undefined if it predates the remembered terms. */
   appliedTermAt(index: Index): Term | undefined {
-    return termIn({ terms: this.#terms }, index)
+    return findTerm({ terms: this.#terms }, index)
   }
 
   /** Returns the fields to store in a checkpoint. `index` must be the index of the last applied entry. */

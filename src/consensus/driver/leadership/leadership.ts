@@ -9,7 +9,10 @@ import type { Limits } from '../options.js'
 import type { Timing } from '../timing.js'
 
 export interface LeadershipNeeds {
-  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'tell' | 'until'>
+  readonly replica: Pick<
+    Replica,
+    'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'withCore' | 'waitUntil'
+  >
   readonly peers: Pick<Peers, 'nodeOf' | 'leaderNode' | 'notLeader' | 'isActive' | 'canTakeOver' | 'reportOf'>
   readonly logger: Logger
   readonly metrics: ConsensusMetrics
@@ -20,7 +23,7 @@ export interface LeadershipNeeds {
 
 /** Transfers leadership of one group from this node to another member (dissertation §3.10). */
 export class Leadership {
-  #isHandingOver = false
+  #isTransferring = false
 
   constructor(private readonly needs: LeadershipNeeds) {}
 
@@ -35,11 +38,11 @@ export class Leadership {
     metrics.transfersStarted++
     try {
       await this.#awaitReadiness(target)
-      replica.tell(core => core.transferLeadership(target))
+      replica.withCore(core => core.transferLeadership(target))
       const hasMoved = () => !replica.isLeader && replica.core.raft.leader !== NONE
       // The core aborts the transfer after an election timeout, and this node then remains the leader.
-      const hasGivenUp = () => replica.isLeader && replica.core.raft.leadTransferee === NONE
-      await replica.until(timing.transferTimeoutMs, () => hasMoved() || hasGivenUp())
+      const wasAborted = () => replica.isLeader && replica.core.raft.leadTransferee === NONE
+      await replica.waitUntil(timing.transferTimeoutMs, () => hasMoved() || wasAborted())
       if (!hasMoved()) {
         throw new MembershipError('AXONIQ-10003', `leadership transfer to member ${target} timed out`)
       }
@@ -51,27 +54,28 @@ export class Leadership {
   }
 
   /** Starts a transfer without waiting for it, and logs any failure. Does nothing while a previous call is in progress. */
-  handOver(node?: string): void {
+  startTransfer(node?: string): void {
     const { replica, logger } = this.needs
-    if (this.#isHandingOver) return
-    this.#isHandingOver = true
+    if (this.#isTransferring) return
+    this.#isTransferring = true
     this.transfer(node)
       .catch((error: unknown) =>
         logger.info({ group: replica.group, reason: reasonOf(error) }, 'leadership transfer failed')
       )
       .finally(() => {
-        this.#isHandingOver = false
+        this.#isTransferring = false
       })
   }
 
   /** Starts a transfer only if the other members form a quorum. A group that needs this node's vote would lose its leader and its reads. */
-  handOverIfDispensable(): void {
+  transferIfQuorumRemains(): void {
     const { replica } = this.needs
-    if (replica.failure === undefined && replica.isLeader && this.#canDoWithoutSelf()) this.handOver()
+    if (replica.failure === undefined && replica.isLeader && this.#hasQuorumWithoutSelf())
+      this.startTransfer()
   }
 
   /** Tries each eligible voter until one takes over. Starts no new attempt after `closeTimeoutMs`. */
-  async handOverToAnyone(): Promise<void> {
+  async transferToAnyVoter(): Promise<void> {
     const { replica, peers, logger, timing, now } = this.needs
     const untilMs = now() + timing.closeTimeoutMs
     const tried = new Set<MemberId>()
@@ -103,7 +107,7 @@ export class Leadership {
   }
 
   /** Returns whether the other members can elect a leader and commit entries without this one. */
-  #canDoWithoutSelf(): boolean {
+  #hasQuorumWithoutSelf(): boolean {
     const { replica, peers } = this.needs
     const { self } = replica.membership
     const { voters, outgoing } = replica.core.raft.tracker.config
@@ -155,11 +159,11 @@ export class Leadership {
   async #awaitReadiness(target: MemberId): Promise<void> {
     const { replica, peers, limits, timing } = this.needs
     const { raft } = replica.core
-    const hasAnswered = () => raft.tracker.progress.get(target)?.recentActive === true
+    const hasResponded = () => raft.tracker.progress.get(target)?.recentActive === true
     const isNear = () => (peers.reportOf(target)?.applied ?? 0) + limits.applyLagMax >= raft.log.committed
-    if (!hasAnswered() || !isNear()) replica.tell(core => core.raft.step(new Message(MessageType.beat)))
-    const isReady = () => !replica.isLeader || (hasAnswered() && isNear())
-    if (!(await replica.until(timing.transferTimeoutMs, isReady))) {
+    if (!hasResponded() || !isNear()) replica.withCore(core => core.raft.step(new Message(MessageType.beat)))
+    const isReady = () => !replica.isLeader || (hasResponded() && isNear())
+    if (!(await replica.waitUntil(timing.transferTimeoutMs, isReady))) {
       throw isNear()
         ? new MembershipError('AXONIQ-1500', `member ${target} is not responding`)
         : new MembershipError(

@@ -2,8 +2,8 @@ import assert from 'node:assert'
 import type { Entry, HardState, Index, Message } from '../../core/index.js'
 import type { Applier } from '../apply/applier.js'
 import type { Replica } from '../group/replica.js'
-import type { Foundation } from '../lifecycle/foundation.js'
-import type { Disks } from '../members/disks.js'
+import type { InitialState } from '../lifecycle/initial-state.js'
+import type { DiskIdentities } from '../members/disk-identities.js'
 import type { Inbox } from '../messages/inbox.js'
 import type { PendingProposals } from '../requests/pending-proposals.js'
 import type { StateSender } from '../snapshots/state-sender.js'
@@ -16,8 +16,8 @@ export interface AppenderNeeds {
   readonly view: Pick<StoredLog, 'put' | 'installed'>
   readonly inbox: Pick<Inbox, 'deliver'>
   readonly applier: Pick<Applier, 'add'>
-  readonly pending: Pick<PendingProposals, 'noRoom'>
-  readonly disks: Pick<Disks, 'appended'>
+  readonly pending: Pick<PendingProposals, 'diskFull'>
+  readonly disks: Pick<DiskIdentities, 'appended'>
   readonly stateSender: Pick<StateSender, 'logReplaced'>
 }
 
@@ -25,21 +25,21 @@ export interface AppenderNeeds {
 export class Appender implements WritingGroup {
   #hard: HardState
   /** The bootstrap entries, which are stored with the group's first write. */
-  #founding: readonly Entry[]
+  #bootstrapEntries: readonly Entry[]
   /** Committed entries that a follower applies after its current write completes. */
-  #later: Message[] = []
+  #deferredRounds: Message[] = []
   /** The commit index that would survive a crash. */
   #durableCommit: Index
   #onWritten: (() => void) | undefined
 
   constructor(
     readonly id: number,
-    { hardState, founding }: Foundation,
+    { hardState, bootstrapEntries }: InitialState,
     private readonly needs: AppenderNeeds
   ) {
     this.#hard = hardState
     this.#durableCommit = hardState.commit
-    this.#founding = founding
+    this.#bootstrapEntries = bootstrapEntries
   }
 
   /** The commit index as of the core's last storage append request. */
@@ -52,7 +52,7 @@ export class Appender implements WritingGroup {
   }
 
   get isIdle(): boolean {
-    return !this.isWriting && this.#later.length === 0
+    return !this.isWriting && this.#deferredRounds.length === 0
   }
 
   /**
@@ -68,21 +68,21 @@ export class Appender implements WritingGroup {
     }
     view.put(append.entries)
     disks.appended(append.entries)
-    const isPromise = hard.term !== this.#hard.term || hard.vote !== this.#hard.vote
+    const termOrVoteChanged = hard.term !== this.#hard.term || hard.vote !== this.#hard.vote
     this.#hard = hard
-    if (isPromise || append.entries.length > 0 || append.snapshot !== undefined) {
-      this.writeFounding()
+    if (termOrVoteChanged || append.entries.length > 0 || append.snapshot !== undefined) {
+      this.writeBootstrapEntries()
       writer.write(this, hard, append)
     } else if (append.responses.length > 0 && !writer.joinPending(this, append.responses)) {
       inbox.deliver(append.responses)
     }
   }
 
-  writeFounding(): void {
-    if (this.#founding.length === 0) return
+  writeBootstrapEntries(): void {
+    if (this.#bootstrapEntries.length === 0) return
     this.#hard = this.needs.replica.core.hardState
-    this.needs.writer.write(this, this.#hard, { entries: this.#founding, responses: [] })
-    this.#founding = []
+    this.needs.writer.write(this, this.#hard, { entries: this.#bootstrapEntries, responses: [] })
+    this.#bootstrapEntries = []
   }
 
   /**
@@ -92,7 +92,7 @@ export class Appender implements WritingGroup {
   persistCommit(index: Index): Promise<void> | undefined {
     if (index <= this.#durableCommit) return undefined
     assert(index <= this.#hard.commit, 'only committed entries are applied')
-    this.writeFounding()
+    this.writeBootstrapEntries()
     this.needs.writer.write(this, this.#hard, { entries: [], responses: [] })
     this.needs.replica.wake()
     return new Promise(resolve => {
@@ -105,7 +105,8 @@ export class Appender implements WritingGroup {
    */
   applyAfterWrite(round: Message): void {
     const { replica, applier } = this.needs
-    if ((!replica.isLeader && this.isWriting) || this.#later.length > 0) this.#later.push(round)
+    if ((!replica.isLeader && this.isWriting) || this.#deferredRounds.length > 0)
+      this.#deferredRounds.push(round)
     else applier.add(round)
   }
 
@@ -120,9 +121,9 @@ export class Appender implements WritingGroup {
     replica.changed()
   }
 
-  noRoom(error: Error): void {
+  diskFull(error: Error): void {
     this.#writeEnded()
-    this.needs.pending.noRoom(error)
+    this.needs.pending.diskFull(error)
   }
 
   fail(reason: string, cause: unknown): void {
@@ -130,15 +131,15 @@ export class Appender implements WritingGroup {
   }
 
   stop(): void {
-    this.#later = []
+    this.#deferredRounds = []
     this.#onWritten?.()
     this.needs.writer.forget(this)
   }
 
   #writeEnded(): void {
-    if (this.#later.length === 0) return
-    const rounds = this.#later
-    this.#later = []
+    if (this.#deferredRounds.length === 0) return
+    const rounds = this.#deferredRounds
+    this.#deferredRounds = []
     for (const round of rounds) this.needs.applier.add(round)
   }
 }

@@ -43,7 +43,7 @@ export class EntryTail {
     this.truncate(first.index)
     for (const entry of entries) {
       this.#entries.push(entry)
-      this.bytes += costOf(entry)
+      this.bytes += entryMemoryBytes(entry)
       this.writtenBytes += entry.data.length
     }
   }
@@ -54,14 +54,14 @@ export class EntryTail {
       this.reset(index)
       return
     }
-    while (this.next > index) this.bytes -= costOf(this.#entries.pop()!)
+    while (this.next > index) this.bytes -= entryMemoryBytes(this.#entries.pop()!)
   }
 
   /** Discards the entries up to and including `index`. */
   dropThrough(index: Index): void {
     const last = Math.min(index, this.next - 1)
     while (this.#first <= last) {
-      this.bytes -= costOf(this.#entries[this.#head]!)
+      this.bytes -= entryMemoryBytes(this.#entries[this.#head]!)
       this.#entries[this.#head++] = RELEASED
       this.#first++
     }
@@ -86,6 +86,6 @@ export class EntryTail {
 const RELEASED: Entry = { index: 0, term: 0, kind: 0, data: Buffer.alloc(0) }
 
 /** Returns the estimated memory footprint of an entry, in bytes. */
-export function costOf({ data }: Entry): number {
+export function entryMemoryBytes({ data }: Entry): number {
   return data.length + ENTRY_OVERHEAD_BYTES
 }

@@ -2,10 +2,10 @@ import { Semaphore } from '../../../kernel/index.js'
 import type { LogStorage } from '../../../storage/index.js'
 import type { Entry, Index } from '../../core/index.js'
 import type { Limits } from '../options.js'
-import { costOf } from './entry-tail.js'
+import { entryMemoryBytes } from './entry-tail.js'
 
 /** A contiguous range of log entries loaded from disk. */
-export interface LoadedPiece {
+export interface LoadedChunk {
   readonly first: Index
   readonly entries: readonly Entry[]
   readonly bytes: number
@@ -16,7 +16,7 @@ export interface CachedLog {
   readonly bytes: number
   /** Evicts the entries that are both stored and applied. */
   evict(): void
-  forget(piece: LoadedPiece): void
+  forget(chunk: LoadedChunk): void
 }
 
 /** Chunks loaded from disk may use up to a quarter of the cache. */
@@ -29,13 +29,13 @@ export class LogCache {
   evictions = 0
   loads = 0
   #tailBytes = 0
-  #pieceBytes = 0
+  #chunkBytes = 0
   #startingBytes = 0
   /** Bytes reserved for each starting group, until its log accounts for them. */
   readonly #starting = new Map<number, number>()
   /** In least recently used order. */
   readonly #logs = new Set<CachedLog>()
-  readonly #pieces = new Map<LoadedPiece, CachedLog>()
+  readonly #chunks = new Map<LoadedChunk, CachedLog>()
   readonly #loadPermits: Semaphore
 
   constructor(
@@ -46,7 +46,7 @@ export class LogCache {
   }
 
   get bytes(): number {
-    return this.#tailBytes + this.#pieceBytes + this.#startingBytes
+    return this.#tailBytes + this.#chunkBytes + this.#startingBytes
   }
 
   get waitingLoads(): number {
@@ -74,47 +74,47 @@ export class LogCache {
     if (this.bytes > this.limits.cacheBytesMax) {
       this.#logs.delete(log)
       this.#logs.add(log)
-      this.#makeRoom()
+      this.#evictToLimit()
     } else if (!this.#logs.has(log)) this.#logs.add(log)
   }
 
   remove(log: CachedLog): void {
     this.#logs.delete(log)
     this.#tailBytes -= log.bytes
-    for (const [piece, owner] of this.#pieces) if (owner === log) this.dropPiece(piece)
+    for (const [chunk, owner] of this.#chunks) if (owner === log) this.dropChunk(chunk)
   }
 
-  dropPiece(piece: LoadedPiece): void {
-    if (this.#pieces.delete(piece)) this.#pieceBytes -= piece.bytes
+  dropChunk(chunk: LoadedChunk): void {
+    if (this.#chunks.delete(chunk)) this.#chunkBytes -= chunk.bytes
   }
 
   /** Loads and caches the entries in [from, to], up to `loadBytesMax`. */
-  async load(owner: CachedLog, group: number, range: { from: Index; to: Index }): Promise<LoadedPiece> {
+  async load(owner: CachedLog, group: number, range: { from: Index; to: Index }): Promise<LoadedChunk> {
     await this.#loadPermits.acquire()
     try {
       this.loads++
       const entries = await this.log.entries(group, range.from, range.to, this.limits.loadBytesMax)
       let bytes = 0
-      for (const entry of entries) bytes += costOf(entry)
-      return this.#keep(owner, { first: range.from, entries, bytes })
+      for (const entry of entries) bytes += entryMemoryBytes(entry)
+      return this.#add(owner, { first: range.from, entries, bytes })
     } finally {
       this.#loadPermits.release()
     }
   }
 
-  #keep(owner: CachedLog, piece: LoadedPiece): LoadedPiece {
-    this.#pieces.set(piece, owner)
-    this.#pieceBytes += piece.bytes
-    const bytesMax = Math.max(this.limits.cacheBytesMax / LOADED_SHARE, piece.bytes)
-    for (const [oldest, holder] of this.#pieces) {
-      if (this.#pieceBytes <= bytesMax) break
-      this.dropPiece(oldest)
+  #add(owner: CachedLog, chunk: LoadedChunk): LoadedChunk {
+    this.#chunks.set(chunk, owner)
+    this.#chunkBytes += chunk.bytes
+    const bytesMax = Math.max(this.limits.cacheBytesMax / LOADED_SHARE, chunk.bytes)
+    for (const [oldest, holder] of this.#chunks) {
+      if (this.#chunkBytes <= bytesMax) break
+      this.dropChunk(oldest)
       holder.forget(oldest)
     }
-    return piece
+    return chunk
   }
 
-  #makeRoom(): void {
+  #evictToLimit(): void {
     for (const log of this.#logs) {
       if (this.bytes <= this.limits.cacheBytesMax) return
       this.evictions++

@@ -6,7 +6,7 @@ import {
   StorageFullError
 } from '../../../storage/index.js'
 import type { Entry, HardState, Message } from '../../core/index.js'
-import { costOf } from './entry-tail.js'
+import { entryMemoryBytes } from './entry-tail.js'
 
 /** The writer's view of a group. */
 export interface WritingGroup {
@@ -14,11 +14,11 @@ export interface WritingGroup {
   /** Called once the group's write is durable. Its responses must not be delivered any earlier. */
   stored(responses: readonly Message[], hardState: HardState): void
   /** Called when a write fails because the disk is full. The write is retried later. */
-  noRoom(error: Error): void
+  diskFull(error: Error): void
   fail(reason: string, cause: unknown): void
 }
 
-interface Part {
+interface GroupWrite {
   readonly group: WritingGroup
   entries: Entry[]
   hardState: HardState
@@ -26,7 +26,7 @@ interface Part {
 }
 
 class Batch {
-  readonly parts = new Map<WritingGroup, Part>()
+  readonly writes = new Map<WritingGroup, GroupWrite>()
   bytes = 0
 }
 
@@ -57,7 +57,7 @@ export class LogWriter {
   constructor(private readonly options: LogWriterOptions) {}
 
   get isIdle(): boolean {
-    return this.#writing === undefined && this.#filling.parts.size === 0
+    return this.#writing === undefined && this.#filling.writes.size === 0
   }
 
   /** The error with which to reject new writes while the disk is full, or undefined. */
@@ -84,25 +84,25 @@ export class LogWriter {
    */
   write(group: WritingGroup, hardState: HardState, append: Pick<Message, 'entries' | 'responses'>): void {
     const { entries, responses } = append
-    const part = this.#filling.parts.get(group)
-    if (part === undefined) {
-      this.#filling.parts.set(group, { group, entries: [...entries], hardState, responses: [...responses] })
+    const write = this.#filling.writes.get(group)
+    if (write === undefined) {
+      this.#filling.writes.set(group, { group, entries: [...entries], hardState, responses: [...responses] })
     } else {
-      part.entries = merged(part.entries, entries)
-      part.hardState = hardState
-      for (const response of responses) part.responses.push(response)
+      write.entries = merged(write.entries, entries)
+      write.hardState = hardState
+      for (const response of responses) write.responses.push(response)
     }
-    for (const entry of entries) this.#filling.bytes += costOf(entry)
+    for (const entry of entries) this.#filling.bytes += entryMemoryBytes(entry)
   }
 
   /** Attaches responses to the group's pending write. Returns false if there is none, in which case they can be delivered immediately. */
   joinPending(group: WritingGroup, responses: readonly Message[]): boolean {
-    const part = this.#filling.parts.get(group) ?? this.#writing?.parts.get(group)
-    if (part === undefined) return false
+    const write = this.#filling.writes.get(group) ?? this.#writing?.writes.get(group)
+    if (write === undefined) return false
     for (const response of responses) {
       // Peers keep retrying while the disk is full, so responses would pile up.
-      if (this.#full !== undefined) dropEarlier(part.responses, response)
-      part.responses.push(response)
+      if (this.#full !== undefined) dropEarlier(write.responses, response)
+      write.responses.push(response)
     }
     return true
   }
@@ -113,35 +113,35 @@ export class LogWriter {
   }
 
   hasPending(group: WritingGroup): boolean {
-    return this.#filling.parts.has(group) || this.#writing?.parts.has(group) === true
+    return this.#filling.writes.has(group) || this.#writing?.writes.has(group) === true
   }
 
   forget(group: WritingGroup): void {
-    this.#filling.parts.delete(group)
+    this.#filling.writes.delete(group)
     // An empty batch is never written, so its byte count would otherwise never be reset.
-    if (this.#filling.parts.size === 0) this.#filling.bytes = 0
-    this.#writing?.parts.delete(group)
+    if (this.#filling.writes.size === 0) this.#filling.bytes = 0
+    this.#writing?.writes.delete(group)
   }
 
   /** Retries the batch that failed on a full disk. If its groups are gone, the next write reveals whether there is free space again. */
   retry(): void {
     this.#isHeld = false
-    if (this.#filling.parts.size === 0) this.#full = undefined
+    if (this.#filling.writes.size === 0) this.#full = undefined
     this.submit()
   }
 
   /** Starts writing the next batch, unless one is already in flight. */
   submit(): void {
-    if (this.#writing !== undefined || this.#isHeld || this.#filling.parts.size === 0) return
+    if (this.#writing !== undefined || this.#isHeld || this.#filling.writes.size === 0) return
     const batch = this.#filling
     this.#filling = new Batch()
     this.#writing = batch
     this.#writingSinceMs = this.options.now()
-    const parts: GroupAppend[] = []
-    for (const { group, entries, hardState } of batch.parts.values()) {
-      parts.push({ group: group.id, entries, hardState })
+    const appends: GroupAppend[] = []
+    for (const { group, entries, hardState } of batch.writes.values()) {
+      appends.push({ group: group.id, entries, hardState })
     }
-    this.#written = this.options.log.append(parts).then(
+    this.#written = this.options.log.append(appends).then(
       () => this.#stored(batch),
       (error: unknown) => this.#failed(batch, error)
     )
@@ -151,29 +151,29 @@ export class LogWriter {
     this.#writing = undefined
     this.#full = undefined
     this.batches++
-    for (const part of batch.parts.values()) part.group.stored(part.responses, part.hardState)
+    for (const write of batch.writes.values()) write.group.stored(write.responses, write.hardState)
     this.options.ended()
   }
 
   #failed(batch: Batch, error: unknown): void {
     this.#writing = undefined
     this.failures++
-    if (error instanceof StorageFullError || error instanceof StorageBusyError) this.#keep(batch, error)
+    if (error instanceof StorageFullError || error instanceof StorageBusyError) this.#requeue(batch, error)
     else {
-      for (const { group } of batch.parts.values())
+      for (const { group } of batch.writes.values())
         group.fail(`its log cannot be written: ${reasonOf(error)}`, error)
     }
     this.options.ended()
   }
 
   /** Requeues a failed batch ahead of the writes added since. None of it reached the disk, and none of its responses were sent. */
-  #keep(batch: Batch, error: Error): void {
+  #requeue(batch: Batch, error: Error): void {
     const later = this.#filling
     this.#filling = batch
-    for (const part of later.parts.values()) this.write(part.group, part.hardState, part)
+    for (const write of later.writes.values()) this.write(write.group, write.hardState, write)
     this.#full = error
     this.#isHeld = true
-    for (const { group } of batch.parts.values()) group.noRoom(error)
+    for (const { group } of batch.writes.values()) group.diskFull(error)
     this.options.retryLater()
   }
 }

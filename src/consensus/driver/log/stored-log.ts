@@ -7,9 +7,9 @@ import {
   type SnapshotMeta,
   type Term
 } from '../../core/index.js'
-import { EmptyEnd } from './empty-end.js'
+import { EmptySuffix } from './empty-suffix.js'
 import { EntryTail } from './entry-tail.js'
-import type { CachedLog, LoadedPiece, LogCache } from './log-cache.js'
+import type { CachedLog, LoadedChunk, LogCache } from './log-cache.js'
 
 export interface StoredLogOptions {
   readonly group: number
@@ -30,8 +30,8 @@ const SLICE_ENTRIES_MAX = 4096
  */
 export class StoredLog implements LogView, CachedLog {
   readonly #tail: EntryTail
-  readonly #emptyEnd = new EmptyEnd()
-  readonly #pieces: LoadedPiece[] = []
+  readonly #emptySuffix = new EmptySuffix()
+  readonly #chunks: LoadedChunk[] = []
   readonly #loading = new Set<Index>()
   #last: Index
   /** Index up to which entries are both stored and applied. */
@@ -52,7 +52,7 @@ export class StoredLog implements LogView, CachedLog {
   }
 
   firstIndex(): Index {
-    return Math.min(this.options.log.firstIndex(this.options.group), this.#emptyEnd.first)
+    return Math.min(this.options.log.firstIndex(this.options.group), this.#emptySuffix.first)
   }
 
   lastIndex(): Index {
@@ -62,17 +62,17 @@ export class StoredLog implements LogView, CachedLog {
   term(index: Index): Term | undefined {
     if (index > this.#last) return undefined
     const entry = this.#tail.get(index)
-    return entry?.term ?? this.options.log.term(this.options.group, index) ?? this.#emptyEnd.term(index)
+    return entry?.term ?? this.options.log.term(this.options.group, index) ?? this.#emptySuffix.term(index)
   }
 
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] | undefined {
     if (from >= this.#tail.first) {
       return limitSize(this.#tail.slice(from, Math.min(to, from + SLICE_ENTRIES_MAX)), bytesMax)
     }
-    if (from >= this.#emptyEnd.first) return limitSize(this.#emptyEnd.slice(from, to), bytesMax)
-    const piece = this.#pieces.find(({ first, entries }) => first <= from && from < first + entries.length)
-    if (piece !== undefined) {
-      return limitSize(piece.entries.slice(from - piece.first, to - piece.first), bytesMax)
+    if (from >= this.#emptySuffix.first) return limitSize(this.#emptySuffix.slice(from, to), bytesMax)
+    const chunk = this.#chunks.find(({ first, entries }) => first <= from && from < first + entries.length)
+    if (chunk !== undefined) {
+      return limitSize(chunk.entries.slice(from - chunk.first, to - chunk.first), bytesMax)
     }
     this.#load(from)
     return undefined
@@ -86,18 +86,18 @@ export class StoredLog implements LogView, CachedLog {
   put(entries: readonly Entry[]): void {
     const first = entries[0]
     if (first === undefined) return
-    if (first.index <= this.#last) this.#dropPiecesFrom(first.index)
+    if (first.index <= this.#last) this.#dropChunksFrom(first.index)
     const before = this.#tail.bytes
     this.#tail.put(entries)
     this.#last = this.#tail.next - 1
-    this.#emptyEnd.put(entries, this)
+    this.#emptySuffix.put(entries, this)
     this.options.cache.changed(this, this.#tail.bytes - before)
   }
 
   /** Discards all entries after a snapshot at `index` has replaced the log. */
   installed(index: Index): void {
-    this.#dropPiecesFrom(0)
-    this.#emptyEnd.clear()
+    this.#dropChunksFrom(0)
+    this.#emptySuffix.clear()
     const before = this.#tail.bytes
     this.#tail.reset(index + 1)
     this.#last = index
@@ -105,10 +105,10 @@ export class StoredLog implements LogView, CachedLog {
   }
 
   /** Marks the entries up to `applied` as evictable, and evicts those up to `evictThrough`, which are unlikely to be read again soon. */
-  settle(applied: Index, needless: Index): void {
+  settle(applied: Index, evictThrough: Index): void {
     this.#settled = applied
     const before = this.#tail.bytes
-    this.#tail.dropThrough(Math.min(applied, needless))
+    this.#tail.dropThrough(Math.min(applied, evictThrough))
     const change = this.#tail.bytes - before
     if (change !== 0) this.options.cache.changed(this, change)
   }
@@ -119,9 +119,9 @@ export class StoredLog implements LogView, CachedLog {
     this.options.cache.changed(this, this.#tail.bytes - before)
   }
 
-  forget(piece: LoadedPiece): void {
-    const at = this.#pieces.indexOf(piece)
-    if (at >= 0) this.#pieces.splice(at, 1)
+  forget(chunk: LoadedChunk): void {
+    const at = this.#chunks.indexOf(chunk)
+    if (at >= 0) this.#chunks.splice(at, 1)
   }
 
   close(): void {
@@ -134,7 +134,7 @@ export class StoredLog implements LogView, CachedLog {
     this.#loading.add(from)
     const range = { from, to: Math.min(this.#tail.first - 1, this.#last) }
     this.options.cache.load(this, this.options.group, range).then(
-      piece => this.#arrived(from, piece),
+      chunk => this.#arrived(from, chunk),
       (error: unknown) => {
         this.#loading.delete(from)
         if (!this.#isClosed) this.options.failed(error)
@@ -143,22 +143,22 @@ export class StoredLog implements LogView, CachedLog {
   }
 
   /** The log may have been truncated or compacted during the load, so the chunk is only used if all its entries are still in the log. */
-  #arrived(from: Index, piece: LoadedPiece): void {
+  #arrived(from: Index, chunk: LoadedChunk): void {
     this.#loading.delete(from)
     const isCurrent =
       !this.#isClosed &&
-      piece.entries.length > 0 &&
-      piece.entries.every(({ index, term }) => this.term(index) === term)
-    if (isCurrent) this.#pieces.push(piece)
-    else this.options.cache.dropPiece(piece)
+      chunk.entries.length > 0 &&
+      chunk.entries.every(({ index, term }) => this.term(index) === term)
+    if (isCurrent) this.#chunks.push(chunk)
+    else this.options.cache.dropChunk(chunk)
     if (!this.#isClosed) this.options.loaded()
   }
 
-  #dropPiecesFrom(index: Index): void {
-    for (const piece of [...this.#pieces]) {
-      if (piece.first + piece.entries.length <= index) continue
-      this.options.cache.dropPiece(piece)
-      this.forget(piece)
+  #dropChunksFrom(index: Index): void {
+    for (const chunk of [...this.#chunks]) {
+      if (chunk.first + chunk.entries.length <= index) continue
+      this.options.cache.dropChunk(chunk)
+      this.forget(chunk)
     }
   }
 }

@@ -2,11 +2,11 @@ import type { Logger } from '../../../kernel/index.js'
 import type { GateRule, MemberId } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
 import type { Timing } from '../timing.js'
-import { nameOf } from './membership.js'
+import { memberName } from './membership.js'
 import type { Peers } from './peers.js'
 
 export interface CommitGateNeeds {
-  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'isSoleVoter' | 'tell'>
+  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'isSoleVoter' | 'withCore'>
   readonly peers: Pick<Peers, 'isActive' | 'reportOf'>
   readonly minActiveBackups: number
   readonly logger: Logger
@@ -15,7 +15,7 @@ export interface CommitGateNeeds {
 }
 
 /** A temporary reduction in the number of active backups required for a commit. */
-export interface Relaxation {
+export interface GateRelaxation {
   readonly required: number
   readonly untilMs: number
   /** The unresponsive backups being removed, if any. The relaxation ends before `untilMs` once they have all left the gate. */
@@ -24,10 +24,10 @@ export interface Relaxation {
 
 /** Configures which active backups must store an entry before the core commits it (`core/gate.ts`). */
 export class CommitGate {
-  #relaxed: Relaxation | undefined
+  #relaxed: GateRelaxation | undefined
 
   constructor(private readonly needs: CommitGateNeeds) {
-    this.#tellCore()
+    this.#updateCore()
   }
 
   /** The gate rule for the current membership. */
@@ -44,14 +44,14 @@ export class CommitGate {
   }
 
   /** Whether this node commits by itself: it is the sole voter, and no active backup is required. */
-  get isDecidedHere(): boolean {
+  get commitsLocally(): boolean {
     return this.needs.replica.isSoleVoter && this.required === 0
   }
 
-  relax(relaxation: Relaxation): void {
-    this.needs.replica.tell(() => {
+  relax(relaxation: GateRelaxation): void {
+    this.needs.replica.withCore(() => {
       this.#relaxed = relaxation
-      this.#tellCore()
+      this.#updateCore()
     })
   }
 
@@ -59,15 +59,15 @@ export class CommitGate {
    * Relaxes the gate so that it no longer waits for unresponsive backups among `departing`. Otherwise the gate would block the very entry
    * that removes them. Returns whether the gate was relaxed.
    */
-  relaxForDead(leavers: ReadonlySet<MemberId>): boolean {
+  relaxForDead(departing: ReadonlySet<MemberId>): boolean {
     const { replica, peers, logger, timing, now } = this.needs
     const { gate = [] } = replica.membership
-    const dead = gate.filter(id => leavers.has(id) && !peers.isActive(id))
+    const dead = gate.filter(id => departing.has(id) && !peers.isActive(id))
     if (dead.length === 0) return false
-    const required = gate.filter(id => !leavers.has(id) && peers.isActive(id)).length
+    const required = gate.filter(id => !departing.has(id) && peers.isActive(id)).length
     if (required >= this.required) return false
     logger.warn(
-      { group: replica.group, required, leaving: [...leavers] },
+      { group: replica.group, required, leaving: [...departing] },
       'commit gate relaxed to remove an unresponsive backup'
     )
     this.relax({ required, untilMs: now() + timing.catchUpTimeoutMs, dead })
@@ -77,7 +77,7 @@ export class CommitGate {
   checkRelaxed(nowMs: number): void {
     if (this.#relaxed === undefined || (this.needs.replica.isLeader && nowMs < this.#relaxed.untilMs)) return
     this.#relaxed = undefined
-    this.#tellCore()
+    this.#updateCore()
   }
 
   membershipChanged(): void {
@@ -86,7 +86,7 @@ export class CommitGate {
     // A relaxation also ends when this node loses leadership.
     const isOver = this.#relaxed?.dead?.every(id => !gate.includes(id)) ?? false
     if (isOver || !isLeader) this.#relaxed = undefined
-    this.#tellCore()
+    this.#updateCore()
   }
 
   /** Explains why a proposal was not committed, naming the members that block it so that the operator knows what to fix. */
@@ -95,7 +95,7 @@ export class CommitGate {
     const { isLeader, membership } = replica
     const late = 'it was not committed in time'
     if (!isLeader) return late
-    const namesOf = (ids: readonly MemberId[]) => ids.map(id => nameOf(membership, id)).join(', ')
+    const namesOf = (ids: readonly MemberId[]) => ids.map(id => memberName(membership, id)).join(', ')
     const { gate = [], members, self } = membership
     const silent = gate.filter(id => id !== self && !peers.isActive(id))
     if (gate.length - silent.length < this.required)
@@ -108,7 +108,7 @@ export class CommitGate {
       : `${late}. Members with a full, nearly full or stalled disk: ${namesOf(full)}. Free up space on those nodes`
   }
 
-  #tellCore(): void {
+  #updateCore(): void {
     this.needs.replica.core.setGate(this.rule)
   }
 }

@@ -7,17 +7,20 @@ import type { StoredLog } from '../log/stored-log.js'
 import type { StateSender } from '../snapshots/state-sender.js'
 import type { Timing } from '../timing.js'
 import type { CommitGate } from './commit-gate.js'
-import type { Disks } from './disks.js'
-import { isChanging, nameOf } from './membership.js'
-import { type ChangePlan, confChangeTo, type MemberChange, planOf } from './membership-plan.js'
+import type { DiskIdentities } from './disk-identities.js'
+import { isConfChangePending, memberName } from './membership.js'
+import { type ChangePlan, confChangeTo, type MemberChange, planChange } from './membership-plan.js'
 import type { Peers } from './peers.js'
 
 export interface MembershipChangeNeeds {
-  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'applied' | 'isLeader' | 'tell' | 'until'>
+  readonly replica: Pick<
+    Replica,
+    'group' | 'core' | 'membership' | 'applied' | 'isLeader' | 'withCore' | 'waitUntil'
+  >
   readonly peers: Pick<Peers, 'nodeOf' | 'notLeader'>
   readonly leadership: Pick<Leadership, 'findTarget' | 'transfer'>
   readonly gate: Pick<CommitGate, 'relaxForDead'>
-  readonly disks: Pick<Disks, 'known'>
+  readonly disks: Pick<DiskIdentities, 'known'>
   readonly stateSender: Pick<StateSender, 'isSendingTo'>
   readonly view: Pick<StoredLog, 'term'>
   readonly replicationRoundsMax: number
@@ -53,11 +56,11 @@ export class MembershipChange {
   async #change(changes: readonly MemberChange[]): Promise<Membership> {
     const { replica, peers } = this.needs
     if (!replica.isLeader) throw peers.notLeader()
-    const intended = planOf(replica.membership, changes)
-    if (intended.leavers.has(replica.membership.self)) await this.#handOver(intended)
-    await this.#previousIsOver(intended)
+    const intended = planChange(replica.membership, changes)
+    if (intended.departing.has(replica.membership.self)) await this.#transferLeadership(intended)
+    await this.#awaitPreviousChange(intended)
     // Plan again, because a change proposed by an earlier leader may have been applied in the meantime.
-    const plan = planOf(replica.membership, changes)
+    const plan = planChange(replica.membership, changes)
     const planned = plan.staged === undefined ? replica.membership : await this.#propose(plan, plan.staged)
     for (const id of plan.mustCatchUp) await this.#catchUp(id)
     const demoted = plan.demoted === undefined ? planned : await this.#step(plan, planned, plan.demoted)
@@ -66,7 +69,7 @@ export class MembershipChange {
 
   async #step(plan: ChangePlan, from: Membership, to: Membership): Promise<Membership> {
     // `MetadataProposer` may have just proposed an update, which is also a configuration change.
-    await this.#previousIsOver(plan)
+    await this.#awaitPreviousChange(plan)
     this.#checkUnchanged(from)
     return this.#propose(plan, to)
   }
@@ -85,9 +88,9 @@ export class MembershipChange {
    * A leader never removes or demotes itself. The remaining voters might not learn that the change is committed, and would still need the
    * former leader's vote, which it would deny because its log is longer. No node could then be elected.
    */
-  async #handOver({ leavers }: ChangePlan): Promise<never> {
+  async #transferLeadership({ departing }: ChangePlan): Promise<never> {
     const { replica, peers, leadership } = this.needs
-    const target = leadership.findTarget(leavers)
+    const target = leadership.findTarget(departing)
     const node = target === undefined ? undefined : peers.nodeOf(target)
     if (node === undefined) {
       throw new MembershipError(
@@ -98,14 +101,14 @@ export class MembershipChange {
     throw new NotLeaderError(replica.group, await leadership.transfer(node))
   }
 
-  async #previousIsOver(plan: ChangePlan): Promise<void> {
+  async #awaitPreviousChange(plan: ChangePlan): Promise<void> {
     const { replica, peers, gate, timing } = this.needs
     const { raft } = replica.core
-    const isOver = () => !replica.isLeader || (!isChanging(replica.core) && raft.hasCommittedInTerm)
-    const isOverSoon = () => replica.until(timing.transferTimeoutMs, isOver)
+    const isOver = () => !replica.isLeader || (!isConfChangePending(replica.core) && raft.hasCommittedInTerm)
+    const isOverSoon = () => replica.waitUntil(timing.transferTimeoutMs, isOver)
     let isUsable = await isOverSoon()
     // The previous change may be waiting for a dead backup that this one removes. A new leader only now knows which members are dead.
-    if (!isUsable && gate.relaxForDead(plan.leavers)) isUsable = await isOverSoon()
+    if (!isUsable && gate.relaxForDead(plan.departing)) isUsable = await isOverSoon()
     if (!replica.isLeader) throw peers.notLeader()
     if (isUsable) return
     throw raft.hasCommittedInTerm
@@ -120,14 +123,14 @@ export class MembershipChange {
   }
 
   /** Proposes the desired membership, and resolves once it is applied locally. */
-  async #propose(plan: ChangePlan, wanted: Membership): Promise<Membership> {
+  async #propose(plan: ChangePlan, desired: Membership): Promise<Membership> {
     const { replica, gate, disks, view, timing } = this.needs
-    gate.relaxForDead(plan.leavers)
+    gate.relaxForDead(plan.departing)
     const { raft } = replica.core
     const { term } = raft
-    const step = confChangeTo(replica.membership, { ...wanted, disks: disks.known })
+    const step = confChangeTo(replica.membership, { ...desired, disks: disks.known })
     let index: Index = NONE
-    replica.tell(core => {
+    replica.withCore(core => {
       const before = core.raft.pendingConfIndex
       if (core.proposeConfChange(step) === undefined && core.raft.pendingConfIndex > before) {
         index = core.raft.pendingConfIndex
@@ -141,7 +144,7 @@ export class MembershipChange {
     }
     const isApplied = () => replica.applied.index >= index && !raft.tracker.config.isJoint
     const isLost = () => raft.term !== term && replica.applied.index < index
-    const isOver = await replica.until(timing.catchUpTimeoutMs, () => isApplied() || isLost())
+    const isOver = await replica.waitUntil(timing.catchUpTimeoutMs, () => isApplied() || isLost())
     if (isOver && isApplied() && view.term(index) === term) return replica.membership
     throw new MembershipError(
       'AXONIQ-10003',
@@ -162,7 +165,7 @@ export class MembershipChange {
     }
     throw new MembershipError(
       'AXONIQ-10001',
-      `${nameOf(replica.membership, id)} did not catch up with replication group ${replica.group} within ${replicationRoundsMax} rounds; it remains a passive backup`
+      `${memberName(replica.membership, id)} did not catch up with replication group ${replica.group} within ${replicationRoundsMax} rounds; it remains a passive backup`
     )
   }
 
@@ -171,7 +174,7 @@ export class MembershipChange {
     const matchOf = () => replica.core.raft.tracker.progress.get(id)?.match ?? 0
     while (matchOf() < index) {
       const last = matchOf()
-      const isMoving = await replica.until(
+      const isMoving = await replica.waitUntil(
         timing.catchUpTimeoutMs,
         () => !replica.isLeader || matchOf() > last
       )
@@ -179,7 +182,7 @@ export class MembershipChange {
       if (isMoving || stateSender.isSendingTo(id)) continue
       throw new MembershipError(
         'AXONIQ-10003',
-        `${nameOf(replica.membership, id)} is making no progress catching up with replication group ${replica.group}; it remains a passive backup`
+        `${memberName(replica.membership, id)} is making no progress catching up with replication group ${replica.group}; it remains a passive backup`
       )
     }
   }

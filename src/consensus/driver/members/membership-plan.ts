@@ -29,25 +29,25 @@ export interface ChangePlan {
   readonly demoted: Membership | undefined
   readonly final: Membership
   /** The primaries and active backups that are removed or change their role. */
-  readonly leavers: ReadonlySet<MemberId>
+  readonly departing: ReadonlySet<MemberId>
 }
 
 const PRIORITY_MAX = 255
-const LEARNING: GroupRole = 'PASSIVE_BACKUP'
+const LEARNER_ROLE: GroupRole = 'PASSIVE_BACKUP'
 
 /** Validates a list of changes and plans the steps that carry them out. Throws `MembershipError` if the changes are invalid. */
-export function planOf(before: Membership, changes: readonly MemberChange[]): ChangePlan {
+export function planChange(before: Membership, changes: readonly MemberChange[]): ChangePlan {
   if (changes.length === 0)
     throw new MembershipError('AXONIQ-2311', 'the request contains no membership changes')
   let members = before.members
-  for (const change of changes) members = changed({ ...before, members }, change)
+  for (const change of changes) members = applyChange({ ...before, members }, change)
   if (!members.some(({ role }) => role === 'PRIMARY'))
     throw new MembershipError('AXONIQ-2310', 'a replication group needs at least one primary')
-  const goingIds = before.members
+  const removedIds = before.members
     .filter(({ id }) => !members.some(member => member.id === id))
     .map(({ id }) => id)
-  const removed = [...(before.removed ?? []), ...goingIds]
-  const counting = members.filter(member => isCounting(member) && !isSameRole(before, member))
+  const removed = [...(before.removed ?? []), ...removedIds]
+  const counting = members.filter(member => countsForCommit(member) && !isSameRole(before, member))
   const isNew = ({ id }: Member) => memberById(before, id) === undefined
   const newcomers = counting.filter(isNew)
   return {
@@ -56,23 +56,25 @@ export function planOf(before: Membership, changes: readonly MemberChange[]): Ch
         ? undefined
         : {
             ...before,
-            members: [...before.members, ...newcomers.map(member => ({ ...member, role: LEARNING }))]
+            members: [...before.members, ...newcomers.map(member => ({ ...member, role: LEARNER_ROLE }))]
           },
     mustCatchUp: counting.map(({ id }) => id),
-    demoted: demotionOf(before, members),
+    demoted: planDemotion(before, members),
     final: { ...before, members, removed },
-    leavers: leaversOf(before, members)
+    departing: findDeparting(before, members)
   }
 }
 
-function demotionOf(before: Membership, after: readonly Member[]): Membership | undefined {
+function planDemotion(before: Membership, after: readonly Member[]): Membership | undefined {
   const voters = before.members.filter(({ role }) => role === 'PRIMARY')
   const roleAfter = ({ id }: Member) => after.find(member => member.id === id)?.role
   if (voters.filter(voter => roleAfter(voter) === 'PRIMARY').length * 2 > voters.length) return undefined
-  const going = before.members.filter(member => roleAfter(member) === undefined)
+  const leaving = before.members.filter(member => roleAfter(member) === undefined)
   // A node can only have one member at a time, so a replacement on the same node is added in the final step.
-  const others = after.filter(({ node }) => !going.some(member => member.node === node))
-  const learners = going.map(member => (isCounting(member) ? { ...member, role: LEARNING } : member))
+  const others = after.filter(({ node }) => !leaving.some(member => member.node === node))
+  const learners = leaving.map(member =>
+    countsForCommit(member) ? { ...member, role: LEARNER_ROLE } : member
+  )
   return { ...before, members: [...others, ...learners] }
 }
 
@@ -99,7 +101,7 @@ export function confChangeTo(before: Membership, { members, removed, disks }: Me
   return { transition: Transition.auto, changes: steps, context }
 }
 
-function changed(before: Membership, change: MemberChange): readonly Member[] {
+function applyChange(before: Membership, change: MemberChange): readonly Member[] {
   const { members, removed = [] } = before
   if (change.kind === 'add') {
     const { member } = change
@@ -146,7 +148,7 @@ function checkPriority(priority: number): void {
 }
 
 /** Returns whether commits may have to wait for this member, either as a voter or as part of the commit gate. */
-function isCounting({ role }: Member): boolean {
+function countsForCommit({ role }: Member): boolean {
   return role === 'PRIMARY' || role === 'ACTIVE_BACKUP'
 }
 
@@ -154,10 +156,10 @@ function isSameRole(before: Membership, { id, role }: Member): boolean {
   return memberById(before, id)?.role === role
 }
 
-function leaversOf(before: Membership, members: readonly Member[]): ReadonlySet<MemberId> {
+function findDeparting(before: Membership, members: readonly Member[]): ReadonlySet<MemberId> {
   const leaving = before.members.filter(member => {
     const after = members.find(({ id }) => id === member.id)
-    return isCounting(member) && after?.role !== member.role
+    return countsForCommit(member) && after?.role !== member.role
   })
   return new Set(leaving.map(({ id }) => id))
 }

@@ -36,7 +36,7 @@ export function decodeTable(context: Buffer): MembershipTable | undefined {
 }
 
 /** Returns a configuration change that only carries a membership table, leaving the voters and learners unchanged. */
-export function tableUpdate(self: MemberId, table: MembershipTable): ConfChange {
+export function createTableUpdate(self: MemberId, table: MembershipTable): ConfChange {
   return {
     transition: Transition.auto,
     changes: [{ type: ConfChangeType.update, memberId: self }],
@@ -45,12 +45,12 @@ export function tableUpdate(self: MemberId, table: MembershipTable): ConfChange 
 }
 
 /** Returns whether a configuration change may be in progress. Only meaningful on the leader. */
-export function isChanging({ raft }: RaftCore): boolean {
+export function isConfChangePending({ raft }: RaftCore): boolean {
   return raft.pendingConfIndex > raft.log.applied || raft.tracker.config.isJoint
 }
 
 /** Returns the membership of a group whose only member is this node. */
-export function soleMembership(node: string): Membership {
+export function singleNodeMembership(node: string): Membership {
   return {
     self: 1,
     conf: { ...EMPTY_CONF_STATE, voters: [1] },
@@ -75,22 +75,25 @@ export function isEmptyConf({ voters, learners }: ConfState): boolean {
  * Returns the membership after a configuration change. A departing member still votes in the joint configuration and must remain reachable,
  * so it stays in the table until the group leaves that configuration.
  */
-export function afterChange(before: Membership, conf: ConfState, change: ConfChange): Membership {
+export function membershipAfter(before: Membership, conf: ConfState, change: ConfChange): Membership {
   const table = decodeTable(change.context)
   const { self } = before
   const isIn = ({ id }: Member) => isMember(conf, id)
   const stays = (member: Member) => isIn(member) || !storesLog(member)
-  const wanted = table?.members ?? before.members.filter(stays)
-  const leaving = before.members.filter(member => isIn(member) && !wanted.some(({ id }) => id === member.id))
-  const gone = table === undefined ? before.members.filter(member => !stays(member)).map(({ id }) => id) : []
-  const members = [...wanted, ...leaving]
-  const removed = [...(table?.removed ?? before.removed ?? []), ...gone].filter(id => !isMember(conf, id))
+  const desired = table?.members ?? before.members.filter(stays)
+  const leaving = before.members.filter(member => isIn(member) && !desired.some(({ id }) => id === member.id))
+  const newlyRemoved =
+    table === undefined ? before.members.filter(member => !stays(member)).map(({ id }) => id) : []
+  const members = [...desired, ...leaving]
+  const removed = [...(table?.removed ?? before.removed ?? []), ...newlyRemoved].filter(
+    id => !isMember(conf, id)
+  )
   const rules = table?.rules ?? before.rules
   const purgeFloor = table?.purgeFloor ?? before.purgeFloor
   const disks = Object.entries(table?.disks ?? before.disks ?? {}).filter(([id]) =>
     isMember(conf, Number(id))
   )
-  const gate = gateOf(conf, members, before.gate)
+  const gate = computeGate(conf, members, before.gate)
   return {
     self,
     conf,
@@ -106,7 +109,7 @@ export function afterChange(before: Membership, conf: ConfState, change: ConfCha
 /** Returns the membership with its commit gate filled in, for starting a group. A joint configuration keeps the stored gate. */
 export function withGate(membership: Membership): Membership {
   const { conf, members } = membership
-  const gate = gateOf(conf, members, membership.gate)
+  const gate = computeGate(conf, members, membership.gate)
   return gate.length === 0 ? membership : { ...membership, gate }
 }
 
@@ -114,7 +117,7 @@ export function withGate(membership: Membership): Membership {
  * Returns the active backups that are learners. A joint configuration keeps the previous gate, minus any removed members, which will never
  * acknowledge another entry.
  */
-function gateOf(
+function computeGate(
   conf: ConfState,
   members: readonly Member[],
   before: readonly MemberId[] = []
@@ -126,10 +129,10 @@ function gateOf(
 }
 
 /** The term of the bootstrap entries, which every initial member writes locally. Any elected leader has a higher term. */
-export const FOUNDING_TERM = 1
+export const BOOTSTRAP_TERM = 1
 
 /** Creates the first entries of a group's log. They add the initial members, so that nodes that join later learn of them from the log. */
-export function foundingEntries({ conf, members }: Membership): Entry[] {
+export function createBootstrapEntries({ conf, members }: Membership): Entry[] {
   const context = encodeTable({ members })
   const steps = [
     ...conf.voters.map(memberId => ({ type: ConfChangeType.addVoter, memberId })),
@@ -137,7 +140,7 @@ export function foundingEntries({ conf, members }: Membership): Entry[] {
   ]
   return steps.map((step, i) => ({
     index: i + 1,
-    term: FOUNDING_TERM,
+    term: BOOTSTRAP_TERM,
     kind: EntryKind.confChange,
     data: encodeConfChange({ transition: Transition.auto, changes: [step], context })
   }))
@@ -152,7 +155,7 @@ export function isConfChange({ kind }: Pick<Entry, 'kind'>): boolean {
 }
 
 /** Returns a node's most recent member id according to these configuration entries, or undefined if it appears in none. */
-export function ownIdIn(entries: readonly Entry[], node: string): MemberId | undefined {
+export function findMemberId(entries: readonly Entry[], node: string): MemberId | undefined {
   let found: MemberId | undefined
   for (const { data } of entries) {
     const members = decodeTable(decodeConfChange(data).context)?.members ?? []
@@ -166,7 +169,7 @@ export function memberById({ members }: Membership, id: MemberId): Member | unde
 }
 
 /** Returns the member's node name for use in messages, or "member <id>" if it is unknown. */
-export function nameOf(membership: Membership, id: MemberId): string {
+export function memberName(membership: Membership, id: MemberId): string {
   return memberById(membership, id)?.node ?? `member ${id}`
 }
 

@@ -1,7 +1,7 @@
 import { type Index, type MemberId, NONE } from '../../core/index.js'
 import { NotLeaderError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
-import type { Report } from '../messages/extensions.js'
+import type { HeartbeatReport } from '../messages/extensions.js'
 import type { Timing } from '../timing.js'
 import { memberById } from './membership.js'
 
@@ -14,9 +14,9 @@ export interface PeersNeeds {
 }
 
 /** A peer's latest report, with the monotonic time at which it was received. */
-export interface PeerReport extends Report {
-  readonly isResting: boolean
-  readonly heardMs: number
+export interface PeerReport extends HeartbeatReport {
+  readonly isQuiescent: boolean
+  readonly lastContactMs: number
 }
 
 /** Maximum size of `#learned`. Larger than any group. */
@@ -60,8 +60,18 @@ export class Peers {
     this.#learned.delete(oldest!)
   }
 
-  noteReport(id: MemberId, { applied, rules, isDiskStalled }: Report, isResting = false): void {
-    this.#reports.set(id, { applied, rules, isDiskStalled, isResting, heardMs: this.needs.now() })
+  noteReport(
+    id: MemberId,
+    { applied, featureVersionMax, isDiskStalled }: HeartbeatReport,
+    isQuiescent = false
+  ): void {
+    this.#reports.set(id, {
+      applied,
+      featureVersionMax,
+      isDiskStalled,
+      isQuiescent,
+      lastContactMs: this.needs.now()
+    })
   }
 
   reportOf(id: MemberId): PeerReport | undefined {
@@ -72,8 +82,8 @@ export class Peers {
   isActive(id: MemberId): boolean {
     if (this.needs.replica.core.raft.tracker.progress.get(id)?.recentActive === true) return true
     const { now, timing } = this.needs
-    const heardMs = this.#reports.get(id)?.heardMs
-    return heardMs !== undefined && now() - heardMs < timing.maxElectionMs
+    const lastContactMs = this.#reports.get(id)?.lastContactMs
+    return lastContactMs !== undefined && now() - lastContactMs < timing.maxElectionMs
   }
 
   /** Returns whether the member can take over as leader. With a stalled disk it could not store its own vote, and would not be elected. */

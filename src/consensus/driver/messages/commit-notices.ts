@@ -3,12 +3,12 @@ import type { Index } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
-type Committer = Pick<Replica, 'core' | 'isLeader' | 'tell'>
+type Committer = Pick<Replica, 'core' | 'isLeader' | 'withCore'>
 
 /** One group's handle for scheduling commit notices. */
 export interface CommitNotice {
   /** Schedules a notice if the commit index has advanced past `announced`, because peers may not know about it yet. */
-  note(told: Index): void
+  note(announced: Index): void
   cancel(): void
 }
 
@@ -26,26 +26,26 @@ export class CommitNotices {
     private readonly metrics: ConsensusMetrics
   ) {}
 
-  of(replica: Committer): CommitNotice {
-    return { note: told => this.#note(replica, told), cancel: () => this.#due.delete(replica) }
+  forReplica(replica: Committer): CommitNotice {
+    return { note: announced => this.#note(replica, announced), cancel: () => this.#due.delete(replica) }
   }
 
-  #note(replica: Committer, told: Index): void {
+  #note(replica: Committer, announced: Index): void {
     const { raft } = replica.core
     const { committed } = raft.log
-    if (!raft.options.holdsCommits || !replica.isLeader || committed <= told) return
+    if (!raft.options.deferCommitNotices || !replica.isLeader || committed <= announced) return
     if (raft.tracker.ids.length === 1) return
     if (!this.#due.has(replica)) this.#due.set(replica, committed)
-    this.#timer ??= this.clock.after(this.delayMs, () => this.#tellAll())
+    this.#timer ??= this.clock.after(this.delayMs, () => this.#sendAll())
   }
 
-  #tellAll(): void {
+  #sendAll(): void {
     this.#timer = undefined
     const due = this.#due
     this.#due = new Map()
     for (const [replica, commit] of due) {
-      replica.tell(core => {
-        this.metrics.commitNotices += core.tellCommit(commit)
+      replica.withCore(core => {
+        this.metrics.commitNotices += core.sendCommitIndex(commit)
       })
       this.#note(replica, commit)
     }

@@ -9,9 +9,9 @@ import {
   type Term
 } from '../../core/index.js'
 import type { LogHead, Member } from '../../ports.js'
-import type { DigestAt } from '../apply/state-digest.js'
+import type { IndexedDigest } from '../apply/state-digest.js'
 import type { History } from '../history/history.js'
-import { decodeTable, tableUpdate } from '../members/membership.js'
+import { createTableUpdate, decodeTable } from '../members/membership.js'
 
 /*
  * The driver's extensions to Raft messages. They reuse fields that Raft leaves empty in these message types, and only this file knows the
@@ -36,10 +36,10 @@ import { decodeTable, tableUpdate } from '../members/membership.js'
  */
 
 /** The status that a member reports in its heartbeat responses. */
-export interface Report {
+export interface HeartbeatReport {
   readonly applied: Index
   /** The highest feature version that the member supports. */
-  readonly rules: number
+  readonly featureVersionMax: number
   /** Whether the member's disk is stalled, full or nearly full. */
   readonly isDiskStalled: boolean
 }
@@ -49,7 +49,7 @@ export type Exclusion =
   /** The member was removed by the entry at `index` or an earlier one. */
   | { readonly kind: 'removal'; readonly index: Index }
   /** `disk` is not the disk on which the member stored its votes and acknowledged entries. */
-  | { readonly kind: 'refusal'; readonly disk: number }
+  | { readonly kind: 'diskMismatch'; readonly disk: number }
 
 /** Notifies a member without a log of the current members. The sender is the group's leader. */
 export interface MembersNotice {
@@ -67,12 +67,12 @@ const WITHOUT_DISK: ReadonlySet<number> = new Set([
   MessageType.snapshot
 ])
 
-export function attachDisk(message: Message, disk: number): void {
+export function attachDiskIdentity(message: Message, disk: number): void {
   if (!WITHOUT_DISK.has(message.type)) message.vote = disk
 }
 
 /** Returns the sender's disk identity, or 0 if the message has none. */
-export function diskIn({ vote }: Message): number {
+export function readDiskIdentity({ vote }: Message): number {
   return vote
 }
 
@@ -105,7 +105,7 @@ export function attachLogDigest(message: Message, log: IdentifiedLog): void {
     case MessageType.preVoteResponse:
     case MessageType.vote:
     case MessageType.voteResponse:
-      if (exclusionIn(message) !== undefined) break
+      if (decodeExclusion(message) !== undefined) break
       message.voteCommit = raft.log.committed
       message.voteCommitTerm = log.termAt(raft.log.committed) ?? 0
       message.context = log.history.digestAt(raft.log.committed) ?? 0
@@ -125,17 +125,17 @@ function attachTermSample(vote: Message, log: IdentifiedLog): void {
 }
 
 /** Returns the term sample of a vote, pre-vote or response to either. The entry is from `voteCommitTerm`, and may be uncommitted. */
-export function termSampleIn({ commit, hint }: Message): { index: Index; digest: number } | undefined {
+export function readTermSample({ commit, hint }: Message): { index: Index; digest: number } | undefined {
   return hint === 0 ? undefined : { index: commit, digest: hint }
 }
 
 /** Returns the digest set by `attachLogDigest`, or undefined if the sender does not know it or runs an older release. */
-export function logDigestIn({ type, index, context }: Message): number | undefined {
+export function readLogDigest({ type, index, context }: Message): number | undefined {
   return context === 0 || (type === MessageType.heartbeat && index > 0) ? undefined : context
 }
 
 /** Returns whether the receiver of this append has already acknowledged the preceding entry to the same leader. */
-export function followsAcknowledged({ hint }: Message): boolean {
+export function followsAcknowledgedEntry({ hint }: Message): boolean {
   return hint === 1
 }
 
@@ -148,11 +148,14 @@ export function encodeForkNotice({ to, from, term }: Envelope, lastIndex: Index)
 }
 
 /** Returns the head of the leader's log from a fork notice. */
-export function forkNoticeIn({ index, term }: Message): LogHead {
+export function decodeForkNotice({ index, term }: Message): LogHead {
   return { index, term }
 }
 
-export function encodeStateDigest({ to, from, term }: Envelope, { index, since, value }: DigestAt): Message {
+export function encodeStateDigest(
+  { to, from, term }: Envelope,
+  { index, since, value }: IndexedDigest
+): Message {
   const message = new Message(MessageType.stateDigest, to, from)
   message.term = term
   message.index = index
@@ -161,28 +164,31 @@ export function encodeStateDigest({ to, from, term }: Envelope, { index, since, 
   return message
 }
 
-export function stateDigestIn({ type, index, hint, context }: Message): DigestAt | undefined {
+export function decodeStateDigest({ type, index, hint, context }: Message): IndexedDigest | undefined {
   return type === MessageType.stateDigest ? { index, since: hint, value: context } : undefined
 }
 
-export function attachReport(response: Message, { applied, rules, isDiskStalled }: Report): void {
+export function attachReport(
+  response: Message,
+  { applied, featureVersionMax, isDiskStalled }: HeartbeatReport
+): void {
   response.index = applied
-  response.context = rules
+  response.context = featureVersionMax
   response.hint = isDiskStalled ? 1 : 0
 }
 
-export function reportIn({ type, index, context, hint }: Message): Report | undefined {
+export function readReport({ type, index, context, hint }: Message): HeartbeatReport | undefined {
   if (type !== MessageType.heartbeatResponse) return undefined
-  return { applied: index, rules: Math.max(1, context), isDiskStalled: hint !== 0 }
+  return { applied: index, featureVersionMax: Math.max(1, context), isDiskStalled: hint !== 0 }
 }
 
-export function attachRestMark(message: Message): void {
+export function setQuiesceFlag(message: Message): void {
   if (message.type === MessageType.heartbeat || message.type === MessageType.heartbeatResponse)
     message.logTerm = 1
 }
 
 /** Returns whether a heartbeat or heartbeat response has the quiesce flag. Not meaningful for other message types. */
-export function hasRestMark({ logTerm }: Message): boolean {
+export function hasQuiesceFlag({ logTerm }: Message): boolean {
   return logTerm === 1
 }
 
@@ -194,20 +200,20 @@ export function encodeExclusion(envelope: Envelope, exclusion: Exclusion): Messa
   return message
 }
 
-export function exclusionIn(message: Message): Exclusion | undefined {
+export function decodeExclusion(message: Message): Exclusion | undefined {
   if (message.type !== MessageType.preVoteResponse || !message.reject || !message.force) return undefined
   const { hint, index } = message
-  return hint === 0 ? { kind: 'removal', index } : { kind: 'refusal', disk: hint }
+  return hint === 0 ? { kind: 'removal', index } : { kind: 'diskMismatch', disk: hint }
 }
 
-export function encodeMembers(envelope: Envelope, { epoch, members }: MembersNotice): Message {
+export function encodeMembersNotice(envelope: Envelope, { epoch, members }: MembersNotice): Message {
   const message = notice(MessageType.append, envelope)
-  const data = encodeConfChange(tableUpdate(envelope.from, { members }))
+  const data = encodeConfChange(createTableUpdate(envelope.from, { members }))
   message.entries = [{ index: epoch, term: envelope.term, kind: EntryKind.confChange, data }]
   return message
 }
 
-export function membersIn({ type, force, entries: [entry] }: Message): MembersNotice | undefined {
+export function decodeMembersNotice({ type, force, entries: [entry] }: Message): MembersNotice | undefined {
   if (type !== MessageType.append || !force || entry === undefined) return undefined
   const table = decodeTable(decodeConfChange(entry.data).context)
   return table === undefined ? undefined : { epoch: entry.index, members: table.members }

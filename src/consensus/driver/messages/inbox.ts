@@ -3,8 +3,8 @@ import type { Replica } from '../group/replica.js'
 import type { ForkGuard } from '../history/fork-guard.js'
 import type { Peers } from '../members/peers.js'
 import type { Limits } from '../options.js'
-import type { Rest } from '../scheduling/rest.js'
-import { hasRestMark, reportIn, stateDigestIn } from './extensions.js'
+import type { Quiescence } from '../scheduling/quiescence.js'
+import { decodeStateDigest, hasQuiesceFlag, readReport } from './extensions.js'
 import type { Notices } from './notices.js'
 import type { Sender } from './sender.js'
 
@@ -13,11 +13,11 @@ export interface InboxNeeds {
     Replica,
     'core' | 'membership' | 'stateDigest' | 'extendHistory' | 'failure' | 'wake'
   >
-  readonly notices: Pick<Notices, 'intercept' | 'hearRemoval'>
+  readonly notices: Pick<Notices, 'intercept' | 'handleRemoval'>
   readonly forkGuard: Pick<ForkGuard, 'intercept'>
   readonly sender: Pick<Sender, 'send'>
   readonly peers: Pick<Peers, 'noteReport'>
-  readonly rest: Pick<Rest, 'hear'>
+  readonly quiescence: Pick<Quiescence, 'observe'>
   readonly limits: Limits
   readonly now: () => number
 }
@@ -39,7 +39,7 @@ export class Inbox {
   /** Queues a message from a peer. Returns false if it was dropped because the inbox is full or the group has stopped. */
   receive(message: Message): boolean {
     const { replica, notices, limits } = this.needs
-    if (replica.failure !== undefined) return notices.hearRemoval(message)
+    if (replica.failure !== undefined) return notices.handleRemoval(message)
     if (this.#messages.length >= limits.inboxMessagesMax) return false
     this.#messages.push(message)
     replica.wake()
@@ -85,18 +85,18 @@ export class Inbox {
   }
 
   #step(message: Message): void {
-    const { replica, notices, forkGuard, peers, rest } = this.needs
+    const { replica, notices, forkGuard, peers, quiescence } = this.needs
     if (notices.intercept(message) || replica.failure !== undefined) return
     replica.extendHistory()
     if (forkGuard.intercept(message)) return
-    const stateDigest = stateDigestIn(message)
+    const stateDigest = decodeStateDigest(message)
     if (stateDigest !== undefined) {
       if (message.from === replica.core.raft.leader) replica.stateDigest.expect(stateDigest)
       return
     }
-    const report = reportIn(message)
-    if (report !== undefined) peers.noteReport(message.from, report, hasRestMark(message))
+    const report = readReport(message)
+    if (report !== undefined) peers.noteReport(message.from, report, hasQuiesceFlag(message))
     replica.core.step(message)
-    rest.hear(message)
+    quiescence.observe(message)
   }
 }

@@ -1,27 +1,24 @@
 import type { Index, MemberId, Message } from '../../core/index.js'
 import type { Membership } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
-import type { Disks } from '../members/disks.js'
+import type { DiskIdentities } from '../members/disk-identities.js'
 import { memberById, storesLog } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
 import {
-  diskIn,
+  decodeExclusion,
   type Envelope,
   type Exclusion,
   encodeExclusion,
-  encodeMembers,
-  exclusionIn
+  encodeMembersNotice,
+  readDiskIdentity
 } from './extensions.js'
 import type { Sender } from './sender.js'
 
 export interface NoticesNeeds {
-  readonly replica: Pick<
-    Replica,
-    'core' | 'membership' | 'applied' | 'isLeader' | 'removedFromGroup' | 'wake'
-  >
+  readonly replica: Pick<Replica, 'core' | 'membership' | 'applied' | 'isLeader' | 'markRemoved' | 'wake'>
   readonly sender: Pick<Sender, 'send'>
   readonly peers: Pick<Peers, 'learn'>
-  readonly disks: Pick<Disks, 'own' | 'accepts' | 'refused'>
+  readonly disks: Pick<DiskIdentities, 'own' | 'accepts' | 'failOnMismatch'>
 }
 
 /** Interval for resending members notices, in case one was lost or a node started later. */
@@ -37,12 +34,12 @@ export class Notices {
   intercept(message: Message): boolean {
     const { replica, disks } = this.needs
     const { from } = message
-    const disk = diskIn(message)
-    const exclusion = exclusionIn(message)
-    if (!disks.accepts(from, disk)) this.#exclude(from, { kind: 'refusal', disk })
-    else if (exclusion?.kind === 'removal') this.hearRemoval(message)
-    else if (exclusion?.kind === 'refusal') {
-      if (exclusion.disk === disks.own) disks.refused()
+    const disk = readDiskIdentity(message)
+    const exclusion = decodeExclusion(message)
+    if (!disks.accepts(from, disk)) this.#exclude(from, { kind: 'diskMismatch', disk })
+    else if (exclusion?.kind === 'removal') this.handleRemoval(message)
+    else if (exclusion?.kind === 'diskMismatch') {
+      if (exclusion.disk === disks.own) disks.failOnMismatch()
     } else if (replica.membership.removed?.includes(from)) {
       this.#exclude(from, { kind: 'removal', index: replica.applied.index })
     } else return false
@@ -50,20 +47,20 @@ export class Notices {
   }
 
   /** Handles a notice that this member was removed, even if the group has stopped. Returns false if the message is not such a notice. */
-  hearRemoval(message: Message): boolean {
+  handleRemoval(message: Message): boolean {
     const { replica } = this.needs
     const { core, membership } = replica
-    const exclusion = exclusionIn(message)
+    const exclusion = decodeExclusion(message)
     if (exclusion?.kind !== 'removal') return false
     // Ignore a notice about a removal that predates this member's configuration.
     if (exclusion.index <= core.raft.confIndex && memberById(membership, membership.self) !== undefined)
       return false
-    replica.removedFromGroup()
+    replica.markRemoved()
     return true
   }
 
   /** On the leader, notifies the members that the entry at `index` removed. They receive no more entries, and would campaign forever. */
-  tellRemoved(before: Membership, index: Index): void {
+  notifyRemoved(before: Membership, index: Index): void {
     const { isLeader, membership } = this.needs.replica
     if (!isLeader) return
     for (const { id, node } of before.members) {
@@ -74,20 +71,21 @@ export class Notices {
   }
 
   /** On the leader, sends the membership to members without a log. They do not respond, so the group never waits for them. */
-  tellMembers(): void {
+  sendMembers(): void {
     const { replica, sender } = this.needs
     if (!replica.isLeader) return
     const { members } = replica.membership
     const epoch = replica.core.raft.confIndex
     for (const member of members) {
-      if (!storesLog(member)) sender.send(encodeMembers(this.#envelopeTo(member.id), { epoch, members }))
+      if (!storesLog(member))
+        sender.send(encodeMembersNotice(this.#envelopeTo(member.id), { epoch, members }))
     }
   }
 
   repeat(nowMs: number): void {
     if (nowMs < this.#nextMs) return
     this.#nextMs = nowMs + REPEAT_MS
-    this.tellMembers()
+    this.sendMembers()
     // Wake the loop so that it sends the notice. If the leader has no Raft peers, nothing else would.
     this.needs.replica.wake()
   }

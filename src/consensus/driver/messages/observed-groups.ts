@@ -1,6 +1,6 @@
 import type { Index, MemberId, Message, Term } from '../../core/index.js'
 import type { Member } from '../../ports.js'
-import { exclusionIn, membersIn } from './extensions.js'
+import { decodeExclusion, decodeMembersNotice } from './extensions.js'
 
 /** A MESSAGING_ONLY member's view of its group. */
 export interface ObservedGroup {
@@ -37,18 +37,18 @@ export class ObservedGroups {
   }
 
   /** Handles a members notice or an exclusion. Returns false for any other message, which is meant for a member with a log. */
-  take(leader: string, group: number, message: Message): boolean {
+  handle(leader: string, group: number, message: Message): boolean {
     // A member without a log is also notified when it is removed.
-    if (exclusionIn(message) !== undefined)
+    if (decodeExclusion(message) !== undefined)
       return this.get(group)?.self === message.to && this.#groups.delete(group)
-    const notice = membersIn(message)
+    const notice = decodeMembersNotice(message)
     if (notice === undefined) return false
     const { to: self, term } = message
     const { epoch, members } = notice
-    const isMeant = members.some(({ id, node }) => id === self && node === this.node)
+    const isForThisNode = members.some(({ id, node }) => id === self && node === this.node)
     const known = this.#groups.get(group)
     const isOld = known !== undefined && (term < known.term || (term === known.term && epoch < known.epoch))
-    if (!isMeant || isOld) return true
+    if (!isForThisNode || isOld) return true
     const next = { group, self, term, leader, epoch, members }
     this.#groups.set(group, next)
     if (known?.term !== term || known.epoch !== epoch) this.changed(next)

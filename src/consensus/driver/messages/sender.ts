@@ -2,20 +2,26 @@ import { type Message, MessageType } from '../../core/index.js'
 import type { StateMachine } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import type { DiskWatchdog } from '../log/disk-watchdog.js'
-import type { Disks } from '../members/disks.js'
+import type { DiskIdentities } from '../members/disk-identities.js'
 import type { Peers } from '../members/peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
-import type { Rest } from '../scheduling/rest.js'
+import type { Quiescence } from '../scheduling/quiescence.js'
 import type { StateSender } from '../snapshots/state-sender.js'
-import { attachDisk, attachLogDigest, attachReport, attachRestMark, type Report } from './extensions.js'
+import {
+  attachDiskIdentity,
+  attachLogDigest,
+  attachReport,
+  type HeartbeatReport,
+  setQuiesceFlag
+} from './extensions.js'
 import type { Outbox } from './outbox.js'
 
 export interface SenderNeeds {
   readonly replica: Pick<Replica, 'group' | 'membership' | 'applied' | 'core' | 'history' | 'termAt'>
-  readonly machine: Pick<StateMachine, 'rulesMax' | 'isShortOfSpace'>
+  readonly machine: Pick<StateMachine, 'featureVersionMax' | 'isLowOnDiskSpace'>
   readonly peers: Pick<Peers, 'nodeOf'>
-  readonly rest: Pick<Rest, 'isMarking'>
-  readonly disks: Pick<Disks, 'own'>
+  readonly quiescence: Pick<Quiescence, 'shouldSetFlag'>
+  readonly disks: Pick<DiskIdentities, 'own'>
   readonly stateSender: Pick<StateSender, 'send'>
   readonly watchdog: Pick<DiskWatchdog, 'isStalled'>
   readonly outbox: Pick<Outbox, 'add'>
@@ -27,27 +33,27 @@ export class Sender {
   constructor(private readonly needs: SenderNeeds) {}
 
   send(message: Message): void {
-    const { replica, peers, rest, disks, stateSender, outbox, metrics } = this.needs
+    const { replica, peers, quiescence, disks, stateSender, outbox, metrics } = this.needs
     if (message.type === MessageType.snapshot) {
       stateSender.send(message)
       return
     }
     attachLogDigest(message, replica)
     if (message.type === MessageType.heartbeatResponse) attachReport(message, this.#report())
-    if (rest.isMarking) attachRestMark(message)
+    if (quiescence.shouldSetFlag) setQuiesceFlag(message)
     // A message forwarded on behalf of another member must not carry this node's disk identity.
-    if (message.from === replica.membership.self) attachDisk(message, disks.own)
+    if (message.from === replica.membership.self) attachDiskIdentity(message, disks.own)
     const node = peers.nodeOf(message.to)
     if (node === undefined) metrics.misdirectedMessages++
     else outbox.add(node, replica.group, message)
   }
 
-  #report(): Report {
+  #report(): HeartbeatReport {
     const { replica, machine, watchdog } = this.needs
     return {
       applied: replica.applied.index,
-      rules: machine.rulesMax ?? 1,
-      isDiskStalled: watchdog.isStalled || machine.isShortOfSpace === true
+      featureVersionMax: machine.featureVersionMax ?? 1,
+      isDiskStalled: watchdog.isStalled || machine.isLowOnDiskSpace === true
     }
   }
 }

@@ -25,7 +25,7 @@ export class PendingProposals {
   #inLog: Proposal[] = []
   #head = 0
   /** Proposals whose indexes this node has reused in a later term as leader. Another member's log may still contain them. */
-  #overtaken: Proposal[] = []
+  #overwritten: Proposal[] = []
 
   constructor(
     private readonly group: number,
@@ -37,7 +37,7 @@ export class PendingProposals {
   }
 
   get inLog(): number {
-    return this.#inLog.length - this.#head + this.#overtaken.length
+    return this.#inLog.length - this.#head + this.#overwritten.length
   }
 
   add(proposal: Proposal): void {
@@ -46,9 +46,9 @@ export class PendingProposals {
   }
 
   /** Records that the core has accepted the first `count` waiting proposals, at consecutive indexes starting at `first`. */
-  taken(count: number, first: Index, term: Term): void {
+  accepted(count: number, first: Index, term: Term): void {
     while (this.#head < this.#inLog.length && this.#inLog.at(-1)!.index >= first) {
-      this.#overtaken.push(this.#inLog.pop()!)
+      this.#overwritten.push(this.#inLog.pop()!)
     }
     const proposals = count === this.waiting.length ? this.waiting : this.waiting.slice(0, count)
     this.waiting = count === this.waiting.length ? [] : this.waiting.slice(count)
@@ -76,11 +76,12 @@ export class PendingProposals {
       this.#remove()
       settle(proposal)
     }
-    if (this.#overtaken.length > 0) this.#takeOvertaken(proposal => proposal.index <= index).forEach(settle)
+    if (this.#overwritten.length > 0)
+      this.#takeOverwritten(proposal => proposal.index <= index).forEach(settle)
   }
 
   /** Rejects the proposals up to `index` after an installed state has replaced the log. Whether the state contains them is unknown. */
-  passed(index: Index): void {
+  rejectThrough(index: Index): void {
     this.#rejectWhile(
       proposal => proposal.index <= index,
       () => new OutcomeUnknownError(this.group, 'a state transfer replaced the log in the meantime')
@@ -105,7 +106,7 @@ export class PendingProposals {
   }
 
   /** Rejects all proposals that the core has not accepted yet. They were definitely not stored. */
-  refuseWaiting(error: () => unknown): void {
+  rejectWaiting(error: () => unknown): void {
     const refused = this.waiting
     this.waiting = []
     this.#rejectAll(refused, error)
@@ -116,32 +117,32 @@ export class PendingProposals {
   }
 
   /** Rejects all proposals because the disk is full. Peers may still store those that are in the log, so their outcome is unknown. */
-  noRoom(error: Error): void {
-    this.refuseWaiting(() => new StorageFullError(error.message))
+  diskFull(error: Error): void {
+    this.rejectWaiting(() => new StorageFullError(error.message))
     this.rejectInLog(() => new OutcomeUnknownError(this.group, error.message, error))
   }
 
   /**
    * Rejects the proposals in the log when the group stops on this node. Other members may still commit them, so their outcome is unknown.
    */
-  leaveToOthers(failure: Error): void {
+  rejectAsUnknown(failure: Error): void {
     this.rejectInLog(() => new OutcomeUnknownError(this.group, failure.message, failure))
   }
 
   rejectAll(error: unknown): void {
     this.rejectInLog(() => error)
-    this.refuseWaiting(() => error)
+    this.rejectWaiting(() => error)
   }
 
-  #takeOvertaken(matches: (proposal: Proposal) => boolean): Proposal[] {
-    const taken = this.#overtaken.filter(matches)
-    this.#overtaken = this.#overtaken.filter(proposal => !matches(proposal))
+  #takeOverwritten(matches: (proposal: Proposal) => boolean): Proposal[] {
+    const taken = this.#overwritten.filter(matches)
+    this.#overwritten = this.#overwritten.filter(proposal => !matches(proposal))
     for (const { data } of taken) this.budget.bytes -= data.length
     return taken
   }
 
   #rejectWhile(matches: (proposal: Proposal) => boolean, error: () => unknown): void {
-    for (const { reject } of this.#takeOvertaken(matches)) reject(error())
+    for (const { reject } of this.#takeOverwritten(matches)) reject(error())
     while (this.#head < this.#inLog.length) {
       const proposal = this.#inLog[this.#head]!
       if (!matches(proposal)) return

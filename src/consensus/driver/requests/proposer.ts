@@ -1,7 +1,7 @@
 import { StorageFullError } from '../../../storage/index.js'
 import { NONE } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
-import type { BatchRoom } from '../log/batch-room.js'
+import type { BatchWaiters } from '../log/batch-waiters.js'
 import type { LogWriter } from '../log/log-writer.js'
 import type { CommitGate } from '../members/commit-gate.js'
 import type { Peers } from '../members/peers.js'
@@ -13,12 +13,12 @@ export interface ProposerNeeds {
   readonly replica: Pick<Replica, 'core' | 'isLeader' | 'hasLeader' | 'failure' | 'wake'>
   readonly pending: Pick<
     PendingProposals,
-    'count' | 'waiting' | 'taken' | 'refuseWaiting' | 'expire' | 'expireWaiting'
+    'count' | 'waiting' | 'accepted' | 'rejectWaiting' | 'expire' | 'expireWaiting'
   >
   readonly peers: Pick<Peers, 'notLeader'>
-  readonly gate: Pick<CommitGate, 'isDecidedHere' | 'whyNotCommitted'>
+  readonly gate: Pick<CommitGate, 'commitsLocally' | 'whyNotCommitted'>
   readonly writer: Pick<LogWriter, 'refusal' | 'fillingBytes'>
-  readonly batchRoom: Pick<BatchRoom, 'wait'>
+  readonly batchWaiters: Pick<BatchWaiters, 'wait'>
   readonly limits: Limits
   readonly timing: Timing
 }
@@ -50,12 +50,12 @@ export class Proposer {
     const { raft } = replica.core
     if (!replica.isLeader) {
       // If there is no leader, keep waiting: the next leader's name is more useful to clients than an immediate rejection.
-      if (replica.hasLeader) pending.refuseWaiting(() => peers.notLeader())
+      if (replica.hasLeader) pending.rejectWaiting(() => peers.notLeader())
       return
     }
     const { refusal } = writer
     if (refusal !== undefined) {
-      pending.refuseWaiting(() => new StorageFullError(refusal.message))
+      pending.rejectWaiting(() => new StorageFullError(refusal.message))
       return
     }
     // Hold proposals during a leadership transfer, so that this node can still accept them if the transfer fails.
@@ -65,21 +65,21 @@ export class Proposer {
     const taken = count === waiting.length ? waiting : waiting.slice(0, count)
     const first = raft.log.lastIndex + 1
     if (replica.core.propose(taken.map(proposal => proposal.data)) === undefined)
-      pending.taken(count, first, raft.term)
+      pending.accepted(count, first, raft.term)
   }
 
   /** Schedules another step for when the next batch opens, if some proposals did not fit. Called at the end of each step. */
-  awaitRoom(waitingBefore: number): void {
-    const { replica, writer, batchRoom } = this.needs
-    const left = this.waiting
-    if (left > 0 && writer.fillingBytes > 0) batchRoom.wait(replica, left < waitingBefore)
+  awaitNextBatch(waitingBefore: number): void {
+    const { replica, writer, batchWaiters } = this.needs
+    const remaining = this.waiting
+    if (remaining > 0 && writer.fillingBytes > 0) batchWaiters.wait(replica, remaining < waitingBefore)
   }
 
   /** Rejects proposals that have timed out waiting for a result or a leader. A leader that commits by itself never expires them. */
   expire(nowMs: number): void {
     const { replica, pending, peers, gate, timing } = this.needs
     if (pending.count === 0) return
-    if (!gate.isDecidedHere) pending.expire(nowMs - timing.proposalTimeoutMs, () => gate.whyNotCommitted())
+    if (!gate.commitsLocally) pending.expire(nowMs - timing.proposalTimeoutMs, () => gate.whyNotCommitted())
     if (!replica.isLeader) pending.expireWaiting(nowMs - timing.waitForLeaderMs, () => peers.notLeader())
   }
 
@@ -88,7 +88,7 @@ export class Proposer {
     const { replica, pending, writer, limits } = this.needs
     const { uncommittedBytes, options } = replica.core.raft
     const isEmpty = uncommittedBytes === 0 && writer.fillingBytes === 0
-    const room = Math.min(
+    const capacityBytes = Math.min(
       limits.batchBytesMax - writer.fillingBytes,
       options.uncommittedBytesMax - uncommittedBytes
     )
@@ -96,7 +96,7 @@ export class Proposer {
     let count = 0
     for (const { data } of pending.waiting) {
       bytes += data.length
-      if (bytes > room && !(isEmpty && count === 0)) break
+      if (bytes > capacityBytes && !(isEmpty && count === 0)) break
       count++
     }
     return count

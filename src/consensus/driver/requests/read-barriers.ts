@@ -10,7 +10,7 @@ interface Waiter {
 interface Round {
   readonly context: number
   readonly term: Term
-  readonly askedMs: number
+  readonly sentMs: number
   readonly waiters: readonly Waiter[]
 }
 
@@ -29,7 +29,7 @@ const FIRST_CONTEXT_MAX = 2 ** 32
 export class ReadBarriers {
   rounds = 0
   #waiting: Waiter[] = []
-  #asked: Round | undefined
+  #inFlight: Round | undefined
   #confirmed: Confirmed[] = []
   #lastContext: number | undefined
 
@@ -40,13 +40,13 @@ export class ReadBarriers {
   ) {}
 
   get count(): number {
-    let count = this.#waiting.length + (this.#asked?.waiters.length ?? 0)
+    let count = this.#waiting.length + (this.#inFlight?.waiters.length ?? 0)
     for (const { waiters } of this.#confirmed) count += waiters.length
     return count
   }
 
-  get hasQuestion(): boolean {
-    return this.#asked === undefined && this.#waiting.length > 0
+  get isRequestDue(): boolean {
+    return this.#inFlight === undefined && this.#waiting.length > 0
   }
 
   wait(nowMs: number): Promise<void> {
@@ -56,8 +56,8 @@ export class ReadBarriers {
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject, sinceMs: nowMs }))
   }
 
-  ask(core: RaftCore, nowMs: number): void {
-    if (!this.hasQuestion) return
+  sendRequest(core: RaftCore, nowMs: number): void {
+    if (!this.isRequestDue) return
     const waiters = this.#waiting
     this.#waiting = []
     // Start at a random id, so that a late response to a request from before a restart is not mistaken for the response to a new one.
@@ -69,16 +69,16 @@ export class ReadBarriers {
       return
     }
     this.rounds++
-    this.#asked = { context, term: core.hardState.term, askedMs: nowMs, waiters }
+    this.#inFlight = { context, term: core.hardState.term, sentMs: nowMs, waiters }
   }
 
   /** Handles a ReadIndex response. Its reads resolve once `index` is applied, which may be immediately. */
   confirm({ context, index }: ReadState, applied: Index): void {
-    const asked = this.#asked
-    if (asked?.context !== context) return
-    this.#asked = undefined
-    if (index <= applied) for (const { resolve } of asked.waiters) resolve()
-    else this.#confirmed.push({ index, waiters: asked.waiters })
+    const inFlight = this.#inFlight
+    if (inFlight?.context !== context) return
+    this.#inFlight = undefined
+    if (index <= applied) for (const { resolve } of inFlight.waiters) resolve()
+    else this.#confirmed.push({ index, waiters: inFlight.waiters })
   }
 
   applied(index: Index): void {
@@ -91,24 +91,24 @@ export class ReadBarriers {
 
   /** Requeues the request in flight if the leader or the term has changed. The reads keep their original deadlines. */
   leadershipChanged(term: Term, isSame: boolean): void {
-    const asked = this.#asked
-    if (asked !== undefined && !(isSame && asked.term === term)) this.#takeBack(asked)
+    const inFlight = this.#inFlight
+    if (inFlight !== undefined && !(isSame && inFlight.term === term)) this.#requeue(inFlight)
   }
 
   /** Requeues a request sent at or before `beforeMs`, in case it or its response was lost. Returns false if there is none. */
-  askAgain(beforeMs: number): boolean {
-    const asked = this.#asked
-    if (asked === undefined || asked.askedMs > beforeMs) return false
-    this.#takeBack(asked)
+  retryRequest(beforeMs: number): boolean {
+    const inFlight = this.#inFlight
+    if (inFlight === undefined || inFlight.sentMs > beforeMs) return false
+    this.#requeue(inFlight)
     return true
   }
 
   /** Rejects the reads that started at or before `beforeMs`. Later reads keep waiting for the same response. */
   expire(beforeMs: number): void {
-    const asked = this.#asked
-    if (asked !== undefined) {
-      const waiters = this.#rejectLate(asked.waiters, beforeMs, 'the leader did not respond in time')
-      this.#asked = waiters.length === 0 ? undefined : { ...asked, waiters }
+    const inFlight = this.#inFlight
+    if (inFlight !== undefined) {
+      const waiters = this.#rejectLate(inFlight.waiters, beforeMs, 'the leader did not respond in time')
+      this.#inFlight = waiters.length === 0 ? undefined : { ...inFlight, waiters }
     }
     this.expireWaiting(
       beforeMs,
@@ -128,10 +128,10 @@ export class ReadBarriers {
   }
 
   rejectAll(error: unknown): void {
-    const waiters = [...this.#waiting, ...(this.#asked?.waiters ?? [])]
+    const waiters = [...this.#waiting, ...(this.#inFlight?.waiters ?? [])]
     for (const confirmed of this.#confirmed) waiters.push(...confirmed.waiters)
     this.#waiting = []
-    this.#asked = undefined
+    this.#inFlight = undefined
     this.#confirmed = []
     for (const { reject } of waiters) reject(error)
   }
@@ -143,8 +143,8 @@ export class ReadBarriers {
   }
 
   /** Moves a request's reads back to the queue for the next request. A late response to the old request is ignored. */
-  #takeBack({ waiters }: Round): void {
-    this.#asked = undefined
+  #requeue({ waiters }: Round): void {
+    this.#inFlight = undefined
     this.#waiting = [...waiters, ...this.#waiting]
   }
 

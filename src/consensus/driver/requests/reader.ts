@@ -20,7 +20,7 @@ export class Reader {
   constructor(private readonly needs: ReaderNeeds) {}
 
   /** Whether this member is a backup that has had no leader for at least `waitForLeaderMs`. */
-  get isLeftAlone(): boolean {
+  get isLeaderlessBackup(): boolean {
     const { replica, ticks, timing } = this.needs
     if (replica.hasLeader || !isBackup(replica.membership)) return false
     return replica.core.raft.electionElapsed * ticks.tickMs >= timing.waitForLeaderMs
@@ -34,13 +34,13 @@ export class Reader {
     return waiting
   }
 
-  ask(): void {
+  sendRequest(): void {
     const { replica, reads, now } = this.needs
-    if (reads.hasQuestion && replica.hasLeader) reads.ask(replica.core, now())
+    if (reads.isRequestDue && replica.hasLeader) reads.sendRequest(replica.core, now())
   }
 
-  confirm(answer: ReadState): void {
-    this.needs.reads.confirm(answer, this.needs.replica.applied.index)
+  confirm(readState: ReadState): void {
+    this.needs.reads.confirm(readState, this.needs.replica.applied.index)
   }
 
   /** Rejects reads that have timed out waiting for confirmation or for a leader. */
@@ -49,12 +49,12 @@ export class Reader {
     if (reads.count === 0) return
     const { minElectionMs, readTimeoutMs, waitForLeaderMs } = timing
     reads.expire(nowMs - readTimeoutMs)
-    if (!replica.isLeader && reads.askAgain(nowMs - minElectionMs)) replica.wake()
+    if (!replica.isLeader && reads.retryRequest(nowMs - minElectionMs)) replica.wake()
     if (replica.hasLeader) return
     const notLeader = () => peers.notLeader()
     if (!isBackup(replica.membership)) reads.expireWaiting(nowMs - waitForLeaderMs, notLeader)
     // Do not fail earlier than this, because a caller that accepts stale data checks `isLeaderlessBackup` when its barrier fails.
-    else if (this.isLeftAlone) reads.expireWaiting(nowMs, notLeader)
+    else if (this.isLeaderlessBackup) reads.expireWaiting(nowMs, notLeader)
   }
 }
 

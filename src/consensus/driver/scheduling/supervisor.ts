@@ -1,42 +1,42 @@
-import { type BalancedGroup, LeaderBalance } from '../leadership/leader-balance.js'
+import { type BalancedGroup, LeaderBalancer } from '../leadership/leader-balancer.js'
 import type { Leadership } from '../leadership/leadership.js'
 import type { DiskWatchdog } from '../log/disk-watchdog.js'
 import type { ConsensusMetrics } from '../metrics.js'
 import type { Limits } from '../options.js'
 import type { Timing } from '../timing.js'
-import type { HeardNodes } from './heard-nodes.js'
-import type { Rest } from './rest.js'
+import type { NodeLiveness } from './node-liveness.js'
+import type { Quiescence } from './quiescence.js'
 
 export interface SupervisedGroup {
   readonly id: number
-  readonly parts: BalancedGroup & {
-    readonly rest: Pick<Rest, 'isResting' | 'review'>
-    readonly leadership: Pick<Leadership, 'handOverIfDispensable'>
+  readonly components: BalancedGroup & {
+    readonly quiescence: Pick<Quiescence, 'isQuiescent' | 'update'>
+    readonly leadership: Pick<Leadership, 'transferIfQuorumRemains'>
   }
   tick(nowMs: number): void
-  upkeep(nowMs: number): void
-  agreeOnPurgeFloor(): void
+  runMaintenance(nowMs: number): void
+  proposePurgeFloor(): void
 }
 
 export interface SupervisorNeeds {
   readonly watchdog: Pick<DiskWatchdog, 'check'>
-  readonly heardNodes: Pick<HeardNodes, 'tick'>
+  readonly liveness: Pick<NodeLiveness, 'tick'>
   readonly metrics: ConsensusMetrics
   readonly limits: Limits
   readonly timing: Timing
 }
 
-const UPKEEP_MS = 1000
+const MAINTENANCE_INTERVAL_MS = 1000
 /** The heartbeat interval of a quiescent group, as a fraction of the maximum election timeout. */
-const RESTING_HEARTBEAT_PART = 0.6
+const QUIESCENT_HEARTBEAT_FRACTION = 0.6
 
 /** Schedules the periodic tasks of all groups: on every tick, once a second, or less often. */
 export class Supervisor {
-  readonly #balance: LeaderBalance
+  readonly #balancer: LeaderBalancer
   /** A quiescent group receives one in this many ticks. */
-  readonly #restFactor: number
+  readonly #quiescentTickDivisor: number
   #ticks = 0
-  #nextUpkeepMs = 0
+  #nextMaintenanceMs = 0
   #nextFloorMs = 0
 
   constructor(
@@ -44,8 +44,11 @@ export class Supervisor {
     private readonly needs: SupervisorNeeds
   ) {
     const { maxElectionMs, heartbeatMs } = needs.timing
-    this.#restFactor = Math.max(1, Math.floor((RESTING_HEARTBEAT_PART * maxElectionMs) / heartbeatMs))
-    this.#balance = new LeaderBalance(needs.timing.balanceMs, needs.limits.applyLagMax)
+    this.#quiescentTickDivisor = Math.max(
+      1,
+      Math.floor((QUIESCENT_HEARTBEAT_FRACTION * maxElectionMs) / heartbeatMs)
+    )
+    this.#balancer = new LeaderBalancer(needs.timing.balanceMs, needs.limits.applyLagMax)
   }
 
   tick(nowMs: number): void {
@@ -53,32 +56,32 @@ export class Supervisor {
     const { watchdog, timing } = this.needs
     this.#tickGroups(nowMs)
     if (watchdog.check(nowMs))
-      for (const { parts } of groups.values()) parts.leadership.handOverIfDispensable()
-    if (nowMs < this.#nextUpkeepMs) return
-    this.#nextUpkeepMs = nowMs + UPKEEP_MS
-    for (const group of groups.values()) group.upkeep(nowMs)
-    this.#reviewRests()
+      for (const { components } of groups.values()) components.leadership.transferIfQuorumRemains()
+    if (nowMs < this.#nextMaintenanceMs) return
+    this.#nextMaintenanceMs = nowMs + MAINTENANCE_INTERVAL_MS
+    for (const group of groups.values()) group.runMaintenance(nowMs)
+    this.#updateQuiescence()
     if (nowMs >= this.#nextFloorMs) {
       this.#nextFloorMs = nowMs + timing.purgeFloorMs
-      for (const group of groups.values()) group.agreeOnPurgeFloor()
+      for (const group of groups.values()) group.proposePurgeFloor()
     }
-    this.#balance.check(groups.values(), nowMs)
+    this.#balancer.check(groups.values(), nowMs)
   }
 
   #tickGroups(nowMs: number): void {
-    const { heardNodes, metrics } = this.needs
-    heardNodes.tick()
-    const turn = ++this.#ticks % this.#restFactor
-    metrics.restingGroups = 0
+    const { liveness, metrics } = this.needs
+    liveness.tick()
+    const phase = ++this.#ticks % this.#quiescentTickDivisor
+    metrics.quiescentGroups = 0
     for (const group of this.groups.values()) {
-      const { isResting } = group.parts.rest
-      if (isResting) metrics.restingGroups++
-      if (!isResting || group.id % this.#restFactor === turn) group.tick(nowMs)
+      const { isQuiescent } = group.components.quiescence
+      if (isQuiescent) metrics.quiescentGroups++
+      if (!isQuiescent || group.id % this.#quiescentTickDivisor === phase) group.tick(nowMs)
     }
   }
 
   /** Keeps the first few groups awake for each follower node, so that their heartbeats show that this node is alive. */
-  #reviewRests(): void {
+  #updateQuiescence(): void {
     const awake = new Map<string | undefined, number>()
     const mustStayAwake = (followers: readonly (string | undefined)[]) => {
       // Groups without followers share one count.
@@ -87,6 +90,6 @@ export class Supervisor {
       for (const node of nodes) awake.set(node, (awake.get(node) ?? 0) + 1)
       return true
     }
-    for (const { parts } of this.groups.values()) parts.rest.review(mustStayAwake)
+    for (const { components } of this.groups.values()) components.quiescence.update(mustStayAwake)
   }
 }

@@ -5,16 +5,16 @@ import type { StateTransfers, TransferHeader } from '../../transfer/index.js'
 import type { Applier } from '../apply/applier.js'
 import { MembershipError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
-import type { Turn } from '../group/turn.js'
+import type { Stepper } from '../group/stepper.js'
 import type { ForkGuard } from '../history/fork-guard.js'
 import type { Appender } from '../log/appender.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
 export interface StateReceiverNeeds {
-  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'failure' | 'tell' | 'until'>
-  readonly machine: Pick<StateMachine, 'transfer' | 'rulesMax'>
+  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'failure' | 'withCore' | 'waitUntil'>
+  readonly machine: Pick<StateMachine, 'transfer' | 'featureVersionMax'>
   readonly forkGuard: Pick<ForkGuard, 'contradictsState' | 'stop'>
-  readonly turn: Pick<Turn, 'hold' | 'release'>
+  readonly stepper: Pick<Stepper, 'hold' | 'release'>
   readonly applier: Pick<Applier, 'hold' | 'release'>
   readonly appender: Pick<Appender, 'isWriting'>
   readonly transfers: Pick<StateTransfers, 'receive'>
@@ -61,21 +61,21 @@ export class StateReceiver {
     commit: () => Promise<void>,
     position: GroupPosition
   ): Promise<void> {
-    const { forkGuard, turn, applier, installed } = this.needs
-    await this.#termIsStored(header)
-    turn.hold()
+    const { forkGuard, stepper, applier, installed } = this.needs
+    await this.#awaitTermStored(header)
+    stepper.hold()
     await applier.hold()
     try {
       this.#check(header, position)
       await commit()
       installed(position)
-      this.#tellCore(header, position)
+      this.#notifyCore(header, position)
     } catch (error) {
       if (error instanceof ForkedStateError) forkGuard.stop(header.from, headOf(position))
       throw error
     } finally {
       applier.release()
-      turn.release()
+      stepper.release()
     }
   }
 
@@ -83,10 +83,10 @@ export class StateReceiver {
    * Waits until the leader's term is durable. If the log had a lower term than the state, the next startup would conclude that the log was
    * lost, and refuse to start.
    */
-  async #termIsStored(header: TransferHeader): Promise<void> {
+  async #awaitTermStored(header: TransferHeader): Promise<void> {
     const { replica, appender } = this.needs
     const isStored = () => replica.core.hardState.term >= header.term && !appender.isWriting
-    if (!(await replica.until(STORED_WITHIN_MS, isStored)))
+    if (!(await replica.waitUntil(STORED_WITHIN_MS, isStored)))
       throw refusal('the term could not be stored in time')
   }
 
@@ -102,10 +102,10 @@ export class StateReceiver {
     if (raft.role !== Role.follower) throw refusal('this node is not a follower')
     if (membership === undefined || !isMember(membership.conf, replica.membership.self))
       throw refusal('this node is not a member in that state')
-    const { rulesMax = 1 } = machine
-    if ((membership.rules ?? 1) > rulesMax)
+    const { featureVersionMax = 1 } = machine
+    if ((membership.rules ?? 1) > featureVersionMax)
       throw refusal(
-        `it requires feature version ${membership.rules}, but this node only supports up to ${rulesMax}: upgrade this node`
+        `it requires feature version ${membership.rules}, but this node only supports up to ${featureVersionMax}: upgrade this node`
       )
     if (forkGuard.contradictsState(position)) {
       forkGuard.stop(header.from, headOf(position))
@@ -113,18 +113,18 @@ export class StateReceiver {
     }
     if (index <= raft.log.committed || raft.log.matches(index, term)) {
       // The core's response reports this node's progress to the leader, which would otherwise offer the same state forever.
-      this.#tellCore(header, position)
+      this.#notifyCore(header, position)
       throw refusal(`this node already has all entries up to ${raft.log.committed}`)
     }
   }
 
-  #tellCore(header: TransferHeader, { index, term, membership }: GroupPosition): void {
+  #notifyCore(header: TransferHeader, { index, term, membership }: GroupPosition): void {
     const { replica } = this.needs
     const { from, to } = header
     const message = new Message(MessageType.snapshot, to, from)
     message.term = header.term
     message.snapshot = { index, term, conf: membership!.conf }
-    replica.tell(core => core.step(message))
+    replica.withCore(core => core.step(message))
   }
 }
 

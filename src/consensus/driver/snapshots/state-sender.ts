@@ -4,12 +4,12 @@ import { type Index, isMember, type MemberId, type Message, type SnapshotMeta } 
 import type { GroupPosition, Membership, StateMachine, StateSource, Transport } from '../../ports.js'
 import {
   type FailureStreak,
-  isOvercome,
+  isPastFailurePoint,
   type StateTransfers,
-  streakAfter,
   type TransferHeader,
-  type TransferPlaces,
-  type TransferResult
+  type TransferResult,
+  type TransferSlots,
+  updateStreak
 } from '../../transfer/index.js'
 import type { Replica } from '../group/replica.js'
 import { memberById, storesLog } from '../members/membership.js'
@@ -17,11 +17,11 @@ import type { Peers } from '../members/peers.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
 export interface StateSenderNeeds {
-  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'tell'>
+  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'withCore'>
   readonly machine: Pick<StateMachine, 'transfer'>
   readonly peers: Pick<Peers, 'nodeOf'>
   readonly log: Pick<LogStorage, 'term' | 'dropPrefix'>
-  readonly transfers: Pick<StateTransfers, 'send' | 'pinnedIndex' | 'notOffered' | 'places'>
+  readonly transfers: Pick<StateTransfers, 'send' | 'pinnedIndex' | 'logOfferFailure' | 'slots'>
   readonly transport: Pick<Transport, 'openStream'> | undefined
   readonly stateOnJoin: boolean
   readonly clock: Pick<Clock, 'after'>
@@ -51,7 +51,7 @@ export class StateSender {
   readonly #failures = new Map<MemberId, FailureStreak>()
   readonly #notBeforeMs = new Map<MemberId, number>()
   #received: GroupPosition | undefined
-  readonly #askAgain = () => this.needs.replica.tell(core => core.snapshotReady())
+  readonly #signalReady = () => this.needs.replica.withCore(core => core.snapshotReady())
 
   constructor(
     position: GroupPosition,
@@ -67,7 +67,9 @@ export class StateSender {
   /** Returns the peer's failure streak, or undefined if there is none or the current transfer has got further than the failed ones. */
   failuresOf(peer: MemberId): FailureStreak | undefined {
     const streak = this.#failures.get(peer)
-    return streak === undefined || isOvercome(streak, this.#sending.get(peer) ?? 0) ? undefined : streak
+    return streak === undefined || isPastFailurePoint(streak, this.#sending.get(peer) ?? 0)
+      ? undefined
+      : streak
   }
 
   /** Compacts the log up to a durable checkpoint, except for the entries that a peer will need after a transfer in progress. */
@@ -84,13 +86,13 @@ export class StateSender {
   }
 
   /** Makes newly added members receive a state first, even if the log has all entries (`force-snapshot-on-join`). */
-  giveToNewcomers(before: Membership): void {
+  requireForNewMembers(before: Membership): void {
     const { replica, machine, transport, stateOnJoin } = this.needs
-    const canGive = machine.transfer !== undefined && transport !== undefined
-    if (!replica.isLeader || !canGive || !stateOnJoin) return
+    const canTransfer = machine.transfer !== undefined && transport !== undefined
+    if (!replica.isLeader || !canTransfer || !stateOnJoin) return
     for (const member of replica.membership.members) {
       if (storesLog(member) && memberById(before, member.id) === undefined)
-        replica.core.giveState(member.id, true)
+        replica.core.setNeedsSnapshot(member.id, true)
     }
   }
 
@@ -115,7 +117,7 @@ export class StateSender {
     const offer = this.#offers.get(peer)
     const node = peers.nodeOf(peer)
     if (offer === undefined || node === undefined || transport === undefined) {
-      replica.tell(core => core.reportSnapshot(peer, false))
+      replica.withCore(core => core.reportSnapshot(peer, false))
       return
     }
     this.#offers.delete(peer)
@@ -123,10 +125,10 @@ export class StateSender {
     metrics.snapshotsSent++
     const header: TransferHeader = { group: replica.group, from, to: peer, term }
     const { source, isSmall } = offer
-    const onPiece = (bytes: number) => this.#sending.set(peer, this.#sending.get(peer)! + bytes)
+    const onChunk = (bytes: number) => this.#sending.set(peer, this.#sending.get(peer)! + bytes)
     void transfers
-      .send({ header, source, isSmall, onPiece, open: bytes => transport.openStream(node, bytes) })
-      .then(result => this.#sent(peer, result, transfers.places(isSmall)))
+      .send({ header, source, isSmall, onChunk, open: bytes => transport.openStream(node, bytes) })
+      .then(result => this.#sent(peer, result, transfers.slots(isSmall)))
   }
 
   /** Records the position of a received state that has just been installed. Called before the core is notified. */
@@ -142,18 +144,18 @@ export class StateSender {
   }
 
   /** Releases the offered states that the core has not sent in time. */
-  tidy(nowMs: number): void {
+  expireOffers(nowMs: number): void {
     if (this.#failures.size > 0 && !this.needs.replica.isLeader) this.#failures.clear()
     for (const [peer, { source, isSmall, untilMs }] of this.#offers) {
       if (nowMs < untilMs) continue
       this.#offers.delete(peer)
       source.release()
-      this.needs.transfers.places(isSmall).release()
+      this.needs.transfers.slots(isSmall).release()
     }
   }
 
   stop(): void {
-    this.tidy(Number.POSITIVE_INFINITY)
+    this.expireOffers(Number.POSITIVE_INFINITY)
   }
 
   async #open(peer: MemberId): Promise<void> {
@@ -163,7 +165,7 @@ export class StateSender {
     if (transfer === undefined || this.#opening.has(peer) || this.#sending.has(peer)) return
     if (nowMs < (this.#notBeforeMs.get(peer) ?? 0)) return
     const isSmall = transfer.isSmall?.() === true
-    if (!transfers.places(isSmall).take(this.#askAgain)) return
+    if (!transfers.slots(isSmall).take(this.#signalReady)) return
     this.#opening.add(peer)
     this.#notBeforeMs.set(peer, nowMs + RETRY_MS)
     try {
@@ -174,15 +176,15 @@ export class StateSender {
       if (isUsable) this.#offers.set(peer, { source, isSmall, untilMs: now() + OFFER_MS })
       else source.release()
     } catch (error) {
-      transfers.notOffered(replica.group, peer, error)
+      transfers.logOfferFailure(replica.group, peer, error)
       this.#count(peer, { ok: false, reason: 'failed', message: reasonOf(error) })
       // Fall back to sending log entries, provided that the log goes back far enough.
-      replica.tell(core => core.giveState(peer, false))
+      replica.withCore(core => core.setNeedsSnapshot(peer, false))
     } finally {
       this.#opening.delete(peer)
     }
-    if (this.#offers.has(peer)) this.#askAgain()
-    else transfers.places(isSmall).release()
+    if (this.#offers.has(peer)) this.#signalReady()
+    else transfers.slots(isSmall).release()
   }
 
   /**
@@ -192,28 +194,28 @@ export class StateSender {
   #atLeastFor(peer: MemberId): Index {
     const { replica } = this.needs
     const { membership, index } = this.#newest
-    const isThere = membership !== undefined && isMember(membership.conf, peer)
-    return isThere ? index : replica.core.raft.confIndex
+    const includesPeer = membership !== undefined && isMember(membership.conf, peer)
+    return includesPeer ? index : replica.core.raft.confIndex
   }
 
   #count(peer: MemberId, result: TransferResult): void {
-    const streak = streakAfter(this.#failures.get(peer), result, this.#sending.get(peer) ?? 0)
+    const streak = updateStreak(this.#failures.get(peer), result, this.#sending.get(peer) ?? 0)
     if (streak === undefined) this.#failures.delete(peer)
     else this.#failures.set(peer, streak)
   }
 
-  #sent(peer: MemberId, result: TransferResult, places: TransferPlaces): void {
+  #sent(peer: MemberId, result: TransferResult, slots: TransferSlots): void {
     const { replica, clock, metrics, now } = this.needs
     const isInstalled = result.ok
     this.#count(peer, result)
     this.#sending.delete(peer)
-    if (isInstalled) places.release()
+    if (isInstalled) slots.release()
     else {
       // Hold the slot for a while, or the waiting groups would hit a busy or broken peer back to back.
-      clock.after(RETRY_MS, () => places.release())
+      clock.after(RETRY_MS, () => slots.release())
       metrics.snapshotsFailed++
       this.#notBeforeMs.set(peer, now() + RETRY_MS)
     }
-    replica.tell(core => core.reportSnapshot(peer, isInstalled))
+    replica.withCore(core => core.reportSnapshot(peer, isInstalled))
   }
 }

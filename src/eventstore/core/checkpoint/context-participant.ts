@@ -42,7 +42,7 @@ export class ContextParticipant implements CheckpointParticipant {
     if (this.#held || position.index < this.#lastIndex) return undefined
     if (position.index === this.#lastIndex && pending.length === 0) return undefined
     // After a crash, a checkpoint without any log would look like a lost journal.
-    if (this.#lastIndex === 0 && this.sequencer.isUnwritten?.(this.group)) return undefined
+    if (this.#lastIndex === 0 && this.sequencer.isBootstrapPending?.(this.group)) return undefined
     const { state } = this
     const { keySpace, segments, overlay, index, times } = state
     // Only parts of the active segment are stored: a full segment has this data in its footer.

@@ -30,7 +30,7 @@ export async function preserve(
   if (checkpointer.isBeingRemoved(group) || (await folder.syncIfComplete())) return
   const newest = checkpointer.newest(group)
   const position = newest?.position ?? { index: 0, term: 0 }
-  const found = sequencer.found!
+  const found = sequencer.recoveredLog!
   const last = { index: found.lastIndex(group), term: found.lastTerm(group) }
   const logEnd = last.index > position.index ? last : { index: position.index, term: position.term }
   if (logEnd.index === 0) return

@@ -79,7 +79,7 @@ export class PreservedStores {
     const { store, checkpointer, sequencer } = this.options
     const folder = new PreservedFolder(await this.#moveTo(definition, directory))
     const { checkpoint, segments } = await folder.manifest()
-    await sequencer.found?.reuse?.(definition.group)
+    await sequencer.recoveredLog?.reuse?.(definition.group)
     for await (const items of folder.read('keys')) await importKeys(store, definition.contextId, items)
     await SegmentManifest.create(
       store,
@@ -106,7 +106,7 @@ export class PreservedStores {
     if (checkpointer.newest(group) === undefined || !(await folder.isComplete())) return
     // A crash has interrupted the removal of this very context, which still has its log.
     if ((await folder.manifest()).contextId === contextId) return
-    const found = sequencer.found!
+    const found = sequencer.recoveredLog!
     for await (const entries of folder.entries()) {
       const missing = entries
         .filter(({ index }) => index > found.lastIndex(group))
@@ -121,7 +121,7 @@ export class PreservedStores {
   /** Makes the returned files of a stopped member a preserved store again, if it has not used them yet. */
   async undoOffer(directory: string, { group }: ContextDefinition): Promise<void> {
     const { checkpointer, sequencer } = this.options
-    const isEmpty = !checkpointer.newest(group)?.position.index && !sequencer.found?.lastIndex(group)
+    const isEmpty = !checkpointer.newest(group)?.position.index && !sequencer.recoveredLog?.lastIndex(group)
     if (isEmpty) await new ReturnedSegments(this.#place(directory)).undo()
   }
 

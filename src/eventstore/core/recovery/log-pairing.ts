@@ -2,7 +2,7 @@ import type { Logger } from '../../../kernel/index.js'
 import type { KeyValueStore } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { OtherDirectories } from '../event-store-options.js'
-import type { FoundLog } from '../ports.js'
+import type { RecoveredLog } from '../ports.js'
 import { KeyKind } from '../state/keys.js'
 
 const KEY = Buffer.of(KeyKind.log)
@@ -10,7 +10,7 @@ const NUMBER_BYTES = 4
 
 export interface LogPairingOptions {
   readonly store: KeyValueStore
-  readonly found: FoundLog
+  readonly found: RecoveredLog
   readonly otherDirectories: OtherDirectories
   readonly log: Logger
 }

@@ -1,15 +1,15 @@
-import type { FoundLog, Sequencer } from '../ports.js'
+import type { RecoveredLog, Sequencer } from '../ports.js'
 
 /**
  * A sequencer for a copy that is given up. Its start applies all entries of the log, committed or not, so that their events reach the event
  * files. It talks to no other node, and reports a position before all others, so that no checkpoint is taken. `upTo`: the last index to
  * apply instead.
  */
-export function replayOnly(found: FoundLog, upTo?: number): Sequencer {
+export function replayOnly(found: RecoveredLog, upTo?: number): Sequencer {
   return {
-    found,
+    recoveredLog: found,
     async start(group, machine, applied) {
-      machine.useRules?.(machine.rulesMax ?? 1)
+      machine.useFeatureVersion?.(machine.featureVersionMax ?? 1)
       for await (const entry of found.entries(group, applied.index + 1, upTo ?? found.lastIndex(group))) {
         await machine.prepare(entry.data)
         machine.apply(entry)

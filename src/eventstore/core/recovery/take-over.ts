@@ -19,7 +19,7 @@ import type { Checkpointer, GroupCheckpoint } from '../checkpoint/checkpointer.j
 import type { ContextCheckpoint } from '../context-state.js'
 import { decodeEntryHeader, encodeEntry } from '../entry.js'
 import type { ContextDefinition, OtherDirectories } from '../event-store-options.js'
-import type { FoundLog, Sequencer } from '../ports.js'
+import type { RecoveredLog, Sequencer } from '../ports.js'
 import { firstKeySpace } from '../state/keys.js'
 import { StateOverlay } from '../state/state-overlay.js'
 import type { SegmentPlace } from '../transfer/segment-install.js'
@@ -51,7 +51,7 @@ export async function takeOverEvents(
   options: TakeOverOptions,
   restored: GroupCheckpoint | undefined
 ): Promise<GroupCheckpoint | undefined> {
-  const { found } = options.sequencer
+  const { recoveredLog: found } = options.sequencer
   return found === undefined ? restored : new TakeOver(options, found, restored).run()
 }
 
@@ -71,7 +71,7 @@ class TakeOver {
 
   constructor(
     private readonly options: TakeOverOptions,
-    private readonly found: FoundLog,
+    private readonly found: RecoveredLog,
     private readonly restored: GroupCheckpoint | undefined
   ) {
     this.#position = restored?.position ?? START
@@ -141,7 +141,7 @@ class TakeOver {
   #checkCertain({ gap, end, newest }: LaterTransactions, records: LaterRecords): void {
     if (this.#isUnknown) this.#checkUnknown(records)
     const lost = `the journal in ${this.#journal} ends at entry ${this.#lastIndex}, but the events end at entry ${newest.logIndex}: the journal was lost, or is an older copy`
-    if (!this.found.isAlone(this.#position))
+    if (!this.found.isSingleMember(this.#position))
       throw this.#refusal(`${lost}. Votes and promises of this node to other members may be lost too`)
     if (gap?.isStub)
       throw this.#refusal(
@@ -159,7 +159,7 @@ class TakeOver {
 
   #checkUnknown(records: LaterRecords): void {
     const { definition, place, takeOverUnknown } = this.options
-    if (!this.found.isAlone(this.#position))
+    if (!this.found.isSingleMember(this.#position))
       throw this.#refusal(
         'it holds events that neither the state store nor the journal knows, and a member of a cluster takes its events only from the leader',
         'Stop this node, move the directory away, and start the node: the context goes on without these events. Keep them: a single node can take them over (docs/recovery.md)'
@@ -181,7 +181,7 @@ class TakeOver {
   }
 
   get #journalRemedy(): string {
-    return this.found.isAlone(this.#position)
+    return this.found.isSingleMember(this.#position)
       ? `Restore the journal that belongs to these events from a backup. Or stop this node, move ${this.#journal} away and start it: it continues with the events in the files, without snapshots and scheduled events that were only in the journal`
       : `${REJOIN_ADVICE}. ${REPLACE_ADVICE}`
   }

@@ -10,7 +10,7 @@ import { unknownEvents } from './take-over.js'
 export interface UnknownDirectoryOptions {
   readonly fs: FileSystem
   readonly directories: ContextDirectories
-  readonly sequencer: Pick<Sequencer, 'found'>
+  readonly sequencer: Pick<Sequencer, 'recoveredLog'>
   readonly checkpointer: Pick<Checkpointer, 'newest'>
   /** myelin.event.take-over-unknown */
   readonly takeOverUnknown?: boolean
@@ -23,11 +23,17 @@ export interface UnknownDirectoryOptions {
  */
 export async function claimUnknownDirectory(
   { name, directory, group }: ContextDefinition,
-  { fs, directories, sequencer: { found }, checkpointer, takeOverUnknown }: UnknownDirectoryOptions
+  {
+    fs,
+    directories,
+    sequencer: { recoveredLog: found },
+    checkpointer,
+    takeOverUnknown
+  }: UnknownDirectoryOptions
 ): Promise<void> {
   const isNew = checkpointer.newest(group) === undefined && found?.lastIndex(group) === 0
   // A member of a larger group takes its events from the leader, never from a directory that it has found.
-  if (!isNew || !found.isAlone({ index: 0, term: 0 })) return
+  if (!isNew || !found.isSingleMember({ index: 0, term: 0 })) return
   const own = await directories.of(directory)
   for (const other of await directories.allOf(name)) {
     if (!(await directories.holdsEvents(other))) continue

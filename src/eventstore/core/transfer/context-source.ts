@@ -39,7 +39,7 @@ export class ContextSource implements StateSource {
     this.manifest = encodeManifest(options.manifest)
   }
 
-  async *pieces(have: Buffer): AsyncGenerator<Buffer> {
+  async *chunks(have: Buffer): AsyncGenerator<Buffer> {
     const { segments } = this.options.manifest
     const answer = decodeHave(have)
     if (answer.segments.length !== segments.length)

@@ -47,7 +47,7 @@ export class PayloadTransfer implements StateTransfer {
     return {
       position: newest.position,
       manifest: Buffer.from(JSON.stringify(manifest), 'utf8'),
-      async *pieces() {
+      async *chunks() {
         for (let at = 0; at < bytes.length; at += PIECE_BYTES) yield bytes.subarray(at, at + PIECE_BYTES)
       },
       release: () => {}

@@ -94,7 +94,7 @@ export class TransformationStore {
   /** Names the journal too: a transfer brings the mark of another member, which says nothing about this disk. */
   #erasureMark(compaction: number): Buffer {
     const { keySpace, options } = this.context
-    return Buffer.from([compaction, keySpace, options.sequencer.found?.identity].join())
+    return Buffer.from([compaction, keySpace, options.sequencer.recoveredLog?.identity].join())
   }
 
   #bucket(section: number): Buffer {

@@ -79,11 +79,11 @@ function readOptions(args: Arguments): RaftDefaults {
     stepDownOnRemoval: args.boolean('step-down-on-removal') ?? false,
     proposalForwarding: args.boolean('forwarding') ?? true,
     validateConfChanges: !(args.boolean('disable-conf-change-validation') ?? false),
-    forgetsLeader: args.value('read-only') !== 'lease-based',
+    allowForgetLeader: args.value('read-only') !== 'lease-based',
     waitingReadsMax: limit(args, 'max-waiting-reads'),
     commitInVotes: args.boolean('commit-in-votes') ?? false,
     votesAfterAppend: args.boolean('votes-after-append') ?? false,
-    holdsCommits: args.boolean('holds-commits') ?? false
+    deferCommitNotices: args.boolean('holds-commits') ?? false
   }
 }
 

@@ -79,7 +79,7 @@ export class EntityClient {
     const { server, store, history } = replica
     const { epoch } = history
     // By design, a backup without a leader answers from what it has.
-    const mayBeStale = () => server.consensus.isLeftAlone(store.options.group)
+    const mayBeStale = () => server.consensus.isLeaderlessBackup(store.options.group)
     const known = history.eventsOf(entity).filter(({ outcome }) => outcome === 'acknowledged')
     const replaced = known.filter(
       ({ transformation }) => transformation === 'applied' || transformation === 'compacted'

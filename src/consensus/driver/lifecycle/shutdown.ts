@@ -1,5 +1,5 @@
 import { type Clock, withTimeout } from '../../../kernel/index.js'
-import { beingStopped, GroupFailedError, OutcomeUnknownError } from '../errors.js'
+import { GroupFailedError, OutcomeUnknownError, shuttingDownError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
 import type { Leadership } from '../leadership/leadership.js'
 import type { LogWriter } from '../log/log-writer.js'
@@ -9,17 +9,17 @@ import type { Timing } from '../timing.js'
 
 export interface ClosingGroup {
   readonly id: number
-  readonly parts: {
-    readonly replica: Pick<Replica, 'failure' | 'until'>
-    readonly gate: Pick<CommitGate, 'isDecidedHere'>
-    readonly pending: Pick<PendingProposals, 'count' | 'refuseWaiting' | 'rejectInLog'>
-    readonly leadership: Pick<Leadership, 'handOverToAnyone'>
+  readonly components: {
+    readonly replica: Pick<Replica, 'failure' | 'waitUntil'>
+    readonly gate: Pick<CommitGate, 'commitsLocally'>
+    readonly pending: Pick<PendingProposals, 'count' | 'rejectWaiting' | 'rejectInLog'>
+    readonly leadership: Pick<Leadership, 'transferToAnyVoter'>
   }
   readonly isBusy: boolean
   readonly close: (error: GroupFailedError) => void
 }
 
-export interface ClosingNeeds {
+export interface ShutdownNeeds {
   readonly writer: Pick<LogWriter, 'refusal'>
   readonly clock: Pick<Clock, 'after'>
   readonly timing: Timing
@@ -29,21 +29,24 @@ export interface ClosingNeeds {
  * Transfers leadership of all groups concurrently, waiting at most `closeTimeoutMs`. Proposals wait meanwhile, and are then rejected with
  * the new leader's name.
  */
-export async function handOverAll(
+export async function transferAllLeaderships(
   groups: readonly ClosingGroup[],
-  { clock, timing }: ClosingNeeds
+  { clock, timing }: ShutdownNeeds
 ): Promise<void> {
-  const handovers = Promise.all(groups.map(group => group.parts.leadership.handOverToAnyone()))
+  const handovers = Promise.all(groups.map(group => group.components.leadership.transferToAnyVoter()))
   await withTimeout({ clock, timeoutMs: timing.closeTimeoutMs }, () => handovers)
 }
 
 /** Waits for the pending proposals to complete, rejects any that remain, and closes the groups. */
-export async function finishGroups(groups: readonly ClosingGroup[], needs: ClosingNeeds): Promise<void> {
-  await Promise.all(groups.map(group => settle(group, needs)))
+export async function drainAndCloseGroups(
+  groups: readonly ClosingGroup[],
+  needs: ShutdownNeeds
+): Promise<void> {
+  await Promise.all(groups.map(group => drain(group, needs)))
   for (const group of groups) {
-    group.parts.pending.refuseWaiting(() => beingStopped(group.id))
+    group.components.pending.rejectWaiting(() => shuttingDownError(group.id))
     // The next leader may or may not have these entries.
-    group.parts.pending.rejectInLog(
+    group.components.pending.rejectInLog(
       () => new OutcomeUnknownError(group.id, 'this node shut down before it was committed')
     )
     group.close(new GroupFailedError(`replication group ${group.id} is not running`))
@@ -54,9 +57,9 @@ export async function finishGroups(groups: readonly ClosingGroup[], needs: Closi
  * Waits up to `closeTimeoutMs` for pending work to complete. A member that commits by itself keeps waiting as long as its disk is not full,
  * because no other node can finish its work. A member that depends on an active backup does not, as the backup may never return.
  */
-async function settle(group: ClosingGroup, { writer, timing }: ClosingNeeds): Promise<void> {
-  const { replica, pending, gate } = group.parts
+async function drain(group: ClosingGroup, { writer, timing }: ShutdownNeeds): Promise<void> {
+  const { replica, pending, gate } = group.components
   const isSettled = () => replica.failure !== undefined || (pending.count === 0 && !group.isBusy)
-  const isAlone = () => gate.isDecidedHere && writer.refusal === undefined
-  while (!(await replica.until(timing.closeTimeoutMs, isSettled)) && isAlone());
+  const isAlone = () => gate.commitsLocally && writer.refusal === undefined
+  while (!(await replica.waitUntil(timing.closeTimeoutMs, isSettled)) && isAlone());
 }

@@ -10,7 +10,7 @@ const NO_DATA = Buffer.alloc(0)
  * Gives access to the log at startup, before a group runs. State machines use it to compare their files with the log, and to restore
  * entries that are missing from its end.
  */
-export class FoundLog {
+export class RecoveredLog {
   constructor(
     private readonly log: LogStorage,
     /** Returns the memberships of the groups that are already running. */
@@ -51,7 +51,7 @@ export class FoundLog {
    * Returns whether the group at this position has no other members, in which case no other node relies on lost log entries. A group
    * without entries is assumed to be like this node's other groups.
    */
-  isAlone({ index, membership }: GroupPosition): boolean {
+  isSingleMember({ index, membership }: GroupPosition): boolean {
     if (membership !== undefined) return hasOneMember(membership)
     // Version 0.1.0 had no clustering, so its checkpoints have no membership.
     if (index > 0) return true
@@ -60,7 +60,7 @@ export class FoundLog {
   }
 
   /** Returns whether the group has a state with other members but no hard state in the log, meaning that this member has lost its votes. */
-  hasLost(group: number, { term, membership }: GroupPosition): boolean {
+  isLost(group: number, { term, membership }: GroupPosition): boolean {
     const isShared = membership?.members.some(({ id }) => id !== membership.self) ?? false
     return isShared && term > 0 && (this.log.hardState(group)?.term ?? 0) === 0
   }

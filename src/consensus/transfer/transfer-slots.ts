@@ -1,5 +1,5 @@
 /** Limits the number of states that a node holds open for its peers. Waiting groups are served in FIFO order. */
-export class TransferPlaces {
+export class TransferSlots {
   /** At most one callback per group. */
   readonly #waiting = new Set<() => void>()
 

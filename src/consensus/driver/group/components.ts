@@ -1,20 +1,20 @@
 import { reasonOf } from '../../../kernel/index.js'
 import type { Index, SoftState } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../../ports.js'
-import { AppliedState, useRules } from '../apply/applied-state.js'
+import { AppliedState, applyFeatureVersion } from '../apply/applied-state.js'
 import { Applier } from '../apply/applier.js'
 import { StateComparison } from '../apply/state-comparison.js'
 import type { GroupFailedError } from '../errors.js'
 import { ForkGuard } from '../history/fork-guard.js'
 import { Leadership } from '../leadership/leadership.js'
-import { Preference } from '../leadership/preference.js'
-import type { Foundation } from '../lifecycle/foundation.js'
+import { PreferredLeader } from '../leadership/preferred-leader.js'
+import type { InitialState } from '../lifecycle/initial-state.js'
 import { Appender } from '../log/appender.js'
 import { StoredLog } from '../log/stored-log.js'
-import { Agreements } from '../members/agreements.js'
 import { CommitGate } from '../members/commit-gate.js'
-import { Disks } from '../members/disks.js'
+import { DiskIdentities } from '../members/disk-identities.js'
 import { MembershipChange } from '../members/membership-change.js'
+import { MetadataProposer } from '../members/metadata-proposer.js'
 import { Peers } from '../members/peers.js'
 import { Inbox } from '../messages/inbox.js'
 import { Notices } from '../messages/notices.js'
@@ -23,18 +23,18 @@ import { PendingProposals } from '../requests/pending-proposals.js'
 import { Proposer } from '../requests/proposer.js'
 import { ReadBarriers } from '../requests/read-barriers.js'
 import { Reader } from '../requests/reader.js'
-import { Rest } from '../scheduling/rest.js'
-import type { Shared } from '../shared.js'
+import { Quiescence } from '../scheduling/quiescence.js'
+import type { SharedResources } from '../shared.js'
 import { StateReceiver } from '../snapshots/state-receiver.js'
 import { StateSender } from '../snapshots/state-sender.js'
 import { Replica } from './replica.js'
-import { Turn } from './turn.js'
+import { Stepper } from './stepper.js'
 
 /** The inputs for creating a group. */
-export interface GroupOrigin {
+export interface GroupOptions {
   readonly id: number
   readonly machine: StateMachine
-  readonly foundation: Foundation
+  readonly initialState: InitialState
 }
 
 /** Events that one component raises and several others must handle. */
@@ -47,21 +47,21 @@ export interface GroupEvents {
   readonly failed: (failure: GroupFailedError) => void
 }
 
-export type Parts = Readonly<ReturnType<typeof createParts>>
+export type GroupComponents = Readonly<ReturnType<typeof createComponents>>
 
 /**
  * Creates the components of a group and wires them together. A component only depends on those created before it; the callbacks defined
  * here are the only back references.
  */
-export function createParts(
-  { id, machine, foundation }: GroupOrigin,
-  shared: Shared,
+export function createComponents(
+  { id, machine, initialState }: GroupOptions,
+  shared: SharedResources,
   { roleChanged, configured, installed, failed }: GroupEvents
 ) {
-  const { log, cache, loop, writer, batchRoom, transfers, transport, outbox, watchdog } = shared
+  const { log, cache, loop, writer, batchWaiters, transfers, transport, outbox, watchdog } = shared
   const { events, logger, metrics, clock, now, random } = shared
   const { raft, limits, timing, ticks, minActiveBackups, replicationRoundsMax, stateOnJoin } = shared
-  useRules(machine, { group: id, membership: foundation.membership })
+  applyFeatureVersion(machine, { group: id, membership: initialState.membership })
 
   // The core and its log.
   const view: StoredLog = new StoredLog({
@@ -69,12 +69,12 @@ export function createParts(
     log,
     cache,
     snapshot: peer => stateSender.offerFor(peer),
-    loaded: () => replica.tell(core => core.entriesLoaded()),
+    loaded: () => replica.withCore(core => core.entriesLoaded()),
     failed: error => replica.fail(`its log cannot be read: ${reasonOf(error)}`, error)
   })
-  view.put(foundation.founding)
-  view.put(foundation.kept)
-  const replica: Replica = new Replica(id, foundation, {
+  view.put(initialState.bootstrapEntries)
+  view.put(initialState.cachedEntries)
+  const replica: Replica = new Replica(id, initialState, {
     view,
     raft,
     random,
@@ -82,16 +82,16 @@ export function createParts(
     events,
     logger,
     metrics,
-    wake: () => loop.wake(turn),
+    wake: () => loop.wake(stepper),
     failed
   })
 
   // The other members, and message exchange with them.
   const peers = new Peers({ replica, timing, now, locatedNodes: shared.locatedNodes })
   const gate = new CommitGate({ replica, peers, minActiveBackups, logger, timing, now })
-  const disks = new Disks({ replica, peers, log })
-  disks.appended(foundation.confEntries)
-  const stateSender = new StateSender(foundation.position, {
+  const disks = new DiskIdentities({ replica, peers, log })
+  disks.appended(initialState.confEntries)
+  const stateSender = new StateSender(initialState.position, {
     replica,
     machine,
     peers,
@@ -103,16 +103,26 @@ export function createParts(
     metrics,
     now
   })
-  const rest = new Rest({ replica, peers, heardNodes: shared.heardNodes })
-  const sender = new Sender({ replica, rest, machine, peers, disks, stateSender, watchdog, outbox, metrics })
+  const quiescence = new Quiescence({ replica, peers, liveness: shared.liveness })
+  const sender = new Sender({
+    replica,
+    quiescence,
+    machine,
+    peers,
+    disks,
+    stateSender,
+    watchdog,
+    outbox,
+    metrics
+  })
   const notices = new Notices({ replica, sender, peers, disks })
   const forkGuard = new ForkGuard({ replica, peers, sender, logger })
-  const inbox = new Inbox({ rest, replica, notices, forkGuard, sender, peers, limits, now })
-  const commits = shared.commitNotices.of(replica)
+  const inbox = new Inbox({ quiescence, replica, notices, forkGuard, sender, peers, limits, now })
+  const commits = shared.commitNotices.forReplica(replica)
 
   // Pending proposals and reads.
   const pending = new PendingProposals(id, shared.budget)
-  const proposer = new Proposer({ replica, pending, peers, gate, writer, batchRoom, limits, timing })
+  const proposer = new Proposer({ replica, pending, peers, gate, writer, batchWaiters, limits, timing })
   const reads = new ReadBarriers(id, limits.readsMax, random)
   const reader = new Reader({ replica, reads, peers, timing, ticks, now })
 
@@ -137,7 +147,7 @@ export function createParts(
     now,
     persistCommit: index => appender.persistCommit(index)
   })
-  const appender: Appender = new Appender(id, foundation, {
+  const appender: Appender = new Appender(id, initialState, {
     replica,
     writer,
     view,
@@ -147,7 +157,7 @@ export function createParts(
     disks,
     stateSender
   })
-  const turn = new Turn({
+  const stepper = new Stepper({
     replica,
     inbox,
     proposer,
@@ -162,8 +172,8 @@ export function createParts(
 
   // Long-running tasks.
   const leadership = new Leadership({ replica, peers, logger, metrics, limits, timing, now })
-  const preference = new Preference({ replica, peers, timing })
-  const agreements = new Agreements({ replica, machine, peers, disks, logger })
+  const preferredLeader = new PreferredLeader({ replica, peers, timing })
+  const metadataProposer = new MetadataProposer({ replica, machine, peers, disks, logger })
   const stateComparison = new StateComparison({ replica, machine, sender })
   const membershipChange = new MembershipChange({
     replica,
@@ -181,7 +191,7 @@ export function createParts(
     replica,
     machine,
     forkGuard,
-    turn,
+    stepper,
     applier,
     appender,
     transfers,
@@ -190,7 +200,7 @@ export function createParts(
   })
 
   return {
-    rest,
+    quiescence,
     view,
     replica,
     peers,
@@ -208,11 +218,11 @@ export function createParts(
     state,
     applier,
     appender,
-    turn,
+    stepper,
     stateReceiver,
     leadership,
-    preference,
-    agreements,
+    preferredLeader,
+    metadataProposer,
     stateComparison,
     membershipChange
   }

@@ -4,7 +4,7 @@ import { memberById } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
 import type { Timing } from '../timing.js'
 
-export interface PreferenceNeeds {
+export interface PreferredLeaderNeeds {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader'>
   readonly peers: Pick<Peers, 'canTakeOver'>
   readonly timing: Timing
@@ -14,7 +14,7 @@ export interface PreferenceNeeds {
  * Moves leadership to a member with a higher priority once it has kept up for `preferAfterMs`. A cooldown applies after recent leader
  * changes, because a flapping member would otherwise take over every time it came back.
  */
-export class Preference {
+export class PreferredLeader {
   #candidate: string | undefined
   #sinceMs = 0
   #pausedUntilMs = 0
@@ -22,7 +22,7 @@ export class Preference {
   #leader: MemberId = NONE
   #ledSinceMs: number | undefined
 
-  constructor(private readonly needs: PreferenceNeeds) {}
+  constructor(private readonly needs: PreferredLeaderNeeds) {}
 
   /**
    * Returns the node to transfer leadership to now, if any. Must be called periodically on every member, so that each one tracks leader

@@ -7,7 +7,7 @@ const NO_DATA = Buffer.alloc(0)
  * The empty entries at the end of a log; each new leader appends one. They stay in memory after compaction, so that a member that has only
  * missed elections can catch up without a state transfer. Otherwise a restart would trigger a transfer for every idle group.
  */
-export class EmptyEnd {
+export class EmptySuffix {
   /** The term of the entry at `#before`, followed by the terms of the empty entries. */
   #terms: Term[] = []
   #before: Index = 0
@@ -31,13 +31,14 @@ export class EmptyEnd {
 
   /** Updates the suffix after `entries` have been appended to `log`. */
   put(entries: readonly Entry[], log: { term(index: Index): Term | undefined }): void {
-    const kept = entries.findLastIndex(({ kind, data }) => data.length > 0 || kind !== EntryKind.normal) + 1
-    if (kept === entries.length) {
+    const suffixStart =
+      entries.findLastIndex(({ kind, data }) => data.length > 0 || kind !== EntryKind.normal) + 1
+    if (suffixStart === entries.length) {
       this.clear()
       return
     }
     const last = entries.at(-1)!.index
-    const first = kept > 0 ? entries[kept]!.index : Math.min(this.first, entries[0]!.index)
+    const first = suffixStart > 0 ? entries[suffixStart]!.index : Math.min(this.first, entries[0]!.index)
     const before = Math.max(first - 1, last - ENTRIES_MAX)
     const terms = Array.from({ length: last - before + 1 }, (_, i) => log.term(before + i))
     this.#before = before

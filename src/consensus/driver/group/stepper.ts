@@ -9,14 +9,14 @@ import type { StepTask } from '../scheduling/loop.js'
 import type { Ticks, Timing } from '../timing.js'
 import type { Replica } from './replica.js'
 
-export interface TurnNeeds {
+export interface StepperNeeds {
   readonly replica: Pick<
     Replica,
     'core' | 'failure' | 'hasLeader' | 'extendHistory' | 'guarded' | 'changed' | 'wake'
   >
   readonly inbox: Pick<Inbox, 'stepResponses' | 'stepMessages'>
-  readonly proposer: Pick<Proposer, 'waiting' | 'offer' | 'awaitRoom'>
-  readonly reader: Pick<Reader, 'ask' | 'confirm'>
+  readonly proposer: Pick<Proposer, 'waiting' | 'offer' | 'awaitNextBatch'>
+  readonly reader: Pick<Reader, 'sendRequest' | 'confirm'>
   readonly sender: Pick<Sender, 'send'>
   readonly appender: Pick<Appender, 'commit' | 'store' | 'applyAfterWrite'>
   readonly timing: Timing
@@ -26,12 +26,12 @@ export interface TurnNeeds {
 }
 
 /** Drives the core of one group: feeds it ticks, messages, proposals and reads, and dispatches the resulting `Ready`. */
-export class Turn implements StepTask {
+export class Stepper implements StepTask {
   /** Remaining ticks to withhold from the core while it has no leader (`initial-election-timeout`). */
   #idleTicks: number
   #isHeld = false
 
-  constructor(private readonly needs: TurnNeeds) {
+  constructor(private readonly needs: StepperNeeds) {
     this.#idleTicks = Math.ceil(needs.timing.initialElectionMs / needs.ticks.tickMs)
   }
 
@@ -39,9 +39,9 @@ export class Turn implements StepTask {
   step(untilMs: number): boolean {
     const { replica } = this.needs
     if (replica.failure !== undefined || this.#isHeld) return false
-    const isMore = replica.guarded(() => this.#run(untilMs)) ?? false
+    const hasMore = replica.guarded(() => this.#run(untilMs)) ?? false
     replica.changed()
-    return isMore
+    return hasMore
   }
 
   tick(): void {
@@ -63,16 +63,16 @@ export class Turn implements StepTask {
   #run(untilMs: number): boolean {
     const { replica, inbox, proposer, reader } = this.needs
     if (inbox.stepResponses()) replica.changed()
-    const isMore = inbox.stepMessages(untilMs)
+    const hasMore = inbox.stepMessages(untilMs)
     const waitingBefore = proposer.waiting
     proposer.offer()
-    reader.ask()
-    this.#passOutputOn(replica.core)
-    proposer.awaitRoom(waitingBefore)
-    return isMore
+    reader.sendRequest()
+    this.#handleReady(replica.core)
+    proposer.awaitNextBatch(waitingBefore)
+    return hasMore
   }
 
-  #passOutputOn(core: RaftCore): void {
+  #handleReady(core: RaftCore): void {
     const { replica, inbox, reader, sender, appender, commits, roleChanged } = this.needs
     const { commit } = appender
     while (core.hasReady()) {

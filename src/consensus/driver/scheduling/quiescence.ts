@@ -1,13 +1,13 @@
 import { type MemberId, type Message, MessageType, NONE } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
 import type { Peers } from '../members/peers.js'
-import { hasRestMark } from '../messages/extensions.js'
-import type { HeardNodes } from './heard-nodes.js'
+import { hasQuiesceFlag } from '../messages/extensions.js'
+import type { NodeLiveness } from './node-liveness.js'
 
-export interface RestNeeds {
+export interface QuiescenceNeeds {
   readonly replica: Pick<Replica, 'core' | 'isLeader' | 'failure'>
   readonly peers: Pick<Peers, 'nodeOf' | 'leaderNode' | 'isActive' | 'reportOf'>
-  readonly heardNodes: Pick<HeardNodes, 'has'>
+  readonly liveness: Pick<NodeLiveness, 'isLive'>
 }
 
 /**
@@ -15,37 +15,37 @@ export interface RestNeeds {
  * proposals and reads are handled as usual, and Raft's safety does not depend on ticks (docs/adr/0020-idle-groups-rest.md). The leader sets
  * the quiesce flag in its heartbeats, followers slow down and echo the flag, and then the leader slows down too.
  */
-export class Rest {
+export class Quiescence {
   #isOffered = false
   #isAgreed = false
   /** On a follower: the leader's node name, if its last heartbeat had the quiesce flag. */
   #offeredBy: string | undefined
   #activity = -1
 
-  constructor(private readonly needs: RestNeeds) {}
+  constructor(private readonly needs: QuiescenceNeeds) {}
 
   /** Whether the group is quiescent. A follower also requires traffic from the leader's node, so that it detects a failure in time. */
-  get isResting(): boolean {
-    return this.#isAgreed || this.needs.heardNodes.has(this.#offeredBy)
+  get isQuiescent(): boolean {
+    return this.#isAgreed || this.needs.liveness.isLive(this.#offeredBy)
   }
 
   /** Whether outgoing heartbeats and heartbeat responses carry the quiesce flag. */
-  get isMarking(): boolean {
+  get shouldSetFlag(): boolean {
     return this.#isOffered || this.#offeredBy !== undefined
   }
 
   /** Updates the state from a peer's message. Called after the core has processed the message. */
-  hear(message: Message): void {
+  observe(message: Message): void {
     const { replica, peers } = this.needs
     if (message.from !== replica.core.raft.leader) return
     if (message.type === MessageType.heartbeat)
-      this.#offeredBy = hasRestMark(message) ? peers.leaderNode : undefined
+      this.#offeredBy = hasQuiesceFlag(message) ? peers.leaderNode : undefined
     // The leader has stepped down or restarted.
     else if (message.type === MessageType.preVote) this.#offeredBy = undefined
   }
 
   /** On the leader, decides whether to quiesce. `mustStayAwake` is called with the followers' node names. Called once a second. */
-  review(mustStayAwake: (nodes: readonly (string | undefined)[]) => boolean): void {
+  update(mustStayAwake: (nodes: readonly (string | undefined)[]) => boolean): void {
     const { replica, peers } = this.needs
     if (!replica.isLeader || replica.failure !== undefined) return
     const { id: self, log, reads, tracker, leadTransferee } = replica.core.raft
@@ -67,11 +67,11 @@ export class Rest {
 
   /** The leader only slows down while a quorum is in contact. It needs every tick to detect a lost member and step down in time. */
   #haveAgreed(active: readonly MemberId[]): boolean {
-    const { replica, peers, heardNodes } = this.needs
+    const { replica, peers, liveness } = this.needs
     const { voters } = replica.core.raft.tracker.config
     const hasMajority = 2 * (1 + active.filter(id => voters.has(id)).length) > voters.size
     return (
-      hasMajority && active.every(id => peers.reportOf(id)?.isResting && heardNodes.has(peers.nodeOf(id)))
+      hasMajority && active.every(id => peers.reportOf(id)?.isQuiescent && liveness.isLive(peers.nodeOf(id)))
     )
   }
 }

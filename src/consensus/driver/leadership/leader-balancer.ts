@@ -3,21 +3,21 @@ import type { Replica } from '../group/replica.js'
 import { memberById } from '../members/membership.js'
 import type { Peers } from '../members/peers.js'
 import type { Leadership } from './leadership.js'
-import type { Preference } from './preference.js'
+import type { PreferredLeader } from './preferred-leader.js'
 
 /** Number of groups that a node may lead beyond its fair share. With a lower limit, leadership would move back and forth. */
 const EXCESS_MAX = 2
 /** The fraction of its excess groups that a node transfers per check. It always transfers at least one. */
-const EXCESS_PART = 1 / 4
+const EXCESS_FRACTION = 1 / 4
 
 export interface BalancedGroup {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader' | 'failure'>
   readonly peers: Pick<Peers, 'leaderNode' | 'canTakeOver'>
-  readonly preference: Pick<Preference, 'isSettled'>
-  readonly leadership: Pick<Leadership, 'handOver'>
+  readonly preferredLeader: Pick<PreferredLeader, 'isSettled'>
+  readonly leadership: Pick<Leadership, 'startTransfer'>
 }
 
-interface HandOver {
+interface Transfer {
   readonly group: BalancedGroup
   readonly node: string
 }
@@ -26,7 +26,7 @@ interface HandOver {
  * Balances leadership across the nodes: a node that leads too many groups transfers some to the nodes that lead the fewest. It moves only a
  * fraction at a time, because other nodes rebalance concurrently and each node sees only its own groups.
  */
-export class LeaderBalance {
+export class LeaderBalancer {
   #nextMs = 0
 
   constructor(
@@ -35,26 +35,28 @@ export class LeaderBalance {
     private readonly applyLagMax: number
   ) {}
 
-  check(groups: Iterable<{ readonly parts: BalancedGroup }>, nowMs: number): void {
+  check(groups: Iterable<{ readonly components: BalancedGroup }>, nowMs: number): void {
     if (this.intervalMs === 0 || nowMs < this.#nextMs) return
     this.#nextMs = nowMs + this.intervalMs
-    const shared = Array.from(groups, ({ parts }) => parts).filter(({ replica: { failure, core } }) => {
-      return failure === undefined && core.raft.tracker.voterIds().length > 1
-    })
+    const shared = Array.from(groups, ({ components }) => components).filter(
+      ({ replica: { failure, core } }) => {
+        return failure === undefined && core.raft.tracker.voterIds().length > 1
+      }
+    )
     const own = shared.filter(({ replica }) => replica.isLeader)
-    const offers = own.flatMap(group => offersOf(group, this.applyLagMax))
-    const ledBy = leadershipsOf(shared, new Set(offers.map(({ node }) => node)))
+    const offers = own.flatMap(group => findTransfers(group, this.applyLagMax))
+    const ledBy = countLedGroups(shared, new Set(offers.map(({ node }) => node)))
     let others = 0
     for (const count of ledBy.values()) others += count
     const share = (own.length + others) / (ledBy.size + 1)
     if (own.length <= share + EXCESS_MAX) return
-    let left = offers.filter(({ group }) => group.preference.isSettled(nowMs))
-    const count = Math.max(1, Math.floor((own.length - share) * EXCESS_PART))
-    for (let i = 0; i < count && left.length > 0; i++) {
-      const best = left.reduce((a, b) => (ledBy.get(b.node)! < ledBy.get(a.node)! ? b : a))
-      best.group.leadership.handOver(best.node)
+    let remaining = offers.filter(({ group }) => group.preferredLeader.isSettled(nowMs))
+    const count = Math.max(1, Math.floor((own.length - share) * EXCESS_FRACTION))
+    for (let i = 0; i < count && remaining.length > 0; i++) {
+      const best = remaining.reduce((a, b) => (ledBy.get(b.node)! < ledBy.get(a.node)! ? b : a))
+      best.group.leadership.startTransfer(best.node)
       ledBy.set(best.node, ledBy.get(best.node)! + 1)
-      left = left.filter(({ group }) => group !== best.group)
+      remaining = remaining.filter(({ group }) => group !== best.group)
     }
   }
 }
@@ -63,7 +65,7 @@ export class LeaderBalance {
  * Returns the possible transfers for a group. A target must be an active voter with a working disk that is not far behind. Its priority
  * must not be lower than this node's, or it would transfer leadership straight back.
  */
-function offersOf(group: BalancedGroup, applyLagMax: number): HandOver[] {
+function findTransfers(group: BalancedGroup, applyLagMax: number): Transfer[] {
   const { core, membership } = group.replica
   const { tracker, log, leadTransferee } = core.raft
   if (leadTransferee !== NONE) return []
@@ -77,7 +79,7 @@ function offersOf(group: BalancedGroup, applyLagMax: number): HandOver[] {
     .map(({ node }) => ({ group, node }))
 }
 
-function leadershipsOf(groups: readonly BalancedGroup[], nodes: ReadonlySet<string>): Map<string, number> {
+function countLedGroups(groups: readonly BalancedGroup[], nodes: ReadonlySet<string>): Map<string, number> {
   const ledBy = new Map([...nodes].map(node => [node, 0]))
   for (const { peers } of groups) {
     const { leaderNode = '' } = peers

@@ -13,35 +13,35 @@ import {
 } from '../../core/index.js'
 import type { GroupPosition, Membership } from '../../ports.js'
 import { History, nextDigest } from '../history/history.js'
-import { costOf } from '../log/entry-tail.js'
+import { entryMemoryBytes } from '../log/entry-tail.js'
 import type { LogCache } from '../log/log-cache.js'
 import {
-  foundingEntries,
+  createBootstrapEntries,
+  findMemberId,
   hasOneMember,
   isConfChange,
   isEmptyConf,
-  ownIdIn,
-  soleMembership,
+  singleNodeMembership,
   withGate
 } from '../members/membership.js'
 import type { Limits } from '../options.js'
 
 /** The state from which a group starts. */
-export interface Foundation {
+export interface InitialState {
   readonly position: GroupPosition
   readonly membership: Membership
   readonly hardState: HardState
   /** For a new group: the configuration entries that add its initial members. They are not in the log yet. */
-  readonly founding: readonly Entry[]
+  readonly bootstrapEntries: readonly Entry[]
   /** The entries above the position, if they all fit in the cache. The space stays reserved until the group starts. */
-  readonly kept: readonly Entry[]
+  readonly cachedEntries: readonly Entry[]
   /** The configuration entries in the log above the position. */
   readonly confEntries: readonly Entry[]
   /** The history of the entire log. */
   readonly history: History
 }
 
-export interface FoundationNeeds {
+export interface InitialStateNeeds {
   /** This node's name. */
   readonly node: string
   readonly log: LogStorage
@@ -53,16 +53,16 @@ export interface FoundationNeeds {
  * Loads a group's initial state from its checkpoint position and its log, or bootstraps the group if both are empty. Throws
  * `StorageDamagedError` if the log has lost committed entries or the hard state.
  */
-export async function foundationOf(
+export async function loadInitialState(
   group: number,
   position: GroupPosition,
-  needs: FoundationNeeds,
+  needs: InitialStateNeeds,
   recentDigestsMax = 0
-): Promise<Foundation> {
+): Promise<InitialState> {
   const { log, node } = needs
   if (position.index === 0 && log.lastIndex(group) === 0) {
-    const founded = newGroup(group, position, needs)
-    return { ...founded, history: new History(withDigest(founded.position), recentDigestsMax) }
+    const bootstrapped = newGroup(group, position, needs)
+    return { ...bootstrapped, history: new History(withDigest(bootstrapped.position), recentDigestsMax) }
   }
   const history = new History(withDigest(position), recentDigestsMax)
   const scan = await scanLog(group, position.index, history, needs).catch((error: unknown) => {
@@ -76,8 +76,8 @@ export async function foundationOf(
     position,
     membership,
     hardState: { ...stored, term: Math.max(stored.term, position.term) },
-    founding: [],
-    kept: scan.kept,
+    bootstrapEntries: [],
+    cachedEntries: scan.cachedEntries,
     confEntries: scan.confEntries,
     history
   }
@@ -97,14 +97,14 @@ function withDigest(position: GroupPosition): GroupPosition {
 function newGroup(
   group: number,
   position: GroupPosition,
-  { log, node }: FoundationNeeds
-): Omit<Foundation, 'history'> {
-  const membership = withGate(position.membership ?? soleMembership(node))
+  { log, node }: InitialStateNeeds
+): Omit<InitialState, 'history'> {
+  const membership = withGate(position.membership ?? singleNodeMembership(node))
   const stored = log.hardState(group) ?? EMPTY_HARD_STATE
-  const founding = isEmptyConf(membership.conf) ? [] : foundingEntries(membership)
-  const last = founding.at(-1)
+  const bootstrapEntries = isEmptyConf(membership.conf) ? [] : createBootstrapEntries(membership)
+  const last = bootstrapEntries.at(-1)
   if (last === undefined) {
-    return { position, membership, hardState: stored, founding, kept: [], confEntries: [] }
+    return { position, membership, hardState: stored, bootstrapEntries, cachedEntries: [], confEntries: [] }
   }
   const { index, term } = last
   return {
@@ -112,13 +112,13 @@ function newGroup(
       ...position,
       index,
       term,
-      digest: founding.reduce(nextDigest, 0),
+      digest: bootstrapEntries.reduce(nextDigest, 0),
       stateDigest: { since: 0, value: 0 }
     },
     membership,
     hardState: { term: Math.max(term, stored.term), vote: stored.vote, commit: index },
-    founding,
-    kept: [],
+    bootstrapEntries,
+    cachedEntries: [],
     confEntries: []
   }
 }
@@ -129,8 +129,8 @@ function membershipAt(
   confEntries: readonly Entry[],
   node: string
 ): Membership {
-  if (index > 0 || confEntries[0]?.index !== 1) return withGate(membership ?? soleMembership(node))
-  const self = membership?.self ?? ownIdIn(confEntries, node) ?? 1
+  if (index > 0 || confEntries[0]?.index !== 1) return withGate(membership ?? singleNodeMembership(node))
+  const self = membership?.self ?? findMemberId(confEntries, node) ?? 1
   return { self, conf: EMPTY_CONF_STATE, members: membership?.members ?? [] }
 }
 
@@ -155,7 +155,7 @@ function checkNothingLost(
 
 interface LogScan {
   readonly confEntries: readonly Entry[]
-  readonly kept: readonly Entry[]
+  readonly cachedEntries: readonly Entry[]
 }
 
 /**
@@ -166,25 +166,26 @@ async function scanLog(
   group: number,
   applied: Index,
   history: History,
-  needs: FoundationNeeds
+  needs: InitialStateNeeds
 ): Promise<LogScan> {
   const { log, limits, cache } = needs
   const last = log.lastIndex(group)
   const confEntries: Entry[] = []
-  let kept: Entry[] | undefined = []
+  let cachedEntries: Entry[] | undefined = []
   for (let next = Math.max(applied + 1, log.firstIndex(group)); next <= last; ) {
     const entries = await log.entries(group, next, last, limits.loadBytesMax)
     if (entries.length === 0) break
     history.extend(entries)
     for (const entry of entries) {
-      if (kept !== undefined && cache.reserve(group, costOf(entry))) kept.push(entry)
-      else if (kept !== undefined) {
-        kept = undefined
+      if (cachedEntries !== undefined && cache.reserve(group, entryMemoryBytes(entry)))
+        cachedEntries.push(entry)
+      else if (cachedEntries !== undefined) {
+        cachedEntries = undefined
         cache.release(group)
       }
       if (isConfChange(entry)) confEntries.push(entry)
     }
     next += entries.length
   }
-  return { confEntries, kept: kept ?? [] }
+  return { confEntries, cachedEntries: cachedEntries ?? [] }
 }

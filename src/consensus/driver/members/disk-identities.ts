@@ -5,7 +5,7 @@ import type { Replica } from '../group/replica.js'
 import { decodeTable, isConfChange, memberById, storesLog } from './membership.js'
 import type { Peers } from './peers.js'
 
-export interface DisksNeeds {
+export interface DiskIdentitiesNeeds {
   readonly replica: Pick<Replica, 'membership' | 'applied' | 'fail'>
   readonly peers: Pick<Peers, 'isActive' | 'reportOf'>
   readonly log: Pick<LogStorage, 'identity'>
@@ -21,12 +21,12 @@ interface AppendedDisks {
  * help elect a leader that is missing committed entries (cockroach #756, camunda #30290). To prevent this, responses carry the sender's
  * disk identity, the identities are replicated through the log, and a member whose identity has changed is rejected.
  */
-export class Disks {
-  readonly #told = new Map<MemberId, number>()
+export class DiskIdentities {
+  readonly #reported = new Map<MemberId, number>()
   /** The identities in entries that are not applied yet, in log order. */
   #appended: AppendedDisks[] = []
 
-  constructor(private readonly needs: DisksNeeds) {}
+  constructor(private readonly needs: DiskIdentitiesNeeds) {}
 
   /** This node's disk identity, or 0 if its log has none. */
   get own(): number {
@@ -38,7 +38,7 @@ export class Disks {
     const { members, self } = this.needs.replica.membership
     const known: Record<MemberId, number> = {}
     for (const { id } of members) {
-      const disk = this.#agreedOf(id) ?? (id === self ? this.own : this.#told.get(id)) ?? 0
+      const disk = this.#replicatedIdentity(id) ?? (id === self ? this.own : this.#reported.get(id)) ?? 0
       if (disk !== 0) known[id] = disk
     }
     return known
@@ -62,9 +62,9 @@ export class Disks {
   /** Returns false if the sender's disk identity has changed, meaning that it has lost its votes and acknowledged entries. */
   accepts(from: MemberId, disk: number): boolean {
     if (disk === 0) return true
-    const known = this.#agreedOf(from) ?? this.#told.get(from)
+    const known = this.#replicatedIdentity(from) ?? this.#reported.get(from)
     if (known !== undefined) return known === disk
-    if (memberById(this.needs.replica.membership, from) !== undefined) this.#told.set(from, disk)
+    if (memberById(this.needs.replica.membership, from) !== undefined) this.#reported.set(from, disk)
     return true
   }
 
@@ -72,12 +72,14 @@ export class Disks {
     const { membership, applied } = this.needs.replica
     const { members, self } = membership
     this.#appended = this.#appended.filter(({ index }) => index > applied.index)
-    for (const id of this.#told.keys()) if (!members.some(member => member.id === id)) this.#told.delete(id)
-    const agreed = this.#agreedOf(self)
-    if (members.length > 1 && agreed !== undefined && this.own !== 0 && agreed !== this.own) this.refused()
+    for (const id of this.#reported.keys())
+      if (!members.some(member => member.id === id)) this.#reported.delete(id)
+    const replicated = this.#replicatedIdentity(self)
+    if (members.length > 1 && replicated !== undefined && this.own !== 0 && replicated !== this.own)
+      this.failOnMismatch()
   }
 
-  refused(): void {
+  failOnMismatch(): void {
     this.needs.replica.fail(
       `this node no longer has its votes and acknowledged entries: its journal was lost or replaced. ${REJOIN_ADVICE}`,
       undefined
@@ -88,19 +90,21 @@ export class Disks {
    * Whether there are new identities to replicate and every active member has reported. A member that responds without an identity has
    * none, and is not waited for.
    */
-  get hasNews(): boolean {
+  get shouldPropose(): boolean {
     const { self } = this.needs.replica.membership
     const members = this.needs.replica.membership.members.filter(storesLog)
-    if (members.length <= 1 || members.every(({ id }) => this.#agreedOf(id) !== undefined)) return false
+    if (members.length <= 1 || members.every(({ id }) => this.#replicatedIdentity(id) !== undefined))
+      return false
     const { known } = this
     const { peers } = this.needs
     const isAwaited = ({ id }: Member) =>
       id !== self && known[id] === undefined && peers.isActive(id) && peers.reportOf(id) === undefined
-    const isUntold = ({ id }: Member) => known[id] !== undefined && this.#agreedOf(id) === undefined
-    return members.some(isUntold) && !members.some(isAwaited)
+    const isUnreplicated = ({ id }: Member) =>
+      known[id] !== undefined && this.#replicatedIdentity(id) === undefined
+    return members.some(isUnreplicated) && !members.some(isAwaited)
   }
 
-  #agreedOf(id: MemberId): number | undefined {
+  #replicatedIdentity(id: MemberId): number | undefined {
     const newest = this.#appended.findLast(({ disks }) => disks[id] !== undefined)
     return (newest ?? this.needs.replica.membership).disks?.[id]
   }

@@ -2,16 +2,16 @@
  * Tracks which nodes have recently sent a message for any group. It counts ticks instead of time, so that a blocked event loop does not
  * make other nodes appear dead.
  */
-export class HeardNodes {
+export class NodeLiveness {
   readonly #silentTicks = new Map<string, number>()
 
   constructor(private readonly silentTicksMax: number) {}
 
-  heard(node: string): void {
+  recordContact(node: string): void {
     this.#silentTicks.set(node, 0)
   }
 
-  has(node: string | undefined): boolean {
+  isLive(node: string | undefined): boolean {
     return node !== undefined && this.#silentTicks.has(node)
   }
 

@@ -15,19 +15,19 @@ import {
 } from '../../core/index.js'
 import type { GroupPosition, Member } from '../../ports.js'
 import { decodeTable, encodeTable } from '../members/membership.js'
-import { type FoundationNeeds, foundationOf } from './foundation.js'
+import { type InitialStateNeeds, loadInitialState } from './initial-state.js'
 
 /**
  * Recovers from permanent quorum loss by making this node the group's only member, like etcd's `--force-new-cluster`. Must run before the
  * group starts. It appends entries that remove all other members, and marks the whole log as committed. Entries that only the other members
  * had are lost. Those members can never rejoin under their ids, and neither can those in `excluded`, which need not appear in this log.
  */
-export async function surviveAlone(
-  { group, position, dropped }: { group: number; position: GroupPosition; dropped: readonly MemberId[] },
-  needs: FoundationNeeds
+export async function forceSingleMember(
+  { group, position, excluded }: { group: number; position: GroupPosition; excluded: readonly MemberId[] },
+  needs: InitialStateNeeds
 ): Promise<void> {
   const { log } = needs
-  const { membership, confEntries, hardState } = await foundationOf(group, position, needs)
+  const { membership, confEntries, hardState } = await loadInitialState(group, position, needs)
   needs.cache.release(group)
   const last = log.lastIndex(group)
   if (last === 0)
@@ -41,10 +41,10 @@ export async function surviveAlone(
   // A member that inherited its predecessor's state may not have been added yet.
   const own: Member = { id: self, node: needs.node, role: 'PRIMARY', priority: 0 }
   const members = known.some(({ id }) => id === self) ? known : [...known, own]
-  const removed = [...(tables.at(-1)?.removed ?? membership.removed ?? []), ...dropped]
+  const removed = [...(tables.at(-1)?.removed ?? membership.removed ?? []), ...excluded]
   const conf = changes.reduce((state, change) => confStateAfter(state, change), membership.conf)
   const term = Math.max(hardState.term, (log.hardState(group) ?? EMPTY_HARD_STATE).term) + 1
-  const entries = stepsToAlone(conf, self).map(
+  const entries = stepsToSingleMember(conf, self).map(
     (step, i): Entry => ({
       index: last + 1 + i,
       term,
@@ -56,7 +56,7 @@ export async function surviveAlone(
 }
 
 /** Returns steps that each change one member, so that none needs joint consensus. An undefined step leaves a joint configuration. */
-function stepsToAlone(conf: ConfState, self: MemberId): (ConfChangeStep | undefined)[] {
+function stepsToSingleMember(conf: ConfState, self: MemberId): (ConfChangeStep | undefined)[] {
   const isJoint = conf.outgoing.length > 0
   const voters = new Set(conf.voters)
   const others = new Set([...conf.voters, ...conf.learners, ...conf.learnersNext].filter(id => id !== self))
@@ -73,7 +73,7 @@ function encodeStep(
   { members, removed }: { members: readonly Member[]; removed: readonly MemberId[] }
 ): Buffer {
   const own = members.filter(({ id }) => id === self).map(member => ({ ...member, role: 'PRIMARY' as const }))
-  const gone = members.map(({ id }) => id).filter(id => id !== self)
-  const context = encodeTable({ members: own, removed: [...new Set([...removed, ...gone])] })
+  const others = members.map(({ id }) => id).filter(id => id !== self)
+  const context = encodeTable({ members: own, removed: [...new Set([...removed, ...others])] })
   return encodeConfChange({ transition: Transition.auto, changes: [step], context })
 }

@@ -7,7 +7,7 @@ import type { CommitGate } from '../members/commit-gate.js'
 
 export interface StartingGroup {
   readonly id: number
-  readonly parts: {
+  readonly components: {
     readonly replica: Pick<
       Replica,
       | 'core'
@@ -17,12 +17,12 @@ export interface StartingGroup {
       | 'failure'
       | 'fork'
       | 'isRunning'
-      | 'tell'
+      | 'withCore'
       | 'wake'
       | 'watch'
     >
-    readonly gate: Pick<CommitGate, 'isDecidedHere'>
-    readonly appender: Pick<Appender, 'writeFounding'>
+    readonly gate: Pick<CommitGate, 'commitsLocally'>
+    readonly appender: Pick<Appender, 'writeBootstrapEntries'>
   }
   readonly isBusy: boolean
   readonly isStuck: boolean
@@ -40,7 +40,7 @@ export function startGroup(
   log: Pick<LogStorage, 'lastIndex'>,
   { needsDurableCommit }: Pick<StateMachine, 'needsDurableCommit'>
 ): Promise<void> {
-  const { replica, gate, appender } = group.parts
+  const { replica, gate, appender } = group.components
   const { raft } = replica.core
   const { committed, lastIndex } = raft.log
   // Entries that arrive from now on must not delay startup, because under load they never stop coming.
@@ -62,10 +62,10 @@ export function startGroup(
       if (replica.applied.index < committed || raft.log.applied < committed) return
       if (replica.isSoleVoter && raft.role !== Role.leader && !hasCampaigned) {
         hasCampaigned = true
-        replica.tell(core => core.campaign())
+        replica.withCore(core => core.campaign())
         return
       }
-      const isReady = gate.isDecidedHere
+      const isReady = gate.commitsLocally
         ? raft.role === Role.leader && replica.applied.term === raft.term
         : !group.isBusy || isFollowing()
       if (isReady) finish(resolve)
@@ -76,7 +76,7 @@ export function startGroup(
       settle()
     }
     const unwatch = replica.watch(check)
-    if (!replica.isSoleVoter) appender.writeFounding()
+    if (!replica.isSoleVoter) appender.writeBootstrapEntries()
     replica.wake()
     check()
   })
