@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { Clock, Logger, Timer } from '../../src/kernel/index.js'
 import { isDiskFull } from '../../src/storage/index.js'
-import { LockFile, LockInUseError, SILENT_INTERVALS } from './lock-file.js'
+import { LockFile, LockInUseError, MISSED_RENEWALS_MAX } from './lock-file.js'
 
 export interface DirectoryLockOptions {
   readonly clock: Clock
@@ -26,7 +26,7 @@ export class DirectoryLock {
   readonly #file: LockFile
   #timer: Timer | undefined
   #isRenewing = false
-  #isDoubtful = false
+  #hasWarned = false
 
   constructor(
     private readonly directory: string,
@@ -34,7 +34,7 @@ export class DirectoryLock {
   ) {
     const { log, intervalMs = INTERVAL_MS } = options
     this.#intervalMs = intervalMs
-    const waitMs = intervalMs * (SILENT_INTERVALS + HANDOVER_INTERVALS)
+    const waitMs = intervalMs * (MISSED_RENEWALS_MAX + HANDOVER_INTERVALS)
     const onWait = (holder: string) =>
       log.warn(
         { directory, holder, waitMs },
@@ -44,12 +44,12 @@ export class DirectoryLock {
   }
 
   /** Acquires the lock and starts renewing it. Throws if another running process holds it. */
-  async take(): Promise<void> {
+  async acquire(): Promise<void> {
     await mkdir(this.directory, { recursive: true })
-    const isFromSilent = await this.#takeFile()
+    const wasTakenOver = await this.#acquireFile()
     this.#timer = this.options.clock.every(this.#intervalMs, () => void this.#renew())
     // Timers of `clock` do not keep the process alive, and nothing else may be running yet.
-    if (isFromSilent) await setTimeout(this.#intervalMs * HANDOVER_INTERVALS)
+    if (wasTakenOver) await setTimeout(this.#intervalMs * HANDOVER_INTERVALS)
   }
 
   async release(): Promise<void> {
@@ -58,9 +58,9 @@ export class DirectoryLock {
     await this.#file.release()
   }
 
-  async #takeFile(): Promise<boolean> {
+  async #acquireFile(): Promise<boolean> {
     try {
-      return await this.#file.take()
+      return await this.#file.acquire()
     } catch (error) {
       if (isDiskFull(error))
         throw new Error(`The disk that holds ${this.directory} is full: free up some space`, { cause: error })
@@ -76,16 +76,16 @@ export class DirectoryLock {
     this.#isRenewing = true
     try {
       const isOwn = await this.#file.renew()
-      this.#isDoubtful = false
-      if (!isOwn) this.#lose()
+      this.#hasWarned = false
+      if (!isOwn) this.#onLost()
     } catch (error) {
-      this.#doubt(error)
+      this.#onRenewalFailure(error)
     } finally {
       this.#isRenewing = false
     }
   }
 
-  #lose(): void {
+  #onLost(): void {
     if (this.#timer === undefined) return
     this.#stopRenewing()
     const message = `This process no longer holds the lock ${this.#file.path}: another process has taken it over, or the file was removed`
@@ -93,9 +93,9 @@ export class DirectoryLock {
   }
 
   /** A failed renewal does not lose the lock yet: a process that takes it over first gives this one time to notice and exit. */
-  #doubt(error: unknown): void {
-    if (this.#timer === undefined || this.#isDoubtful) return
-    this.#isDoubtful = true
+  #onRenewalFailure(error: unknown): void {
+    if (this.#timer === undefined || this.#hasWarned) return
+    this.#hasWarned = true
     this.options.log.warn(
       { directory: this.directory, error },
       'failed to renew the directory lock; a server that starts in this directory from another machine or container will assume that this process has exited'

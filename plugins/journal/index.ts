@@ -74,7 +74,7 @@ export default definePlugin({
             error
           )
     })
-    await lock.take()
+    await lock.acquire()
     return lock
   },
   stop: (_context, lock) => lock.release()

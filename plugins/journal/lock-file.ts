@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { open, rm } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
-import { isRunning, type ProcessIdentity, parseIdentity, thisProcess } from './process-identity.js'
+import { currentProcessIdentity, isRunning, type ProcessIdentity, parseIdentity } from './process-identity.js'
 
 export interface LockFileOptions {
   /** Interval at which the holder renews the lock. */
@@ -18,10 +18,10 @@ export class LockInUseError extends Error {
 }
 
 /** A holder on another machine or in another container is presumed dead after this many intervals without a renewal. */
-export const SILENT_INTERVALS = 3
+export const MISSED_RENEWALS_MAX = 3
 const ATTEMPTS_MAX = 5
 
-interface Found {
+interface LockState {
   readonly text: string
   /** Modification time. Earlier releases renewed the lock by touching the file instead of rewriting it. */
   readonly changedMs: number
@@ -45,14 +45,14 @@ export class LockFile {
    * Acquires the lock, or throws `LockInUseError` if another process holds it. Returns true if the lock was taken over from a holder in
    * another container or on another machine that stopped renewing it. Such a holder may be dead or merely paused.
    */
-  async take(): Promise<boolean> {
-    this.#self = await thisProcess()
-    let isFromSilent = false
+  async acquire(): Promise<boolean> {
+    this.#self = await currentProcessIdentity()
+    let wasTakenOver = false
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      if (await this.#create()) return isFromSilent
-      const found = await this.#look()
+      if (await this.#create()) return wasTakenOver
+      const found = await this.#read()
       if (found === undefined) continue
-      if (await this.#refuseIfAlive(found, this.#self)) isFromSilent = true
+      if (await this.#throwIfAlive(found, this.#self)) wasTakenOver = true
       await this.#remove(found)
     }
     throw new Error(`${this.path} keeps reappearing: another process is starting in this directory`)
@@ -60,7 +60,7 @@ export class LockFile {
 
   /** Renews the lock. Returns false if another process has taken it or the file was removed. Throws on I/O errors. */
   async renew(): Promise<boolean> {
-    const file = await open(this.path, 'r+').catch(ifMissing)
+    const file = await open(this.path, 'r+').catch(ignoreMissing)
     if (file === undefined) return false
     try {
       // Read and write through one handle, so that a new file that another process has created at this path is never overwritten.
@@ -74,13 +74,13 @@ export class LockFile {
   }
 
   async release(): Promise<void> {
-    const found = await this.#look()
+    const found = await this.#read()
     if (found !== undefined && this.#isOwn(found.text)) await rm(this.path, { force: true })
   }
 
   async #create(): Promise<boolean> {
     const startMs = performance.now()
-    const file = await open(this.path, 'wx').catch(ifThere)
+    const file = await open(this.path, 'wx').catch(ignoreExisting)
     if (file === undefined) return false
     try {
       await file.writeFile(this.#text())
@@ -92,11 +92,11 @@ export class LockFile {
     }
     // Other processes remove a lock file that stays empty, but never within the first interval.
     const wasQuick = performance.now() - startMs < this.options.intervalMs
-    return wasQuick && this.#isOwn((await this.#look())?.text ?? '')
+    return wasQuick && this.#isOwn((await this.#read())?.text ?? '')
   }
 
   /** Throws if the holder is alive. Returns true if it has stopped renewing the lock but may still be running. */
-  async #refuseIfAlive(found: Found, self: ProcessIdentity): Promise<boolean> {
+  async #throwIfAlive(found: LockState, self: ProcessIdentity): Promise<boolean> {
     if (this.#isOwn(found.text)) return false
     const holder = parseIdentity(found.text)
     if (holder !== undefined && (holder.place === '' || holder.place === self.place)) {
@@ -105,9 +105,9 @@ export class LockFile {
     }
     const name = holder === undefined ? 'Another process' : `Process ${holder.pid} on ${hostOf(holder)}`
     this.options.onWait(name)
-    for (let interval = 0; interval < SILENT_INTERVALS; interval++) {
+    for (let interval = 0; interval < MISSED_RENEWALS_MAX; interval++) {
       await setTimeout(this.options.intervalMs)
-      const now = await this.#look()
+      const now = await this.#read()
       if (now === undefined) return false
       if (!isSame(now, found)) throw new LockInUseError(name)
     }
@@ -117,20 +117,20 @@ export class LockFile {
   /**
    * Removes a stale lock while holding a second lock. Otherwise a slow process could remove a lock that a third process has just created.
    */
-  async #remove(left: Found): Promise<void> {
+  async #remove(stale: LockState): Promise<void> {
     const removal = new LockFile(`${this.path}.removal`, this.options)
-    await removal.take()
+    await removal.acquire()
     try {
-      const now = await this.#look()
-      if (now !== undefined && isSame(now, left)) await rm(this.path, { force: true })
+      const now = await this.#read()
+      if (now !== undefined && isSame(now, stale)) await rm(this.path, { force: true })
     } finally {
       await removal.release()
     }
   }
 
   /** Reopens the file each time, because network file systems revalidate their cache only on open. */
-  async #look(): Promise<Found | undefined> {
-    const file = await open(this.path, 'r').catch(ifMissing)
+  async #read(): Promise<LockState | undefined> {
+    const file = await open(this.path, 'r').catch(ignoreMissing)
     if (file === undefined) return undefined
     try {
       return { text: await file.readFile('utf8'), changedMs: (await file.stat()).mtimeMs }
@@ -149,7 +149,7 @@ export class LockFile {
   }
 }
 
-function isSame(now: Found, before: Found): boolean {
+function isSame(now: LockState, before: LockState): boolean {
   return now.text === before.text && now.changedMs === before.changedMs
 }
 
@@ -157,10 +157,10 @@ function hostOf({ place }: ProcessIdentity): string {
   return place.split(' ')[0] || 'another machine'
 }
 
-function ifMissing(error: NodeJS.ErrnoException): undefined {
+function ignoreMissing(error: NodeJS.ErrnoException): undefined {
   if (error.code !== 'ENOENT') throw error
 }
 
-function ifThere(error: NodeJS.ErrnoException): undefined {
+function ignoreExisting(error: NodeJS.ErrnoException): undefined {
   if (error.code !== 'EEXIST') throw error
 }

@@ -13,8 +13,8 @@ export interface ProcessIdentity {
   readonly place: string
 }
 
-export async function thisProcess(): Promise<ProcessIdentity> {
-  const started = (await kernelView(process.pid))?.started ?? ''
+export async function currentProcessIdentity(): Promise<ProcessIdentity> {
+  const started = (await readProcessStat(process.pid))?.started ?? ''
   const boot = (await unlessMissing(readFile('/proc/sys/kernel/random/boot_id', 'utf8'))) ?? ''
   const container = (await unlessMissing(readlink('/proc/self/ns/pid'))) ?? ''
   return { pid: process.pid, started, place: [hostname(), boot.trim(), container].join(' ') }
@@ -23,9 +23,9 @@ export async function thisProcess(): Promise<ProcessIdentity> {
 /** Returns whether the process is still running. Valid only for a process with the same host, boot and pid namespace as this one. */
 export async function isRunning({ pid, started }: ProcessIdentity): Promise<boolean> {
   if (!Number.isInteger(pid) || pid <= 0) return false
-  const view = await kernelView(pid)
-  if (view === undefined) return process.platform !== 'linux' && answers(pid)
-  return view.state !== 'Z' && view.started === started
+  const stat = await readProcessStat(pid)
+  if (stat === undefined) return process.platform !== 'linux' && acceptsSignals(pid)
+  return stat.state !== 'Z' && stat.started === started
 }
 
 /** Parses the content of a lock file. Returns undefined if it is invalid, for example after an interrupted write. */
@@ -44,7 +44,7 @@ export function parseIdentity(content: string): ProcessIdentity | undefined {
 }
 
 /** Returns the state and start time of a process (fields 3 and 22 of `stat` in proc(5)). */
-async function kernelView(
+async function readProcessStat(
   pid: number
 ): Promise<{ readonly state: string; readonly started: string } | undefined> {
   const stat = await unlessMissing(readFile(`/proc/${pid}/stat`, 'utf8'))
@@ -53,7 +53,7 @@ async function kernelView(
   return { state: fields[0] ?? '', started: fields[19] ?? '' }
 }
 
-function answers(pid: number): boolean {
+function acceptsSignals(pid: number): boolean {
   try {
     process.kill(pid, 0)
     return true

@@ -2,7 +2,7 @@ import semver from 'semver'
 import { REPLACE_ADVICE } from '../../src/storage/index.js'
 import { BINDINGS, type Binding, bindingNamed } from './bindings.js'
 import { describeBinding, type InstalledBinding } from './installed-binding.js'
-import type { Verdict } from './probe.js'
+import type { ProbeResult } from './probe.js'
 import type { StoreMarker } from './store-marker.js'
 
 export interface ChooseBindingOptions {
@@ -11,30 +11,30 @@ export interface ChooseBindingOptions {
   readonly setting: string
   readonly marker: StoreMarker | undefined
   /** Description of the runtime for error messages, such as `Node 24.21.0 on linux-x64 (glibc)`. */
-  readonly here: string
+  readonly runtime: string
   readonly find: (binding: Binding) => InstalledBinding | undefined
-  readonly verify: (installed: InstalledBinding) => Promise<Verdict>
+  readonly verify: (installed: InstalledBinding) => Promise<ProbeResult>
 }
 
-export interface Choice {
+export interface BindingChoice {
   readonly installed: InstalledBinding
   /** The reason why each earlier candidate was skipped. */
-  readonly passedOver: readonly string[]
+  readonly skipped: readonly string[]
 }
 
 /**
  * Returns the first binding that is installed, is compatible with the directory, and works on this machine. The binding that wrote the
  * directory is tried first. Throws if none qualifies.
  */
-export async function chooseBinding(options: ChooseBindingOptions): Promise<Choice> {
-  const passedOver: string[] = []
+export async function chooseBinding(options: ChooseBindingOptions): Promise<BindingChoice> {
+  const skipped: string[] = []
   for (const binding of candidates(options)) {
     const installed = options.find(binding)
-    const objection = await objectionTo(binding, installed, options)
-    if (objection === undefined) return { installed: installed!, passedOver }
-    passedOver.push(`${binding.name}: ${objection}`)
+    const reason = await reasonToSkip(binding, installed, options)
+    if (reason === undefined) return { installed: installed!, skipped }
+    skipped.push(`${binding.name}: ${reason}`)
   }
-  throw new Error(refusal(options, passedOver))
+  throw new Error(noBindingMessage(options, skipped))
 }
 
 function candidates({ setting, marker }: ChooseBindingOptions): readonly Binding[] {
@@ -48,20 +48,20 @@ function candidates({ setting, marker }: ChooseBindingOptions): readonly Binding
   return [...BINDINGS].sort((a, b) => Number(b.name === marker?.binding) - Number(a.name === marker?.binding))
 }
 
-async function objectionTo(
+async function reasonToSkip(
   binding: Binding,
   installed: InstalledBinding | undefined,
   { marker, verify }: ChooseBindingOptions
 ): Promise<string | undefined> {
   if (installed === undefined) return `the package ${binding.packageName} is not installed`
-  const mismatch = marker === undefined ? undefined : mismatchWith(marker, installed)
+  const mismatch = marker === undefined ? undefined : findIncompatibility(marker, installed)
   if (mismatch !== undefined) return mismatch
   const { works, why } = await verify(installed)
   return works ? undefined : why
 }
 
 /** An engine can open files written by an older version of the same family, but never those of a newer version or another family. */
-function mismatchWith(marker: StoreMarker, installed: InstalledBinding): string | undefined {
+function findIncompatibility(marker: StoreMarker, installed: InstalledBinding): string | undefined {
   const { binding, version, engineVersion } = installed
   if (marker.family !== binding.family) {
     return `${describeBinding(installed)} would destroy data written by ${marker.binding} ${marker.bindingVersion}`
@@ -79,16 +79,16 @@ function compareVersions(a: string, b: string): number {
   return semver.compare(semver.coerce(a) ?? '0.0.0', semver.coerce(b) ?? '0.0.0')
 }
 
-function refusal(
-  { directory, setting, marker, here }: ChooseBindingOptions,
-  passedOver: readonly string[]
+function noBindingMessage(
+  { directory, setting, marker, runtime }: ChooseBindingOptions,
+  skipped: readonly string[]
 ): string {
-  const reasons = passedOver.join('; ')
+  const reasons = skipped.join('; ')
   if (marker !== undefined) {
-    return `No storage engine can open ${directory}, which was written by ${marker.binding} ${marker.bindingVersion}, with ${here} (${reasons}). If the Node version has changed since Myelin was installed, reinstall Myelin: on Node 22.18 or later it can open the directories of all earlier engines. Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_ADVICE}`
+    return `No storage engine can open ${directory}, which was written by ${marker.binding} ${marker.bindingVersion}, with ${runtime} (${reasons}). If the Node version has changed since Myelin was installed, reinstall Myelin: on Node 22.18 or later it can open the directories of all earlier engines. Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_ADVICE}`
   }
   if (setting !== 'auto') {
-    return `myelin.storage.engine=${setting} does not work with ${here} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that this engine supports`
+    return `myelin.storage.engine=${setting} does not work with ${runtime} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that this engine supports`
   }
-  return `No storage engine works with ${here} (${reasons}). Install one of the packages ${BINDINGS.map(({ packageName }) => packageName).join(', ')}`
+  return `No storage engine works with ${runtime} (${reasons}). Install one of the packages ${BINDINGS.map(({ packageName }) => packageName).join(', ')}`
 }

@@ -29,7 +29,7 @@ export class DeferredBatch implements Omit<EngineBatch, 'write'> {
 /**
  * Returns a proxy for an iterator that is still being opened. Unlike an async generator, it closes that iterator even if it was never read.
  */
-export function deferredIteration(
+export function deferredIterator(
   opening: Promise<Required<Pick<AsyncIterator<Entry>, 'next' | 'return'>>>
 ): AsyncIterableIterator<Entry> {
   // The error surfaces in `next` or `return`.

@@ -1,7 +1,7 @@
 import {
-  COLD_COPY_ADVICE,
   REPLACE_ADVICE,
-  StorageDamagedError,
+  RESTORE_ADVICE,
+  StorageCorruptionError,
   StorageFullError
 } from '../../src/storage/index.js'
 
@@ -25,9 +25,9 @@ const CODES: Readonly<Record<string, FailureKind>> = {
 }
 
 /** Translates an engine error into one that says what failed, where, and what to do. */
-export function engineError(error: unknown, directory: string): unknown {
+export function translateEngineError(error: unknown, directory: string): unknown {
   const [kind, text] = classify(error)
-  if (kind === 'damaged') return damagedStore(directory, text, error)
+  if (kind === 'damaged') return corruptStoreError(directory, text, error)
   if (kind === 'full') {
     return new StorageFullError(
       `The disk that holds the state store in ${directory} is full: free up some space`,
@@ -46,13 +46,13 @@ export function engineError(error: unknown, directory: string): unknown {
   return new Error(`The state store in ${directory} failed: ${text}`, { cause: error })
 }
 
-export function damagedStore(
+export function corruptStoreError(
   directory: string,
-  what: string | undefined,
+  detail: string | undefined,
   cause?: unknown
-): StorageDamagedError {
-  return new StorageDamagedError(
-    `The state store in ${directory} is corrupt: ${what}. Restore the directory from a backup taken together with the event segments and the journal. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`,
+): StorageCorruptionError {
+  return new StorageCorruptionError(
+    `The state store in ${directory} is corrupt: ${detail}. Restore the directory from a backup taken together with the event segments and the journal. ${RESTORE_ADVICE}. ${REPLACE_ADVICE}`,
     { cause }
   )
 }

@@ -1,8 +1,8 @@
 import type { KeyRange, KeyValueStoreInfo } from '../../src/storage/index.js'
 import type { Engine, EngineBatch, EngineIterator, Entry } from './engine.js'
-import { damagedStore, engineError } from './engine-errors.js'
-import { StoreIteration } from './store-iteration.js'
-import { openValue } from './value-seal.js'
+import { corruptStoreError, translateEngineError } from './engine-errors.js'
+import { StoreIterator } from './store-iteration.js'
+import { stripChecksum } from './value-seal.js'
 
 export interface OpenedEngine {
   readonly engine: Engine
@@ -12,7 +12,7 @@ export interface OpenedEngine {
 export interface EngineSessionOptions extends OpenedEngine {
   readonly directory: string
   /** Maximum number of open iterators. Each one pins a snapshot on disk, so leaked iterators would eventually fill the disk. */
-  readonly iterationsMax: number
+  readonly iteratorsMax: number
 }
 
 /**
@@ -20,12 +20,12 @@ export interface EngineSessionOptions extends OpenedEngine {
  * the checksums of returned values and translates engine errors.
  */
 export class EngineSession {
-  readonly #iterations = new Set<StoreIteration>()
+  readonly #iterators = new Set<StoreIterator>()
   #openBatches = 0
-  #callsUnderWay = 0
+  #callsInFlight = 0
   #whenDrained: (() => void) | undefined
   #whenIdle: (() => void) | undefined
-  #ended: Error | undefined
+  #closeReason: Error | undefined
 
   constructor(private readonly options: EngineSessionOptions) {}
 
@@ -33,8 +33,8 @@ export class EngineSession {
     return this.options.info
   }
 
-  get openIterations(): number {
-    return this.#iterations.size
+  get openIterators(): number {
+    return this.#iterators.size
   }
 
   /** Number of batches that are being built or written. */
@@ -44,7 +44,7 @@ export class EngineSession {
 
   /** Waits until all iterators are closed. Resolves to false on timeout. The caller must not open new iterators in the meantime. */
   drain(timeoutMs: number): Promise<boolean> {
-    if (this.#iterations.size === 0) return Promise.resolve(true)
+    if (this.#iterators.size === 0) return Promise.resolve(true)
     return new Promise(resolve => {
       const timer = setTimeout(resolve, timeoutMs, false)
       this.#whenDrained = () => {
@@ -55,17 +55,17 @@ export class EngineSession {
   }
 
   assertUsable(): void {
-    if (this.#ended !== undefined) throw this.#ended
+    if (this.#closeReason !== undefined) throw this.#closeReason
   }
 
   async call<T>(operation: (engine: Engine) => Promise<T>): Promise<T> {
     this.assertUsable()
-    return this.#count(() => operation(this.options.engine))
+    return this.#track(() => operation(this.options.engine))
   }
 
   async getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
-    const sealed = await this.call(engine => engine.getMany(keys))
-    return sealed.map((value, i) => (value === undefined ? undefined : this.#verified(keys[i]!, value)))
+    const stored = await this.call(engine => engine.getMany(keys))
+    return stored.map((value, i) => (value === undefined ? undefined : this.#verify(keys[i]!, value)))
   }
 
   /** Creates a batch, which must be written or discarded exactly once. */
@@ -79,72 +79,72 @@ export class EngineSession {
       write: sync => this.call(() => batch.write(sync)).finally(() => this.#openBatches--),
       discard: () => {
         this.#openBatches--
-        if (this.#ended === undefined) batch.discard()
+        if (this.#closeReason === undefined) batch.discard()
       }
     }
   }
 
-  iterate(range: KeyRange): StoreIteration {
+  iterate(range: KeyRange): StoreIterator {
     this.assertUsable()
-    this.#assertRoomForIteration()
-    const iteration = new StoreIteration(this, this.options.engine.iterator(range))
-    this.#iterations.add(iteration)
+    this.#checkIteratorLimit()
+    const iteration = new StoreIterator(this, this.options.engine.iterator(range))
+    this.#iterators.add(iteration)
     return iteration
   }
 
   async readPage(iterator: EngineIterator, entriesMax: number): Promise<readonly Entry[]> {
     const page = await this.call(() => iterator.next(entriesMax))
-    return page.map(([key, sealed]) => [key, this.#verified(key, sealed)])
+    return page.map(([key, stored]) => [key, this.#verify(key, stored)])
   }
 
   /** Closes an iterator. Allowed even while the session is closing, because `close` uses it for the iterators that are still open. */
-  closeIterator(iteration: StoreIteration, iterator: EngineIterator): Promise<void> {
-    this.#iterations.delete(iteration)
-    if (this.#iterations.size === 0) this.#whenDrained?.()
-    return this.#count(() => iterator.close())
+  closeIterator(iteration: StoreIterator, iterator: EngineIterator): Promise<void> {
+    this.#iterators.delete(iteration)
+    if (this.#iterators.size === 0) this.#whenDrained?.()
+    return this.#track(() => iterator.close())
   }
 
   /** Rejects further calls with `reason`, waits for in-flight calls, and closes the iterators and the engine. */
-  async end(reason: Error): Promise<void> {
-    this.#ended = reason
+  async close(reason: Error): Promise<void> {
+    this.#closeReason = reason
     await this.#idle()
-    for (const iteration of [...this.#iterations]) await iteration.close()
+    for (const iteration of [...this.#iterators]) await iteration.close()
     await this.#idle()
-    await this.#count(() => this.options.engine.close())
+    await this.#track(() => this.options.engine.close())
   }
 
-  async #count<T>(operation: () => Promise<T>): Promise<T> {
-    this.#callsUnderWay++
+  async #track<T>(operation: () => Promise<T>): Promise<T> {
+    this.#callsInFlight++
     try {
       return await operation()
     } catch (error) {
-      throw engineError(error, this.options.directory)
+      throw translateEngineError(error, this.options.directory)
     } finally {
-      if (--this.#callsUnderWay === 0) this.#whenIdle?.()
+      if (--this.#callsInFlight === 0) this.#whenIdle?.()
     }
   }
 
   #idle(): Promise<void> {
-    if (this.#callsUnderWay === 0) return Promise.resolve()
+    if (this.#callsInFlight === 0) return Promise.resolve()
     return new Promise(resolve => {
       this.#whenIdle = resolve
     })
   }
 
-  #verified(key: Buffer, sealed: Buffer): Buffer {
-    const value = openValue(key, sealed)
+  #verify(key: Buffer, stored: Buffer): Buffer {
+    const value = stripChecksum(key, stored)
     if (value !== undefined) return value
-    throw damagedStore(
+    throw corruptStoreError(
       this.options.directory,
       `the value of key ${key.subarray(0, 64).toString('hex')} does not match its checksum`
     )
   }
 
-  #assertRoomForIteration(): void {
-    const { iterationsMax, directory } = this.options
-    if (this.#iterations.size < iterationsMax) return
+  #checkIteratorLimit(): void {
+    const { iteratorsMax, directory } = this.options
+    if (this.#iterators.size < iteratorsMax) return
     throw new Error(
-      `The state store in ${directory} has reached its limit of ${iterationsMax} open iterators: read each iterator to the end, or break out of its loop`
+      `The state store in ${directory} has reached its limit of ${iteratorsMax} open iterators: read each iterator to the end, or break out of its loop`
     )
   }
 }

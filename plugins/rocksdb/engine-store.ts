@@ -7,11 +7,11 @@ import {
   type KeyValueBatch,
   type KeyValueStore,
   type KeyValueStoreInfo,
-  StorageDamagedError,
+  StorageCorruptionError,
   StorageFullError,
   StoreClosedError
 } from '../../src/storage/index.js'
-import { DeferredBatch, deferredIteration } from './deferred-calls.js'
+import { DeferredBatch, deferredIterator } from './deferred-calls.js'
 import type { EngineBatch, Entry } from './engine.js'
 import { EngineSession, type OpenedEngine } from './engine-session.js'
 import { BATCH_BYTES_MAX, StoreBatch, type WriteOptions } from './store-batch.js'
@@ -25,7 +25,7 @@ export interface EngineStoreOptions {
   /** Returns the free space on the directory's disk. */
   readonly freeBytes: () => Promise<number>
   readonly batchBytesMax?: number
-  readonly iterationsMax?: number
+  readonly iteratorsMax?: number
   readonly waitingWritesMax?: number
   /** Minimum interval between attempts to reopen the engine. */
   readonly reopenIntervalMs?: number
@@ -44,7 +44,7 @@ export interface EngineStoreStats {
   reopenings: number
 }
 
-const ITERATIONS_MAX = 1000
+const ITERATORS_MAX = 1000
 const WAITING_WRITES_MAX = 256
 const REOPEN_INTERVAL_MS = 1000
 const REOPEN_ATTEMPTS_MAX = 10
@@ -90,8 +90,8 @@ export class EngineStore implements KeyValueStore {
     return this.#session?.info ?? NOT_OPEN
   }
 
-  get openIterations(): number {
-    return this.#session?.openIterations ?? 0
+  get openIterators(): number {
+    return this.#session?.openIterators ?? 0
   }
 
   /** The reason why the store is rejecting writes, or undefined if it accepts them. */
@@ -115,7 +115,7 @@ export class EngineStore implements KeyValueStore {
   async get(key: Buffer): Promise<Buffer | undefined> {
     checkKey(key)
     this.stats.reads++
-    const session = this.#usableNow() ?? (await this.#usableSoon())
+    const session = this.#currentSession() ?? (await this.#awaitSession())
     return (await session.getMany([key]))[0]
   }
 
@@ -125,7 +125,7 @@ export class EngineStore implements KeyValueStore {
     this.#assertOpen()
     const values: (Buffer | undefined)[] = []
     for (let at = 0; at < keys.length; at += KEYS_PER_READ) {
-      const session = this.#usableNow() ?? (await this.#usableSoon())
+      const session = this.#currentSession() ?? (await this.#awaitSession())
       for (const value of await session.getMany(keys.slice(at, at + KEYS_PER_READ))) values.push(value)
     }
     return values
@@ -146,7 +146,7 @@ export class EngineStore implements KeyValueStore {
     }
     const deferred = new DeferredBatch()
     const write = async (options: WriteOptions) => {
-      const next = await this.#usableSoon()
+      const next = await this.#awaitSession()
       await this.#write(next, deferred.replay(next.batch()), options)
     }
     return new StoreBatch(deferred, write, bytesMax)
@@ -158,16 +158,16 @@ export class EngineStore implements KeyValueStore {
     if (isEmptyRange(range)) return noEntries()
     if (this.#session !== undefined && this.#reopening === undefined) return this.#session.iterate(range)
     // Batches written after this call wait for the same promise and resume later, so the iterator does not see them.
-    return deferredIteration(this.#usableSoon().then(session => session.iterate(range)))
+    return deferredIterator(this.#awaitSession().then(session => session.iterate(range)))
   }
 
   async approximateSize(range: KeyRange): Promise<number> {
-    const session = this.#usableNow() ?? (await this.#usableSoon())
+    const session = this.#currentSession() ?? (await this.#awaitSession())
     return isEmptyRange(range) ? 0 : session.call(engine => engine.approximateSize(range))
   }
 
   async compact(range: KeyRange): Promise<void> {
-    const session = this.#usableNow() ?? (await this.#usableSoon())
+    const session = this.#currentSession() ?? (await this.#awaitSession())
     if (isEmptyRange(range)) return
     this.#compactions++
     await session.call(engine => engine.compact(range)).finally(() => this.#compactions--)
@@ -177,14 +177,14 @@ export class EngineStore implements KeyValueStore {
   async eraseKeyTraces(): Promise<boolean> {
     this.#assertOpen()
     if ((await this.options.freeBytes()) < REOPEN_FREE_BYTES) return false
-    const session = this.#usableNow()
+    const session = this.#currentSession()
     if (session === undefined || session.openBatches > 0 || this.#compactions > 0) return false
     if (this.#reopening !== undefined || this.#writes.failure !== undefined) return false
     return this.#whileReopening(async () => {
       if (!(await session.drain(this.options.drainMs ?? DRAIN_MS)) || this.#compactions > 0) return false
       this.#session = undefined
       // If the engine fails to open, the store behaves as it does after a failed write.
-      await this.#writes.run(() => session.end(this.#closedError).then(() => this.#openWithRetries()))
+      await this.#writes.run(() => session.close(this.#closedError).then(() => this.#openWithRetries()))
       this.stats.reopenings++
       return true
     })
@@ -199,9 +199,9 @@ export class EngineStore implements KeyValueStore {
   }
 
   async #openSession(): Promise<void> {
-    const { directory, iterationsMax = ITERATIONS_MAX } = this.options
+    const { directory, iteratorsMax = ITERATORS_MAX } = this.options
     const opened = await this.options.openEngine()
-    this.#session = new EngineSession({ ...opened, directory, iterationsMax })
+    this.#session = new EngineSession({ ...opened, directory, iteratorsMax })
   }
 
   /** Retries transient errors, such as EMFILE, which would otherwise leave a healthy store closed. `#recover` handles a full disk. */
@@ -210,7 +210,7 @@ export class EngineStore implements KeyValueStore {
       try {
         return await this.#openSession()
       } catch (error) {
-        const isFinal = error instanceof StorageFullError || error instanceof StorageDamagedError
+        const isFinal = error instanceof StorageFullError || error instanceof StorageCorruptionError
         if (isFinal || attempt === REOPEN_ATTEMPTS_MAX || this.#closing.current !== undefined) throw error
         await sleep(this.options.reopenIntervalMs ?? REOPEN_INTERVAL_MS)
       }
@@ -228,9 +228,9 @@ export class EngineStore implements KeyValueStore {
     const hasFailed = this.#writes.failure !== undefined
     this.#opening = undefined
     this.#session = undefined
-    this.#writes.forget()
+    this.#writes.clearFailure()
     try {
-      await session?.end(this.#closedError)
+      await session?.close(this.#closedError)
     } catch (error) {
       // After a failed write, closing may fail too. The write failure has already been reported.
       if (!hasFailed) throw error
@@ -260,7 +260,7 @@ export class EngineStore implements KeyValueStore {
     if (this.#recovery.current !== undefined || performance.now() < this.#nextRecoveryMs) return
     this.#nextRecoveryMs = performance.now() + (this.options.reopenIntervalMs ?? REOPEN_INTERVAL_MS)
     void this.#recovery.run(() =>
-      this.#reopenIfRoom().catch(error => {
+      this.#reopenIfSpaceAvailable().catch(error => {
         const { directory } = this.options
         this.options.log.warn({ directory, error }, 'failed to reopen the state store')
       })
@@ -268,7 +268,7 @@ export class EngineStore implements KeyValueStore {
   }
 
   /** Recovers only from a full disk. After any other failure, the store's owner terminates the process. */
-  async #reopenIfRoom(): Promise<void> {
+  async #reopenIfSpaceAvailable(): Promise<void> {
     if (!(this.#writes.failure instanceof StorageFullError)) return
     if ((await this.options.freeBytes()) < REOPEN_FREE_BYTES) return
     const session = this.#session
@@ -278,21 +278,21 @@ export class EngineStore implements KeyValueStore {
 
   async #reopen(session: EngineSession | undefined): Promise<void> {
     const { directory, log } = this.options
-    const words = `The state store in ${directory} was reopened after its disk was full: retry with a new batch or iterator`
-    await Promise.allSettled([session?.end(new StorageFullError(words))])
+    const message = `The state store in ${directory} was reopened after its disk was full: retry with a new batch or iterator`
+    await Promise.allSettled([session?.close(new StorageFullError(message))])
     await this.#openSession()
-    this.#writes.forget()
+    this.#writes.clearFailure()
     this.stats.reopenings++
     log.info({ directory }, 'state store accepts writes again after its disk was full')
   }
 
   /** Synchronous, so that a call made before `close` is already counted as in flight when `close` starts waiting. */
-  #usableNow(): EngineSession | undefined {
+  #currentSession(): EngineSession | undefined {
     this.#assertOpen()
     return this.#session
   }
 
-  async #usableSoon(): Promise<EngineSession> {
+  async #awaitSession(): Promise<EngineSession> {
     await this.#reopening
     this.#assertOpen()
     if (this.#session !== undefined) return this.#session

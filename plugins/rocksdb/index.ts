@@ -4,7 +4,7 @@ import { FileSystem, KeyValueStore } from '../../src/storage/index.js'
 import type { EngineStore } from './engine-store.js'
 import { stateStoreHealth } from './health.js'
 import { stateStoreMetrics } from './metrics.js'
-import { stateStore } from './open-state-store.js'
+import { createStateStore } from './open-state-store.js'
 
 const VERSION = '1.0.0'
 
@@ -18,7 +18,7 @@ export default definePlugin({
   extends: [HealthCheck, MetricsSource],
   register: ({ services, settings }) => {
     services.bind(KeyValueStore, bound =>
-      stateStore({
+      createStateStore({
         directory: join(settings.string('axoniq.axonserver.controldb-path')!, 'state'),
         engine: settings.string('myelin.storage.engine') ?? 'auto',
         createdBy: `myelin, plugin rocksdb ${VERSION}`,

@@ -24,19 +24,19 @@ const require = createRequire(import.meta.url)
  * Locates a binding's package, first among the engines bundled with Myelin (`scripts/packaging/carry-engines.mjs`) and then in
  * `node_modules`. Returns undefined if it is not installed. Reads only manifests and headers, and loads no native code.
  */
-export function findInstalled(binding: Binding): InstalledBinding | undefined {
+export function findInstalledBinding(binding: Binding): InstalledBinding | undefined {
   const { packageName } = binding
-  const carried = join(readProduct().directory, 'dist', 'engines', packageName)
+  const bundled = join(readProduct().directory, 'dist', 'engines', packageName)
   // `require.resolve` cannot find a `package.json` that the package does not export.
   const installed = (require.resolve.paths(packageName) ?? []).map(modules => join(modules, packageName))
-  const directory = [carried, ...installed].find(place => existsSync(join(place, 'package.json')))
+  const directory = [bundled, ...installed].find(candidate => existsSync(join(candidate, 'package.json')))
   if (directory === undefined) return undefined
   const { version } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as { version: string }
   return {
     binding,
     version,
     engineVersion: engineVersion(binding, directory),
-    entry: require.resolve(directory === carried ? carried : packageName),
+    entry: require.resolve(directory === bundled ? bundled : packageName),
     isPrebuilt: !existsSync(join(directory, 'build', 'Release'))
   }
 }

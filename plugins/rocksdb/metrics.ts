@@ -22,7 +22,7 @@ export function stateStoreMetrics(store: EngineStore): MetricsSource {
         name: 'myelin.state.iterations.open',
         kind: 'gauge',
         description: 'Iterators currently open on the state store',
-        value: store.openIterations
+        value: store.openIterators
       }
     }
   }

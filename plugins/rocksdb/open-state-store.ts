@@ -2,15 +2,20 @@ import { join } from 'node:path'
 import type { Logger } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { chooseBinding } from './choose-binding.js'
-import { engineError } from './engine-errors.js'
+import { translateEngineError } from './engine-errors.js'
 import type { OpenedEngine } from './engine-session.js'
 import { EngineStore } from './engine-store.js'
-import { createEngine, describeBinding, findInstalled, type InstalledBinding } from './installed-binding.js'
+import {
+  createEngine,
+  describeBinding,
+  findInstalledBinding,
+  type InstalledBinding
+} from './installed-binding.js'
 import { probe } from './probe.js'
-import { describeRuntime, thisRuntime } from './runtime.js'
+import { currentRuntime, describeRuntime } from './runtime.js'
 import { engineLocation, MARKER_FORMAT, readMarker, type StoreMarker, writeMarker } from './store-marker.js'
-import { VerdictCache } from './verdict-cache.js'
-import { type VerdictSources, verifyBinding } from './verify-binding.js'
+import { ProbeCache } from './verdict-cache.js'
+import { type ProbeSources, verifyBinding } from './verify-binding.js'
 
 export interface StateStoreOptions {
   readonly directory: string
@@ -25,7 +30,7 @@ export interface StateStoreOptions {
 }
 
 /** Creates the state store of a node. No file is read and no binding is chosen or loaded until the store is opened. */
-export function stateStore(options: StateStoreOptions): EngineStore {
+export function createStateStore(options: StateStoreOptions): EngineStore {
   const { directory, fs, log } = options
   return new EngineStore({
     directory,
@@ -38,7 +43,7 @@ export function stateStore(options: StateStoreOptions): EngineStore {
 /** Reads the marker before loading an engine, and makes it durable before an engine first opens the directory. */
 async function openEngine(options: StateStoreOptions): Promise<OpenedEngine> {
   const { directory, fs, log } = options
-  await refuseUnsynced(options)
+  await requireDirectorySync(options)
   const marker = await readMarker(fs, directory)
   const installed = await choose(options, marker)
   const next = markerFor(installed, options, marker)
@@ -47,7 +52,7 @@ async function openEngine(options: StateStoreOptions): Promise<OpenedEngine> {
   try {
     await engine.open({ createIfMissing: !next.isInitialized })
   } catch (error) {
-    throw engineError(error, directory)
+    throw translateEngineError(error, directory)
   }
   if (!next.isInitialized) await writeMarker(fs, directory, { ...next, isInitialized: true })
   const info = { engine: describeBinding(installed), persistent: true }
@@ -59,7 +64,7 @@ async function openEngine(options: StateStoreOptions): Promise<OpenedEngine> {
  * Throws if the file system cannot fsync directories. The engine would otherwise fail with an obscure error and be classified as not
  * working. Windows is exempt, because the engines do not fsync directories there.
  */
-async function refuseUnsynced({
+async function requireDirectorySync({
   fs,
   directory,
   platform = process.platform
@@ -98,26 +103,26 @@ async function choose(
   { directory, engine, log }: StateStoreOptions,
   marker: StoreMarker | undefined
 ): Promise<InstalledBinding> {
-  const runtime = thisRuntime()
-  const cache = new VerdictCache(join(directory, 'bindings.json'), runtime)
-  const sources: VerdictSources = {
+  const runtime = currentRuntime()
+  const cache = new ProbeCache(join(directory, 'bindings.json'), runtime)
+  const sources: ProbeSources = {
     find: async installed => {
       const known = await cache.find(installed)
       // If the operator has explicitly selected a binding that failed before, it may have been fixed since, so probe it again.
       return known?.works === false && engine !== 'auto' ? undefined : known
     },
-    remember: (installed, verdict) => cache.remember(installed, verdict),
+    store: (installed, result) => cache.store(installed, result),
     probe: installed => probe(installed, directory)
   }
-  const { installed, passedOver } = await chooseBinding({
+  const { installed, skipped } = await chooseBinding({
     directory,
     setting: engine,
     marker,
-    here: describeRuntime(runtime),
-    find: findInstalled,
+    runtime: describeRuntime(runtime),
+    find: findInstalledBinding,
     verify: candidate => verifyBinding(candidate, runtime, sources)
   })
-  if (passedOver.length > 0)
-    log.debug({ engine: describeBinding(installed), passedOver }, 'storage engine chosen')
+  if (skipped.length > 0)
+    log.debug({ engine: describeBinding(installed), passedOver: skipped }, 'storage engine chosen')
   return installed
 }

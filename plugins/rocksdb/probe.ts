@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { InstalledBinding } from './installed-binding.js'
 
 /** Whether a binding works on this machine. `works` and `why` are stored in `bindings.json`. */
-export interface Verdict {
+export interface ProbeResult {
   readonly works: boolean
   /** The reason why the binding does not work. */
   readonly why?: string
@@ -74,21 +74,21 @@ run().then(() => process.exit(0), error => { console.error((error.cause || error
  * Tests a binding in a child process, because an incompatible one can abort the process, which cannot be caught. The test runs inside the
  * store's `directory`, because a temporary directory may be on another disk or not writable.
  */
-export async function probe(installed: InstalledBinding, directory: string): Promise<Verdict> {
+export async function probe(installed: InstalledBinding, directory: string): Promise<ProbeResult> {
   if (isSingleExecutable()) {
     return { works: false, why: 'it cannot be probed from a single executable application', isFinal: false }
   }
-  const place = join(directory, `probe.${installed.binding.name}`)
+  const location = join(directory, `probe.${installed.binding.name}`)
   try {
-    await rm(place, { recursive: true, force: true })
-    await mkdir(place, { recursive: true })
-    return await runChild([installed.binding.packageName, installed.entry, place])
+    await rm(location, { recursive: true, force: true })
+    await mkdir(location, { recursive: true })
+    return await runChild([installed.binding.packageName, installed.entry, location])
   } finally {
-    await rm(place, { recursive: true, force: true })
+    await rm(location, { recursive: true, force: true })
   }
 }
 
-function runChild(args: readonly string[]): Promise<Verdict> {
+function runChild(args: readonly string[]): Promise<ProbeResult> {
   return new Promise(resolve => {
     const child = spawn(process.execPath, ['-e', SCRIPT, '--', ...args], {
       stdio: ['ignore', 'ignore', 'pipe'],
@@ -102,11 +102,11 @@ function runChild(args: readonly string[]): Promise<Verdict> {
       output = (output + text).slice(0, OUTPUT_CHARACTERS_MAX)
     })
     child.on('error', error => resolve({ works: false, why: error.message, isFinal: false }))
-    child.on('close', (code, signal) => resolve(verdictOf(code, signal, output.trim())))
+    child.on('close', (code, signal) => resolve(toProbeResult(code, signal, output.trim())))
   })
 }
 
-function verdictOf(code: number | null, signal: NodeJS.Signals | null, output: string): Verdict {
+function toProbeResult(code: number | null, signal: NodeJS.Signals | null, output: string): ProbeResult {
   if (code === 0) return { works: true, isFinal: true }
   const details = output === '' ? '' : `: ${output.split('\n')[0]}`
   if (signal === 'SIGKILL') return { works: false, why: `the probe timed out${details}`, isFinal: false }

@@ -9,17 +9,17 @@ export interface Runtime {
   /** Detected in the same way as in node-gyp-build, which selects the prebuilt binary. */
   readonly libc: 'glibc' | 'musl' | 'none'
   /** CPU model. A prebuilt binary may use instructions that an older CPU lacks, and a volume may move to another machine. */
-  readonly processor: string
+  readonly cpuModel: string
 }
 
-export function thisRuntime(): Runtime {
+export function currentRuntime(): Runtime {
   const { platform, arch, versions } = process
   return {
     nodeVersion: versions.node,
     platform,
     arch,
-    libc: libcOf(platform),
-    processor: cpus()[0]?.model ?? ''
+    libc: detectLibc(platform),
+    cpuModel: cpus()[0]?.model ?? ''
   }
 }
 
@@ -32,7 +32,7 @@ export function describeRuntime({ nodeVersion, platform, arch, libc }: Runtime):
   return `Node ${nodeVersion} on ${platform}-${arch}${libc === 'none' ? '' : ` (${libc})`}`
 }
 
-function libcOf(platform: string): Runtime['libc'] {
+function detectLibc(platform: string): Runtime['libc'] {
   if (platform !== 'linux') return 'none'
   return existsSync('/etc/alpine-release') ? 'musl' : 'glibc'
 }

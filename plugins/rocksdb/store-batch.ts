@@ -1,6 +1,6 @@
 import { checkKey, type KeyValueBatch } from '../../src/storage/index.js'
 import type { EngineBatch } from './engine.js'
-import { sealValue } from './value-seal.js'
+import { appendChecksum } from './value-seal.js'
 
 /**
  * Maximum size of a batch, which engines build in off-heap memory. The limit is high because a checkpoint is a single batch that cannot be
@@ -33,7 +33,7 @@ export class StoreBatch implements KeyValueBatch {
 
   put(key: Buffer, value: Buffer): void {
     this.#admit(key, value.length)
-    this.batch.put(key, sealValue(key, value))
+    this.batch.put(key, appendChecksum(key, value))
   }
 
   delete(key: Buffer): void {

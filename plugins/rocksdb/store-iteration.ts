@@ -7,22 +7,22 @@ const PAGE_ENTRIES_MAX = 512
 const END: IteratorResult<Entry> = { done: true, value: undefined }
 
 /** The subset of `EngineSession` that an iterator uses. */
-export interface IterationOwner {
+export interface IteratorOwner {
   /** Throws if the session has been closed. */
   assertUsable(): void
   readPage(iterator: EngineIterator, entriesMax: number): Promise<readonly Entry[]>
-  closeIterator(iteration: StoreIteration, iterator: EngineIterator): Promise<void>
+  closeIterator(iteration: StoreIterator, iterator: EngineIterator): Promise<void>
 }
 
 /** Reads an engine iterator page by page. Closes it when it is exhausted, when it fails, and when the loop exits early. */
-export class StoreIteration implements AsyncIterableIterator<Entry> {
+export class StoreIterator implements AsyncIterableIterator<Entry> {
   #page: readonly Entry[] = []
   #position = 0
   #pageEntries = FIRST_PAGE_ENTRIES
   #closed: Promise<void> | undefined
 
   constructor(
-    private readonly owner: IterationOwner,
+    private readonly owner: IteratorOwner,
     private readonly iterator: EngineIterator
   ) {}
 
@@ -32,7 +32,7 @@ export class StoreIteration implements AsyncIterableIterator<Entry> {
 
   async next(): Promise<IteratorResult<Entry>> {
     this.owner.assertUsable()
-    if (this.#position === this.#page.length && !(await this.#turnPage())) return this.return()
+    if (this.#position === this.#page.length && !(await this.#readNextPage())) return this.return()
     return { done: false, value: this.#page[this.#position++]! }
   }
 
@@ -50,7 +50,7 @@ export class StoreIteration implements AsyncIterableIterator<Entry> {
     return this.#closed
   }
 
-  async #turnPage(): Promise<boolean> {
+  async #readNextPage(): Promise<boolean> {
     if (this.#closed !== undefined) return false
     try {
       this.#page = await this.owner.readPage(this.iterator, this.#pageEntries)

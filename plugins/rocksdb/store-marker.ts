@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { FileSystem } from '../../src/storage/index.js'
 import { type BindingName, bindingNamed, type EngineFamily } from './bindings.js'
-import { damagedStore } from './engine-errors.js'
+import { corruptStoreError } from './engine-errors.js'
 
 /** The content of `store.json`, which records the engine that owns a directory. It is read before any engine is loaded. */
 export interface StoreMarker {
@@ -39,11 +39,11 @@ export function engineLocation(directory: string): string {
 export async function readMarker(fs: FileSystem, directory: string): Promise<StoreMarker | undefined> {
   const names = await fs.list(directory)
   const engineNames = await fs.list(engineLocation(directory))
-  if (names.includes(MARKER_FILE)) return checked(await parse(fs, directory), directory, engineNames)
-  const strangers = [...names, ...engineNames].filter(name => ENGINE_FILES.test(name))
-  if (strangers.length === 0) return undefined
+  if (names.includes(MARKER_FILE)) return validate(await parse(fs, directory), directory, engineNames)
+  const engineFiles = [...names, ...engineNames].filter(name => ENGINE_FILES.test(name))
+  if (engineFiles.length === 0) return undefined
   throw new Error(
-    `${directory} contains storage engine files (${strangers.slice(0, 3).join(', ')}) but no ${MARKER_FILE}, so the engine that owns them is unknown. Restore them together with ${MARKER_FILE} from a backup, or move them away to start with an empty store`
+    `${directory} contains storage engine files (${engineFiles.slice(0, 3).join(', ')}) but no ${MARKER_FILE}, so the engine that owns them is unknown. Restore them together with ${MARKER_FILE} from a backup, or move them away to start with an empty store`
   )
 }
 
@@ -63,7 +63,7 @@ export async function writeMarker(fs: FileSystem, directory: string, marker: Sto
   await fs.syncDirectory(directory)
 }
 
-function checked(
+function validate(
   marker: Partial<StoreMarker>,
   directory: string,
   engineNames: readonly string[]
@@ -79,9 +79,9 @@ function checked(
     (binding === RETIRED_BINDING || bindingNamed(binding ?? '') !== undefined) &&
     typeof bindingVersion === 'string' &&
     typeof isInitialized === 'boolean'
-  if (!isComplete) throw unreadable(directory)
+  if (!isComplete) throw unreadableError(directory)
   if (isInitialized && !engineNames.includes('CURRENT')) {
-    throw damagedStore(
+    throw corruptStoreError(
       directory,
       `${MARKER_FILE} says that ${binding} created a store here, but its files are missing`
     )
@@ -97,13 +97,13 @@ async function parse(fs: FileSystem, directory: string): Promise<Partial<StoreMa
     const marker: unknown = JSON.parse(bytes.toString('utf8'))
     if (typeof marker === 'object' && marker !== null) return marker
   } catch (error) {
-    throw unreadable(directory, error)
+    throw unreadableError(directory, error)
   } finally {
     await file.close()
   }
-  throw unreadable(directory)
+  throw unreadableError(directory)
 }
 
-function unreadable(directory: string, cause?: unknown): Error {
+function unreadableError(directory: string, cause?: unknown): Error {
   return new Error(`${join(directory, MARKER_FILE)} cannot be read: restore it from a backup`, { cause })
 }

@@ -1,7 +1,7 @@
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { InstalledBinding } from './installed-binding.js'
-import type { Verdict } from './probe.js'
+import type { ProbeResult } from './probe.js'
 import type { Runtime } from './runtime.js'
 
 const ENTRIES_MAX = 32
@@ -12,18 +12,18 @@ type Entries = Record<string, { readonly works: boolean; readonly why?: string }
  * Caches probe results in a file, keyed by everything that can affect a result. If the file cannot be read or written, the next startup
  * simply repeats the probe.
  */
-export class VerdictCache {
+export class ProbeCache {
   constructor(
     private readonly file: string,
     private readonly runtime: Runtime
   ) {}
 
-  async find(installed: InstalledBinding): Promise<Verdict | undefined> {
+  async find(installed: InstalledBinding): Promise<ProbeResult | undefined> {
     const known = (await this.#read())[this.#key(installed)]
     return known === undefined ? undefined : { ...known, isFinal: true }
   }
 
-  async remember(installed: InstalledBinding, { works, why, isFinal }: Verdict): Promise<void> {
+  async store(installed: InstalledBinding, { works, why, isFinal }: ProbeResult): Promise<void> {
     if (!isFinal) return
     const others = Object.entries(await this.#read()).slice(-(ENTRIES_MAX - 1))
     const entries: Entries = {
@@ -49,7 +49,7 @@ export class VerdictCache {
   }
 
   #key({ binding, version, isPrebuilt }: InstalledBinding): string {
-    const { nodeVersion, platform, arch, libc, processor } = this.runtime
+    const { nodeVersion, platform, arch, libc, cpuModel } = this.runtime
     const build = isPrebuilt ? 'prebuilt' : 'compiled here'
     return [
       `${binding.packageName} ${version} ${build}`,
@@ -57,7 +57,7 @@ export class VerdictCache {
       platform,
       arch,
       libc,
-      processor
+      cpuModel
     ].join('; ')
   }
 }

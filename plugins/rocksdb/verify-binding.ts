@@ -1,40 +1,40 @@
 import semver from 'semver'
 import type { InstalledBinding } from './installed-binding.js'
-import type { Verdict } from './probe.js'
+import type { ProbeResult } from './probe.js'
 import { nodeMajor, type Runtime } from './runtime.js'
 
-export interface VerdictSources {
-  find(installed: InstalledBinding): Promise<Verdict | undefined>
-  remember(installed: InstalledBinding, verdict: Verdict): Promise<void>
-  probe(installed: InstalledBinding): Promise<Verdict>
+export interface ProbeSources {
+  find(installed: InstalledBinding): Promise<ProbeResult | undefined>
+  store(installed: InstalledBinding, result: ProbeResult): Promise<void>
+  probe(installed: InstalledBinding): Promise<ProbeResult>
 }
 
 /** Determines whether a binding works on this machine, from a built-in result, a cached result or a new probe, in that order. */
 export async function verifyBinding(
   installed: InstalledBinding,
   runtime: Runtime,
-  sources: VerdictSources
-): Promise<Verdict> {
-  const known = knownVerdict(installed, runtime) ?? (await sources.find(installed))
+  sources: ProbeSources
+): Promise<ProbeResult> {
+  const known = knownResult(installed, runtime) ?? (await sources.find(installed))
   if (known !== undefined) return known
-  const verdict = await sources.probe(installed)
-  await sources.remember(installed, verdict)
-  return verdict
+  const result = await sources.probe(installed)
+  await sources.store(installed, result)
+  return result
 }
 
 /**
  * The prebuilt binary of `rocksdb` 5.2.1 for Linux with glibc needs no probe. It uses only baseline x86-64 instructions, and every test run
  * loads it on Node 20. On Node 22 and 24 it always aborts, and each probe would leave a core dump.
  */
-function knownVerdict(
+function knownResult(
   { binding, version, isPrebuilt }: InstalledBinding,
   runtime: Runtime
-): Verdict | undefined {
+): ProbeResult | undefined {
   if (binding.name === 'harperfast' && semver.lt(runtime.nodeVersion, '22.18.0'))
     return { works: false, why: 'it requires Node 22.18 or later', isFinal: true }
   const isKnownBuild = binding.name === 'rocksdb' && version === '5.2.1' && isPrebuilt
-  const isKnownPlace = runtime.platform === 'linux' && runtime.arch === 'x64' && runtime.libc === 'glibc'
-  if (!isKnownBuild || !isKnownPlace) return undefined
+  const isKnownPlatform = runtime.platform === 'linux' && runtime.arch === 'x64' && runtime.libc === 'glibc'
+  if (!isKnownBuild || !isKnownPlatform) return undefined
   if (nodeMajor(runtime) === 20) return { works: true, isFinal: true }
   if (nodeMajor(runtime) < 22) return undefined
   return { works: false, why: 'its prebuilt binary aborts the process on Node 22 and later', isFinal: true }

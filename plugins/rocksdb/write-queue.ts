@@ -29,7 +29,7 @@ export class WriteQueue {
     await this.#mutex.idle()
   }
 
-  forget(): void {
+  clearFailure(): void {
     this.#failure = undefined
   }
 

@@ -14,22 +14,22 @@ export class CacheBudget {
   }
 
   /** Records the current size of a cache, in the same unit as `max`, and clears other caches if the total exceeds the limit. */
-  filled(empty: () => void, size: number): void {
-    this.#used += size - (this.#sizes.get(empty) ?? 0)
-    if (empty !== this.#newest) this.#sizes.delete(empty)
-    this.#newest = empty
-    this.#sizes.set(empty, size)
+  update(clear: () => void, size: number): void {
+    this.#used += size - (this.#sizes.get(clear) ?? 0)
+    if (clear !== this.#newest) this.#sizes.delete(clear)
+    this.#newest = clear
+    this.#sizes.set(clear, size)
     while (this.#used > this.max && this.#sizes.size > 1) {
-      const [emptyOldest] = this.#sizes.keys()
-      this.forget(emptyOldest!)
-      emptyOldest!()
+      const [clearOldest] = this.#sizes.keys()
+      this.remove(clearOldest!)
+      clearOldest!()
     }
   }
 
   /** Stops tracking a cache, without clearing it. */
-  forget(empty: () => void): void {
-    this.#used -= this.#sizes.get(empty) ?? 0
-    this.#sizes.delete(empty)
-    if (empty === this.#newest) this.#newest = undefined
+  remove(clear: () => void): void {
+    this.#used -= this.#sizes.get(clear) ?? 0
+    this.#sizes.delete(clear)
+    if (clear === this.#newest) this.#newest = undefined
   }
 }

@@ -1,8 +1,8 @@
 import assert from 'node:assert'
 import { crc32 } from 'node:zlib'
 import type { KeyValueBatch, KeyValueStore } from './key-value-store.js'
-import { StorageDamagedError } from './log-storage.js'
-import { COLD_COPY_ADVICE, REPLACE_ADVICE } from './replace-advice.js'
+import { StorageCorruptionError } from './log-storage.js'
+import { REPLACE_ADVICE, RESTORE_ADVICE } from './replace-advice.js'
 
 /** The newest checkpoint in the state store. */
 export interface StoredCheckpoint {
@@ -25,7 +25,7 @@ interface CheckpointRecord {
   readonly link: number
   readonly payloadChecksum: number
   /** Number of records in the store, including this one. Makes the loss of the oldest records detectable. */
-  readonly kept: number
+  readonly retained: number
 }
 
 const RECORDS_MAX = 10_000
@@ -77,44 +77,44 @@ export class CheckpointChain {
     assert(this.#isOpen, 'the checkpoint chain must be opened before appending')
     const newest = this.#newest
     const number = (newest?.number ?? 0) + 1
-    const standing = newest?.kept ?? 0
-    const kept = Math.min(standing + 1, this.#recordsMax)
-    const record = { number, link: linkTo(newest), payloadChecksum: crc32(payload), kept }
-    for (let old = number - standing; old <= number - kept; old++) batch.delete(this.#key(old))
+    const existing = newest?.retained ?? 0
+    const retained = Math.min(existing + 1, this.#recordsMax)
+    const record = { number, link: linkTo(newest), payloadChecksum: crc32(payload), retained }
+    for (let old = number - existing; old <= number - retained; old++) batch.delete(this.#key(old))
     batch.put(this.#key(number), encode(record))
     batch.put(this.#payloadKey(), payload)
     this.#appended = record
   }
 
   /** Advances the chain. Call this once the batch of the last `append` is durable. */
-  written(): void {
+  markWritten(): void {
     if (this.#appended === undefined) return
     this.#newest = this.#appended
     this.#appended = undefined
   }
 
   async #readRecords(store: KeyValueStore): Promise<CheckpointRecord | undefined> {
-    let before: CheckpointRecord | undefined
+    let previous: CheckpointRecord | undefined
     let count = 0
     const range = { gte: this.#key(0), lt: this.#key(Number.MAX_SAFE_INTEGER) }
     for await (const [key, value] of store.iterate(range)) {
       const record = decode(this.#numberOf(key), value)
-      if (before !== undefined) verifyFollows(before, record)
-      before = record
+      if (previous !== undefined) verifyFollows(previous, record)
+      previous = record
       count++
     }
-    if (before !== undefined) verifyCount(before, count)
-    return before
+    if (previous !== undefined) verifyCount(previous, count)
+    return previous
   }
 
   async #readPayload(store: KeyValueStore, newest: CheckpointRecord | undefined): Promise<Buffer> {
     const payload = await store.get(this.#payloadKey())
     if (newest === undefined) {
       if (payload === undefined) return Buffer.alloc(0)
-      throw damaged('it has a checkpoint payload but no checkpoint record')
+      throw corruptionError('it has a checkpoint payload but no checkpoint record')
     }
     if (payload !== undefined && crc32(payload) === newest.payloadChecksum) return payload
-    throw damaged(`the checkpoint payload does not match the newest checkpoint (${newest.number})`)
+    throw corruptionError(`the checkpoint payload does not match the newest checkpoint (${newest.number})`)
   }
 
   #key(number: number): Buffer {
@@ -134,17 +134,20 @@ export class CheckpointChain {
   }
 }
 
-function verifyFollows(before: CheckpointRecord, record: CheckpointRecord): void {
-  const missing = record.number - before.number - 1
-  if (missing === 1) throw damaged(`checkpoint ${before.number + 1} is missing`)
-  if (missing > 1) throw damaged(`checkpoints ${before.number + 1} to ${record.number - 1} are missing`)
-  if (record.link === linkTo(before)) return
-  throw damaged(`checkpoint ${record.number} does not follow checkpoint ${before.number}`)
+function verifyFollows(previous: CheckpointRecord, record: CheckpointRecord): void {
+  const missing = record.number - previous.number - 1
+  if (missing === 1) throw corruptionError(`checkpoint ${previous.number + 1} is missing`)
+  if (missing > 1)
+    throw corruptionError(`checkpoints ${previous.number + 1} to ${record.number - 1} are missing`)
+  if (record.link === linkTo(previous)) return
+  throw corruptionError(`checkpoint ${record.number} does not follow checkpoint ${previous.number}`)
 }
 
 function verifyCount(newest: CheckpointRecord, count: number): void {
-  if (count === newest.kept) return
-  throw damaged(`expected ${newest.kept} checkpoints up to number ${newest.number}, but found ${count}`)
+  if (count === newest.retained) return
+  throw corruptionError(
+    `expected ${newest.retained} checkpoints up to number ${newest.number}, but found ${count}`
+  )
 }
 
 function linkTo(record: CheckpointRecord | undefined): number {
@@ -155,22 +158,22 @@ function encode(record: CheckpointRecord): Buffer {
   const bytes = Buffer.allocUnsafe(RECORD_BYTES)
   bytes.writeUInt32BE(record.link, 0)
   bytes.writeUInt32BE(record.payloadChecksum, 4)
-  bytes.writeUInt32BE(record.kept, 8)
+  bytes.writeUInt32BE(record.retained, 8)
   return bytes
 }
 
 function decode(number: number, bytes: Buffer): CheckpointRecord {
-  if (bytes.length !== RECORD_BYTES) throw damaged(`the record of checkpoint ${number} is malformed`)
+  if (bytes.length !== RECORD_BYTES) throw corruptionError(`the record of checkpoint ${number} is malformed`)
   return {
     number,
     link: bytes.readUInt32BE(0),
     payloadChecksum: bytes.readUInt32BE(4),
-    kept: bytes.readUInt32BE(8)
+    retained: bytes.readUInt32BE(8)
   }
 }
 
-function damaged(what: string): StorageDamagedError {
-  return new StorageDamagedError(
-    `The state store in axoniq.axonserver.controldb-path is corrupt: ${what}. Restore its directory from a backup taken together with the event segments and the journal. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`
+function corruptionError(detail: string): StorageCorruptionError {
+  return new StorageCorruptionError(
+    `The state store in axoniq.axonserver.controldb-path is corrupt: ${detail}. Restore its directory from a backup taken together with the event segments and the journal. ${RESTORE_ADVICE}. ${REPLACE_ADVICE}`
   )
 }

@@ -36,7 +36,7 @@ const unprotectedFiles = new WeakMap<OpenFile, OpenFile>()
 
 /** Unlinks an event file if it exists. Throws an AssertionError, and changes nothing, unless the evidence covers the operation. */
 export function unlinkEventFile(fs: FileSystem, path: string, evidence: Evidence): Promise<void> {
-  check({ kind: 'unlink', path }, evidence)
+  assertJustified({ kind: 'unlink', path }, evidence)
   return (unprotectedFileSystems.get(fs) ?? fs).remove(path)
 }
 
@@ -46,26 +46,26 @@ export function replaceEventFile(
   { from, path }: { readonly from: string; readonly path: string },
   evidence: Evidence
 ): Promise<void> {
-  check({ kind: 'replace', path }, evidence)
+  assertJustified({ kind: 'replace', path }, evidence)
   return (unprotectedFileSystems.get(fs) ?? fs).rename(from, path)
 }
 
 /** Truncates an event file to `length` bytes. Throws like `unlinkEventFile`. */
 export function truncateEventFile(file: OpenFile, length: number, evidence: Evidence): Promise<void> {
-  check({ kind: 'truncate', path: file.path, length }, evidence)
+  assertJustified({ kind: 'truncate', path: file.path, length }, evidence)
   return (unprotectedFiles.get(file) ?? file).truncate(length)
 }
 
 /** Returns whether the evidence justifies the operation. */
-export function permits(evidence: Evidence, operation: Operation): boolean {
+export function isJustifiedBy(evidence: Evidence, operation: Operation): boolean {
   switch (evidence.kind) {
     case 'staging':
       return STAGING_DIRECTORY.test(basename(dirname(operation.path)))
     case 'journaled': {
       const { segment, length } = evidence.checkpoint
       const firstToken = Number.parseInt(basename(operation.path), 10)
-      const keptBytes = operation.kind === 'truncate' ? operation.length : 0
-      return firstToken > segment || (firstToken === segment && keptBytes >= length)
+      const remainingBytes = operation.kind === 'truncate' ? operation.length : 0
+      return firstToken > segment || (firstToken === segment && remainingBytes >= length)
     }
     case 'successor':
       return operation.kind !== 'truncate'
@@ -93,12 +93,12 @@ export function protectEventFiles(fs: FileSystem, suffix: string): FileSystem {
     list: directory => fs.list(directory),
     createDirectory: path => fs.createDirectory(path),
     rename: async (from, to) => {
-      assert(!isEventFile(from) || isEventFile(to), bypass('hide', from))
-      assert(!isEventFile(to) || !(await fs.exists(to)), bypass('replace', to))
+      assert(!isEventFile(from) || isEventFile(to), bypassMessage('hide', from))
+      assert(!isEventFile(to) || !(await fs.exists(to)), bypassMessage('replace', to))
       await fs.rename(from, to)
     },
     remove: async path => {
-      assert(!isEventFile(path), bypass('unlink', path))
+      assert(!isEventFile(path), bypassMessage('unlink', path))
       await fs.remove(path)
     },
     removeIfEmpty: directory => fs.removeIfEmpty(directory),
@@ -119,20 +119,20 @@ function protectFile(file: OpenFile): OpenFile {
     writeNow: (buffers, position) => file.writeNow(buffers, position),
     sync: () => file.sync(),
     syncNow: () => file.syncNow(),
-    truncate: async () => assert.fail(bypass('truncate', file.path)),
+    truncate: async () => assert.fail(bypassMessage('truncate', file.path)),
     close: () => file.close()
   }
   unprotectedFiles.set(view, unprotectedFiles.get(file) ?? file)
   return view
 }
 
-function check(operation: Operation, evidence: Evidence): void {
+function assertJustified(operation: Operation, evidence: Evidence): void {
   assert(
-    permits(evidence, operation),
+    isJustifiedBy(evidence, operation),
     `Refusing to ${operation.kind} ${operation.path}: the evidence ${JSON.stringify(evidence)} does not cover this operation. Please report this bug`
   )
 }
 
-function bypass(action: string, path: string): string {
+function bypassMessage(action: string, path: string): string {
   return `Refusing to ${action} the event file ${path} without evidence. Please report this bug`
 }

@@ -31,19 +31,19 @@ export {
   type LogStorageStats,
   type RecoveredGroup,
   StorageBusyError,
-  StorageDamagedError,
+  StorageCorruptionError,
   StorageFullError,
   StorageIoError
 } from './log-storage.js'
 export { MemoryKeyValueStore } from './memory-key-value-store.js'
 export { MemoryLogStorage } from './memory-log-storage.js'
 export { isDiskFull, NodeFileSystem } from './node-file-system.js'
-export { COLD_COPY_ADVICE, REJOIN_ADVICE, REPLACE_ADVICE } from './replace-advice.js'
+export { REJOIN_ADVICE, REPLACE_ADVICE, RESTORE_ADVICE } from './replace-advice.js'
 export {
-  type ClosedSegment,
-  ClosedSegments,
-  stampAt,
-  stampInHeader,
+  findStamp,
+  type OfflineSegment,
+  OfflineSegments,
+  readStampFromHeader,
   type TransactionStamp
 } from './segments/closed-segments.js'
 export type { EventCursor } from './segments/event-cursor.js'
@@ -56,11 +56,14 @@ export {
   EventSegments,
   type EventSegmentsOptions
 } from './segments/event-segments.js'
-export { findLaterTransactions, type LaterTransactions } from './segments/later-transactions.js'
+export {
+  findUncheckpointedTransactions,
+  type UncheckpointedTransactions
+} from './segments/later-transactions.js'
 export { repairRecords } from './segments/partial-repair.js'
-export { partKey, ReadCache } from './segments/read-cache.js'
+export { cacheKey, ReadCache } from './segments/read-cache.js'
 export { RECORD_HEADER_BYTES } from './segments/record-header.js'
-export { intactEventsOf, LocalRecordSource } from './segments/record-source.js'
+export { LocalRecordSource, readIntactEvents } from './segments/record-source.js'
 export {
   parseSegmentFileName,
   REPAIR_FILE,
@@ -70,27 +73,27 @@ export {
 } from './segments/segment.js'
 export { ForeignRecordsError } from './segments/segment-assembly.js'
 export { UnreadableSegmentError } from './segments/segment-damage.js'
-export { firstTransactionOf, transactionIn } from './segments/segment-identity.js'
+export { decodeTransactionId, readFirstTransactionId } from './segments/segment-identity.js'
 export { EventDeletedError } from './segments/segment-list.js'
-export { decodePart, encodePart, PART_BYTES, type SegmentPart } from './segments/segment-part.js'
+export { decodeExtent, EXTENT_BYTES, encodeExtent, type SegmentExtent } from './segments/segment-part.js'
 export { removeSegments } from './segments/segment-removal.js'
-export { type RebuildOptions, rebuildSegment, repairClosedFile } from './segments/segment-repair.js'
+export { type RebuildOptions, rebuildSegment, repairOfflineFile } from './segments/segment-repair.js'
 export { isStubFile, writeStub, writeSynced } from './segments/segment-stub.js'
-export { sameSegment, scanFile, verifySegment } from './segments/segment-summary.js'
-export { type BeforeRead, MISSING_FILE, surveySegment } from './segments/segment-survey.js'
+export { isSameSegment, scanFile, verifySegment } from './segments/segment-summary.js'
+export { type BeforeRead, findCorruption, MISSING_FILE } from './segments/segment-survey.js'
 export { SegmentViews } from './segments/segment-views.js'
 export type {
   Corrections,
   Corruption,
   CorruptSegment,
-  DroppedRead,
   EventRun,
   LostFrames,
   ManifestEntry,
-  ReadDropped,
+  OffloadedRead,
+  OffloadedReader,
   RecordLocation,
   RecordSource,
-  Repairs,
+  RepairCoordinator,
   SegmentCheckpoint,
   SegmentSummary,
   TokenRange,

@@ -5,7 +5,7 @@ import type { Settings } from '../kernel/index.js'
 const PROPERTY = 'myelin.journal.directory'
 const INHERITED = 'axoniq.axonserver.replication.log-storage-folder'
 /** Cannot collide with a context name, because those start with a letter. */
-const BESIDE_STATE = '_journal'
+const DEFAULT_NAME = '_journal'
 const JOURNAL_FILE = /^(identity|\d{10}\.journal)$/
 
 /**
@@ -14,19 +14,19 @@ const JOURNAL_FILE = /^(identity|\d{10}\.journal)$/
  * journal.
  */
 export function journalDirectory(settings: Settings): string {
-  const earlier = settings.string(PROPERTY)!
-  if (settings.isSet(PROPERTY) || settings.isSet(INHERITED)) return earlier
-  const beside = join(settings.string('axoniq.axonserver.controldb-path')!, BESIDE_STATE)
-  const [atEarlier, atBeside] = [namesIn(earlier), namesIn(beside)]
-  if (!holdsJournal(atBeside)) return atEarlier === undefined ? beside : earlier
-  if (!holdsJournal(atEarlier)) return beside
+  const legacy = settings.string(PROPERTY)!
+  if (settings.isSet(PROPERTY) || settings.isSet(INHERITED)) return legacy
+  const preferred = join(settings.string('axoniq.axonserver.controldb-path')!, DEFAULT_NAME)
+  const [legacyNames, preferredNames] = [listIfExists(legacy), listIfExists(preferred)]
+  if (!holdsJournal(preferredNames)) return legacyNames === undefined ? preferred : legacy
+  if (!holdsJournal(legacyNames)) return preferred
   throw new Error(
-    `Both ${earlier} and ${beside} contain a journal, but this node can use only one. Set ${PROPERTY} to the correct directory, or move the other one away`
+    `Both ${legacy} and ${preferred} contain a journal, but this node can use only one. Set ${PROPERTY} to the correct directory, or move the other one away`
   )
 }
 
 /** Returns the entries of a directory, or undefined if it does not exist. */
-function namesIn(directory: string): readonly string[] | undefined {
+function listIfExists(directory: string): readonly string[] | undefined {
   try {
     return readdirSync(directory)
   } catch (error) {

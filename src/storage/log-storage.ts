@@ -38,7 +38,7 @@ export interface RecoveredGroup {
   readonly firstIndex: number
   readonly lastIndex: number
   /** Message for the operator if the log is corrupt above its checkpoint. Such a group must not be started. */
-  readonly damage?: string
+  readonly corruption?: string
 }
 
 /**
@@ -87,7 +87,7 @@ export interface LogStorage {
   /** Removes a group. Later appends for the group are ignored. */
   removeGroup(group: number): void
   /** Recreates a removed group with an empty log, so that this node can rejoin it. */
-  beginGroup(group: number): Promise<void>
+  recreateGroup(group: number): Promise<void>
   readonly stats: LogStorageStats
   close(): Promise<void>
 }
@@ -126,8 +126,8 @@ export class StorageBusyError extends Error {
 }
 
 /** Stored data has failed a checksum or ordering check. The message gives the file, the position and the remedy. */
-export class StorageDamagedError extends Error {
-  override readonly name = 'StorageDamagedError'
+export class StorageCorruptionError extends Error {
+  override readonly name = 'StorageCorruptionError'
 }
 
 /** The state received from the leader lacks something that this replica has applied. The replica stops and keeps its own state. */

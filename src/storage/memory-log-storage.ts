@@ -90,9 +90,9 @@ export class MemoryLogStorage implements LogStorage {
 
   async append(batch: readonly GroupAppend[]): Promise<void> {
     if (this.#isClosed) throw new Error('the log is closed')
-    const living = batch.filter(({ group }) => !this.#removed.has(group))
-    for (const { group, entries } of living) assertFollows(group, this.lastIndex(group), entries)
-    for (const { group: number, entries, hardState } of living) {
+    const live = batch.filter(({ group }) => !this.#removed.has(group))
+    for (const { group, entries } of live) assertFollows(group, this.lastIndex(group), entries)
+    for (const { group: number, entries, hardState } of live) {
       const group = this.#groups.get(number) ?? new MemoryGroup({ index: 0, term: 0 })
       this.#groups.set(number, group)
       group.append(entries)
@@ -133,7 +133,7 @@ export class MemoryLogStorage implements LogStorage {
     if (this.#groups.delete(group)) this.#removed.add(group)
   }
 
-  async beginGroup(group: number): Promise<void> {
+  async recreateGroup(group: number): Promise<void> {
     this.#removed.delete(group)
   }
 

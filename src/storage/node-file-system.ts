@@ -24,7 +24,7 @@ const NOT_EMPTY_CODES = new Set(['ENOTEMPTY', 'EEXIST', 'EBUSY'])
 /**
  * Returned by file systems that cannot fsync directories, such as network shares (EPERM on Windows). A failing disk returns other codes.
  */
-const DIRECTORY_SYNC_UNKNOWN_CODES = new Set(['EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EPERM'])
+const DIRECTORY_SYNC_UNSUPPORTED_CODES = new Set(['EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EPERM'])
 
 /** The `FileSystem` implementation for real disks, based on `node:fs`. */
 export class NodeFileSystem implements FileSystem {
@@ -37,7 +37,7 @@ export class NodeFileSystem implements FileSystem {
   constructor(private readonly onNoDirectorySync: (path: string) => void = () => {}) {}
 
   async open(path: string, mode: 'read' | 'write' | 'create'): Promise<OpenFile> {
-    return new NodeFile(path, await inWords(path, 'open', () => open(path, FLAGS[mode])))
+    return new NodeFile(path, await translatingErrors(path, 'open', () => open(path, FLAGS[mode])))
   }
 
   async exists(path: string): Promise<boolean> {
@@ -70,7 +70,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async createDirectory(path: string): Promise<void> {
-    const first = await inWords(path, 'create', () => mkdir(path, { recursive: true }))
+    const first = await translatingErrors(path, 'create', () => mkdir(path, { recursive: true }))
     if (first === undefined) return
     for (let directory = path; directory.length >= dirname(first).length; directory = dirname(directory)) {
       await this.syncDirectory(directory)
@@ -79,11 +79,11 @@ export class NodeFileSystem implements FileSystem {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return inWords(from, 'rename', () => rename(from, to))
+    return translatingErrors(from, 'rename', () => rename(from, to))
   }
 
   remove(path: string): Promise<void> {
-    return inWords(path, 'remove', () => rm(path, { force: true }))
+    return translatingErrors(path, 'remove', () => rm(path, { force: true }))
   }
 
   async removeIfEmpty(directory: string): Promise<void> {
@@ -96,13 +96,13 @@ export class NodeFileSystem implements FileSystem {
   }
 
   syncDirectory(path: string): Promise<boolean> {
-    return inWords(path, 'sync', async () => {
+    return translatingErrors(path, 'sync', async () => {
       const handle = await open(path, 'r')
       try {
         await handle.sync()
         return true
       } catch (error) {
-        if (!DIRECTORY_SYNC_UNKNOWN_CODES.has((error as NodeJS.ErrnoException).code ?? '')) throw error
+        if (!DIRECTORY_SYNC_UNSUPPORTED_CODES.has((error as NodeJS.ErrnoException).code ?? '')) throw error
         const { dev } = await handle.stat()
         if (!this.#withoutDirectorySync.has(dev)) this.onNoDirectorySync(path)
         this.#withoutDirectorySync.add(dev)
@@ -114,12 +114,12 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async freeBytes(path: string): Promise<number> {
-    const { bavail, bsize } = await inWords(path, 'read the free space of', () => statfs(path))
+    const { bavail, bsize } = await translatingErrors(path, 'read the free space of', () => statfs(path))
     return bavail * bsize
   }
 
   link(from: string, to: string): Promise<void> {
-    return inWords(to, 'create', () => link(from, to))
+    return translatingErrors(to, 'create', () => link(from, to))
   }
 
   async realPath(path: string): Promise<string | undefined> {
@@ -140,13 +140,13 @@ class NodeFile implements OpenFile {
 
   /** Uses a synchronous fstat: the kernel already knows the size of an open file, so a trip through the thread pool would cost far more. */
   size(): Promise<number> {
-    return inWords(this.path, 'read', async () => fstatSync(this.handle.fd).size)
+    return translatingErrors(this.path, 'read', async () => fstatSync(this.handle.fd).size)
   }
 
   async read(target: Buffer, position: number): Promise<number> {
     let done = 0
     while (done < target.length) {
-      const { bytesRead } = await inWords(this.path, 'read', () =>
+      const { bytesRead } = await translatingErrors(this.path, 'read', () =>
         this.handle.read(target, done, target.length - done, position + done)
       )
       if (bytesRead === 0) break
@@ -173,7 +173,7 @@ class NodeFile implements OpenFile {
     let rest = buffers
     let at = position
     while (rest.length > 0) {
-      const { bytesWritten } = await inWords(this.path, 'write', () =>
+      const { bytesWritten } = await translatingErrors(this.path, 'write', () =>
         this.handle.writev(rest.slice(0, VECTORS_MAX), at)
       )
       at += bytesWritten
@@ -196,7 +196,7 @@ class NodeFile implements OpenFile {
   }
 
   sync(): Promise<void> {
-    return inWords(this.path, 'sync', () => this.handle.datasync())
+    return translatingErrors(this.path, 'sync', () => this.handle.datasync())
   }
 
   syncNow(): void {
@@ -208,11 +208,11 @@ class NodeFile implements OpenFile {
   }
 
   truncate(length: number): Promise<void> {
-    return inWords(this.path, 'truncate', () => this.handle.truncate(length))
+    return translatingErrors(this.path, 'truncate', () => this.handle.truncate(length))
   }
 
   close(): Promise<void> {
-    return inWords(this.path, 'close', () => this.handle.close())
+    return translatingErrors(this.path, 'close', () => this.handle.close())
   }
 }
 
@@ -238,11 +238,11 @@ function codeOf(error: unknown): string {
   return (error as NodeJS.ErrnoException).code ?? ''
 }
 
-async function inWords<T>(path: string, what: string, operation: () => Promise<T>): Promise<T> {
+async function translatingErrors<T>(path: string, action: string, operation: () => Promise<T>): Promise<T> {
   try {
     return await operation()
   } catch (error) {
-    throw translate(path, what, error)
+    throw translate(path, action, error)
   }
 }
 
@@ -251,12 +251,12 @@ export function isDiskFull(error: unknown): boolean {
   return DISK_FULL_CODES.has((error as NodeJS.ErrnoException).code ?? '')
 }
 
-function translate(path: string, what: string, error: unknown): unknown {
+function translate(path: string, action: string, error: unknown): unknown {
   const { message } = error as NodeJS.ErrnoException
   // A failed fsync may have lost data, so it must not become a StorageFullError, which callers retry.
-  if (what !== 'sync' && isDiskFull(error)) {
+  if (action !== 'sync' && isDiskFull(error)) {
     return new StorageFullError(`The disk that holds ${path} is full: free up some space`, { cause: error })
   }
-  const Failure = what === 'open' && isMissing(error) ? FileNotFoundError : StorageIoError
-  return new Failure(`Cannot ${what} ${path}: ${message}`, { cause: error })
+  const Failure = action === 'open' && isMissing(error) ? FileNotFoundError : StorageIoError
+  return new Failure(`Cannot ${action} ${path}: ${message}`, { cause: error })
 }

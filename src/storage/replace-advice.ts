@@ -10,5 +10,5 @@ export const REJOIN_ADVICE =
   'Stop this node, move only its journal away, and restart it: it keeps its events and rejoins as a new member'
 
 /** Follows every suggestion to restore directories from a backup. With its old journal, a member would vote as if it had lost nothing. */
-export const COLD_COPY_ADVICE =
+export const RESTORE_ADVICE =
   'A cluster member must be restored without its journal, so that it rejoins as a new member'

@@ -57,7 +57,7 @@ t.test(
     await eventStore.checkpointer.run()
     await nodes.restart('a')
     // The start has removed the log. This waits until that is durable.
-    await nodes.node('a').journal.beginGroup(0)
+    await nodes.node('a').journal.recreateGroup(0)
     const { administration } = await nodes.restart('a')
     await administration.initialise(['default'])
     t.ok((await nodes.restart('a')).cluster.admin.metadata.find('default'))

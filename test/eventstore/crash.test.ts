@@ -49,7 +49,7 @@ async function runLives(seed: number, profile: string): Promise<void> {
     journalFileBytes: 96 * 1024,
     event: {
       segmentBytesMax: profile === 'small segments' ? 3000 : 100_000,
-      ...(profile === 'parts' && { segmentBytesMax: 600_000, partBytes: 30_000, tailBytesMax: 1000 })
+      ...(profile === 'parts' && { segmentBytesMax: 600_000, extentBytes: 30_000, tailBytesMax: 1000 })
     }
   }
   for (let life = 0; life < LIVES; life++) {

@@ -1,5 +1,5 @@
 import type { EventStore } from '../../src/eventstore/index.js'
-import { ClosedSegments, RECORD_HEADER_BYTES, type SegmentSummary } from '../../src/storage/index.js'
+import { OfflineSegments, RECORD_HEADER_BYTES, type SegmentSummary } from '../../src/storage/index.js'
 
 /** Equal on two nodes whose event files are equal up to this token. A transaction must begin at the token, or the store end there. */
 export async function filesDigest(
@@ -13,13 +13,13 @@ export async function filesDigest(
   const lines: string[] = []
   for (const whole of summaries) {
     const { segment, nextToken, dataLength, recordsCrc } =
-      whole.nextToken <= upToToken ? whole : await prefixOf(new ClosedSegments(options), whole, upToToken)
+      whole.nextToken <= upToToken ? whole : await prefixOf(new OfflineSegments(options), whole, upToToken)
     lines.push(`${segment} ${nextToken} ${dataLength} ${recordsCrc}`)
   }
   return lines.join()
 }
 
-async function prefixOf(files: ClosedSegments, whole: SegmentSummary, upToToken: number) {
+async function prefixOf(files: OfflineSegments, whole: SegmentSummary, upToToken: number) {
   let dataLength = 0
   await files.scan(whole, ({ firstToken, events }, position) => {
     if (firstToken < upToToken) dataLength = position + RECORD_HEADER_BYTES + events.length

@@ -11,7 +11,7 @@ import { GroupHistory, Member, move } from './transfer-fixture.js'
 import { disk } from './transfer-pair.js'
 
 const SEEDS = process.env.CI_FULL === '1' ? 200 : 4
-const SIZES = { segmentBytesMax: 2048, partBytes: 512, tailBytesMax: 256 }
+const SIZES = { segmentBytesMax: 2048, extentBytes: 512, tailBytesMax: 256 }
 const NAMES = ['order-', 'größe-', '\u{1F600}', '\u0000', '\uFFFD']
 
 /** Answers late, with the data as of the call, so that appends and checkpoints happen during a search. */
@@ -163,7 +163,7 @@ for (const incident of ['restart', 'crash', 'loseIndexes', 'receiveState'] as co
 }
 
 t.test('old events are read with blocking calls only if the same ones were read within a minute', async t => {
-  const options = disk(new GroupHistory(), { event: { ...SIZES, partBytes: 4096 } })
+  const options = disk(new GroupHistory(), { event: { ...SIZES, extentBytes: 4096 } })
   const writer = await Member.open(options)
   await writer.store.parts.aggregates.append([event('a', 0), event('a', 1), event('a', 2)])
   for (let i = 0; i < 100; i++) await writer.store.parts.aggregates.append([event('b', i)])

@@ -31,7 +31,7 @@ t.test('indexes of a lost state are built again, however many events there are',
     fs: new NodeFileSystem(),
     store: new MemoryKeyValueStore(),
     directory,
-    event: { segmentBytesMax: 16 * 1024, partBytes: 4 * 1024, takeOverUnknown: true },
+    event: { segmentBytesMax: 16 * 1024, extentBytes: 4 * 1024, takeOverUnknown: true },
     onFatal: error => failures.push(error)
   }
   const before = await StoreFixture.open(options)

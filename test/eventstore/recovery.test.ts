@@ -104,7 +104,7 @@ t.test('a lost journal loses no event that is in the files', async t => {
 })
 
 t.test('a lost journal loses no event in several segments, the first of which is partly indexed', async t => {
-  const small = { segmentBytesMax: 12_000, partBytes: 2000, tailBytesMax: 1000 }
+  const small = { segmentBytesMax: 12_000, extentBytes: 2000, tailBytesMax: 1000 }
   const options = { ...newNode(t), event: small }
   const node = await StoreFixture.open(options)
   await append(node, 0, 8, 'x'.repeat(1000))

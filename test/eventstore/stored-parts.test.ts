@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
 import { KeyKind } from '../../src/eventstore/core/state/keys.js'
-import { decodePart, encodePart, MemoryKeyValueStore } from '../../src/storage/index.js'
+import { decodeExtent, encodeExtent, MemoryKeyValueStore } from '../../src/storage/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { event, StoreFixture } from './store-fixture.js'
 
@@ -14,7 +14,7 @@ async function stopped() {
     fs,
     store: new MemoryKeyValueStore(),
     directory: '/data',
-    event: { segmentBytesMax: 600_000, partBytes: 40_000, tailBytesMax: 1000 }
+    event: { segmentBytesMax: 600_000, extentBytes: 40_000, tailBytesMax: 1000 }
   }
   const node = await StoreFixture.open(options)
   for (let i = 0; i < AGGREGATES * EVENTS; i++) {
@@ -71,7 +71,7 @@ const cases: Record<
     [segmentPart],
     value => Buffer.concat([value.subarray(0, -1), Buffer.of(value.at(-1)! ^ 4)])
   ],
-  'of other records': [[segmentPart], value => encodePart({ ...decodePart(value)!, recordsCrc: 12345 })],
+  'of other records': [[segmentPart], value => encodeExtent({ ...decodeExtent(value)!, recordsCrc: 12345 })],
   'lost with all other indexes': [[aggregateRun, highestSequence, partMarker, segmentPart], () => undefined]
 }
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ForkedStateError, StorageDamagedError } from '../../src/storage/index.js'
+import { ForkedStateError, StorageCorruptionError } from '../../src/storage/index.js'
 import { filesDigest } from './files-digest.js'
 import { event } from './store-fixture.js'
 import { GroupHistory, Member, move, work } from './transfer-fixture.js'
@@ -9,7 +9,7 @@ import { disk, pair } from './transfer-pair.js'
 async function transfer(from: Member, to: Member): Promise<void> {
   await from.checkpoint()
   await move(from, to).catch((error: unknown) => {
-    if (!(error instanceof StorageDamagedError)) throw error
+    if (!(error instanceof StorageCorruptionError)) throw error
     return move(from, to)
   })
 }

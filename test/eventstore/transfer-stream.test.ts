@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { stateStore } from '../../plugins/rocksdb/open-state-store.js'
+import { createStateStore } from '../../plugins/rocksdb/open-state-store.js'
 import type { StateSink, StateSource } from '../../src/consensus/ports.js'
 import { StateTransfers, type TransferResult } from '../../src/consensus/transfer/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
@@ -58,7 +58,7 @@ async function onDisk(t: Test, history: GroupHistory): Promise<MemberOptions> {
   const directory = mkdtempSync(join(tmpdir(), 'myelin-transfer-'))
   t.teardown(() => rmSync(directory, { recursive: true, force: true }))
   const fs = new NodeFileSystem()
-  const store = stateStore({
+  const store = createStateStore({
     directory: join(directory, 'state'),
     engine: 'auto',
     createdBy: 'test',

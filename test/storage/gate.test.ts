@@ -1,7 +1,7 @@
 import t from 'tap'
 import {
   type Evidence,
-  permits,
+  isJustifiedBy,
   protectEventFiles,
   replaceEventFile,
   truncateEventFile,
@@ -23,7 +23,7 @@ const attested = (required: number, ...nodes: string[]): Evidence => ({ kind: 'a
 const expired = (nextToken: number): Evidence => ({ kind: 'expired', nextToken, deletedBefore: 20 })
 
 t.test('evidence permits only the operations that it justifies', async t => {
-  const cases: [string, Evidence, Parameters<typeof permits>[1], boolean][] = [
+  const cases: [string, Evidence, Parameters<typeof isJustifiedBy>[1], boolean][] = [
     ['a staged file', { kind: 'staging' }, unlink(pathOf(10, '/events/orders/incoming-3')), true],
     ['a file of the replica is not staged', { kind: 'staging' }, unlink(), false],
     ['the tail beyond the checkpoint', journaled(500), truncate(500), true],
@@ -44,7 +44,7 @@ t.test('evidence permits only the operations that it justifies', async t => {
     ['a deletion by an operator does not justify a replacement', { kind: 'ordered' }, replace, false]
   ]
   for (const [name, evidence, operation, expected] of cases)
-    t.equal(permits(evidence, operation), expected, name)
+    t.equal(isJustifiedBy(evidence, operation), expected, name)
 })
 
 t.test('a protected file system lets event files be destroyed only with evidence', async t => {

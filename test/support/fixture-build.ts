@@ -42,7 +42,7 @@ async function locked(directory: string): Promise<DirectoryLock> {
   for (;;) {
     const lock = new DirectoryLock(directory, { clock: systemClock, log: silentLogger, onLost })
     try {
-      await lock.take()
+      await lock.acquire()
       return lock
     } catch (error) {
       if (performance.now() > endMs) throw error

@@ -8,9 +8,9 @@ import {
 import { type Clock, readProduct, reasonOf, yieldToEventLoop } from '../../../src/kernel/index.js'
 import {
   type FileSystem,
+  isSameSegment,
   type SegmentSummary,
-  StorageDamagedError,
-  sameSegment,
+  StorageCorruptionError,
   segmentFileName,
   verifySegment
 } from '../../../src/storage/index.js'
@@ -175,7 +175,7 @@ export class BackupWriter {
   async #share(path: string, summary: SegmentSummary): Promise<string | undefined> {
     const { fs, folder, pause } = this.options
     const earlier = this.#earlier.get(path)
-    if (earlier === undefined || !sameSegment(earlier.file.summary, summary)) return undefined
+    if (earlier === undefined || !isSameSegment(earlier.file.summary, summary)) return undefined
     if ((await fileProblem(fs, earlier.folder, earlier.file, pause)) !== undefined) return undefined
     const source = join(earlier.folder, path)
     if (await hasSymbolicLink(fs, source)) return undefined
@@ -237,7 +237,7 @@ export class BackupWriter {
       await verifySegment(fs, join(folder, path), { ...summary, beforeRead })
       return undefined
     } catch (error) {
-      if (error instanceof StorageDamagedError) return reasonOf(error)
+      if (error instanceof StorageCorruptionError) return reasonOf(error)
       throw error
     }
   }

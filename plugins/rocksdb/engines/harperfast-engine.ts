@@ -1,5 +1,5 @@
 import { realpathSync } from 'node:fs'
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import type { KeyRange } from '../../../src/storage/index.js'
 import { type Engine, type EngineBatch, type EngineIterator, type Entry, PAGE_BYTES } from '../engine.js'
 import {
@@ -87,7 +87,7 @@ export class HarperfastEngine implements Engine {
     let isDone = false
     return {
       next: async entriesMax => {
-        if (!isFirstPage && !isDone) await nextTurn()
+        if (!isFirstPage && !isDone) await yieldToEventLoop()
         isFirstPage = false
         const page: Entry[] = []
         for (let bytes = 0; !isDone && page.length < entriesMax && bytes < PAGE_BYTES; ) {
@@ -144,7 +144,7 @@ export class HarperfastEngine implements Engine {
         else transaction.putSync(key, value)
         bytes += key.length + (value?.length ?? 0)
       }
-      if (changes.length > 0) await nextTurn()
+      if (changes.length > 0) await yieldToEventLoop()
     }
     await transaction.commit()
   }

@@ -41,16 +41,16 @@ export class LeveldownEngine implements Engine {
 
   open({ createIfMissing }: EngineOpenOptions): Promise<void> {
     const options = { createIfMissing, cacheSize: BLOCK_CACHE_BYTES, writeBufferSize: WRITE_BUFFER_BYTES }
-    return promised(done => this.database.open(options, done))
+    return toPromise(done => this.database.open(options, done))
   }
 
   close(): Promise<void> {
-    return promised(done => this.database.close(done))
+    return toPromise(done => this.database.close(done))
   }
 
   /** Avoids the binding's `get`, where only the error message distinguishes a missing key from a failure. */
   getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
-    return promised(done => this.database.getMany(keys, done))
+    return toPromise(done => this.database.getMany(keys, done))
   }
 
   batch(): EngineBatch {
@@ -58,7 +58,7 @@ export class LeveldownEngine implements Engine {
     return {
       put: (key, value) => batch.put(key, value),
       delete: key => batch.del(key),
-      write: sync => promised(done => batch.write({ sync }, done)),
+      write: sync => toPromise(done => batch.write({ sync }, done)),
       discard: () => batch.clear()
     }
   }
@@ -67,16 +67,16 @@ export class LeveldownEngine implements Engine {
     const iterator = this.database.iterator({ gte, lt, reverse, limit, highWaterMark: PAGE_BYTES })
     return {
       next: entriesMax => readPage(iterator, entriesMax),
-      close: () => promised(done => iterator.end(done))
+      close: () => toPromise(done => iterator.end(done))
     }
   }
 
   approximateSize({ gte, lt }: KeyRange): Promise<number> {
-    return promised(done => this.database.approximateSize(gte, lt, done))
+    return toPromise(done => this.database.approximateSize(gte, lt, done))
   }
 
   compact({ gte, lt }: KeyRange): Promise<void> {
-    return promised(done => this.database.compactRange(gte, lt, done))
+    return toPromise(done => this.database.compactRange(gte, lt, done))
   }
 }
 
@@ -99,6 +99,6 @@ function readPage(iterator: LeveldownIterator, entriesMax: number): Promise<read
   })
 }
 
-function promised<T>(call: (done: Callback<T>) => void): Promise<T> {
+function toPromise<T>(call: (done: Callback<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => call((error, value) => (error ? reject(error) : resolve(value))))
 }

@@ -47,7 +47,7 @@ function runningReplica(
     context: name,
     lastToken: store.lastToken(),
     ...(newestEventMs > 0 && { newestEventMs }),
-    ...(store.state.segments.old.dropped.length > 0 && { hasDroppedEvents: true }),
+    ...(store.state.segments.retention.offloaded.length > 0 && { hasDroppedEvents: true }),
     lastEntry: { index: status.last, term: status.lastTerm },
     undecidedEntries: status.last - status.applied
   }

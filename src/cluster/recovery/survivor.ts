@@ -1,7 +1,7 @@
 import type { Consensus, GroupPosition, OpenedGroup } from '../../consensus/index.js'
 import type { ContextCheckpoint, EventStore } from '../../eventstore/index.js'
 import { type Logger, reasonOf } from '../../kernel/index.js'
-import { StorageDamagedError } from '../../storage/index.js'
+import { StorageCorruptionError } from '../../storage/index.js'
 import { isOfLostJournal, ownIdAt } from '../metadata/admin-checkpoint.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
@@ -53,7 +53,7 @@ export async function continueAlone(lostCluster: string, options: SurvivorOption
       !hasLog && hasState ? surviveWithoutLog(group, options) : consensus.forceSingleMember(group, position)
     await surviving.catch((error: unknown) => {
       // A context that is corrupt, or has no events here yet, must not keep the others from going on.
-      if (group === ADMIN_GROUP || !(error instanceof StorageDamagedError)) throw error
+      if (group === ADMIN_GROUP || !(error instanceof StorageCorruptionError)) throw error
       log.error(
         { group, reason: reasonOf(error) },
         'this node has no usable copy of a context. Keep the directories of the other nodes, which may have its only events (docs/recovery.md). Purging the context begins it anew, without events'

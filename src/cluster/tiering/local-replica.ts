@@ -87,7 +87,7 @@ export class LocalReplica {
     const { expiredBefore } = parts.retention
     const durable = this.options.eventStore.durableRange(this.record.group)
     const { nextToken } = durable.nextToken >= expiredBefore ? durable : await this.checkpoint()
-    const dropped = new Set(segments.old.dropped.map(({ segment }) => segment))
+    const dropped = new Set(segments.retention.offloaded.map(({ segment }) => segment))
     const ranges: [number, number][] = []
     for (const summary of segments.summaries()) {
       if (dropped.has(summary.segment) || summary.segment >= nextToken) continue

@@ -1,5 +1,5 @@
 import { defaultNumber, reasonOf, Semaphore, sleep } from '../../kernel/index.js'
-import type { DroppedRead, SegmentSummary } from '../../storage/index.js'
+import type { OffloadedRead, SegmentSummary } from '../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
 import { storesEvents } from '../metadata/records.js'
 import type { ContextName } from './local-replica.js'
@@ -20,7 +20,7 @@ export class RemoteReads {
   constructor(private readonly options: RetentionOptions) {}
 
   /** Fills the target, or rejects with AXONIQ-7000. */
-  async read(context: ContextName, read: DroppedRead): Promise<void> {
+  async read(context: ContextName, read: OffloadedRead): Promise<void> {
     this.stats.active++
     try {
       for (let at = 0; at < read.target.length; at += READ_BYTES_MAX) {
@@ -56,7 +56,7 @@ export class RemoteReads {
 
   async #readChunk(
     { name, group }: ContextName,
-    { summary, target, position, firstCopy, signal }: DroppedRead
+    { summary, target, position, firstReplica, signal }: OffloadedRead
   ): Promise<void> {
     const {
       clock,
@@ -71,7 +71,7 @@ export class RemoteReads {
     let isStubChecked = false
     do {
       const members = this.#candidates(group)
-      const rotated = members.map((_, i) => members[(firstCopy + i) % members.length]!)
+      const rotated = members.map((_, i) => members[(firstReplica + i) % members.length]!)
       for (const node of new Set([...rotated, self, ...connected()])) {
         try {
           if (node !== self && !connected().includes(node)) throw new Error('it is not connected')

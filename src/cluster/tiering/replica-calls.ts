@@ -1,7 +1,7 @@
 import { ReturnedSegments } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { defineRpc, RAW_BYTES, type RpcMethod, rpcHandler } from '../../peers/index.js'
-import { type SegmentSummary, StorageDamagedError } from '../../storage/index.js'
+import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import { type ContextName, LocalReplica } from './local-replica.js'
@@ -54,7 +54,7 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
       if (!(position >= 0 && length <= READ_BYTES_MAX && position + length <= summary.fileLength))
         throw new Error(`${length} bytes at ${position} cannot be read at once`)
       try {
-        const { old, views } = runningReplica(options, call).state.segments
+        const { retention: old, views } = runningReplica(options, call).state.segments
         return await (old.has(summary) ? old : views).read(summary, position, length)
       } catch (error) {
         const bytes = await options.eventStore.spare.read(name, summary, position, length)
@@ -93,7 +93,7 @@ async function summaryFor(
   // do so. Answering from the preserved files breaks that deadlock.
   if (segments.nextToken === 0 && nextToken !== undefined && versionMin !== undefined)
     return new ReturnedSegments(options).describeRewritten([segment, nextToken], versionMin)
-  const own = segments.old.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)
+  const own = segments.retention.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)
   if (nextToken === undefined || own?.nextToken === nextToken) return own
   // While a transformation is under way, one of the files with these tokens may have its changes, and the next one not.
   return parts.transformations.backlog.eventsLeft > 0
@@ -118,11 +118,11 @@ function runningReplica(options: RetentionOptions, context: ContextName): LocalR
 
 /** Reads the events of the segment from this node's disk, whichever files hold them. Starts a repair if one is corrupt. */
 async function verifyRecords({ state }: LocalReplica, summary: SegmentSummary): Promise<void> {
-  const { old, views, integrity } = state.segments
+  const { retention: old, views, integrity } = state.segments
   try {
     await (old.has(summary) ? old : views).verify(summary)
   } catch (error) {
-    if (!(error instanceof StorageDamagedError)) throw error
+    if (!(error instanceof StorageCorruptionError)) throw error
     for (const { segment, nextToken } of state.segments.summaries())
       if (segment < summary.nextToken && nextToken > summary.segment) await integrity.check(segment)
     throw error

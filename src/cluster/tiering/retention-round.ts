@@ -1,5 +1,5 @@
 import { reasonOf } from '../../kernel/index.js'
-import { type SegmentSummary, StorageDamagedError } from '../../storage/index.js'
+import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
 import type { RetentionPolicy } from '../metadata/context-properties.js'
 import type { LocalReplica } from './local-replica.js'
 import { ReplicaRpc } from './replica-calls.js'
@@ -21,19 +21,19 @@ export class RetentionRound {
     const { clock, consensus } = this.options
     // One clock is enough here: a wrong one only moves events to the secondaries at the wrong time.
     const oldBefore =
-      Number.isFinite(keptMs) && !deletes ? await this.#old.endOfFullAt(clock.now() - keptMs) : 0
+      Number.isFinite(keptMs) && !deletes ? await this.#old.endOfSegmentsSealedBy(clock.now() - keptMs) : 0
     if (oldBefore > 0 && consensus.status(replica.record.group)?.role === 'leader')
       await this.#expire(oldBefore)
     if (this.#old.hasDeleted && !this.#old.isHeld)
       await this.#old.removeBefore((await replica.checkpoint()).firstToken)
     if (replica.desiredRole === undefined) return
-    const [cut] = this.#old.dropped.filter(({ segment }) => segment < replica.state.segments.firstToken)
+    const [cut] = this.#old.offloaded.filter(({ segment }) => segment < replica.state.segments.firstToken)
     // Its failure must not keep the other segments from being fetched, and a fetch may still succeed for this one.
     const failure = cut && (await this.#restore(cut).then(() => undefined, reasonOf))
     if (replica.desiredRole !== 'PRIMARY' || !this.#hasSecondary) await this.#fetch()
     else if (replica.is('PRIMARY'))
       await this.#offload(Math.min(oldBefore, replica.state.parts.retention.expiredBefore))
-    if (cut !== undefined && this.#old.isDropped(cut.segment))
+    if (cut !== undefined && this.#old.isOffloaded(cut.segment))
       throw new Error(
         `The remaining events of the partly deleted segment ${cut.segment} cannot be fetched: ${failure}`
       )
@@ -47,7 +47,7 @@ export class RetentionRound {
   }
 
   get #old() {
-    return this.replica.state.segments.old
+    return this.replica.state.segments.retention
   }
 
   /** A node that was removed and added again does not count: it begins empty, and only after its earlier member has left. */
@@ -79,7 +79,7 @@ export class RetentionRound {
       const evidence = { kind: 'attested', nodes, required: replica.secondaries.length } as const
       if (
         !(await replica.hasNewestConfiguration()) ||
-        !(await this.#old.drop(summary, evidence, () => replica.isCurrent))
+        !(await this.#old.offload(summary, evidence, () => replica.isCurrent))
       )
         return
       this.#log(summary, 'old events dropped: they are read from a SECONDARY')
@@ -109,7 +109,7 @@ export class RetentionRound {
   async #fetch(): Promise<void> {
     const { fs, directory, freeBytesMin } = this.replica.store.options
     await this.#takeBack()
-    for (const summary of this.#old.dropped.reverse().slice(0, SEGMENTS_MAX)) {
+    for (const summary of this.#old.offloaded.reverse().slice(0, SEGMENTS_MAX)) {
       if (!this.replica.isCurrent) return
       // Twice the minimum stays free, so that old events do not take the space that appends need.
       if ((await fs.freeBytes(directory)) - summary.fileLength < 2 * freeBytesMin)
@@ -122,18 +122,18 @@ export class RetentionRound {
   }
 
   async #takeBack(): Promise<void> {
-    const dropped = new Map(this.#old.dropped.map(summary => [summary.segment, summary]))
+    const dropped = new Map(this.#old.offloaded.map(summary => [summary.segment, summary]))
     if (dropped.size === 0) return
     for (const { segment, path } of await this.options.eventStore.spare.movable(this.replica.record.name)) {
       const summary = dropped.get(segment)
       if (summary === undefined) continue
       try {
-        await this.#old.takeBack(summary, path)
+        await this.#old.restoreFrom(summary, path)
         dropped.delete(segment)
         this.#log(summary, 'old events taken back from a file on this node')
       } catch (error) {
         // It may be a stub itself, or still being copied.
-        if (!(error instanceof StorageDamagedError)) throw error
+        if (!(error instanceof StorageCorruptionError)) throw error
         this.options.log.debug({ reason: error.message }, 'a file is not the dropped segment of its name')
       }
     }

@@ -60,7 +60,7 @@ export class Retention {
     this.guard = new LeaveGuard(options)
     this.#clusterClock = new ClusterClock(options)
     this.methods = [...replicaMethods(options), this.#clusterClock.method]
-    options.eventStore.readDropped = (context, read) => this.reads.read(context, read)
+    options.eventStore.readOffloaded = (context, read) => this.reads.read(context, read)
     this.#timer = pollContexts(
       options.clock,
       POLL_MS,
@@ -91,8 +91,8 @@ export class Retention {
   /** The contexts that have or had a full segment, or are to delete old events. */
   status(): RetentionStatus[] {
     return this.#replicas().map(replica => {
-      const { firstToken, old } = replica.state.segments
-      const { dropped } = old
+      const { firstToken, retention: old } = replica.state.segments
+      const { offloaded: dropped } = old
       return {
         context: replica.record.name,
         firstToken,
@@ -110,7 +110,7 @@ export class Retention {
   reports(): Map<number, RetentionReport> {
     const reports = new Map<number, RetentionReport>()
     for (const replica of this.#replicas()) {
-      const { hasDropped, dropped } = replica.state.segments.old
+      const { hasOffloaded: hasDropped, offloaded: dropped } = replica.state.segments.retention
       const { suspension } = this.#progressOf(replica)
       if (hasDropped || suspension !== undefined)
         reports.set(replica.record.group, {

@@ -104,7 +104,7 @@ export class Consensus {
   async open(checkpoints: ReadonlyMap<number, GroupPosition>): Promise<OpenedGroup[]> {
     const recovered = await this.options.log.open(checkpoints)
     return recovered.map(
-      ({ group, lastIndex, damage: corruption }): OpenedGroup =>
+      ({ group, lastIndex, corruption }): OpenedGroup =>
         corruption === undefined ? { group, lastIndex } : { group, lastIndex, corruption }
     )
   }
@@ -124,7 +124,7 @@ export class Consensus {
   /** Starts a group from the position `applied`. Resolves once it has replayed the entries known to be committed and accepts proposals. */
   async start(group: number, machine: StateMachine, applied: GroupPosition): Promise<void> {
     if (this.#groups.has(group)) throw new GroupFailedError(`replication group ${group} is already running`)
-    await this.options.log.beginGroup(group)
+    await this.options.log.recreateGroup(group)
     const initialState = await loadInitialState(
       group,
       applied,

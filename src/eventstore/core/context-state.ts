@@ -206,7 +206,7 @@ export class ContextState {
 
   async close(): Promise<void> {
     this.options.tail.notify()
-    this.segments.beginClosing()
+    this.segments.abortPendingReads()
     for (const { state } of this.#opened) await state.close?.()
     this.index.close()
     await this.#flush.close()

@@ -1,4 +1,4 @@
-import { StorageDamagedError } from '../../storage/index.js'
+import { StorageCorruptionError } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import { FEATURES, type FeatureCalls } from '../assemble.js'
 import type { AppendLimits } from './append/append-limits.js'
@@ -196,7 +196,7 @@ export class ContextStore {
 
   /** Reports damaged data to the client, and, unless a repair takes care of it, in the health of the node until a restart. */
   #readFailed(error: unknown): unknown {
-    if (error instanceof StorageDamagedError && this.damage === undefined) this.#damage = error.message
+    if (error instanceof StorageCorruptionError && this.damage === undefined) this.#damage = error.message
     return readError(error)
   }
 }

@@ -1,6 +1,6 @@
 import type { GroupPosition, Membership } from '../../consensus/index.js'
 import type { Clock, Logger } from '../../kernel/index.js'
-import type { FileSystem, KeyValueStore, ReadCache, ReadDropped } from '../../storage/index.js'
+import type { FileSystem, KeyValueStore, OffloadedReader, ReadCache } from '../../storage/index.js'
 import type { DcbOptions } from '../features/dcb/dcb-options.js'
 import type { StreamOptions } from '../features/streams/stream-options.js'
 import type { AppendLimits } from './append/append-limits.js'
@@ -18,7 +18,7 @@ export interface EventStoreOptions {
   readonly segmentBytesMax: number
   readonly tailBytesMax: number
   /** Size of a segment part. Only tests set it, because they have less data. It must not change for existing data of a context. */
-  readonly partBytes?: number
+  readonly extentBytes?: number
   readonly readCacheBytesMax: number
   readonly index?: IndexMemoryOptions
   readonly unwrittenBytesMax: number
@@ -83,7 +83,7 @@ export interface ContextOptions extends EventStoreOptions, EventStorePorts, Cont
   dcb?: boolean
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
-  readonly readDropped?: ReadDropped | undefined
+  readonly readOffloaded?: OffloadedReader | undefined
   readonly tail: TailNotifier
   /** Called after an I/O error that leaves the content of its event files unknown. The context stops on this node. */
   readonly onStorageFailure: (error: unknown) => void

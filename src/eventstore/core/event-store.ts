@@ -3,11 +3,11 @@ import type { OpenedGroup } from '../../consensus/index.js'
 import { token } from '../../kernel/index.js'
 import {
   CheckpointChain,
-  type DroppedRead,
+  type OffloadedRead,
   probeWrites,
   protectEventFiles,
   ReadCache,
-  StorageDamagedError,
+  StorageCorruptionError,
   StorageFullError,
   StorageIoError,
   UnreadableSegmentError
@@ -50,7 +50,7 @@ export class EventStore {
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
   /** Reads dropped segments from other nodes. The cluster sets it before it opens a context. */
-  readDropped: ((context: ContextDefinition, read: DroppedRead) => Promise<void>) | undefined
+  readOffloaded: ((context: ContextDefinition, read: OffloadedRead) => Promise<void>) | undefined
   readonly preserved: PreservedStores
   readonly integrity: Integrity
   readonly quarantine: Quarantine
@@ -389,7 +389,7 @@ export class EventStore {
       const open = await this.#openContext(definition, { ...this.ports, sequencer: replayOnly(found, upTo) })
       await open.state.syncEvents().finally(() => open.close())
     } catch (error) {
-      if (!(error instanceof StorageDamagedError)) throw error
+      if (!(error instanceof StorageCorruptionError)) throw error
     }
   }
 
@@ -402,7 +402,7 @@ export class EventStore {
       cache: this.cache,
       indexMemory: this.indexMemory,
       checkpointer: this.checkpointer,
-      readDropped: this.readDropped?.bind(undefined, definition),
+      readOffloaded: this.readOffloaded?.bind(undefined, definition),
       integrity: this.integrity,
       isCopying: () => this.#isCopying,
       refuseWrites: () => this.#guard.refusal ?? this.writesSuspended,
@@ -412,7 +412,7 @@ export class EventStore {
     if (options.isEmpty)
       requireNoEvents(definition.name, options.directory, this.durableRange(definition.group))
     if (options.isEmpty && this.hasFailed(definition) && this.#hasState(definition.group))
-      throw new StorageDamagedError(mayBeUnmounted(options.directory))
+      throw new StorageCorruptionError(mayBeUnmounted(options.directory))
     if (this.hasFailed(definition)) await probeWrites(ports.fs, options.directory)
     if (options.hasOtherFiles) await this.preserved.restoreLog(options.directory, definition)
     return RunningContext.open(options, this.checkpointer.newest(definition.group))
@@ -492,7 +492,7 @@ export class EventStore {
     }
     const hasFailed = error instanceof StorageIoError || (this.hasFailed(definition) && !isRepairable)
     if (hasFailed) this.#fail(definition, error)
-    if (hasFailed || !(error instanceof StorageDamagedError)) throw error
+    if (hasFailed || !(error instanceof StorageCorruptionError)) throw error
     this.unavailable.markDamaged(definition, error.message)
   }
 }

@@ -1,9 +1,9 @@
 import type { CommittedEntry, GroupPosition, StateMachine } from '../../consensus/index.js'
 import { sleep } from '../../kernel/index.js'
 import {
+  type OffloadedReader,
   type ReadCache,
-  type ReadDropped,
-  StorageDamagedError,
+  StorageCorruptionError,
   StorageFullError,
   StorageIoError,
   UnreadableSegmentError
@@ -38,7 +38,7 @@ export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'>
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
   readonly checkpointer: Checkpointer
-  readonly readDropped: ReadDropped | undefined
+  readonly readOffloaded: OffloadedReader | undefined
   /** The reason why writes to all contexts are refused now; undefined when they are accepted. */
   readonly refuseWrites: () => string | undefined
   /**
@@ -108,7 +108,7 @@ export class RunningContext implements StateMachine {
         ...definition,
         directory,
         indexMemory: options.indexMemory,
-        readDropped: options.readDropped,
+        readOffloaded: options.readOffloaded,
         onStorageFailure: options.onStorageFailure,
         tail: new TailNotifier(ports.clock)
       },
@@ -196,7 +196,7 @@ export class RunningContext implements StateMachine {
       this.#participant.hold()
       replaced(old)
       // Reopening finishes the install once there is space, and has corrupt files repaired.
-      if ([StorageDamagedError, StorageIoError, StorageFullError].some(kind => error instanceof kind))
+      if ([StorageCorruptionError, StorageIoError, StorageFullError].some(kind => error instanceof kind))
         this.options.onStorageFailure(error)
       else this.options.ports.onFatal(error)
       throw error
@@ -242,7 +242,7 @@ export class RunningContext implements StateMachine {
   async #recoverFromFailedPrepare(data: Buffer, error: unknown): Promise<void> {
     const isRunning = () => this.#phase === 'running'
     if (error instanceof StorageIoError && isRunning()) this.options.onStorageFailure(error)
-    if (!(error instanceof StorageDamagedError) || !isRunning() || this.files.corrupt.length === 0)
+    if (!(error instanceof StorageCorruptionError) || !isRunning() || this.files.corrupt.length === 0)
       throw error
     const { clock, log } = this.options.ports
     log.warn(

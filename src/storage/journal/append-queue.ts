@@ -44,7 +44,7 @@ export class AppendQueue {
   }
 
   /** Returns whether a batch of this size can be queued. An oversized batch is accepted if no other batch is queued or being written. */
-  hasRoom(bytes: number): boolean {
+  hasCapacity(bytes: number): boolean {
     return this.#bytes === 0 || this.#bytes + bytes <= this.limits.queueBytesMax
   }
 
@@ -68,7 +68,7 @@ export class AppendQueue {
   }
 
   /** Stops counting a settled batch toward the size limit. */
-  answered(batch: PendingBatch): void {
+  release(batch: PendingBatch): void {
     this.#bytes -= batch.bytes
   }
 }

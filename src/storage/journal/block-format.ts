@@ -17,9 +17,9 @@ export function fragmentChecksum(serial: number, block: number, type: number, by
 }
 
 /** Returns the bytes left in the block at `position`, or 0 if at most a fragment header would fit. Those last bytes are zero padding. */
-export function roomInBlock(position: number): number {
-  const room = BLOCK_BYTES - (position % BLOCK_BYTES)
-  return room <= FRAGMENT_HEADER_BYTES ? 0 : room
+export function bytesLeftInBlock(position: number): number {
+  const left = BLOCK_BYTES - (position % BLOCK_BYTES)
+  return left <= FRAGMENT_HEADER_BYTES ? 0 : left
 }
 
 /** Returns an upper bound on the encoded size of a record of this length, wherever in a block it starts. */
@@ -63,7 +63,7 @@ export class BlockWriter {
     let done = 0
     do {
       this.#padBlock()
-      const end = Math.min(record.length, done + roomInBlock(this.position) - FRAGMENT_HEADER_BYTES)
+      const end = Math.min(record.length, done + bytesLeftInBlock(this.position) - FRAGMENT_HEADER_BYTES)
       this.#fragment(typeOf(done === 0, end === record.length), record.subarray(done, end))
       done = end
     } while (done < record.length)
@@ -86,7 +86,7 @@ export class BlockWriter {
   }
 
   #padBlock(): void {
-    if (roomInBlock(this.position) > 0) return
+    if (bytesLeftInBlock(this.position) > 0) return
     const length = this.#length + BLOCK_BYTES - (this.position % BLOCK_BYTES)
     this.#target.fill(0, this.#length, length)
     this.#length = length

@@ -1,9 +1,9 @@
 import {
   BLOCK_BYTES,
+  bytesLeftInBlock,
   FRAGMENT_HEADER_BYTES,
   FragmentType,
-  fragmentChecksum,
-  roomInBlock
+  fragmentChecksum
 } from './block-format.js'
 import { RECORD_SERIAL_AT } from './record-format.js'
 
@@ -14,7 +14,7 @@ const SERIAL_END = SERIAL_AT + 4
 const EMPTY_BLOCK = Buffer.alloc(BLOCK_BYTES)
 
 /** The result of reading at one position of a journal file. */
-export type Found =
+export type ReadResult =
   | { readonly kind: 'record'; readonly position: number; readonly end: number; readonly bytes: Buffer }
   /** There is no valid record here. What follows determines whether this is the end of the log or corruption. */
   | { readonly kind: 'invalid'; readonly position: number }
@@ -39,27 +39,27 @@ export class BlockReader {
   }
 
   /** Reads the record that starts at `position`. */
-  read(position: number): Found {
-    const pieces: Buffer[] = []
+  read(position: number): ReadResult {
+    const fragments: Buffer[] = []
     let at = skipPadding(position)
     const start = at
     for (;;) {
       const fragment = this.#fragment(at)
       if (fragment === undefined) return { kind: 'invalid', position: start }
-      const isStart = pieces.length === 0
+      const isStart = fragments.length === 0
       if (fragment.type === FragmentType.endOfFile && isStart) return { kind: 'endOfFile', position: start }
       const fits = isStart
         ? isFirst(fragment.type)
         : !isFirst(fragment.type) && fragment.type !== FragmentType.endOfFile
       if (!fits) return { kind: 'invalid', position: start }
-      pieces.push(fragment.bytes)
+      fragments.push(fragment.bytes)
       at = fragment.end
       if (fragment.type === FragmentType.full || fragment.type === FragmentType.last) {
         return {
           kind: 'record',
           position: start,
           end: at,
-          bytes: pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces)
+          bytes: fragments.length === 1 ? fragments[0]! : Buffer.concat(fragments)
         }
       }
       at = skipPadding(at)
@@ -70,14 +70,14 @@ export class BlockReader {
    * Returns the first valid record that starts after `position`, skipping the rest of a corrupt record. Every offset is a candidate,
    * because corruption may have destroyed the lengths that lead from one fragment to the next.
    */
-  findAfter(position: number): (Found & { kind: 'record' }) | undefined {
-    let isLedHere = false
+  findAfter(position: number): (ReadResult & { kind: 'record' }) | undefined {
+    let followsFragment = false
     for (let at = position + 1; at < this.#end; ) {
       const found = this.#recordAt(at)
       if (found !== undefined) return found
       const fragment: Fragment | undefined =
-        isLedHere || at % BLOCK_BYTES === 0 ? this.#fragment(at) : undefined
-      isLedHere = fragment !== undefined
+        followsFragment || at % BLOCK_BYTES === 0 ? this.#fragment(at) : undefined
+      followsFragment = fragment !== undefined
       at = fragment === undefined ? this.#nextCandidate(at + 1) : skipPadding(fragment.end)
     }
     return undefined
@@ -85,7 +85,7 @@ export class BlockReader {
 
   /** Returns the next offset in this block at which a record could start, or else the start of the next non-empty block. */
   #nextCandidate(from: number): number {
-    if (from % BLOCK_BYTES === 0) return this.#behindEmptyBlocks(from)
+    if (from % BLOCK_BYTES === 0) return this.#skipEmptyBlocks(from)
     const { bytes, start } = this
     const blockEnd = Math.min(from - (from % BLOCK_BYTES) + BLOCK_BYTES, this.#end) - start
     // A recycled file is full of stale records that every crash recovery has to search, so use the fast native `indexOf`.
@@ -96,11 +96,11 @@ export class BlockReader {
     for (let at = Math.max(from - start, blockEnd - SERIAL_END + 1); at < blockEnd; at++) {
       if (isFirst(bytes[at + TYPE_AT] ?? 0)) return at + start
     }
-    return this.#behindEmptyBlocks(blockEnd + start)
+    return this.#skipEmptyBlocks(blockEnd + start)
   }
 
   /** Skips all-zero blocks. A preallocated file has them after its last record, and crash recovery searches the whole file. */
-  #behindEmptyBlocks(from: number): number {
+  #skipEmptyBlocks(from: number): number {
     let at = from - this.start
     while (
       at + BLOCK_BYTES <= this.bytes.length &&
@@ -111,17 +111,17 @@ export class BlockReader {
     return at + this.start
   }
 
-  #recordAt(position: number): (Found & { kind: 'record' }) | undefined {
+  #recordAt(position: number): (ReadResult & { kind: 'record' }) | undefined {
     const at = position - this.start
-    if (!isFirst(this.bytes[at + TYPE_AT] ?? 0) || !this.#mayBegin(position)) return undefined
+    if (!isFirst(this.bytes[at + TYPE_AT] ?? 0) || !this.#mayStartRecord(position)) return undefined
     const found = this.read(position)
     return found.kind === 'record' ? found : undefined
   }
 
   /** A cheap precheck that avoids computing checksums for bytes that only look like a fragment. */
-  #mayBegin(position: number): boolean {
+  #mayStartRecord(position: number): boolean {
     const serialAt = position - this.start + SERIAL_AT
-    const isShort = roomInBlock(position) < SERIAL_END
+    const isShort = bytesLeftInBlock(position) < SERIAL_END
     return isShort || (serialAt + 4 <= this.bytes.length && this.bytes.readUInt32BE(serialAt) === this.serial)
   }
 
@@ -131,7 +131,7 @@ export class BlockReader {
     const length = this.bytes.readUInt16BE(at + 4)
     const type = this.bytes.readUInt8(at + 6)
     const end = position + FRAGMENT_HEADER_BYTES + length
-    if (type === FragmentType.none || end > this.#end || end - position > roomInBlock(position))
+    if (type === FragmentType.none || end > this.#end || end - position > bytesLeftInBlock(position))
       return undefined
     const bytes = this.bytes.subarray(at + FRAGMENT_HEADER_BYTES, at + FRAGMENT_HEADER_BYTES + length)
     const block = Math.floor(position / BLOCK_BYTES)
@@ -145,5 +145,5 @@ function isFirst(type: number): boolean {
 }
 
 function skipPadding(position: number): number {
-  return roomInBlock(position) > 0 ? position : position + BLOCK_BYTES - (position % BLOCK_BYTES)
+  return bytesLeftInBlock(position) > 0 ? position : position + BLOCK_BYTES - (position % BLOCK_BYTES)
 }

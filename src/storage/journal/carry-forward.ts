@@ -7,7 +7,7 @@ import type { JournalFiles } from './journal-files.js'
 import type { JournalWriter } from './journal-writer.js'
 import { JournalRecord } from './record-format.js'
 
-export interface CarryForwardParts {
+export interface CarryForwardOptions {
   readonly files: JournalFiles
   readonly groups: ReadonlyMap<number, GroupIndex>
   readonly reader: EntryReader
@@ -20,7 +20,7 @@ export interface CarryForwardParts {
 }
 
 /** Consecutive entries of one group, with the group's state at the time they were read. */
-interface Piece {
+interface Chunk {
   readonly number: number
   readonly group: GroupIndex
   readonly truncations: number
@@ -28,8 +28,8 @@ interface Piece {
   readonly bytes: number
 }
 
-const PIECES_PER_FILE = 16
-const PIECE_ENTRIES_MAX = 16_384
+const CHUNKS_PER_FILE = 16
+const CHUNK_ENTRIES_MAX = 16_384
 /** How many files' worth of obsolete records are tolerated, on top of an amount equal to the live data. */
 const SLACK_FILES = 3
 
@@ -50,10 +50,10 @@ export class CarryForward {
   #running: Promise<void> | undefined
   #isStopped = false
 
-  constructor(private readonly parts: CarryForwardParts) {}
+  constructor(private readonly options: CarryForwardOptions) {}
 
   startIfDue(): void {
-    const { writer } = this.parts
+    const { writer } = this.options
     if (this.isPaused || this.#running !== undefined || this.#nextSerial(writer.lastSerial) === undefined)
       return
     this.#running = this.#round(writer.lastSerial)
@@ -72,18 +72,18 @@ export class CarryForward {
   }
 
   async #round(below: number): Promise<void> {
-    const { writer, betweenWrites } = this.parts
+    const { writer, betweenWrites } = this.options
     const carriedBefore = this.carriedBytes
     for (let serial = this.#nextSerial(below); serial !== undefined; serial = this.#nextSerial(below)) {
-      const pieces = await this.#read(serial)
-      await betweenWrites(() => this.#write(pieces))
+      const chunks = await this.#read(serial)
+      await betweenWrites(() => this.#write(chunks))
     }
     this.#notBeforeWrittenBytes = writer.writtenBytes + this.carriedBytes - carriedBefore
   }
 
   /** Returns the serial number of the oldest file with live entries, if they should be carried forward now. */
   #nextSerial(below: number): number | undefined {
-    const { groups, files, writer, fileBytes } = this.parts
+    const { groups, files, writer, fileBytes } = this.options
     let oldest = below
     let liveBytes = 0
     for (const group of groups.values()) {
@@ -92,40 +92,40 @@ export class CarryForward {
     }
     if (this.#isStopped || oldest === below) return undefined
     // The reserve is meant for in-flight appends. Spend it on a copy only if a single step frees every file.
-    if (writer.isFull && liveBytes > fileBytes / PIECES_PER_FILE) return undefined
+    if (writer.isFull && liveBytes > fileBytes / CHUNKS_PER_FILE) return undefined
     const isWasteful = files.bytesFrom(oldest) > 2 * liveBytes + SLACK_FILES * fileBytes
-    const isPaidFor = writer.writtenBytes >= this.#notBeforeWrittenBytes
-    return oldest < this.erasingBelow || (isWasteful && isPaidFor) ? oldest : undefined
+    const isWithinBudget = writer.writtenBytes >= this.#notBeforeWrittenBytes
+    return oldest < this.erasingBelow || (isWasteful && isWithinBudget) ? oldest : undefined
   }
 
   /** Reads one chunk from each group that pins the file, until there is enough for one write. */
-  async #read(serial: number): Promise<Piece[]> {
-    const bytesMax = this.parts.fileBytes / PIECES_PER_FILE
-    const pieces: Piece[] = []
+  async #read(serial: number): Promise<Chunk[]> {
+    const bytesMax = this.options.fileBytes / CHUNKS_PER_FILE
+    const chunks: Chunk[] = []
     let bytes = 0
-    for (const [number, group] of this.parts.groups) {
+    for (const [number, group] of this.options.groups) {
       const run = group.oldestRun
       if (run?.serial !== serial) continue
-      const piece = await this.#readPiece(number, group, Math.max(run.firstIndex, group.firstIndex), bytesMax)
-      pieces.push(piece)
-      bytes += piece.bytes
+      const chunk = await this.#readChunk(number, group, Math.max(run.firstIndex, group.firstIndex), bytesMax)
+      chunks.push(chunk)
+      bytes += chunk.bytes
       if (bytes >= bytesMax) break
     }
-    return pieces
+    return chunks
   }
 
   /** Continues into newer files, because a chunk that reaches the end of the log becomes an ordinary record that release 0.3.0 can read. */
-  async #readPiece(number: number, group: GroupIndex, first: number, bytesMax: number): Promise<Piece> {
+  async #readChunk(number: number, group: GroupIndex, first: number, bytesMax: number): Promise<Chunk> {
     assert(group.runOf(first) !== undefined, `group ${number} pins a record that has no live entries`)
     const { truncations } = group
     const entries: LogEntry[] = []
     let bytes = 0
-    while (bytes < bytesMax && entries.length < PIECE_ENTRIES_MAX) {
+    while (bytes < bytesMax && entries.length < CHUNK_ENTRIES_MAX) {
       const from = first + entries.length
       const run = group.runOf(from)
       if (run === undefined) break
       const range = { from, to: run.firstIndex + run.count - 1, bytesMax: bytesMax - bytes }
-      for (const entry of await this.parts.reader.read(number, group, range)) {
+      for (const entry of await this.options.reader.read(number, group, range)) {
         // Copy the data, because a view would keep the whole block in memory.
         entries.push({ ...entry, data: Buffer.from(entry.data) })
         bytes += entry.data.length
@@ -134,20 +134,20 @@ export class CarryForward {
     return { number, group, truncations, entries, bytes }
   }
 
-  async #write(pieces: readonly Piece[]): Promise<void> {
-    const { writer } = this.parts
-    const records = pieces.flatMap(piece => this.#recordOf(piece) ?? [])
+  async #write(chunks: readonly Chunk[]): Promise<void> {
+    const { writer } = this.options
+    const records = chunks.flatMap(chunk => this.#toRecord(chunk) ?? [])
     if (records.length === 0) return
     const bytes = records.reduce((sum, record) => sum + record.bytes, 0)
     if (writer.failure !== undefined) throw writer.failure
-    if (!writer.hasRoom(bytes)) throw new StorageFullError('the journal disk is full')
+    if (!writer.tryClaimSpace(bytes)) throw new StorageFullError('the journal disk is full')
     await writer.write(records)
     this.carriedBytes += bytes
   }
 
   /** Returns undefined if the chunk is obsolete: the group may have been removed, truncated or checkpointed since it was read. */
-  #recordOf({ number, group, truncations, entries }: Piece): JournalRecord | undefined {
-    if (this.parts.groups.get(number) !== group || group.truncations !== truncations) return undefined
+  #toRecord({ number, group, truncations, entries }: Chunk): JournalRecord | undefined {
+    if (this.options.groups.get(number) !== group || group.truncations !== truncations) return undefined
     const needed = entries.filter(({ index }) => index >= group.firstIndex)
     if (needed.length === 0) return undefined
     return JournalRecord.carried(number, group.hardStateToRewrite!, needed, group.lastIndex)
@@ -155,7 +155,7 @@ export class CarryForward {
 
   /** Warns only once per journal file, because every checkpoint triggers a retry. */
   #warn(error: unknown): void {
-    const { writer, log } = this.parts
+    const { writer, log } = this.options
     if (this.#isStopped || writer.failure !== undefined || this.#warnedAtSerial === writer.lastSerial) return
     this.#warnedAtSerial = writer.lastSerial
     log.warn(

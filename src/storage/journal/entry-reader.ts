@@ -1,6 +1,6 @@
 import assert from 'node:assert'
-import { type LogEntry, StorageDamagedError } from '../log-storage.js'
-import { COLD_COPY_ADVICE, REPLACE_ADVICE } from '../replace-advice.js'
+import { type LogEntry, StorageCorruptionError } from '../log-storage.js'
+import { REPLACE_ADVICE, RESTORE_ADVICE } from '../replace-advice.js'
 import { BLOCK_BYTES } from './block-format.js'
 import { BlockReader } from './block-reader.js'
 import type { GroupIndex } from './group-index.js'
@@ -48,23 +48,23 @@ export class EntryReader {
   }
 
   async #readFile(group: number, run: EntryRun): Promise<Buffer> {
-    const holder = this.files.get(run.serial)
+    const journalFile = this.files.get(run.serial)
     assert(
-      holder !== undefined,
+      journalFile !== undefined,
       `journal file ${run.serial} was retired but still holds entries of group ${group}`
     )
     const start = run.position - (run.position % BLOCK_BYTES)
     const bytes = Buffer.allocUnsafe(run.position + run.length - start)
-    holder.readers++
+    journalFile.readers++
     try {
-      await holder.file.read(bytes, start)
+      await journalFile.file.read(bytes, start)
     } finally {
-      holder.readers--
+      journalFile.readers--
     }
     const found = new BlockReader(run.serial, bytes, start).read(run.position)
     if (found.kind === 'record') return found.bytes
-    throw new StorageDamagedError(
-      `The journal of replication group ${group} is corrupt: ${holder.file.path} has no valid record at byte ${run.position}. Restore this node from a backup. ${COLD_COPY_ADVICE}. ${REPLACE_ADVICE}`
+    throw new StorageCorruptionError(
+      `The journal of replication group ${group} is corrupt: ${journalFile.file.path} has no valid record at byte ${run.position}. Restore this node from a backup. ${RESTORE_ADVICE}. ${REPLACE_ADVICE}`
     )
   }
 }

@@ -22,7 +22,7 @@ export class FileRetirement {
         this.isDue = true
         return
       }
-      const records = this.#restingIn(file)
+      const records = this.#recordsToRewrite(file)
       if (records.length > 0) await this.writer.write(records)
       await this.files.retire(file)
     }
@@ -36,14 +36,14 @@ export class FileRetirement {
   }
 
   /** Returns the hard state and corruption records that must be rewritten before the file is retired, because no newer file has them. */
-  #restingIn({ serial }: JournalFile): JournalRecord[] {
+  #recordsToRewrite({ serial }: JournalFile): JournalRecord[] {
     const records: JournalRecord[] = []
     for (const [number, group] of this.groups) {
-      const { link, newestSerial, isEndUnwritten } = group
-      const damage = group.isStateOlder ? undefined : group.damage
-      if (link === 0 || (newestSerial > serial && !isEndUnwritten)) continue
+      const { lastChecksum, newestSerial, isTruncationUnwritten } = group
+      const corruption = group.isStateOlder ? undefined : group.corruption
+      if (lastChecksum === 0 || (newestSerial > serial && !isTruncationUnwritten)) continue
       const hardState = group.hardStateToRewrite
-      if (damage !== undefined) records.push(JournalRecord.damage(number, damage))
+      if (corruption !== undefined) records.push(JournalRecord.corruption(number, corruption))
       else if (hardState !== undefined) records.push(JournalRecord.entries(number, hardState, []))
     }
     return records

@@ -1,25 +1,25 @@
 import type { HardState, LogCheckpoint } from '../log-storage.js'
 import type { TermRun } from './record-format.js'
-import { type EntryRun, type RecordPlace, RunList } from './run-list.js'
+import { type EntryRun, type RecordAddress, RunList } from './run-list.js'
 
 /** The in-memory index of one group's log: the locations and terms of its entries, and its hard state. */
 export class GroupIndex {
   hardState: HardState | undefined
   /** Message for the operator, set if the group has lost data above its checkpoint and must not continue. */
-  damage: string | undefined
+  corruption: string | undefined
   /**
    * Whether the journal is intact but the state store is outdated or empty. The operator can still restore the right state store, so this
    * condition is not recorded in the journal and the entries are retained.
    */
   isStateOlder = false
   /** Checksum of the group's newest record, or 0 if it has none. */
-  link = 0
+  lastChecksum = 0
   /** Serial number of the file with the newest record. The hard state must be rewritten before that file is retired. */
   newestSerial = 0
   /**
    * Whether a checkpoint has truncated conflicting entries and no record reflects that yet. One must be written before a file is retired.
    */
-  isEndUnwritten = false
+  isTruncationUnwritten = false
   /** Number of times the log's suffix was truncated. Entries that were read before a truncation may be stale. */
   truncations = 0
   readonly #runs = new RunList()
@@ -27,7 +27,7 @@ export class GroupIndex {
   #checkpoint: LogCheckpoint
   #lastIndex: number
   /** Whether the log had a different term at the checkpoint's index, which invalidates all entries after it. */
-  #isOverruled = false
+  #hasConflict = false
 
   constructor(checkpoint: LogCheckpoint) {
     this.#checkpoint = checkpoint
@@ -67,42 +67,42 @@ export class GroupIndex {
   }
 
   /** Replaces all entries from `firstIndex` onward. If `count` is 0, the log ends just before `firstIndex`. */
-  append(firstIndex: number, count: number, terms: readonly TermRun[], place: RecordPlace): void {
+  append(firstIndex: number, count: number, terms: readonly TermRun[], address: RecordAddress): void {
     this.#dropFrom(firstIndex)
-    this.isEndUnwritten = false
+    this.isTruncationUnwritten = false
     const last = firstIndex + count - 1
-    if (firstIndex < this.firstIndex) this.#isOverruled = this.#differs(last, terms)
+    if (firstIndex < this.firstIndex) this.#hasConflict = this.#conflictsWithCheckpoint(last, terms)
     this.#lastIndex = Math.max(last, this.#checkpoint.index)
     // None of these entries is above the checkpoint. Recovery may replay them, but they are not needed.
     if (count === 0 || last < this.firstIndex) return
-    this.#runs.push(firstIndex, count, place)
+    this.#runs.push(firstIndex, count, address)
     for (const run of terms) if (this.#terms.at(-1)?.term !== run.term) this.#terms.push(run)
   }
 
   /** Records the new address of entries that were carried forward. A checkpoint may have freed or invalidated them during the write. */
-  relocate(firstIndex: number, count: number, place: RecordPlace): void {
+  relocate(firstIndex: number, count: number, address: RecordAddress): void {
     const last = firstIndex + count - 1
     if (last < this.firstIndex || last > this.#lastIndex) return
-    this.#runs.replace(firstIndex, count, place)
+    this.#runs.replace(firstIndex, count, address)
     this.#runs.dropThrough(this.#checkpoint.index)
   }
 
   /** Like `relocate`, but for recovery, where the records that these entries were copied from may already be retired. */
-  restoreCopy(firstIndex: number, count: number, terms: readonly TermRun[], place: RecordPlace): void {
+  restoreCopy(firstIndex: number, count: number, terms: readonly TermRun[], address: RecordAddress): void {
     const last = firstIndex + count - 1
-    if (firstIndex < this.firstIndex && this.#differs(last, terms)) this.#isOverruled = true
+    if (firstIndex < this.firstIndex && this.#conflictsWithCheckpoint(last, terms)) this.#hasConflict = true
     if (last < this.firstIndex) return
-    this.relocate(firstIndex, count, place)
+    this.relocate(firstIndex, count, address)
     this.#terms = [...this.#terms, ...terms]
       .sort((one, other) => one.index - other.index)
       .filter((run, i, all) => run.term !== all[i - 1]?.term)
   }
 
   /** Discards all entries. Used when a record is lost or unusable, which disconnects the entries before it from those after it. */
-  breakOff(): void {
+  discardEntries(): void {
     this.#runs.clear()
     this.#terms = []
-    this.#isOverruled = false
+    this.#hasConflict = false
   }
 
   term(index: number): number | undefined {
@@ -129,8 +129,8 @@ export class GroupIndex {
     this.#runs.dropThrough(checkpoint.index)
     const current = this.#terms.findLastIndex(run => run.index <= checkpoint.index + 1)
     if (current > 0) this.#terms = this.#terms.slice(current)
-    this.#isOverruled = own !== undefined && own !== checkpoint.term
-    this.dropOverruled()
+    this.#hasConflict = own !== undefined && own !== checkpoint.term
+    this.dropConflicting()
   }
 
   /**
@@ -138,16 +138,16 @@ export class GroupIndex {
    * node and the log had a different entry at its index. Terms never decrease within a log, so a lower term after the checkpoint also
    * proves a conflict.
    */
-  dropOverruled(): void {
+  dropConflicting(): void {
     const following = this.term(this.firstIndex) ?? this.#checkpoint.term
-    if (!this.#isOverruled && following >= this.#checkpoint.term) return
-    this.#isOverruled = false
-    this.isEndUnwritten = true
+    if (!this.#hasConflict && following >= this.#checkpoint.term) return
+    this.#hasConflict = false
+    this.isTruncationUnwritten = true
     this.#dropFrom(this.firstIndex)
     this.#lastIndex = this.#checkpoint.index
   }
 
-  #differs(last: number, terms: readonly TermRun[]): boolean {
+  #conflictsWithCheckpoint(last: number, terms: readonly TermRun[]): boolean {
     const { index, term } = this.#checkpoint
     return last >= index && terms.findLast(run => run.index <= index)?.term !== term
   }

@@ -1,5 +1,5 @@
 import type { LogCheckpoint } from '../log-storage.js'
-import { COLD_COPY_ADVICE, REPLACE_ADVICE } from '../replace-advice.js'
+import { REPLACE_ADVICE, RESTORE_ADVICE } from '../replace-advice.js'
 import { GroupIndex } from './group-index.js'
 import type { Manifest, ManifestItem } from './manifest.js'
 import {
@@ -11,7 +11,7 @@ import {
   recordChecksum,
   summarizeEntries
 } from './record-format.js'
-import type { RecordPlace } from './run-list.js'
+import type { RecordAddress } from './run-list.js'
 
 /**
  * Rebuilds the group indexes by replaying records in write order, and detects groups that have lost a record. A lost record in the middle
@@ -30,7 +30,7 @@ export class GroupRecovery {
     for (const [group, checkpoint] of checkpoints) this.groups.set(group, new GroupIndex(checkpoint))
   }
 
-  record(header: RecordHeader, record: Buffer, place: RecordPlace): void {
+  record(header: RecordHeader, record: Buffer, address: RecordAddress): void {
     if (header.kind === RecordKind.tombstone) {
       this.#remove(header.group)
       return
@@ -38,23 +38,23 @@ export class GroupRecovery {
     // A record for a removed group means that the group has been recreated.
     this.removed.delete(header.group)
     const group = this.#group(header.group)
-    if (group.link !== 0 && group.link !== header.previous) group.breakOff()
+    if (group.lastChecksum !== 0 && group.lastChecksum !== header.previous) group.discardEntries()
     this.#lost.delete(header.group)
     this.#suspects.delete(header.group)
-    group.link = recordChecksum(record)
-    group.newestSerial = place.serial
-    if (header.kind === RecordKind.damage) group.damage = recordBody(record).toString()
+    group.lastChecksum = recordChecksum(record)
+    group.newestSerial = address.serial
+    if (header.kind === RecordKind.corruption) group.corruption = recordBody(record).toString()
     if (!hasEntries(header.kind)) return
     const { hardState, firstIndex, count, terms } = summarizeEntries(record)
     group.hardState = hardState
     // This record's commit index covers the checkpoint, so the log matched the checkpoint when the record was written. Drop any earlier
     // entries that conflict with it.
-    if (hardState.commit >= group.firstIndex - 1) group.dropOverruled()
-    if (header.kind === RecordKind.entries) group.append(firstIndex, count, terms, place)
+    if (hardState.commit >= group.firstIndex - 1) group.dropConflicting()
+    if (header.kind === RecordKind.entries) group.append(firstIndex, count, terms, address)
     else {
       // The last index shows which entries must exist, even if the records that held them are lost.
-      group.append(lastIndexAtCopy(record) + 1, 0, [], place)
-      group.restoreCopy(firstIndex, count, terms, place)
+      group.append(lastIndexAtCopy(record) + 1, 0, [], address)
+      group.restoreCopy(firstIndex, count, terms, address)
     }
   }
 
@@ -63,7 +63,8 @@ export class GroupRecovery {
     for (const item of manifest.items) this.#compareItem(item)
     if (!manifest.isComplete) return
     const named = new Set(manifest.items.map(({ group }) => group))
-    for (const [number, { link }] of this.groups) if (link !== 0 && !named.has(number)) this.#remove(number)
+    for (const [number, { lastChecksum }] of this.groups)
+      if (lastChecksum !== 0 && !named.has(number)) this.#remove(number)
     this.#suspects.clear()
   }
 
@@ -74,36 +75,36 @@ export class GroupRecovery {
 
   /** Sets `corruption` on every group that cannot continue. Returns the groups whose corruption has yet to be recorded in the journal. */
   finish(where: string | undefined): number[] {
-    const damaged: number[] = []
+    const corrupt: number[] = []
     for (const [number, group] of this.groups) {
-      if (group.damage === undefined) {
-        group.dropOverruled()
-        const loss = this.#lossOf(number, group)
+      if (group.corruption === undefined) {
+        group.dropConflicting()
+        const loss = this.#describeLoss(number, group)
         if (loss === undefined) continue
-        group.damage = words(number, loss, where)
+        group.corruption = corruptionMessage(number, loss, where)
         group.isStateOlder = where === undefined && !this.#lost.has(number) && !this.#suspects.has(number)
         if (group.isStateOlder) continue
-        damaged.push(number)
+        corrupt.push(number)
       }
       // The group's remaining entries are unusable, and must not pin files.
-      group.breakOff()
+      group.discardEntries()
     }
-    return damaged
+    return corrupt
   }
 
   #compareItem({ group: number, checksum }: ManifestItem): void {
     if (this.removed.has(number)) return
-    if (this.#group(number).link === checksum) this.#suspects.delete(number)
+    if (this.#group(number).lastChecksum === checksum) this.#suspects.delete(number)
     else this.#lost.add(number)
   }
 
-  #lossOf(number: number, group: GroupIndex): string | undefined {
+  #describeLoss(number: number, group: GroupIndex): string | undefined {
     const { firstGap, lastIndex, hardState } = group
     if (this.#lost.has(number)) return `everything written after entry ${lastIndex} is lost`
     if (this.#suspects.has(number)) return `anything written after entry ${lastIndex} may be lost`
-    if (firstGap !== undefined) return missing(firstGap.from, firstGap.to)
+    if (firstGap !== undefined) return missingEntriesMessage(firstGap.from, firstGap.to)
     const commit = hardState?.commit ?? 0
-    if (commit > lastIndex) return missing(lastIndex + 1, commit)
+    if (commit > lastIndex) return missingEntriesMessage(lastIndex + 1, commit)
     return undefined
   }
 
@@ -125,11 +126,11 @@ export class GroupRecovery {
 }
 
 /** Either the records with these entries were lost, or they were dropped for a checkpoint that is newer than the current one. */
-function missing(first: number, last: number): string {
+function missingEntriesMessage(first: number, last: number): string {
   return `entries ${first} to ${last} are missing, and the state store does not contain them`
 }
 
-function words(group: number, loss: string, where: string | undefined): string {
-  const place = where === undefined ? '' : ` (${where})`
-  return `The journal of replication group ${group} is corrupt: ${loss}${place}. Restore this node from a backup. ${COLD_COPY_ADVICE}. A standalone node can also continue from its event files alone, without the journal and the state store. ${REPLACE_ADVICE}`
+function corruptionMessage(group: number, loss: string, where: string | undefined): string {
+  const address = where === undefined ? '' : ` (${where})`
+  return `The journal of replication group ${group} is corrupt: ${loss}${address}. Restore this node from a backup. ${RESTORE_ADVICE}. A standalone node can also continue from its event files alone, without the journal and the state store. ${REPLACE_ADVICE}`
 }

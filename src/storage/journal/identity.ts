@@ -14,7 +14,7 @@ type IdentityOptions = Pick<JournalOptions, 'fs' | 'directory' | 'newIdentity' |
  * The file format is `u32 number, u32 checksum`. The journal files also hold the number (`recorded`), so the identity survives the loss of
  * this file.
  */
-export async function journalIdentity(options: IdentityOptions, recorded: number): Promise<number> {
+export async function loadOrCreateIdentity(options: IdentityOptions, recorded: number): Promise<number> {
   const { fs, directory, newIdentity, log } = options
   if (newIdentity === undefined) return 0
   const path = join(directory, 'identity')

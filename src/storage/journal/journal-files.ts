@@ -4,30 +4,30 @@ import type { JournalOptions } from './journal-options.js'
 import { SpareFiles } from './spare-files.js'
 
 const NAME = /^(\d{10})\.journal$/
-const DAMAGED_NAME = /^\d{10}\.journal\.damaged$/
+const CORRUPT_NAME = /^\d{10}\.journal\.damaged$/
 /** A file that was not preallocated is limited to this fraction of the normal size, so that a preallocated one soon takes over. */
-const UNPREPARED_SHARE = 1 / 16
-const UNPREPARED_BYTES_MIN = 1024 * 1024
+const GROWING_FILE_FRACTION = 1 / 16
+const GROWING_FILE_BYTES_MIN = 1024 * 1024
 
 /** One open file of the journal. */
 export class JournalFile {
   /** Number of in-flight reads. The file is not retired while there are any. */
   readers = 0
   /** Offset up to which the file is already allocated. An fsync of data below it does not have to write metadata. */
-  filledTo: number
+  allocatedTo: number
   /** Whether recovery found corruption in this file. Such a file is set aside for analysis instead of being recycled. */
-  isDamaged = false
+  isCorrupt = false
   /** Size on disk, excluding the zeros that were written ahead. */
   bytes = 0
 
   constructor(
     readonly serial: number,
     readonly file: OpenFile,
-    readonly isPrepared: boolean,
+    readonly isPreallocated: boolean,
     /** A write that would grow the file beyond this size goes to the next file. */
     readonly bytesMax: number
   ) {
-    this.filledTo = isPrepared ? Number.POSITIVE_INFINITY : 0
+    this.allocatedTo = isPreallocated ? Number.POSITIVE_INFINITY : 0
   }
 }
 
@@ -78,19 +78,22 @@ export class JournalFiles {
   async activate(serial: number): Promise<JournalFile> {
     const { directory, fileBytes } = this.options
     const path = join(directory, `${String(serial).padStart(10, '0')}.journal`)
-    const isPrepared = await this.#spares.moveTo(path)
-    const opened = await this.#fs.open(path, isPrepared ? 'write' : 'create')
-    const unpreparedMax = Math.min(fileBytes, Math.max(fileBytes * UNPREPARED_SHARE, UNPREPARED_BYTES_MIN))
-    const file = new JournalFile(serial, opened, isPrepared, isPrepared ? fileBytes : unpreparedMax)
-    if (isPrepared) file.bytes = fileBytes
+    const isPreallocated = await this.#spares.moveTo(path)
+    const opened = await this.#fs.open(path, isPreallocated ? 'write' : 'create')
+    const growingBytesMax = Math.min(
+      fileBytes,
+      Math.max(fileBytes * GROWING_FILE_FRACTION, GROWING_FILE_BYTES_MIN)
+    )
+    const file = new JournalFile(serial, opened, isPreallocated, isPreallocated ? fileBytes : growingBytesMax)
+    if (isPreallocated) file.bytes = fileBytes
     this.#files.set(serial, file)
     await this.#fs.syncDirectory(directory)
     return file
   }
 
   /** Preallocates the next file in the background once the current one is filling up, so an idle server preallocates nothing. */
-  prepareAhead(current: JournalFile, position: number): void {
-    if (position * (current.isPrepared ? 2 : 4) > current.bytesMax) this.#spares.prepare()
+  preallocateNext(current: JournalFile, position: number): void {
+    if (position * (current.isPreallocated ? 2 : 4) > current.bytesMax) this.#spares.preallocate()
   }
 
   /** Recycles or removes a file that has no live records. A corrupt file is renamed and kept. */
@@ -100,8 +103,8 @@ export class JournalFiles {
     await file.file.close()
     const { path } = file.file
     if (file.serial <= this.#erasedThrough) await this.#fs.remove(path)
-    else if (file.isDamaged) await this.#fs.rename(path, `${path}.damaged`)
-    else await this.#spares.take(path, size)
+    else if (file.isCorrupt) await this.#fs.rename(path, `${path}.damaged`)
+    else await this.#spares.recycle(path, size)
     await this.#fs.syncDirectory(this.options.directory)
   }
 
@@ -111,7 +114,7 @@ export class JournalFiles {
     this.#erasedThrough = serial
     await this.#spares.removeAll()
     for (const name of await this.#fs.list(directory))
-      if (DAMAGED_NAME.test(name)) await this.#fs.remove(join(directory, name))
+      if (CORRUPT_NAME.test(name)) await this.#fs.remove(join(directory, name))
     await this.#fs.syncDirectory(directory)
   }
 

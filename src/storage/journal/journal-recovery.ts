@@ -2,30 +2,30 @@ import type { Logger } from '../../kernel/index.js'
 import { type Clock, systemClock, yieldToEventLoop } from '../../kernel/index.js'
 import type { OpenFile } from '../file-system.js'
 import type { LogCheckpoint } from '../log-storage.js'
-import { BlockReader, type Found } from './block-reader.js'
+import { BlockReader, type ReadResult } from './block-reader.js'
 import type { GroupIndex } from './group-index.js'
 import { GroupRecovery } from './group-recovery.js'
 import type { JournalFile } from './journal-files.js'
 import { decodeManifest, JOURNAL_FORMAT } from './manifest.js'
-import { decodeHeader, RecordKind, recordBody, type WritePlace } from './record-format.js'
+import { decodeHeader, RecordKind, recordBody, type WriteAddress } from './record-format.js'
 
 export interface RecoveredJournal {
   readonly groups: Map<number, GroupIndex>
   readonly removed: Set<number>
   /** Groups that this recovery found to be corrupt, excluding those already recorded as corrupt. */
-  readonly damaged: readonly number[]
+  readonly corruptGroups: readonly number[]
   /** Offset just past the last valid record of the last file. */
   readonly end: number
   /** Whether the last file has its end marker, which means that the journal was closed cleanly. */
-  readonly isEnded: boolean
-  readonly lastWrite: WritePlace
+  readonly hasEndMarker: boolean
+  readonly lastWrite: WriteAddress
   /** The identity from the newest file that has one, or 0 if none does. */
   readonly identity: number
 }
 
-const NO_WRITE: WritePlace = { serial: 0, offset: 0 }
+const NO_WRITE: WriteAddress = { serial: 0, offset: 0 }
 /** Size of the first read from each file. If it contains the end marker, the rest of the file is not read. */
-const BEGINNING_BYTES = 1024 * 1024
+const FIRST_READ_BYTES = 1024 * 1024
 
 /**
  * Replays all journal files at startup. Invalid bytes that no later write follows are a torn write and are discarded. This is safe because
@@ -38,9 +38,9 @@ export class JournalRecovery {
   #identity = 0
   /** Reused for all files, because allocating this much memory is slow and triggers garbage collection. */
   #buffer = Buffer.alloc(0)
-  #isEnded = false
+  #hasEndMarker = false
   /** Location of the most recent corruption, for error messages. */
-  #damagedAt: string | undefined
+  #corruptAt: string | undefined
 
   constructor(
     checkpoints: ReadonlyMap<number, LogCheckpoint>,
@@ -54,31 +54,34 @@ export class JournalRecovery {
     let end = 0
     let before: JournalFile | undefined
     for (const file of files) {
-      if (before !== undefined && file.serial !== before.serial + 1) this.#noteMissingFiles(before, file)
+      if (before !== undefined && file.serial !== before.serial + 1) this.#reportMissingFiles(before, file)
       end = await this.#readFile(file, file === files.at(-1))
       before = file
       await yieldToEventLoop(this.clock)
     }
-    const damaged = this.#groups.finish(this.#damagedAt)
-    for (const group of damaged) {
-      this.log.error({ group, words: this.#groups.groups.get(group)?.damage }, 'replication group is corrupt')
+    const corruptGroups = this.#groups.finish(this.#corruptAt)
+    for (const group of corruptGroups) {
+      this.log.error(
+        { group, words: this.#groups.groups.get(group)?.corruption },
+        'replication group is corrupt'
+      )
     }
     const { groups, removed } = this.#groups
-    const [isEnded, lastWrite, identity] = [this.#isEnded, this.#lastWrite, this.#identity]
-    return { groups, removed, damaged, end, isEnded, lastWrite, identity }
+    const [hasEndMarker, lastWrite, identity] = [this.#hasEndMarker, this.#lastWrite, this.#identity]
+    return { groups, removed, corruptGroups, end, hasEndMarker, lastWrite, identity }
   }
 
   async #readFile(journalFile: JournalFile, isLast: boolean): Promise<number> {
     const { serial, file } = journalFile
     const size = await file.size()
     journalFile.bytes = size
-    let isWhole = size <= BEGINNING_BYTES
-    let reader = new BlockReader(serial, await this.#load(file, Math.min(size, BEGINNING_BYTES)))
-    this.#isEnded = false
+    let isWhole = size <= FIRST_READ_BYTES
+    let reader = new BlockReader(serial, await this.#load(file, Math.min(size, FIRST_READ_BYTES)))
+    this.#hasEndMarker = false
     for (let position = 0; ; ) {
       const found = reader.read(position)
       if (found.kind === 'endOfFile') {
-        this.#isEnded = true
+        this.#hasEndMarker = true
         return found.position
       }
       if (found.kind === 'invalid' && !isWhole) {
@@ -91,10 +94,10 @@ export class JournalRecovery {
         position = found.end
         continue
       }
-      const next = nextOfLaterWrite(reader, serial, found.position)
+      const next = findResumeOffset(reader, serial, found.position)
       // Every file but the last must have an end marker, because its final write was fsynced.
       if (next === undefined && isLast) return found.position
-      this.#noteDamage(journalFile, found.position)
+      this.#reportCorruption(journalFile, found.position)
       if (next === undefined) return found.position
       position = next
     }
@@ -105,7 +108,7 @@ export class JournalRecovery {
     return this.#buffer.subarray(0, await file.read(this.#buffer.subarray(0, bytes), 0))
   }
 
-  #record(serial: number, found: Found & { kind: 'record' }, path: string): void {
+  #record(serial: number, found: ReadResult & { kind: 'record' }, path: string): void {
     const header = decodeHeader(found.bytes)
     if (header === undefined) return
     const { write } = header
@@ -119,8 +122,8 @@ export class JournalRecovery {
       this.#identity = recordBody(found.bytes).readUInt32BE(0)
       return
     }
-    const place = { serial, position: found.position, length: found.end - found.position }
-    this.#groups.record(header, found.bytes, place)
+    const address = { serial, position: found.position, length: found.end - found.position }
+    this.#groups.record(header, found.bytes, address)
   }
 
   #manifest(record: Buffer, path: string): void {
@@ -131,28 +134,28 @@ export class JournalRecovery {
       )
     }
     // This is the first write of the oldest file. Earlier records have been retired, so there is nothing to compare.
-    if (isSame(this.#lastWrite, NO_WRITE) && this.#damagedAt === undefined) return
+    if (isSame(this.#lastWrite, NO_WRITE) && this.#corruptAt === undefined) return
     if (!isSame(manifest.previous, this.#lastWrite)) this.#groups.suspectAll()
     this.#groups.compare(manifest)
   }
 
-  #noteDamage(file: JournalFile, position: number): void {
-    file.isDamaged = true
-    this.#damagedAt = `${file.file.path} at byte ${position}`
+  #reportCorruption(file: JournalFile, position: number): void {
+    file.isCorrupt = true
+    this.#corruptAt = `${file.file.path} at byte ${position}`
     this.log.error(
       { file: file.file.path, position },
       'journal is corrupt: no valid record at this position, although later writes exist'
     )
   }
 
-  #noteMissingFiles(before: JournalFile, after: JournalFile): void {
-    this.#damagedAt = `files between ${before.file.path} and ${after.file.path} are missing`
+  #reportMissingFiles(before: JournalFile, after: JournalFile): void {
+    this.#corruptAt = `files between ${before.file.path} and ${after.file.path} are missing`
     this.log.error({ before: before.file.path, after: after.file.path }, 'journal files are missing')
   }
 }
 
 /** Returns the offset at which to resume after invalid bytes, or undefined if everything that follows belongs to a torn write. */
-function nextOfLaterWrite(reader: BlockReader, serial: number, position: number): number | undefined {
+function findResumeOffset(reader: BlockReader, serial: number, position: number): number | undefined {
   let firstValid: number | undefined
   for (let found = reader.findAfter(position); found !== undefined; found = reader.findAfter(found.end - 1)) {
     firstValid ??= found.position
@@ -162,6 +165,6 @@ function nextOfLaterWrite(reader: BlockReader, serial: number, position: number)
   return undefined
 }
 
-function isSame(one: WritePlace, other: WritePlace): boolean {
+function isSame(one: WriteAddress, other: WriteAddress): boolean {
   return one.serial === other.serial && one.offset === other.offset
 }

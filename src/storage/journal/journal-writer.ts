@@ -4,18 +4,18 @@ import { GroupIndex } from './group-index.js'
 import type { JournalFile, JournalFiles } from './journal-files.js'
 import type { JournalOptions } from './journal-options.js'
 import type { RecoveredJournal } from './journal-recovery.js'
-import type { JournalRecord, WritePlace } from './record-format.js'
+import type { JournalRecord, WriteAddress } from './record-format.js'
 import { ReserveFile } from './reserve-file.js'
-import { Scratch } from './scratch.js'
+import { ScratchBuffer } from './scratch.js'
 import { SyncPolicy } from './sync-policy.js'
 import type { TailRing } from './tail-ring.js'
-import { bytesOf, ManifestWriter, WriteLayout } from './write-layout.js'
+import { ManifestWriter, WriteLayout, writeBytesMax } from './write-layout.js'
 
 /** Larger writes go through the thread pool, because copying them into the page cache would block the event loop. */
 const BLOCKING_WRITE_BYTES = 256 * 1024
 const FILL_BYTES = 256 * 1024
 
-export interface JournalWriterParts {
+export interface JournalWriterDependencies {
   readonly files: JournalFiles
   readonly tail: TailRing
   readonly groups: Map<number, GroupIndex>
@@ -38,18 +38,18 @@ export class JournalWriter {
   readonly #reserve: ReserveFile
   readonly #manifests: ManifestWriter
   readonly #policy: SyncPolicy
-  readonly #scratch = new Scratch()
+  readonly #scratch = new ScratchBuffer()
   #current: JournalFile | undefined
   #position = 0
   #lastSerial = 0
-  #lastWrite: WritePlace = { serial: 0, offset: 0 }
+  #lastWrite: WriteAddress = { serial: 0, offset: 0 }
 
   constructor(
     private readonly options: JournalOptions,
-    private readonly parts: JournalWriterParts
+    private readonly dependencies: JournalWriterDependencies
   ) {
     this.#reserve = new ReserveFile(options)
-    this.#manifests = new ManifestWriter(parts.groups)
+    this.#manifests = new ManifestWriter(dependencies.groups)
     this.#policy = new SyncPolicy(options.quickSync)
   }
 
@@ -65,24 +65,24 @@ export class JournalWriter {
   /** Seals the last file. Every restart writes to a new file, so that the remains of a torn write are never mistaken for new records. */
   async open(
     last: JournalFile | undefined,
-    { end, isEnded, lastWrite }: Pick<RecoveredJournal, 'end' | 'isEnded' | 'lastWrite'>
+    { end, hasEndMarker, lastWrite }: Pick<RecoveredJournal, 'end' | 'hasEndMarker' | 'lastWrite'>
   ): Promise<void> {
     this.#lastWrite = lastWrite
     if (last !== undefined) {
       this.#lastSerial = last.serial
-      if (!isEnded) await this.#endFile(last, end)
+      if (!hasEndMarker) await this.#writeEndMarker(last, end)
     }
-    await this.takeReserve()
+    await this.createReserve()
   }
 
   async close(): Promise<void> {
     if (this.#current !== undefined && this.failure === undefined) {
-      await this.#endFile(this.#current, this.#position)
+      await this.#writeEndMarker(this.#current, this.#position)
     }
   }
 
   /** Returns whether `bytes` may be written. While the disk is full, this deducts them from the remaining reserve. */
-  hasRoom(bytes: number): boolean {
+  tryClaimSpace(bytes: number): boolean {
     if (!this.isFull) return true
     if (bytes > this.#reserveLeft) return false
     this.#reserveLeft -= bytes
@@ -94,38 +94,38 @@ export class JournalWriter {
     const manifest = this.#manifests.next(this.#lastWrite)
     const { identity } = this
     const bytesMax =
-      bytesOf(records, manifest) + (identity === undefined ? 0 : encodedBytesMax(identity.bytes))
+      writeBytesMax(records, manifest) + (identity === undefined ? 0 : encodedBytesMax(identity.bytes))
     const file = await this.#fileFor(bytesMax)
-    const place = { serial: file.serial, offset: this.#position }
-    const memory = { target: this.parts.tail.reserve(bytesMax), scratch: this.#scratch }
-    const layout = new WriteLayout(place, memory, this.parts.groups)
+    const address = { serial: file.serial, offset: this.#position }
+    const memory = { target: this.dependencies.tail.reserve(bytesMax), scratch: this.#scratch }
+    const layout = new WriteLayout(address, memory, this.dependencies.groups)
     layout.add(manifest)
     if (this.#position === 0 && identity !== undefined) layout.add(identity)
     for (const record of records) layout.add(record)
     const { bytes, end } = layout
     await this.#writeSynced(file, bytes, this.#position)
-    this.parts.tail.keep(file.serial, this.#position, bytes)
+    this.dependencies.tail.commit(file.serial, this.#position, bytes)
     this.#position = end
     file.bytes = Math.max(file.bytes, end)
-    this.#lastWrite = place
-    this.#manifests.written(layout.groupNumbers, bytes.length)
-    layout.putInForce(group => this.#groupOf(group))
-    this.parts.files.prepareAhead(file, end)
+    this.#lastWrite = address
+    this.#manifests.markWritten(layout.groupNumbers, bytes.length)
+    layout.applyToIndexes(group => this.#groupOf(group))
+    this.dependencies.files.preallocateNext(file, end)
   }
 
   /** Rolls over to a new file, so that the current one can be retired. An empty write stamps the new file with the journal's identity. */
-  async beginFile(): Promise<void> {
+  async rollOver(): Promise<void> {
     if (this.failure !== undefined) throw this.failure
     await this.#nextFile()
     await this.write([])
   }
 
   /** Creates the reserve file. After the disk has been full, does so only once the free space is twice the size of the reserve. */
-  async takeReserve(): Promise<void> {
+  async createReserve(): Promise<void> {
     const { fs, directory, reserveBytes } = this.options
     if (this.isFull && (await fs.freeBytes(directory)) < reserveBytes * 2) return
     try {
-      await this.#reserve.take()
+      await this.#reserve.create()
       this.isFull = false
     } catch (error) {
       if (!(error instanceof StorageFullError)) throw error
@@ -136,16 +136,16 @@ export class JournalWriter {
   }
 
   #groupOf(number: number): GroupIndex | undefined {
-    if (this.parts.removed.has(number)) {
-      this.#manifests.completeNext()
+    if (this.dependencies.removed.has(number)) {
+      this.#manifests.makeNextComplete()
       return undefined
     }
-    let group = this.parts.groups.get(number)
+    let group = this.dependencies.groups.get(number)
     if (group === undefined) {
       group = new GroupIndex({ index: 0, term: 0 })
-      this.parts.groups.set(number, group)
+      this.dependencies.groups.set(number, group)
     }
-    if (group.link === 0) this.#manifests.completeNext()
+    if (group.lastChecksum === 0) this.#manifests.makeNextComplete()
     return group
   }
 
@@ -157,16 +157,16 @@ export class JournalWriter {
   }
 
   async #nextFile(): Promise<JournalFile> {
-    if (this.#current !== undefined) await this.#endFile(this.#current, this.#position)
+    if (this.#current !== undefined) await this.#writeEndMarker(this.#current, this.#position)
     this.#current = await this.#activateNext()
     this.#lastSerial = this.#current.serial
     this.#position = 0
-    this.#manifests.completeNext()
+    this.#manifests.makeNextComplete()
     return this.#current
   }
 
   async #activateNext(): Promise<JournalFile> {
-    const activate = () => this.parts.files.activate(this.#lastSerial + 1)
+    const activate = () => this.dependencies.files.activate(this.#lastSerial + 1)
     try {
       return await activate().catch((error: unknown) => this.#onFull(error, activate))
     } catch (error) {
@@ -174,7 +174,7 @@ export class JournalWriter {
     }
   }
 
-  async #endFile(file: JournalFile, position: number): Promise<void> {
+  async #writeEndMarker(file: JournalFile, position: number): Promise<void> {
     const writer = new BlockWriter(
       file.serial,
       position,
@@ -194,7 +194,7 @@ export class JournalWriter {
       await write().catch((error: unknown) => this.#onFull(error, write))
     } catch (error) {
       if (!(error instanceof StorageFullError)) throw this.#fail(error)
-      await this.#takeBack(journalFile, position)
+      await this.#rollBack(journalFile, position)
       throw error
     }
     try {
@@ -208,20 +208,20 @@ export class JournalWriter {
   }
 
   /** Releases the reserve file and retries, so that in-flight work can complete. */
-  async #onFull<T>(error: unknown, again: () => Promise<T>): Promise<T> {
+  async #onFull<T>(error: unknown, retry: () => Promise<T>): Promise<T> {
     if (!(error instanceof StorageFullError)) throw error
     if (!this.isFull) this.#reserveLeft = this.options.reserveBytes
     this.isFull = true
-    await this.#reserve.give()
-    return again()
+    await this.#reserve.release()
+    return retry()
   }
 
   /** Truncates whatever a failed write left in the file, so that recovery does not replay it. */
-  async #takeBack(journalFile: JournalFile, position: number): Promise<void> {
+  async #rollBack(journalFile: JournalFile, position: number): Promise<void> {
     try {
       await journalFile.file.truncate(position)
       await journalFile.file.sync()
-      journalFile.filledTo = Math.min(journalFile.filledTo, position)
+      journalFile.allocatedTo = Math.min(journalFile.allocatedTo, position)
     } catch (error) {
       throw this.#fail(error)
     }
@@ -239,14 +239,14 @@ export class JournalWriter {
 
 /** Extends a file that was not preallocated in large steps, so that few fsyncs have to persist a new file length. */
 function fillAhead(journalFile: JournalFile, end: number, fillBytes = FILL_BYTES): void {
-  if (end <= journalFile.filledTo) return
+  if (end <= journalFile.allocatedTo) return
   const to = Math.min(end + fillBytes, journalFile.bytesMax)
   try {
     if (to > end) journalFile.file.writeNow([Buffer.alloc(to - end)], end)
-    journalFile.filledTo = Math.max(to, end)
+    journalFile.allocatedTo = Math.max(to, end)
   } catch (error) {
     if (!(error instanceof StorageFullError)) throw error
     // Save the little remaining space for records.
-    journalFile.filledTo = Number.POSITIVE_INFINITY
+    journalFile.allocatedTo = Number.POSITIVE_INFINITY
   }
 }

@@ -7,7 +7,7 @@ import {
   type LogStorageStats,
   type RecoveredGroup,
   StorageBusyError,
-  StorageDamagedError,
+  StorageCorruptionError,
   StorageFullError
 } from '../log-storage.js'
 import { AppendQueue, PendingBatch } from './append-queue.js'
@@ -15,7 +15,7 @@ import { CarryForward } from './carry-forward.js'
 import { EntryReader } from './entry-reader.js'
 import { FileRetirement } from './file-retirement.js'
 import { GroupIndex } from './group-index.js'
-import { journalIdentity } from './identity.js'
+import { loadOrCreateIdentity } from './identity.js'
 import { JournalFiles } from './journal-files.js'
 import type { JournalOptions } from './journal-options.js'
 import { JournalRecovery } from './journal-recovery.js'
@@ -43,7 +43,7 @@ export class Journal implements LogStorage {
   readonly #carry: CarryForward
   readonly #queue: AppendQueue
   /** Tasks to run between writes: at most one for `CarryForward`, and one for each caller of `beginErasure`. */
-  readonly #chores: (() => Promise<void>)[] = []
+  readonly #tasks: (() => Promise<void>)[] = []
   #writing: Promise<void> | undefined
   #isClosed = false
   #batches = 0
@@ -99,17 +99,19 @@ export class Journal implements LogStorage {
     const files = await this.#files.open()
     const recovered = await new JournalRecovery(checkpoints, this.options.log, this.options.clock).read(files)
     this.isNew = recovered.lastWrite.serial === 0
-    this.#identity = await journalIdentity(this.options, recovered.identity)
+    this.#identity = await loadOrCreateIdentity(this.options, recovered.identity)
     if (this.#identity !== 0) this.#writer.identity = JournalRecord.identity(this.#identity)
     for (const [number, group] of recovered.groups) this.#groups.set(number, group)
     for (const number of recovered.removed) this.#removed.add(number)
     await this.#writer.open(files.at(-1), recovered)
-    await this.#keepDamage(recovered.damaged)
+    await this.#recordCorruption(recovered.corruptGroups)
     return [...this.#groups].map(([number, group]) => describe(number, group))
   }
 
   append(batch: readonly GroupAppend[]): Promise<void> {
-    return this.#enqueue(batch.map(part => JournalRecord.entries(part.group, part.hardState, part.entries)))
+    return this.#enqueue(
+      batch.map(append => JournalRecord.entries(append.group, append.hardState, append.entries))
+    )
   }
 
   refusal(): StorageFullError | undefined {
@@ -123,7 +125,7 @@ export class Journal implements LogStorage {
   async entries(group: number, from: number, to: number, bytesMax: number): Promise<readonly LogEntry[]> {
     const index = this.#groups.get(group)
     if (index === undefined) return []
-    if (index.damage !== undefined) throw new StorageDamagedError(index.damage)
+    if (index.corruption !== undefined) throw new StorageCorruptionError(index.corruption)
     const entries = await this.#reader.read(group, index, { from, to, bytesMax })
     if (this.#retirement.isDue) this.#kick()
     return entries
@@ -161,21 +163,21 @@ export class Journal implements LogStorage {
     const last = await this.#betweenWrites(async () => index?.lastIndex ?? 0)
     let firstClean: number | undefined
     // Live entries can be carried forward at any time, so no file is known to be clean until they have been dropped.
-    const beginCleanFile = async () => {
-      const isKept = index !== undefined && index === this.#groups.get(group!)
-      if (firstClean !== undefined || (isKept && index.holdsUpTo(last))) return
+    const rollOverToCleanFile = async () => {
+      const isPresent = index !== undefined && index === this.#groups.get(group!)
+      if (firstClean !== undefined || (isPresent && index.holdsUpTo(last))) return
       await this.#files.eraseThrough(this.#writer.lastSerial)
-      await this.#writer.beginFile()
+      await this.#writer.rollOver()
       firstClean = this.#writer.lastSerial
     }
-    await this.#betweenWrites(beginCleanFile)
+    await this.#betweenWrites(rollOverToCleanFile)
     return () =>
       this.#betweenWrites(async () => {
-        await beginCleanFile()
+        await rollOverToCleanFile()
         if (firstClean === undefined) return false
         this.#carry.erasingBelow = Math.max(this.#carry.erasingBelow, firstClean)
         this.#carry.isPaused = false
-        await this.#keepHouse()
+        await this.#runMaintenance()
         return this.#files.isErasedBelow(firstClean)
       })
   }
@@ -190,7 +192,7 @@ export class Journal implements LogStorage {
   }
 
   /** Writes a tombstone before any new record. Otherwise recovery would read the old and the new log as a single corrupt log. */
-  async beginGroup(group: number): Promise<void> {
+  async recreateGroup(group: number): Promise<void> {
     if (!this.#removed.has(group)) return
     await this.#enqueue([JournalRecord.tombstone(group)])
     this.#removed.delete(group)
@@ -201,7 +203,7 @@ export class Journal implements LogStorage {
     this.#isClosed = true
     await this.#carry.stop()
     while (this.#writing !== undefined) await this.#writing
-    await this.#endFile()
+    await this.#writeEndMarker()
     await this.#files.close()
   }
 
@@ -219,32 +221,32 @@ export class Journal implements LogStorage {
     const { directory } = this.options
     if (this.#writer.failure !== undefined) return this.#writer.failure
     if (this.#isClosed) return new Error(`the journal in ${directory} is closed`)
-    if (!this.#writer.hasRoom(bytes)) return this.refusal()
+    if (!this.#writer.tryClaimSpace(bytes)) return this.refusal()
     for (const { group } of records) {
-      const damage = this.#groups.get(group)?.damage
-      if (damage !== undefined) return new StorageDamagedError(damage)
+      const corruption = this.#groups.get(group)?.corruption
+      if (corruption !== undefined) return new StorageCorruptionError(corruption)
     }
-    if (this.#queue.hasRoom(bytes)) return undefined
+    if (this.#queue.hasCapacity(bytes)) return undefined
     return new StorageBusyError(
       `The journal queue is full with ${this.#queue.bytes} bytes (myelin.journal.queue-bytes-max): try again later`
     )
   }
 
-  #betweenWrites<T>(chore: () => Promise<T>): Promise<T> {
+  #betweenWrites<T>(task: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) return reject(new Error(`the journal in ${this.options.directory} is closed`))
-      this.#chores.push(() => chore().then(resolve, reject))
+      this.#tasks.push(() => task().then(resolve, reject))
       this.#kick()
     })
   }
 
   get #hasWork(): boolean {
-    return !this.#queue.isEmpty || this.#chores.length > 0
+    return !this.#queue.isEmpty || this.#tasks.length > 0
   }
 
   #kick(): void {
     this.#writing ??= this.#run()
-      .catch((error: unknown) => this.#noteHouseKeeping(error))
+      .catch((error: unknown) => this.#onMaintenanceError(error))
       .finally(() => {
         this.#writing = undefined
         if (this.#hasWork) this.#kick()
@@ -254,18 +256,18 @@ export class Journal implements LogStorage {
   async #run(): Promise<void> {
     while (this.#hasWork) {
       if (!this.#queue.isEmpty) await this.#writeNext()
-      if (this.#chores.length > 0) await this.#chores.shift()!()
+      if (this.#tasks.length > 0) await this.#tasks.shift()!()
       // Run this between writes, so that constant load cannot postpone it forever.
-      if (this.#retirement.isDue) await this.#keepHouse()
+      if (this.#retirement.isDue) await this.#runMaintenance()
     }
-    if (this.#retirement.isDue || this.#writer.isFull) await this.#keepHouse()
+    if (this.#retirement.isDue || this.#writer.isFull) await this.#runMaintenance()
   }
 
-  async #keepHouse(): Promise<void> {
+  async #runMaintenance(): Promise<void> {
     // A checkpoint drops the prefixes of all groups in one tick. Wait for the last of them before checking the files.
     await Promise.resolve()
     if (this.#writer.failure !== undefined) return
-    if (this.#writer.isFull) await this.#writer.takeReserve()
+    if (this.#writer.isFull) await this.#writer.createReserve()
     await this.#retirement.run()
     this.#carry.startIfDue()
   }
@@ -283,7 +285,7 @@ export class Journal implements LogStorage {
       failure = error
     }
     for (const batch of batches) {
-      this.#queue.answered(batch)
+      this.#queue.release(batch)
       const error = gaps.get(batch) ?? failure
       if (error === undefined) batch.resolve()
       else batch.reject(error)
@@ -327,15 +329,15 @@ export class Journal implements LogStorage {
   }
 
   /** Records corruption before anything else is written: once the corrupt files are retired, these records are the only evidence of it. */
-  async #keepDamage(groups: readonly number[]): Promise<void> {
+  async #recordCorruption(groups: readonly number[]): Promise<void> {
     if (groups.length === 0) return
     await this.#writer.write(
-      groups.map(group => JournalRecord.damage(group, this.#groups.get(group)?.damage ?? ''))
+      groups.map(group => JournalRecord.corruption(group, this.#groups.get(group)?.corruption ?? ''))
     )
   }
 
   /** Best effort: without the end marker, the next startup merely has to search for records beyond the last one. */
-  async #endFile(): Promise<void> {
+  async #writeEndMarker(): Promise<void> {
     const { directory, log } = this.options
     await this.#writer
       .close()
@@ -345,7 +347,7 @@ export class Journal implements LogStorage {
   }
 
   /** Handles failures to recreate the reserve or retire old files, which the next run retries. Write errors go to the callers instead. */
-  #noteHouseKeeping(error: unknown): void {
+  #onMaintenanceError(error: unknown): void {
     this.#retirement.isDue = true
     if (this.#writer.failure !== undefined) return
     this.options.log.warn(
@@ -356,8 +358,8 @@ export class Journal implements LogStorage {
 }
 
 function describe(group: number, index: GroupIndex): RecoveredGroup {
-  const { hardState = NO_HARD_STATE, firstIndex, lastIndex, damage } = index
-  return { group, hardState, firstIndex, lastIndex, ...(damage === undefined ? {} : { damage }) }
+  const { hardState = NO_HARD_STATE, firstIndex, lastIndex, corruption } = index
+  return { group, hardState, firstIndex, lastIndex, ...(corruption === undefined ? {} : { corruption }) }
 }
 
 const NO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 }

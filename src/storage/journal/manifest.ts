@@ -1,4 +1,4 @@
-import type { WritePlace } from './record-format.js'
+import type { WriteAddress } from './record-format.js'
 
 /** Version of the journal's on-disk format. Recovery rejects any other version. */
 export const JOURNAL_FORMAT = 2
@@ -15,7 +15,7 @@ export interface ManifestItem {
  */
 export interface Manifest {
   readonly format: number
-  readonly previous: WritePlace
+  readonly previous: WriteAddress
   /** Whether `items` covers all groups. Otherwise it covers only the groups in the previous write. */
   readonly isComplete: boolean
   readonly items: readonly ManifestItem[]
@@ -26,7 +26,7 @@ const ITEM_BYTES = 8
 
 /** Encodes a manifest as `u8 format, u8 complete, u32 serial, u32 offset`, followed by `u32 group, u32 checksum` for each item. */
 export function encodeManifest(
-  previous: WritePlace,
+  previous: WriteAddress,
   isComplete: boolean,
   items: readonly ManifestItem[]
 ): Buffer {

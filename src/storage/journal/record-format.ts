@@ -6,7 +6,14 @@ import type { HardState, LogEntry } from '../log-storage.js'
  * offset`, then the body. `previous` is the checksum of the group's previous record. Records with the same write serial and offset were
  * written together.
  */
-export const RecordKind = { entries: 1, tombstone: 2, manifest: 3, damage: 4, identity: 5, copy: 6 } as const
+export const RecordKind = {
+  entries: 1,
+  tombstone: 2,
+  manifest: 3,
+  corruption: 4,
+  identity: 5,
+  copy: 6
+} as const
 
 const HEADER_BYTES = 17
 /** Offset of the file's serial number within the record header. */
@@ -22,7 +29,7 @@ const NO_ENTRIES: readonly LogEntry[] = []
 const NO_BYTES = Buffer.alloc(0)
 
 /** The file and offset at which a write starts. */
-export interface WritePlace {
+export interface WriteAddress {
   readonly serial: number
   readonly offset: number
 }
@@ -31,7 +38,7 @@ export interface RecordHeader {
   readonly kind: number
   readonly group: number
   readonly previous: number
-  readonly write: WritePlace
+  readonly write: WriteAddress
 }
 
 /** A record waiting to be written, such as a group's entries, its tombstone, or a report of its corruption. */
@@ -77,8 +84,8 @@ export class JournalRecord {
     return JournalRecord.#plain(RecordKind.tombstone, group, NO_BYTES)
   }
 
-  static damage(group: number, words: string): JournalRecord {
-    return JournalRecord.#plain(RecordKind.damage, group, Buffer.from(words))
+  static corruption(group: number, message: string): JournalRecord {
+    return JournalRecord.#plain(RecordKind.corruption, group, Buffer.from(message))
   }
 
   static identity(identity: number): JournalRecord {
@@ -99,7 +106,7 @@ export class JournalRecord {
 export interface RecordContext {
   /** Checksum of the group's previous record. */
   readonly previous: number
-  readonly write: WritePlace
+  readonly write: WriteAddress
   /** Index of the record's last entry. For a record without entries, the group's last index, which anchors the record in the log. */
   readonly lastIndex: number
 }

@@ -13,9 +13,9 @@ export class ReserveFile {
   }
 
   /** Creates the file unless it exists. If there is not enough free space, throws StorageFullError and leaves no file behind. */
-  async take(): Promise<void> {
+  async create(): Promise<void> {
     const { fs, reserveBytes } = this.options
-    if (reserveBytes === 0 || (await this.#isTaken())) return
+    if (reserveBytes === 0 || (await this.#exists())) return
     await fs.remove(this.#path)
     const file = await fs.open(this.#path, 'create')
     try {
@@ -30,11 +30,11 @@ export class ReserveFile {
     await file.close()
   }
 
-  give(): Promise<void> {
+  release(): Promise<void> {
     return this.options.fs.remove(this.#path)
   }
 
-  async #isTaken(): Promise<boolean> {
+  async #exists(): Promise<boolean> {
     const { fs, reserveBytes } = this.options
     if (!(await fs.exists(this.#path))) return false
     const file = await fs.open(this.#path, 'read')

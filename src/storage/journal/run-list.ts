@@ -1,12 +1,12 @@
 /** The location of a record: the serial number of its file, and its offset and length in that file. */
-export interface RecordPlace {
+export interface RecordAddress {
   readonly serial: number
   readonly position: number
   readonly length: number
 }
 
 /** Consecutive log entries that are stored in one record. */
-export interface EntryRun extends RecordPlace {
+export interface EntryRun extends RecordAddress {
   readonly firstIndex: number
   readonly count: number
 }
@@ -55,22 +55,22 @@ export class RunList {
     return next <= to ? { from: next, to } : undefined
   }
 
-  push(firstIndex: number, count: number, place: RecordPlace): void {
-    if (this.#end === this.#firstIndex.length) this.#makeRoom()
-    this.#set(this.#end++, firstIndex, count, place)
+  push(firstIndex: number, count: number, address: RecordAddress): void {
+    if (this.#end === this.#firstIndex.length) this.#compact()
+    this.#set(this.#end++, firstIndex, count, address)
   }
 
   /** Inserts a run, replacing whatever covered its indexes. The entries before and after it are unaffected. */
-  replace(firstIndex: number, count: number, place: RecordPlace): void {
+  replace(firstIndex: number, count: number, address: RecordAddress): void {
     const next = firstIndex + count
-    const runs = [{ ...place, firstIndex, count }]
+    const runs = [{ ...address, firstIndex, count }]
     const before = this.find(firstIndex)
     if (before !== undefined && before.firstIndex < firstIndex)
       runs.unshift({ ...before, count: firstIndex - before.firstIndex })
     const after = this.find(next)
     if (after !== undefined && after.firstIndex < next)
       runs.push({ ...after, firstIndex: next, count: after.firstIndex + after.count - next })
-    if (this.#end + runs.length > this.#firstIndex.length) this.#makeRoom()
+    if (this.#end + runs.length > this.#firstIndex.length) this.#compact()
     const from = this.#slotAfter(runs[0]!.firstIndex - 1)
     const to = this.#slotAfter(next - 1)
     for (let slot = from; slot < to; slot++) this.#bytes -= this.#length[slot]!
@@ -128,13 +128,13 @@ export class RunList {
     }
   }
 
-  #set(slot: number, firstIndex: number, count: number, place: RecordPlace): void {
+  #set(slot: number, firstIndex: number, count: number, address: RecordAddress): void {
     this.#firstIndex[slot] = firstIndex
     this.#count[slot] = count
-    this.#serial[slot] = place.serial
-    this.#position[slot] = place.position
-    this.#length[slot] = place.length
-    this.#bytes += place.length
+    this.#serial[slot] = address.serial
+    this.#position[slot] = address.position
+    this.#length[slot] = address.length
+    this.#bytes += address.length
   }
 
   #lastIndex(slot: number): number {
@@ -142,20 +142,20 @@ export class RunList {
   }
 
   /** Moves the runs to the front of new arrays, doubling the capacity if more than half of it was in use. */
-  #makeRoom(): void {
+  #compact(): void {
     const { size } = this
     const slots = size > this.#firstIndex.length / 2 ? this.#firstIndex.length * 2 : this.#firstIndex.length
-    this.#firstIndex = moved(this.#firstIndex, new Float64Array(slots), this.#head, this.#end)
-    this.#position = moved(this.#position, new Float64Array(slots), this.#head, this.#end)
-    this.#serial = moved(this.#serial, new Uint32Array(slots), this.#head, this.#end)
-    this.#count = moved(this.#count, new Uint32Array(slots), this.#head, this.#end)
-    this.#length = moved(this.#length, new Uint32Array(slots), this.#head, this.#end)
+    this.#firstIndex = copyInto(this.#firstIndex, new Float64Array(slots), this.#head, this.#end)
+    this.#position = copyInto(this.#position, new Float64Array(slots), this.#head, this.#end)
+    this.#serial = copyInto(this.#serial, new Uint32Array(slots), this.#head, this.#end)
+    this.#count = copyInto(this.#count, new Uint32Array(slots), this.#head, this.#end)
+    this.#length = copyInto(this.#length, new Uint32Array(slots), this.#head, this.#end)
     this.#head = 0
     this.#end = size
   }
 }
 
-function moved<T extends Float64Array | Uint32Array>(from: T, to: T, head: number, end: number): T {
+function copyInto<T extends Float64Array | Uint32Array>(from: T, to: T, head: number, end: number): T {
   to.set(from.subarray(head, end))
   return to
 }

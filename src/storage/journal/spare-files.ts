@@ -15,7 +15,7 @@ const SPARES_MAX = 2
 export class SpareFiles {
   readonly #ready: string[] = []
   #next = 0
-  #preparing: Promise<void> | undefined
+  #preallocation: Promise<void> | undefined
   #closed = false
 
   constructor(private readonly options: JournalOptions) {}
@@ -32,7 +32,7 @@ export class SpareFiles {
       const file = await fs.open(path, 'read')
       const size = await file.size()
       await file.close()
-      if (this.#isOfUse(size)) this.#ready.push(path)
+      if (this.#isReusable(size)) this.#ready.push(path)
       else await fs.remove(path)
     }
   }
@@ -47,9 +47,9 @@ export class SpareFiles {
   }
 
   /** Recycles a retired file as a spare, or removes it if it is not needed. The caller must fsync the directory. */
-  async take(path: string, size: number): Promise<void> {
+  async recycle(path: string, size: number): Promise<void> {
     const { fs } = this.options
-    if (!this.#isOfUse(size)) return fs.remove(path)
+    if (!this.#isReusable(size)) return fs.remove(path)
     const spare = this.#nextPath()
     await fs.rename(path, spare)
     this.#ready.push(spare)
@@ -64,34 +64,34 @@ export class SpareFiles {
   }
 
   /** Preallocates a spare file in the background. Does nothing if disk space is low; the next file then grows as it is written. */
-  prepare(): void {
-    if (this.#closed || this.#ready.length > 0 || this.#preparing !== undefined) return
+  preallocate(): void {
+    if (this.#closed || this.#ready.length > 0 || this.#preallocation !== undefined) return
     const { directory, log } = this.options
-    this.#preparing = this.#prepare()
+    this.#preallocation = this.#preallocate()
       .catch((error: unknown) => {
         if (error instanceof StorageFullError)
           log.debug({ directory }, 'not enough free space to preallocate a journal file')
         else log.warn({ directory, error }, 'failed to preallocate a journal file')
       })
       .finally(() => {
-        this.#preparing = undefined
+        this.#preallocation = undefined
       })
   }
 
   async close(): Promise<void> {
     this.#closed = true
-    await this.#preparing
+    await this.#preallocation
   }
 
   /**
    * An interrupted preallocation leaves a file too short, and a file that was stretched by a very large entry would waste space forever.
    */
-  #isOfUse(size: number): boolean {
+  #isReusable(size: number): boolean {
     const { fileBytes } = this.options
     return size >= fileBytes && size <= fileBytes * 2 && this.#ready.length < SPARES_MAX
   }
 
-  async #prepare(): Promise<void> {
+  async #preallocate(): Promise<void> {
     const { fs, directory, fileBytes } = this.options
     // Events and state may share this disk, and repeated attempts would keep it full for them.
     if ((await fs.freeBytes(directory)) < fileBytes * 2) return

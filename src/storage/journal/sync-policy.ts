@@ -15,8 +15,8 @@ const QUICK_BYTES_MAX = 4 * 1024
 /**
  * Cooldown after a slow inline fsync, as a multiple of its duration. This limits the time for which slow fsyncs block the event loop to 2%.
  */
-const REST = 50
-const REST_MS_MAX = 60_000
+const COOLDOWN_FACTOR = 50
+const COOLDOWN_MS_MAX = 60_000
 
 /**
  * Decides whether an fsync runs inline or in the thread pool. The pool costs two context switches, which take longer than the fsync itself
@@ -25,29 +25,30 @@ const REST_MS_MAX = 60_000
  */
 export class SyncPolicy {
   syncsInLoop = 0
-  #helpedUntilMs = Number.NEGATIVE_INFINITY
-  #slowInRow = 0
+  #cooldownUntilMs = Number.NEGATIVE_INFINITY
+  #consecutiveSlowSyncs = 0
 
   constructor(private readonly quick: QuickSyncOptions | undefined) {}
 
   async sync(file: OpenFile, bytes: number): Promise<void> {
     const { quick } = this
-    if (quick === undefined || bytes > QUICK_BYTES_MAX || quick.now() < this.#helpedUntilMs)
+    if (quick === undefined || bytes > QUICK_BYTES_MAX || quick.now() < this.#cooldownUntilMs)
       return file.sync()
     await quick.afterSends()
-    const beganMs = quick.now()
+    const startMs = quick.now()
     file.syncNow()
     this.syncsInLoop++
-    this.#judge(beganMs, quick.now(), quick.limitMs)
+    this.#updateCooldown(startMs, quick.now(), quick.limitMs)
   }
 
-  #judge(beganMs: number, endedMs: number, limitMs: number): void {
-    const tookMs = endedMs - beganMs
-    if (tookMs <= limitMs) {
-      this.#slowInRow = 0
+  #updateCooldown(startMs: number, endMs: number, limitMs: number): void {
+    const durationMs = endMs - startMs
+    if (durationMs <= limitMs) {
+      this.#consecutiveSlowSyncs = 0
       return
     }
-    this.#helpedUntilMs = endedMs + Math.min(tookMs * REST * 2 ** this.#slowInRow, REST_MS_MAX)
-    this.#slowInRow++
+    this.#cooldownUntilMs =
+      endMs + Math.min(durationMs * COOLDOWN_FACTOR * 2 ** this.#consecutiveSlowSyncs, COOLDOWN_MS_MAX)
+    this.#consecutiveSlowSyncs++
   }
 }

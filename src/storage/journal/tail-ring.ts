@@ -1,7 +1,7 @@
 import { BlockReader } from './block-reader.js'
 import type { EntryRun } from './run-list.js'
 
-interface KeptWrite {
+interface CachedWrite {
   readonly serial: number
   /** Offset in the file. */
   readonly start: number
@@ -10,7 +10,7 @@ interface KeptWrite {
   readonly length: number
 }
 
-const FORGOTTEN_MAX = 1024
+const EVICTED_MAX = 1024
 
 /**
  * A ring buffer with the most recent writes, which are soon read back for replication and for applying. Each write is encoded directly into
@@ -18,7 +18,7 @@ const FORGOTTEN_MAX = 1024
  */
 export class TailRing {
   #ring: Buffer | undefined
-  #kept: KeptWrite[] = []
+  #writes: CachedWrite[] = []
   #oldest = 0
   #head = 0
 
@@ -29,17 +29,17 @@ export class TailRing {
     if (bytes > this.bytesMax) return Buffer.allocUnsafeSlow(bytes)
     this.#ring ??= Buffer.allocUnsafeSlow(this.bytesMax)
     if (this.#head + bytes > this.bytesMax) {
-      this.#forget(this.#head, this.bytesMax)
+      this.#evict(this.#head, this.bytesMax)
       this.#head = 0
     }
-    this.#forget(this.#head, this.#head + bytes)
+    this.#evict(this.#head, this.#head + bytes)
     return this.#ring.subarray(this.#head, this.#head + bytes)
   }
 
   /** Makes the write in the most recently reserved buffer available to readers. Call this once the write is durable. */
-  keep(serial: number, start: number, write: Buffer): void {
+  commit(serial: number, start: number, write: Buffer): void {
     if (write.buffer !== this.#ring?.buffer) return
-    this.#kept.push({ serial, start, at: this.#head, length: write.length })
+    this.#writes.push({ serial, start, at: this.#head, length: write.length })
     this.#head += write.length
   }
 
@@ -55,28 +55,28 @@ export class TailRing {
     return found.kind === 'record' ? found.bytes : undefined
   }
 
-  #newestNotAfter(serial: number, position: number): KeptWrite | undefined {
+  #newestNotAfter(serial: number, position: number): CachedWrite | undefined {
     let low = this.#oldest
-    let high = this.#kept.length
+    let high = this.#writes.length
     while (low < high) {
       const middle = (low + high) >>> 1
-      const write = this.#kept[middle]!
+      const write = this.#writes[middle]!
       const isNotAfter = write.serial < serial || (write.serial === serial && write.start <= position)
       if (isNotAfter) low = middle + 1
       else high = middle
     }
-    return low > this.#oldest ? this.#kept[low - 1] : undefined
+    return low > this.#oldest ? this.#writes[low - 1] : undefined
   }
 
   /** Evicts the writes that overlap this range of the ring. They are always the oldest ones. */
-  #forget(from: number, to: number): void {
-    while (this.#oldest < this.#kept.length) {
-      const { at, length } = this.#kept[this.#oldest]!
+  #evict(from: number, to: number): void {
+    while (this.#oldest < this.#writes.length) {
+      const { at, length } = this.#writes[this.#oldest]!
       if (at >= to || at + length <= from) break
       this.#oldest++
     }
-    if (this.#oldest <= FORGOTTEN_MAX || this.#oldest * 2 <= this.#kept.length) return
-    this.#kept = this.#kept.slice(this.#oldest)
+    if (this.#oldest <= EVICTED_MAX || this.#oldest * 2 <= this.#writes.length) return
+    this.#writes = this.#writes.slice(this.#oldest)
     this.#oldest = 0
   }
 }

@@ -8,12 +8,12 @@ import {
   RecordKind,
   recordChecksum,
   termRuns,
-  type WritePlace
+  type WriteAddress
 } from './record-format.js'
-import type { Scratch } from './scratch.js'
+import type { ScratchBuffer } from './scratch.js'
 
 /** A record and its position in the file. */
-interface PlacedRecord {
+interface EncodedRecord {
   readonly record: JournalRecord
   readonly checksum: number
   readonly lastIndex: number
@@ -28,16 +28,16 @@ const COMPLETE_EVERY_BYTES = 64 * 1024
 /** Encodes the records of one group commit in memory. The group indexes do not change until `applyToIndexes` is called. */
 export class WriteLayout {
   readonly #writer: BlockWriter
-  readonly #placed: PlacedRecord[] = []
-  readonly #links = new Map<number, number>()
+  readonly #encoded: EncodedRecord[] = []
+  readonly #lastChecksums = new Map<number, number>()
   readonly #lastIndexes = new Map<number, number>()
 
   constructor(
-    readonly place: WritePlace,
-    private readonly memory: { readonly target: Buffer; readonly scratch: Scratch },
+    readonly address: WriteAddress,
+    private readonly memory: { readonly target: Buffer; readonly scratch: ScratchBuffer },
     private readonly groups: ReadonlyMap<number, GroupIndex>
   ) {
-    this.#writer = new BlockWriter(place.serial, place.offset, memory.target)
+    this.#writer = new BlockWriter(address.serial, address.offset, memory.target)
   }
 
   get bytes(): Buffer {
@@ -49,7 +49,7 @@ export class WriteLayout {
   }
 
   get groupNumbers(): Iterable<number> {
-    return this.#links.keys()
+    return this.#lastChecksums.keys()
   }
 
   add(record: JournalRecord): void {
@@ -60,40 +60,40 @@ export class WriteLayout {
     const { group, entries } = record
     const index = this.groups.get(group)
     const lastIndex = entries.at(-1)?.index ?? this.#lastIndexes.get(group) ?? index?.lastIndex ?? 0
-    const bytes = this.#encode(record, this.#links.get(group) ?? index?.link ?? 0, lastIndex)
+    const bytes = this.#encode(record, this.#lastChecksums.get(group) ?? index?.lastChecksum ?? 0, lastIndex)
     const checksum = recordChecksum(bytes)
-    this.#links.set(group, checksum)
+    this.#lastChecksums.set(group, checksum)
     this.#lastIndexes.set(group, lastIndex)
     const { position, end } = this.#writer.record(bytes)
-    this.#placed.push({ record, checksum, lastIndex, position, length: end - position })
+    this.#encoded.push({ record, checksum, lastIndex, position, length: end - position })
   }
 
   /** Updates the group indexes from the records. Call this after the fsync. */
-  putInForce(groupOf: (group: number) => GroupIndex | undefined): void {
-    const { serial } = this.place
-    for (const { record, checksum, lastIndex, position, length } of this.#placed) {
+  applyToIndexes(groupOf: (group: number) => GroupIndex | undefined): void {
+    const { serial } = this.address
+    for (const { record, checksum, lastIndex, position, length } of this.#encoded) {
       const group = groupOf(record.group)
       if (group === undefined) continue
-      group.link = checksum
+      group.lastChecksum = checksum
       group.newestSerial = serial
       if (!hasEntries(record.kind)) continue
       group.hardState = record.hardState
       const count = record.entries.length
-      const place = { serial, position, length }
-      if (record.isCarried) group.relocate(lastIndex + 1 - count, count, place)
-      else group.append(lastIndex + 1 - count, count, termRuns(record.entries), place)
+      const address = { serial, position, length }
+      if (record.isCarried) group.relocate(lastIndex + 1 - count, count, address)
+      else group.append(lastIndex + 1 - count, count, termRuns(record.entries), address)
     }
   }
 
   /** The result is valid until the next call. */
   #encode(record: JournalRecord, previous: number, lastIndex: number): Buffer {
-    const context = { previous, write: this.place, lastIndex }
+    const context = { previous, write: this.address, lastIndex }
     return encodeRecord(record, context, this.memory.scratch.take(record.bytes))
   }
 }
 
 /** Returns an upper bound on the encoded size of a write. */
-export function bytesOf(records: readonly JournalRecord[], manifest: JournalRecord): number {
+export function writeBytesMax(records: readonly JournalRecord[], manifest: JournalRecord): number {
   let bytes = encodedBytesMax(manifest.bytes)
   for (let i = 0; i < records.length; i++) bytes += encodedBytesMax(records[i]!.bytes)
   return bytes
@@ -106,22 +106,22 @@ export class ManifestWriter {
 
   constructor(private readonly groups: ReadonlyMap<number, GroupIndex>) {}
 
-  next(previous: WritePlace): JournalRecord {
+  next(previous: WriteAddress): JournalRecord {
     const isComplete = this.groups.size <= ALWAYS_COMPLETE_GROUPS || this.#bytesSince > COMPLETE_EVERY_BYTES
     const items: ManifestItem[] = []
     for (const group of isComplete ? this.groups.keys() : this.#lastGroups) {
-      const checksum = this.groups.get(group)?.link ?? 0
+      const checksum = this.groups.get(group)?.lastChecksum ?? 0
       if (checksum !== 0) items.push({ group, checksum })
     }
     return JournalRecord.manifest(encodeManifest(previous, isComplete, items))
   }
 
   /** Makes the next manifest list all groups. Required at the start of a file, and after a group has been added or removed. */
-  completeNext(): void {
+  makeNextComplete(): void {
     this.#bytesSince = Number.POSITIVE_INFINITY
   }
 
-  written(groups: Iterable<number>, bytes: number): void {
+  markWritten(groups: Iterable<number>, bytes: number): void {
     this.#lastGroups = [...groups]
     this.#bytesSince = this.#bytesSince > COMPLETE_EVERY_BYTES ? bytes : this.#bytesSince + bytes
   }

@@ -20,7 +20,7 @@ export class BlockIndex {
   #length = 0
   #positions = new Uint32Array(CAPACITY_MIN)
   #tokens = new Uint32Array(CAPACITY_MIN)
-  #rests = new Uint32Array(CAPACITY_MIN)
+  #remainingFrames = new Uint32Array(CAPACITY_MIN)
 
   constructor(private readonly segment: number) {}
 
@@ -40,8 +40,8 @@ export class BlockIndex {
     return this.segment + this.#tokens[block]!
   }
 
-  rest(block: number): number {
-    return this.#rests[block]!
+  remainingFrames(block: number): number {
+    return this.#remainingFrames[block]!
   }
 
   /** Returns the block that contains this token, which must be in the segment. */
@@ -66,7 +66,7 @@ export class BlockIndex {
     for (let i = from, at = 0; i < this.#length; i++, at += BLOCK_ENTRY_BYTES) {
       bytes.writeUInt32BE(this.#positions[i]!, at)
       bytes.writeUInt32BE(this.#tokens[i]!, at + 4)
-      bytes.writeUInt32BE(this.#rests[i]!, at + 8)
+      bytes.writeUInt32BE(this.#remainingFrames[i]!, at + 8)
     }
     return bytes
   }
@@ -95,18 +95,18 @@ export class BlockIndex {
     return this.#positions[this.#length - 1]!
   }
 
-  #add(position: number, token: number, rest: number): void {
+  #add(position: number, token: number, remainingFrames: number): void {
     if (this.#length === this.#positions.length) this.#resize(this.#length * 2)
     this.#positions[this.#length] = position
     this.#tokens[this.#length] = token - this.segment
-    this.#rests[this.#length] = rest
+    this.#remainingFrames[this.#length] = remainingFrames
     this.#length++
   }
 
   #resize(capacity: number): void {
     this.#positions = resized(this.#positions, capacity)
     this.#tokens = resized(this.#tokens, capacity)
-    this.#rests = resized(this.#rests, capacity)
+    this.#remainingFrames = resized(this.#remainingFrames, capacity)
   }
 }
 

@@ -1,13 +1,13 @@
 import { setMaxListeners } from 'node:events'
 import { Semaphore } from '../../kernel/index.js'
 import type { BlockIndex } from './block-index.js'
-import { partKey, type ReadCache } from './read-cache.js'
+import { cacheKey, type ReadCache } from './read-cache.js'
 import type { Segment } from './segment.js'
-import { type BlockPlace, SegmentBlock } from './segment-block.js'
-import { damaged, isMediumError } from './segment-damage.js'
+import { type BlockLocation, SegmentBlock } from './segment-block.js'
+import { corruptSegmentError, isMediumError } from './segment-damage.js'
 import { decodeFooterIndex, decodeTrailer, footerBytesMax } from './segment-footer.js'
 import { summaryOf } from './segment-summary.js'
-import type { ReadDropped } from './types.js'
+import type { OffloadedReader } from './types.js'
 
 const UNLIMITED = new Semaphore(Number.POSITIVE_INFINITY)
 
@@ -21,7 +21,7 @@ export class BlockReader {
 
   constructor(
     readonly cache: ReadCache,
-    private readonly readDropped?: ReadDropped
+    private readonly readOffloaded?: OffloadedReader
   ) {
     // Every read that waits for a repair adds a listener.
     setMaxListeners(0, this.closing.signal)
@@ -31,52 +31,52 @@ export class BlockReader {
    * Returns the limiter for reads of this segment. Remote reads can be slow, so they must not hold up disk reads; `readOffloaded` has its
    * own limit.
    */
-  slotsOf(segment: Segment): Semaphore {
-    return segment.isDropped ? UNLIMITED : this.cache.slots
+  limiterFor(segment: Segment): Semaphore {
+    return segment.isOffloaded ? UNLIMITED : this.cache.limiter
   }
 
   index(segment: Segment): BlockIndex | Promise<BlockIndex> {
     if (segment.index !== undefined) return segment.index
-    const key = partKey(segment.cacheId, 0)
+    const key = cacheKey(segment.cacheId, 0)
     return (
       this.cache.get<BlockIndex>(key) ??
-      this.cache.load(key, () => this.#loadIndex(segment), this.slotsOf(segment))
+      this.cache.load(key, () => this.#loadIndex(segment), this.limiterFor(segment))
     )
   }
 
   block(segment: Segment, index: BlockIndex, block: number): SegmentBlock | Promise<SegmentBlock> {
     // Bypass the cache, because the next repair or check changes which events are known to be corrupt.
     if (segment.corruption !== undefined)
-      return this.slotsOf(segment).run(() =>
-        this.#loadBlock(segment, blockPlace(segment, index, block), blockEnd(segment, index, block), false)
+      return this.limiterFor(segment).run(() =>
+        this.#loadBlock(segment, locateBlock(segment, index, block), blockEnd(segment, index, block), false)
       )
-    const key = partKey(segment.cacheId, block + 1)
+    const key = cacheKey(segment.cacheId, block + 1)
     const known = this.cache.get<SegmentBlock>(key)
     if (known !== undefined) return known
-    const place = blockPlace(segment, index, block)
+    const location = locateBlock(segment, index, block)
     return this.cache.load(
       key,
-      () => this.#loadBlock(segment, place, blockEnd(segment, index, block)),
-      this.slotsOf(segment)
+      () => this.#loadBlock(segment, location, blockEnd(segment, index, block)),
+      this.limiterFor(segment)
     )
   }
 
   /** Prefetches a block that a sequential reader will need soon, unless that would slow down other readers. */
   readAhead(segment: Segment, index: BlockIndex, block: number): void {
-    const key = partKey(segment.cacheId, block + 1)
-    if (segment.corruption !== undefined || !this.cache.hasRoomAhead || this.cache.has(key)) return
-    const place = blockPlace(segment, index, block)
+    const key = cacheKey(segment.cacheId, block + 1)
+    if (segment.corruption !== undefined || !this.cache.canReadAhead || this.cache.has(key)) return
+    const location = locateBlock(segment, index, block)
     this.cache.loadAhead(
       key,
-      () => this.#loadBlock(segment, place, blockEnd(segment, index, block)),
-      this.slotsOf(segment)
+      () => this.#loadBlock(segment, location, blockEnd(segment, index, block)),
+      this.limiterFor(segment)
     )
   }
 
   /** Fills `target` with the bytes at `position`. Throws StorageCorruptionError if the file is too short. */
   async readFully(segment: Segment, target: Buffer, position: number): Promise<void> {
     const count = await this.#read(segment, target, position)
-    if (count < target.length) throw shorter(segment, position + count)
+    if (count < target.length) throw truncatedError(segment, position + count)
   }
 
   /**
@@ -92,26 +92,26 @@ export class BlockReader {
       if (!isMediumError(error)) throw error
     }
     if (count === undefined) return false
-    if (count < target.length) throw shorter(segment, position + count)
+    if (count < target.length) throw truncatedError(segment, position + count)
     return true
   }
 
   async #loadBlock(
     segment: Segment,
-    place: BlockPlace,
+    location: BlockLocation,
     end: number,
     isForCache = true
   ): Promise<SegmentBlock> {
-    const bytes = Buffer.allocUnsafeSlow(end - place.position)
-    await this.readFully(segment, bytes, place.position)
-    const holes = segment.corruption?.holes.filter(
-      ({ firstToken, nextToken }) => firstToken < place.nextToken && nextToken > place.firstToken
+    const bytes = Buffer.allocUnsafeSlow(end - location.position)
+    await this.readFully(segment, bytes, location.position)
+    const regions = segment.corruption?.regions.filter(
+      ({ firstToken, nextToken }) => firstToken < location.nextToken && nextToken > location.firstToken
     )
-    const block = SegmentBlock.verify(place, bytes, holes)
+    const block = SegmentBlock.verify(location, bytes, regions)
     // A load for the cache may have started before the corruption was discovered.
-    if (holes?.length && isForCache)
-      throw damaged(
-        { path: segment.path, position: holes[0]!.position },
+    if (regions?.length && isForCache)
+      throw corruptSegmentError(
+        { path: segment.path, position: regions[0]!.position },
         'an event does not match its checksum'
       )
     return block
@@ -129,28 +129,29 @@ export class BlockReader {
     ) {
       return index
     }
-    throw damaged(
+    throw corruptSegmentError(
       { path: segment.path, position: segment.dataLength },
       'its footer does not match its checksum'
     )
   }
 
   async #read(segment: Segment, target: Buffer, position: number): Promise<number> {
-    if (segment.isDropped) return this.#readElsewhere(segment, target, position)
+    if (segment.isOffloaded) return this.#readRemote(segment, target, position)
     const { corruption, path } = segment
     if (corruption !== undefined && corruption.identity !== 'proven')
-      throw damaged({ path, position: 0 }, corruption.reason)
+      throw corruptSegmentError({ path, position: 0 }, corruption.reason)
     try {
       return await this.cache.files.read(segment, target, position)
     } catch (error) {
-      if (segment.isDropped) return this.#readElsewhere(segment, target, position)
-      if (isMediumError(error)) throw damaged({ path, position }, 'the disk cannot read it', error)
+      if (segment.isOffloaded) return this.#readRemote(segment, target, position)
+      if (isMediumError(error))
+        throw corruptSegmentError({ path, position }, 'the disk cannot read it', error)
       if (segment.closed || (await segment.fs.exists(segment.path))) throw error
-      throw damaged({ path: segment.path, position: 0 }, 'the file is missing', error)
+      throw corruptSegmentError({ path: segment.path, position: 0 }, 'the file is missing', error)
     }
   }
 
-  async #readElsewhere(segment: Segment, target: Buffer, position: number): Promise<number> {
+  async #readRemote(segment: Segment, target: Buffer, position: number): Promise<number> {
     const signal = {
       throwIfAborted: () => {
         this.closing.signal.throwIfAborted()
@@ -161,22 +162,25 @@ export class BlockReader {
       }
     }
     signal.throwIfAborted()
-    if (this.readDropped === undefined)
-      throw damaged({ path: segment.path, position }, 'its events have been offloaded to another node')
-    const firstCopy = segment.nextCopy
-    await this.readDropped({ summary: summaryOf(segment)!, target, position, firstCopy, signal })
-    segment.lastCopy = firstCopy
+    if (this.readOffloaded === undefined)
+      throw corruptSegmentError(
+        { path: segment.path, position },
+        'its events have been offloaded to another node'
+      )
+    const firstReplica = segment.nextReplica
+    await this.readOffloaded({ summary: summaryOf(segment)!, target, position, firstReplica, signal })
+    segment.lastReplica = firstReplica
     return target.length
   }
 }
 
-function blockPlace(segment: Segment, index: BlockIndex, block: number): BlockPlace {
+function locateBlock(segment: Segment, index: BlockIndex, block: number): BlockLocation {
   const isLast = block + 1 === index.length
   return {
     path: segment.path,
     position: index.position(block),
     firstToken: index.firstToken(block),
-    rest: index.rest(block),
+    remainingFrames: index.remainingFrames(block),
     nextToken: isLast ? segment.nextToken : index.firstToken(block + 1)
   }
 }
@@ -185,6 +189,6 @@ function blockEnd(segment: Segment, index: BlockIndex, block: number): number {
   return block + 1 === index.length ? segment.dataLength : index.position(block + 1)
 }
 
-function shorter(segment: Segment, at: number): Error {
-  return damaged({ path: segment.path, position: at }, 'the file is truncated')
+function truncatedError(segment: Segment, at: number): Error {
+  return corruptSegmentError({ path: segment.path, position: at }, 'the file is truncated')
 }

@@ -30,7 +30,7 @@ export class ChecksumChain {
 }
 
 /** Computes the checksum over the frame headers, as stored in the record header. */
-export function framesCrcOf(frames: Buffer): number {
+export function computeFramesCrc(frames: Buffer): number {
   const heads = new ChecksumChain()
   for (let at = 0; at + FRAME_HEADER_BYTES <= frames.length; at += FRAME_HEADER_BYTES + readU32(frames, at))
     heads.add(frames, at)

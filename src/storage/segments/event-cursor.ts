@@ -1,13 +1,13 @@
 import assert from 'node:assert'
 import { BlockIndex } from './block-index.js'
 import type { BlockReader } from './block-reader.js'
-import type { EventTail, TailPlace } from './event-tail.js'
-import { leading } from './point-reader.js'
+import type { EventTail, TailPosition } from './event-tail.js'
+import { takeWithinBytes } from './point-reader.js'
 import type { Segment } from './segment.js'
 import type { SegmentBlock } from './segment-block.js'
 import type { SegmentList } from './segment-list.js'
 import { ShiftReader } from './shift-reader.js'
-import { Side } from './shift-table.js'
+import { ShiftSide } from './shift-table.js'
 import type { Corrections, Corruption, EventRun } from './types.js'
 
 /** The components from which a cursor reads. */
@@ -29,7 +29,7 @@ const READ_AHEAD_BLOCKS = 2
  * so a thousand cursors need hardly any memory.
  */
 export class EventCursor {
-  readonly #place: TailPlace
+  readonly #position: TailPosition
   #reading = false
   #closed = false
   /** The token at which the last read from a file ended. A read that starts here is sequential. */
@@ -39,12 +39,12 @@ export class EventCursor {
     private readonly source: EventSource,
     fromToken: number
   ) {
-    this.#place = { token: Math.max(fromToken, source.segments.firstToken), record: -1, offset: 0 }
+    this.#position = { token: Math.max(fromToken, source.segments.firstToken), record: -1, offset: 0 }
   }
 
   /** Token of the next event to be returned. */
   get token(): number {
-    return this.#place.token
+    return this.#position.token
   }
 
   /**
@@ -58,11 +58,11 @@ export class EventCursor {
       'cursor reads must not overlap and must request at least one event'
     )
     const { tail, corrections } = this.source
-    const { token } = this.#place
+    const { token } = this.#position
     if (token >= tail.nextToken || this.#closed) return { firstToken: token, events: [] }
     const run = corrections?.covers(token, token + countMax)
-      ? this.#corrected(corrections, countMax, bytesMax, positions)
-      : this.#stored(countMax, bytesMax, positions)
+      ? this.#readCorrected(corrections, countMax, bytesMax, positions)
+      : this.#readStored(countMax, bytesMax, positions)
     if (!(run instanceof Promise)) return run
     this.#reading = true
     return run.finally(() => {
@@ -74,36 +74,43 @@ export class EventCursor {
     this.#closed = true
   }
 
-  async #corrected(corrections: Corrections, ...[countMax, bytesMax, positions]: Bounds): Promise<EventRun> {
-    const { token: firstToken } = this.#place
+  async #readCorrected(
+    corrections: Corrections,
+    ...[countMax, bytesMax, positions]: Bounds
+  ): Promise<EventRun> {
+    const { token: firstToken } = this.#position
     for (;;) {
       const { replacements } = this.source.segments
       const found: number[] = []
-      const run = await this.#stored(countMax, bytesMax, positions && found)
+      const run = await this.#readStored(countMax, bytesMax, positions && found)
       if (run.events.length === 0) return run
       this.#moveTo(firstToken)
       const corrected = await corrections.correct(run)
       if (this.#closed) return { firstToken, events: [] }
       // A segment's corrections may be discarded once the segment has been replaced.
       if (replacements !== this.source.segments.replacements) continue
-      const events = leading(corrected, Math.max(bytesMax, corrected[0]!.length))
+      const events = takeWithinBytes(corrected, Math.max(bytesMax, corrected[0]!.length))
       positions?.push(...found.slice(0, events.length))
       this.#moveTo(firstToken + events.length)
       return { firstToken, events }
     }
   }
 
-  #stored(countMax: number, bytesMax: number, positions: number[] | undefined): EventRun | Promise<EventRun> {
+  #readStored(
+    countMax: number,
+    bytesMax: number,
+    positions: number[] | undefined
+  ): EventRun | Promise<EventRun> {
     const { tail, segments, blocks } = this.source
-    const { token } = this.#place
-    if (token >= tail.firstToken) return tail.run(this.#place, countMax, bytesMax, positions)
+    const { token } = this.#position
+    if (token >= tail.firstToken) return tail.run(this.#position, countMax, bytesMax, positions)
     const segment = segments.ofToken(token)
     const index = blocks.index(segment)
     if (index instanceof Promise) return this.#wait(segment, index, countMax, bytesMax, positions)
     const block = this.#block(segment, index)
     if (block instanceof Promise || (positions !== undefined && segment.version > 0))
       return this.#wait(segment, block, countMax, bytesMax, positions)
-    return this.#pass(block.run(token, countMax, bytesMax, positions))
+    return this.#advancePast(block.run(token, countMax, bytesMax, positions))
   }
 
   async #wait(
@@ -115,21 +122,21 @@ export class EventCursor {
     try {
       const loaded = await waiting
       const block = loaded instanceof BlockIndex ? await this.#block(segment, loaded) : loaded
-      if (this.#closed) return { firstToken: this.#place.token, events: [] }
+      if (this.#closed) return { firstToken: this.#position.token, events: [] }
       const current: number[] = []
-      const run = block.run(this.#place.token, countMax, bytesMax, positions && current)
+      const run = block.run(this.#position.token, countMax, bytesMax, positions && current)
       positions?.push(
-        ...(await new ShiftReader(this.source.blocks, segment).translate(current, Side.current))
+        ...(await new ShiftReader(this.source.blocks, segment).translate(current, ShiftSide.current))
       )
-      return this.#pass(run)
+      return this.#advancePast(run)
     } catch (error) {
       await this.source.recover(segment, error, corruption)
-      return this.#stored(countMax, bytesMax, positions)
+      return this.#readStored(countMax, bytesMax, positions)
     }
   }
 
   #block(segment: Segment, index: BlockIndex): SegmentBlock | Promise<SegmentBlock> {
-    const { token } = this.#place
+    const { token } = this.#position
     const number = index.blockOfToken(token)
     const block = this.source.blocks.block(segment, index, number)
     if (this.#sequentialAt === token && index.firstToken(number) === token)
@@ -147,14 +154,14 @@ export class EventCursor {
     }
   }
 
-  #pass(run: EventRun): EventRun {
+  #advancePast(run: EventRun): EventRun {
     this.#moveTo(run.firstToken + run.events.length)
     return run
   }
 
   #moveTo(token: number): void {
-    this.#place.token = token
-    this.#place.record = -1
+    this.#position.token = token
+    this.#position.record = -1
     this.#sequentialAt = token
   }
 }

@@ -9,14 +9,14 @@ import { EventCursor, type EventSource } from './event-cursor.js'
 import { FRAME_HEADER_BYTES, readU32 } from './event-frames.js'
 import { EventTail } from './event-tail.js'
 import { IndexedReader } from './indexed-reader.js'
-import { OldSegments } from './old-segments.js'
+import { SegmentRetention } from './old-segments.js'
 import type { ReadCache } from './read-cache.js'
 import { RECORD_HEADER_BYTES, RecordHeaderEncoder } from './record-header.js'
 import type { Segment } from './segment.js'
 import { encodeFooter } from './segment-footer.js'
 import { SegmentIntegrity } from './segment-integrity.js'
 import { SegmentList } from './segment-list.js'
-import type { SegmentPart } from './segment-part.js'
+import type { SegmentExtent } from './segment-part.js'
 import { newSegment, SegmentRecovery } from './segment-recovery.js'
 import { scanSealed } from './segment-scan.js'
 import { summaryOf } from './segment-summary.js'
@@ -25,8 +25,8 @@ import { SegmentViews } from './segment-views.js'
 import { SegmentWriter } from './segment-writer.js'
 import type {
   ManifestEntry,
+  OffloadedReader,
   QuarantineFile,
-  ReadDropped,
   RecordLocation,
   SealedSegment,
   SegmentCheckpoint,
@@ -50,12 +50,12 @@ export interface EventSegmentsOptions {
   readonly cache: ReadCache
   readonly log: Logger
   /** Overrides `EXTENT_BYTES` in tests. Must never change for a context that has data. */
-  readonly partBytes?: number
+  readonly extentBytes?: number
   /** Complete extents of the active segment, whose records `open` does not need to visit. */
-  readonly parts?: readonly SegmentPart[]
+  readonly extents?: readonly SegmentExtent[]
   /** The token before which all events are deleted, according to the checkpoint. */
   readonly deletedBefore?: number
-  readonly readDropped?: ReadDropped | undefined
+  readonly readOffloaded?: OffloadedReader | undefined
   /** The expected content of the sealed segments. For a file without an entry, its footer is trusted. */
   readonly manifest?: readonly ManifestEntry[]
   readonly quarantineFile?: QuarantineFile
@@ -75,7 +75,7 @@ const LENGTH_MAX = 2 ** 31 - 1
 
 /** Stores the committed transactions of one context in token order, in segment files of which only the newest is appended to. */
 export class EventSegments {
-  readonly old: OldSegments
+  readonly retention: SegmentRetention
   readonly versions: SegmentVersions
   readonly integrity: SegmentIntegrity
   readonly views: SegmentViews
@@ -86,7 +86,7 @@ export class EventSegments {
   readonly #source: EventSource
   readonly #points: IndexedReader
   readonly #headers = new RecordHeaderEncoder()
-  readonly #heads = new ChecksumChain()
+  readonly #frameHeaders = new ChecksumChain()
   readonly #shrinkTail = () => this.#tail.shrink(this.#readableToken)
   /** Events before this token can be read from the files. */
   #readableToken = 0
@@ -109,7 +109,7 @@ export class EventSegments {
       error => options.onStorageFailure?.(error)
     )
     this.#countTail(this.#list.active)
-    this.#blocks = new BlockReader(options.cache, options.readDropped)
+    this.#blocks = new BlockReader(options.cache, options.readOffloaded)
     this.#source = {
       segments: this.#list,
       tail,
@@ -118,11 +118,11 @@ export class EventSegments {
     }
     this.#points = new IndexedReader(this.#source)
     this.versions = new SegmentVersions(options, this.#source, () => this.integrity.repairs?.changed())
-    this.old = new OldSegments(options, this.#list, this.#blocks)
-    const { old, versions } = this
+    this.retention = new SegmentRetention(options, this.#list, this.#blocks)
+    const { retention, versions } = this
     this.integrity = new SegmentIntegrity(options, {
       ...this.#source,
-      old,
+      retention,
       versions,
       flush: () => this.flush(),
       reopenWriter: segment => this.#writer.reopen(segment),
@@ -149,9 +149,9 @@ export class EventSegments {
     const tail = new EventTail(checkpoint?.segment ?? 0)
     // The newest block must be in the tail unless it is complete, which it is once it has BLOCK_BYTES.
     const tailAt = (checkpoint?.length ?? 0) - Math.max(tailBytesMax, BLOCK_BYTES)
-    const parts = options.parts ?? []
-    const visitFrom = parts.at(-1)?.nextToken ?? 0
-    const recovery = new SegmentRecovery(options, checkpoint, { parts, tailAt }, (record, at) => {
+    const extents = options.extents ?? []
+    const visitFrom = extents.at(-1)?.nextToken ?? 0
+    const recovery = new SegmentRecovery(options, checkpoint, { extents, tailAt }, (record, at) => {
       if (at.position + RECORD_HEADER_BYTES + record.events.length > tailAt) tail.push(record, at.position)
       if (record.firstToken >= visitFrom) visit(record, at)
     })
@@ -188,7 +188,7 @@ export class EventSegments {
       tailBytes: this.#tail.bytes,
       segments: this.#list.all.length,
       bytes: this.#list.all.reduce(
-        (sum, { isDropped, fileLength }) => (isDropped ? sum : sum + fileLength),
+        (sum, { isOffloaded, fileLength }) => (isOffloaded ? sum : sum + fileLength),
         0
       )
     }
@@ -216,18 +216,18 @@ export class EventSegments {
       !this.#closed && record.firstToken === this.nextToken,
       'transactions must be appended to open segments, without a gap'
     )
-    this.#collectHeads(record)
+    this.#checksumFrameHeaders(record)
     const length = RECORD_HEADER_BYTES + record.events.length
     assert(length <= LENGTH_MAX, 'a transaction must not exceed 2 GiB')
     const { dataLength } = this.#list.active
     if (dataLength > 0 && dataLength + length > this.options.segmentBytesMax) this.#roll()
     const segment = this.#list.active
     const position = segment.dataLength
-    const header = this.#headers.encode(record, this.#heads.value)
+    const header = this.#headers.encode(record, this.#frameHeaders.value)
     segment.add(record, header, 0)
     this.#tail.push(record, position)
     this.#writer.add(segment, position, header, record.events)
-    return { segment: segment.firstToken, part: segment.part, position }
+    return { segment: segment.firstToken, extent: segment.extent, position }
   }
 
   /** Seals the active segment before it is full, so that it can be rewritten. */
@@ -240,8 +240,8 @@ export class EventSegments {
    * Returns the complete extents of the active segment, in order. A sealed segment needs none, because its footer has the whole block
    * index.
    */
-  activeParts(): readonly SegmentPart[] {
-    return this.#list.active.parts
+  activeExtents(): readonly SegmentExtent[] {
+    return this.#list.active.extents
   }
 
   /** Writes all unwritten records to the files. A `StorageFullError` loses nothing, and the next flush retries. */
@@ -286,7 +286,7 @@ export class EventSegments {
   }
 
   /** Like `eventsAt`, for events that have just been read. They are in the page cache, so the read can bypass the thread pool. */
-  eventsAgainAt(
+  rereadEventsAt(
     token: number,
     positions: readonly number[],
     bytesMax = Number.POSITIVE_INFINITY
@@ -303,7 +303,7 @@ export class EventSegments {
   }
 
   /** Aborts the reads that are waiting for another node, so that they do not delay closing the segments. */
-  beginClosing(): void {
+  abortPendingReads(): void {
     this.#blocks.closing.abort(new Error(`The event segments in ${this.options.directory} are closed`))
   }
 
@@ -311,9 +311,9 @@ export class EventSegments {
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
-    this.beginClosing()
+    this.abortPendingReads()
     await this.integrity.idle()
-    await this.old.idle()
+    await this.retention.idle()
     await this.flush().catch((error: unknown) =>
       this.options.log.warn(
         { directory: this.options.directory, error },
@@ -321,21 +321,21 @@ export class EventSegments {
       )
     )
     await this.#writer.idle()
-    this.options.cache.tails.forget(this.#shrinkTail)
+    this.options.cache.tails.remove(this.#shrinkTail)
     for (const segment of this.#list.all) await this.#release(segment)
   }
 
   #countTail(lastWritten: Segment): void {
     this.#readableToken = lastWritten.readableToken
-    this.options.cache.tails.filled(this.#shrinkTail, this.#tail.bytes)
+    this.options.cache.tails.update(this.#shrinkTail, this.#tail.bytes)
   }
 
-  #collectHeads({ events, count }: TransactionRecord): void {
+  #checksumFrameHeaders({ events, count }: TransactionRecord): void {
     let offset = 0
     let frames = 0
-    this.#heads.reset()
+    this.#frameHeaders.reset()
     while (offset + FRAME_HEADER_BYTES <= events.length) {
-      this.#heads.add(events, offset)
+      this.#frameHeaders.add(events, offset)
       offset += FRAME_HEADER_BYTES + readU32(events, offset)
       frames++
     }
@@ -355,7 +355,7 @@ export class EventSegments {
 
   async #release(segment: Segment): Promise<void> {
     segment.closed = true
-    this.options.cache.forget(segment.cacheId)
+    this.options.cache.evictFile(segment.cacheId)
     await this.options.cache.files.close(segment)
     // Network file systems report failed writes on close. Everything that a checkpoint covers has already been fsynced.
     await segment.writer?.close().catch((error: unknown) => this.#writer.fail(error))

@@ -4,7 +4,7 @@ import type { Segment } from './segment.js'
 import type { EventRun, TransactionRecord } from './types.js'
 
 /** A reader's position in the tail, which lets it continue without a search. */
-export interface TailPlace {
+export interface TailPosition {
   token: number
   /** Sequence number of the record, counted since the tail was created. */
   record: number
@@ -68,13 +68,13 @@ export class EventTail {
   }
 
   /** Returns as many events as both limits allow, but at least one, and advances `at`. `at.token` must be in the tail. */
-  run(place: TailPlace, countMax: number, bytesMax: number, positions?: number[]): EventRun {
-    if (place.record < this.#removed + this.#head) this.#locate(place)
-    const firstToken = place.token
+  run(at: TailPosition, countMax: number, bytesMax: number, positions?: number[]): EventRun {
+    if (at.record < this.#removed + this.#head) this.#locate(at)
+    const firstToken = at.token
     const events: Buffer[] = []
     let bytes = 0
-    let { offset } = place
-    let record = place.record - this.#removed
+    let { offset } = at
+    let record = at.record - this.#removed
     while (record < this.#events.length && events.length < countMax) {
       const frames = this.#events[record]!
       if (offset === frames.length) {
@@ -90,9 +90,9 @@ export class EventTail {
       offset = start + length
       events.push(frames.subarray(start, offset))
     }
-    place.token = firstToken + events.length
-    place.record = record + this.#removed
-    place.offset = offset
+    at.token = firstToken + events.length
+    at.record = record + this.#removed
+    at.offset = offset
     return { firstToken, events }
   }
 
@@ -114,16 +114,16 @@ export class EventTail {
     return frames.subarray(start, start + readU32(frames, offset))
   }
 
-  #locate(place: TailPlace): void {
-    let record = this.#lowerBound(place.token)
-    if (record === this.#tokens.length || this.#tokens[record]! > place.token) record--
+  #locate(at: TailPosition): void {
+    let record = this.#lowerBound(at.token)
+    if (record === this.#tokens.length || this.#tokens[record]! > at.token) record--
     let offset = 0
     const frames = this.#events[record]!
-    for (let token = this.#tokens[record]!; token < place.token; token++) {
+    for (let token = this.#tokens[record]!; token < at.token; token++) {
       offset += FRAME_HEADER_BYTES + readU32(frames, offset)
     }
-    place.record = record + this.#removed
-    place.offset = offset
+    at.record = record + this.#removed
+    at.offset = offset
   }
 
   /** Returns the first record whose first token is at least `token`. */

@@ -2,10 +2,10 @@ import { BLOCK_BYTES } from './block-index.js'
 import { EventCursor, type EventSource } from './event-cursor.js'
 import { PointReader } from './point-reader.js'
 import type { Segment } from './segment.js'
-import { damaged } from './segment-damage.js'
+import { corruptSegmentError } from './segment-damage.js'
 import { EventDeletedError } from './segment-list.js'
 import { ShiftReader } from './shift-reader.js'
-import { Side } from './shift-table.js'
+import { ShiftSide } from './shift-table.js'
 
 /** Reads events by the original positions that indexes store, even if the segment is rewritten before or during the read. */
 export class IndexedReader {
@@ -47,7 +47,7 @@ export class IndexedReader {
   }
 
   #current(segment: Segment, positions: readonly number[]): Promise<readonly number[]> {
-    return new ShiftReader(this.source.blocks, segment).translate(positions, Side.original)
+    return new ShiftReader(this.source.blocks, segment).translate(positions, ShiftSide.original)
   }
 
   /** Reads whole blocks, because corrections are keyed by token and only a cursor can map a position to its token. */
@@ -63,7 +63,7 @@ export class IndexedReader {
       const position = current[events.length]!
       token = Math.max(token, index.firstToken(index.blockOfPosition(position)))
       if (token >= segment.nextToken)
-        throw damaged(
+        throw corruptSegmentError(
           { path: segment.path, position },
           'the index points to this position, but no event starts here'
         )

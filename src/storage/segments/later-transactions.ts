@@ -1,12 +1,12 @@
 import { join } from 'node:path'
 import type { FileSystem, OpenFile } from '../file-system.js'
-import { StorageDamagedError } from '../log-storage.js'
+import { StorageCorruptionError } from '../log-storage.js'
 import { ChecksumChain } from './checksum-chain.js'
 import {
   decodeRecordHeader,
   RECORD_CHECKSUMS_AT,
   RECORD_HEADER_BYTES,
-  RECORD_MARK,
+  RECORD_MAGIC,
   type RecordHeader
 } from './record-header.js'
 import { scanRecords } from './record-scan.js'
@@ -16,7 +16,7 @@ import { decodeStub } from './segment-stub.js'
 import type { SegmentCheckpoint, TransactionRecord } from './types.js'
 
 /** The transactions that event files contain beyond a checkpoint. */
-export interface LaterTransactions {
+export interface UncheckpointedTransactions {
   /** The checkpoint position just past the last of these transactions. */
   readonly end: SegmentCheckpoint
   readonly transactions: number
@@ -40,26 +40,26 @@ export interface SegmentDirectory {
 }
 
 const START: SegmentCheckpoint = { segment: 0, length: 0, nextToken: 0 }
-const PIECE_BYTES = 1024 * 1024
+const CHUNK_BYTES = 1024 * 1024
 
 /**
  * Finds the transactions that event files contain beyond a checkpoint, without modifying the files. Visits the valid transactions up to the
  * first gap. Returns undefined if there are none; a torn final record does not count.
  */
-export async function findLaterTransactions(
-  place: SegmentDirectory,
+export async function findUncheckpointedTransactions(
+  location: SegmentDirectory,
   checkpoint: SegmentCheckpoint | undefined,
   visit: (record: TransactionRecord) => void
-): Promise<LaterTransactions | undefined> {
-  return new LaterSearch(place, checkpoint ?? START, visit).run()
+): Promise<UncheckpointedTransactions | undefined> {
+  return new UncheckpointedSearch(location, checkpoint ?? START, visit).run()
 }
 
-class LaterSearch {
+class UncheckpointedSearch {
   #end: SegmentCheckpoint
   #transactions = 0
   #events = 0
   readonly #segments = new Set<number>()
-  #newest: LaterTransactions['newest'] | undefined
+  #newest: UncheckpointedTransactions['newest'] | undefined
   readonly #chain = new ChecksumChain()
   /** False while `#end` is a checkpoint from an older version, which has no checksum. */
   #isChainKnown = true
@@ -68,7 +68,7 @@ class LaterSearch {
   #isAtStub = false
 
   constructor(
-    private readonly place: SegmentDirectory,
+    private readonly location: SegmentDirectory,
     checkpoint: SegmentCheckpoint,
     private readonly visit: (record: TransactionRecord) => void
   ) {
@@ -78,12 +78,12 @@ class LaterSearch {
     this.#chain.resume(checkpoint.recordsCrc ?? 0)
   }
 
-  async run(): Promise<LaterTransactions | undefined> {
+  async run(): Promise<UncheckpointedTransactions | undefined> {
     const tokens = await this.#segmentsFrom(this.#end.segment)
     while (tokens.includes(this.#end.segment) && (await this.#readSegment())) {
       // This segment is sealed, so continue with the next one.
     }
-    const gap = await this.#findBehind(tokens)
+    const gap = await this.#findGap(tokens)
     if (this.#newest === undefined) return undefined
     const [transactions, events, newest] = [this.#transactions, this.#events, this.#newest]
     const segments = [...this.#segments]
@@ -91,7 +91,7 @@ class LaterSearch {
   }
 
   async #segmentsFrom(first: number): Promise<number[]> {
-    const { fs, directory, suffix } = this.place
+    const { fs, directory, suffix } = this.location
     const tokens = (await fs.list(directory)).flatMap(name => parseSegmentFileName(name, suffix) ?? [])
     return tokens.filter(token => token >= first).sort((a, b) => a - b)
   }
@@ -122,7 +122,7 @@ class LaterSearch {
     const { path } = file
     const read = async (target: Buffer, at: number) => {
       if ((await file.read(target, at)) < target.length)
-        throw new StorageDamagedError(`${path} was truncated while it was being read`)
+        throw new StorageCorruptionError(`${path} was truncated while it was being read`)
     }
     try {
       await scanRecords({ path, firstToken, position, length, read }, (record, at, bytes, headerAt) => {
@@ -131,7 +131,7 @@ class LaterSearch {
       })
       return true
     } catch (error) {
-      if (error instanceof StorageDamagedError) return false
+      if (error instanceof StorageCorruptionError) return false
       throw error
     }
   }
@@ -149,7 +149,7 @@ class LaterSearch {
   }
 
   /** Searches for valid records beyond the point where reading stopped. If there are any, the data in between is corrupt. */
-  async #findBehind(tokens: readonly number[]): Promise<LaterTransactions['gap']> {
+  async #findGap(tokens: readonly number[]): Promise<UncheckpointedTransactions['gap']> {
     const { segment, length } = this.#end
     let isFound = false
     for (const token of tokens) {
@@ -167,7 +167,7 @@ class LaterSearch {
   }
 
   async #withFile<T>(segment: number, use: (file: OpenFile, size: number) => Promise<T>): Promise<T> {
-    const file = await this.place.fs.open(this.#path(segment), 'read')
+    const file = await this.location.fs.open(this.#path(segment), 'read')
     try {
       return await use(file, await file.size())
     } finally {
@@ -176,15 +176,15 @@ class LaterSearch {
   }
 
   #path(segment: number): string {
-    return join(this.place.directory, segmentFileName(segment, this.place.suffix))
+    return join(this.location.directory, segmentFileName(segment, this.location.suffix))
   }
 }
 
 async function newestHeader(file: OpenFile, from: number, size: number): Promise<RecordHeader | undefined> {
   let newest: RecordHeader | undefined
-  for (let start = from; start + RECORD_HEADER_BYTES <= size; start += PIECE_BYTES) {
-    const bytes = await readAt(file, start, Math.min(size, start + PIECE_BYTES + RECORD_HEADER_BYTES - 1))
-    for (let at = bytes.indexOf(RECORD_MARK); at >= 0; at = bytes.indexOf(RECORD_MARK, at + 1)) {
+  for (let start = from; start + RECORD_HEADER_BYTES <= size; start += CHUNK_BYTES) {
+    const bytes = await readAt(file, start, Math.min(size, start + CHUNK_BYTES + RECORD_HEADER_BYTES - 1))
+    for (let at = bytes.indexOf(RECORD_MAGIC); at >= 0; at = bytes.indexOf(RECORD_MAGIC, at + 1)) {
       if (at + RECORD_HEADER_BYTES > bytes.length) break
       newest = decodeRecordHeader(bytes, at) ?? newest
     }

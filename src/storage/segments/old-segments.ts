@@ -6,20 +6,20 @@ import type { BlockReader } from './block-reader.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES } from './record-header.js'
 import type { RecordVisitor } from './record-scan.js'
 import { REPLACEMENT_FILE, type Segment } from './segment.js'
-import { damaged } from './segment-damage.js'
+import { corruptSegmentError } from './segment-damage.js'
 import type { SegmentList } from './segment-list.js'
 import type { SegmentFilesOptions } from './segment-recovery.js'
 import { shrinkToStub, writeStub, writeSynced } from './segment-stub.js'
-import { type SegmentCheck, sameSegment, summaryOf, verifySegment } from './segment-summary.js'
+import { isSameSegment, type SegmentToVerify, summaryOf, verifySegment } from './segment-summary.js'
 import type { SegmentSummary } from './types.js'
 
-const PIECE_BYTES = 512 * 1024
+const CHUNK_BYTES = 512 * 1024
 
 /**
  * Offloads, fetches and deletes sealed segments for retention. An *offloaded* segment is replaced by a stub and read from another node. A
  * *deleted* segment is removed entirely. The caller decides what is safe. Changes are serialized.
  */
-export class OldSegments {
+export class SegmentRetention {
   #holds = 0
   readonly #mutex = new Mutex()
 
@@ -30,31 +30,31 @@ export class OldSegments {
   ) {}
 
   /** The offloaded segments that still have undeleted events, in token order. */
-  get dropped(): SegmentSummary[] {
+  get offloaded(): SegmentSummary[] {
     return this.list.all
-      .filter(({ isDropped, nextToken }) => isDropped && nextToken > this.list.firstToken)
+      .filter(({ isOffloaded, nextToken }) => isOffloaded && nextToken > this.list.firstToken)
       .map(segment => summaryOf(segment)!)
   }
 
-  get hasDropped(): boolean {
-    return this.list.all.some(({ isDropped, nextToken }) => isDropped && nextToken > this.list.firstToken)
+  get hasOffloaded(): boolean {
+    return this.list.all.some(({ isOffloaded, nextToken }) => isOffloaded && nextToken > this.list.firstToken)
   }
 
   /** Returns the locally stored sealed segments that end at or before the token. */
   storedBefore(token: number): SegmentSummary[] {
     return this.list.all
-      .filter(({ sealed, isDropped, nextToken }) => sealed && !isDropped && nextToken <= token)
+      .filter(({ sealed, isOffloaded, nextToken }) => sealed && !isOffloaded && nextToken <= token)
       .flatMap(segment => summaryOf(segment) ?? [])
   }
 
   /** Returns whether exactly this segment is stored locally. */
   has(summary: SegmentSummary): boolean {
     const segment = this.#find(summary)
-    return segment !== undefined && !segment.isDropped && segment.written === segment.fileLength
+    return segment !== undefined && !segment.isOffloaded && segment.written === segment.fileLength
   }
 
-  isDropped(segment: number): boolean {
-    return this.list.find(segment)?.isDropped === true
+  isOffloaded(segment: number): boolean {
+    return this.list.find(segment)?.isOffloaded === true
   }
 
   /** Whether any file contains only deleted events. */
@@ -67,11 +67,11 @@ export class OldSegments {
    * clocks). A segment counts as sealed when the next one receives its first record. A stub has no timestamp and may have been offloaded
    * under a shorter retention time, so it counts as old only if a later file does. The same applies to a corrupt file.
    */
-  async endOfFullAt(instantMs: number): Promise<number> {
+  async endOfSegmentsSealedBy(instantMs: number): Promise<number> {
     let end = 0
     for (const segment of this.list.all.slice(1)) {
-      if (segment.isDropped || segment.corruption !== undefined) continue
-      if ((segment.begunAtMs ?? (await this.#readBegunAtMs(segment))) > instantMs) break
+      if (segment.isOffloaded || segment.corruption !== undefined) continue
+      if ((segment.firstStoredAtMs ?? (await this.#readFirstStoredAtMs(segment))) > instantMs) break
       end = segment.firstToken
     }
     return end
@@ -88,7 +88,7 @@ export class OldSegments {
   }
 
   /** Runs the task exclusively of any offload, fetch or removal. */
-  withoutChanges(task: () => Promise<void>): Promise<void> {
+  runExclusive(task: () => Promise<void>): Promise<void> {
     return this.#change(task)
   }
 
@@ -100,18 +100,18 @@ export class OldSegments {
   async read(summary: SegmentSummary, position: number, length: number): Promise<Buffer> {
     const segment = this.#require(summary)
     const bytes = Buffer.allocUnsafe(length)
-    await this.blocks.slotsOf(segment).run(() => this.blocks.readFully(segment, bytes, position))
+    await this.blocks.limiterFor(segment).run(() => this.blocks.readFully(segment, bytes, position))
     return bytes
   }
 
   /** Like `read`, but yields the file in chunks from offset `from` to the end. */
-  async *pieces(summary: SegmentSummary, from = 0): AsyncGenerator<Buffer> {
-    for (let position = from; position < summary.fileLength; position += PIECE_BYTES)
-      yield await this.read(summary, position, Math.min(PIECE_BYTES, summary.fileLength - position))
+  async *chunks(summary: SegmentSummary, from = 0): AsyncGenerator<Buffer> {
+    for (let position = from; position < summary.fileLength; position += CHUNK_BYTES)
+      yield await this.read(summary, position, Math.min(CHUNK_BYTES, summary.fileLength - position))
   }
 
   /** Verifies the whole file. Rejects unless it is stored locally and intact. */
-  async verify(summary: SegmentCheck, visit?: RecordVisitor): Promise<void> {
+  async verify(summary: SegmentToVerify, visit?: RecordVisitor): Promise<void> {
     await verifySegment(this.options.fs, this.#require(summary).path, summary, visit)
   }
 
@@ -119,7 +119,7 @@ export class OldSegments {
    * Replaces the file with a stub. The segment must be covered by a checkpoint. Returns false, and keeps the file, if there is a hold or
    * `isStillSafe` returns false at the last moment.
    */
-  drop(summary: SegmentSummary, evidence: Evidence, isStillSafe: () => boolean): Promise<boolean> {
+  offload(summary: SegmentSummary, evidence: Evidence, isStillSafe: () => boolean): Promise<boolean> {
     return this.#change(async replacement => {
       const { fs, cache } = this.options
       let isFull = false
@@ -129,7 +129,7 @@ export class OldSegments {
       })
       const segment = this.#require(summary)
       if (this.isHeld || !isStillSafe()) return false
-      segment.isDropped = true
+      segment.isOffloaded = true
       segment.corruption = undefined
       await segment.patched
       // Disk space is reclaimed only once the file is closed.
@@ -144,9 +144,9 @@ export class OldSegments {
   /** Downloads and verifies the segment from another node, and replaces the stub with it. */
   fetch(summary: SegmentSummary): Promise<void> {
     return this.#change(async replacement => {
-      await writeSynced(this.options.fs, replacement, this.pieces(summary))
+      await writeSynced(this.options.fs, replacement, this.chunks(summary))
       await this.#replaceStub(summary, replacement).catch((error: unknown) => {
-        this.#find(summary)?.avoidDamagedCopy(error)
+        this.#find(summary)?.skipCorruptReplica(error)
         throw error
       })
     })
@@ -156,7 +156,7 @@ export class OldSegments {
    * Replaces a stub with the file at `path`, which must be on the same disk. Rejects with StorageCorruptionError, and leaves that file
    * where it is, unless it is the expected segment.
    */
-  takeBack(summary: SegmentSummary, path: string): Promise<void> {
+  restoreFrom(summary: SegmentSummary, path: string): Promise<void> {
     return this.#change(async () => {
       const file = await this.options.fs.open(path, 'write')
       await file.sync().finally(() => file.close())
@@ -173,10 +173,10 @@ export class OldSegments {
   removeBefore(token: number): Promise<void> {
     return this.#change(async () => {
       const { fs, cache } = this.options
-      for (const segment of this.isHeld ? [] : this.list.takeBefore(token)) {
+      for (const segment of this.isHeld ? [] : this.list.removeBefore(token)) {
         segment.closed = true
         await segment.patched
-        cache.forget(segment.cacheId)
+        cache.evictFile(segment.cacheId)
         await cache.files.close(segment)
         await unlinkEventFile(fs, segment.path, {
           kind: 'expired',
@@ -208,17 +208,17 @@ export class OldSegments {
     await replaceEventFile(fs, { from: path, path: segment.path }, { kind: 'successor' })
     // Another node may offload its replica as soon as this one is reported as stored.
     await fs.syncDirectory(directory)
-    segment.isDropped = false
+    segment.isOffloaded = false
     segment.fileChanges++
   }
 
-  async #readBegunAtMs(segment: Segment): Promise<number> {
+  async #readFirstStoredAtMs(segment: Segment): Promise<number> {
     if (segment.written < RECORD_HEADER_BYTES) return Number.POSITIVE_INFINITY
     const bytes = Buffer.allocUnsafe(RECORD_HEADER_BYTES)
     await this.blocks.readFully(segment, bytes, 0)
-    segment.begunAtMs = decodeRecordHeader(bytes, 0)?.storedAtMs
-    if (segment.begunAtMs !== undefined) return segment.begunAtMs
-    throw damaged({ path: segment.path, position: 0 }, 'its first record has no valid header')
+    segment.firstStoredAtMs = decodeRecordHeader(bytes, 0)?.storedAtMs
+    if (segment.firstStoredAtMs !== undefined) return segment.firstStoredAtMs
+    throw corruptSegmentError({ path: segment.path, position: 0 }, 'its first record has no valid header')
   }
 
   #require(summary: SegmentSummary): Segment {
@@ -232,6 +232,6 @@ export class OldSegments {
   #find(summary: SegmentSummary): Segment | undefined {
     const segment = this.list.find(summary.segment)
     const own = segment?.sealed && !segment.closed ? summaryOf(segment) : undefined
-    return own !== undefined && sameSegment(own, summary) ? segment : undefined
+    return own !== undefined && isSameSegment(own, summary) ? segment : undefined
   }
 }

@@ -1,7 +1,7 @@
 import { type FileSystem, openIfExists } from '../file-system.js'
 import { RECORD_HEADER_BYTES, type RecordHeader } from './record-header.js'
-import { ByteWindow, headerOf, isIntactRecord, mergeFrames, walkRecords } from './record-walk.js'
-import { extended } from './segment-assembly.js'
+import { ByteWindow, decodeHeaderForToken, isIntactRecord, mergeFrames, walkRecords } from './record-walk.js'
+import { readUpTo } from './segment-assembly.js'
 import { readUnverified } from './segment-survey.js'
 import type { Corruption, RecordSource, SegmentSummary } from './types.js'
 
@@ -22,17 +22,17 @@ export interface PartialRepairOptions {
  */
 export async function repairRecords(fs: FileSystem, options: PartialRepairOptions): Promise<void> {
   const { path, expected, corruption, sources, change } = options
-  const file = corruption.holes.length > 0 ? await openIfExists(fs, path) : undefined
+  const file = corruption.regions.length > 0 ? await openIfExists(fs, path) : undefined
   if (file === undefined) return
   try {
     const window = new ByteWindow((position, length) => readUnverified(file, position, length))
     const from = { position: 0, token: expected.segment }
     const to = { position: expected.dataLength, token: expected.nextToken }
     for await (const { start, end, header } of walkRecords(window, from, to)) {
-      if (start.position >= corruption.holes.at(-1)!.end) break
+      if (start.position >= corruption.regions.at(-1)!.end) break
       if (header === undefined) continue
       const own = await window.at(start.position, end.position - start.position)
-      const record = isIntactRecord(own, header) ? undefined : await completed(own, header, sources)
+      const record = isIntactRecord(own, header) ? undefined : await mergeWithSources(own, header, sources)
       if (record !== undefined) await change(() => overwrite(fs, { path, position: start.position }, record))
     }
   } finally {
@@ -41,11 +41,11 @@ export async function repairRecords(fs: FileSystem, options: PartialRepairOption
 }
 
 /** Merges the record with its copies from the sources. Returns undefined if some event is corrupt in all of them. */
-async function completed(own: Buffer, header: RecordHeader, sources: readonly RecordSource[]) {
+async function mergeWithSources(own: Buffer, header: RecordHeader, sources: readonly RecordSource[]) {
   const copies = [own]
   for (const source of sources) {
-    const copy = await extended({ source, bytes: Buffer.alloc(0) }, header.firstToken, header.length)
-    if ((headerOf(copy, header.firstToken) ?? header).framesCrc !== header.framesCrc) continue
+    const copy = await readUpTo({ source, bytes: Buffer.alloc(0) }, header.firstToken, header.length)
+    if ((decodeHeaderForToken(copy, header.firstToken) ?? header).framesCrc !== header.framesCrc) continue
     copies.push(copy)
     const { record, corrupt } = mergeFrames(copies, header)
     if (corrupt.length === 0) return record

@@ -1,10 +1,10 @@
 import type { BlockReader } from './block-reader.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from './event-frames.js'
 import type { EventTail } from './event-tail.js'
-import { partKey } from './read-cache.js'
+import { cacheKey } from './read-cache.js'
 import type { Segment } from './segment.js'
 import type { SegmentBlock } from './segment-block.js'
-import { damaged } from './segment-damage.js'
+import { corruptSegmentError } from './segment-damage.js'
 
 /** Events that are at most this far apart are fetched in a single read. */
 const GAP_BYTES_MAX = 16 * 1024
@@ -44,8 +44,8 @@ export class PointReader {
   ): Buffer[] | Promise<Buffer[]> {
     const found = this.#find(segment, positions, bytesMax, wereJustRead)
     return found instanceof Promise
-      ? found.then(events => leading(events, bytesMax))
-      : leading(found, bytesMax)
+      ? found.then(events => takeWithinBytes(events, bytesMax))
+      : takeWithinBytes(found, bytesMax)
   }
 
   /** The result is sparse where events were skipped because of `bytesMax`. */
@@ -60,11 +60,11 @@ export class PointReader {
     const limit = this.tail.firstPosition(segment) ?? segment.dataLength
     const inFile = this.#takeFromTail(segment, limit, positions, events)
     if (inFile === 0) return events
-    const reading = new SpanReading(this.blocks, segment, limit, positions, events, bytesMax)
+    const reader = new SpanReader(this.blocks, segment, limit, positions, events, bytesMax)
     const spans = firstSpans(this.#plan(segment, limit, positions.slice(0, inFile), events), bytesMax)
     if (spans.length === 0) return events
     const isInPageCache = wereJustRead || spans[0]!.start >= segment.recentFrom
-    return isInPageCache && isSmall(spans) && reading.now(spans) ? events : reading.inPool(spans)
+    return isInPageCache && isSmall(spans) && reader.readNow(spans) ? events : reader.readInPool(spans)
   }
 
   /** Fills in the events that are in the tail. Returns the number of positions that precede the tail. */
@@ -72,8 +72,8 @@ export class PointReader {
     let i = positions.length
     while (i > 0 && positions[i - 1]! >= limit) {
       const position = positions[--i]!
-      if (position >= segment.dataLength) refuse(segment, position)
-      events[i] = this.tail.eventAt(segment, position) ?? refuse(segment, position)
+      if (position >= segment.dataLength) throwCorrupt(segment, position)
+      events[i] = this.tail.eventAt(segment, position) ?? throwCorrupt(segment, position)
     }
     return i
   }
@@ -83,15 +83,16 @@ export class PointReader {
     const spans: Span[] = []
     for (let i = 0; i < positions.length; i++) {
       const position = positions[i]!
-      if (position > limit - FRAME_HEADER_BYTES) refuse(segment, position)
+      if (position > limit - FRAME_HEADER_BYTES) throwCorrupt(segment, position)
       const cached = this.#cachedBlock(segment, position)
       if (cached !== undefined) {
-        events[i] = eventIn(cached.bytes, position - cached.place.position) ?? refuse(segment, position)
+        events[i] =
+          eventIn(cached.bytes, position - cached.location.position) ?? throwCorrupt(segment, position)
         continue
       }
       const end = Math.min(position + FRAME_HEADER_BYTES + GUESS_BYTES, limit)
       const last = spans[spans.length - 1]
-      if (last !== undefined && last.to === i && joins(last, position, end)) {
+      if (last !== undefined && last.to === i && canJoin(last, position, end)) {
         last.end = end
         last.to = i + 1
       } else spans.push({ start: position, end, from: i, to: i + 1 })
@@ -102,14 +103,14 @@ export class PointReader {
   #cachedBlock(segment: Segment, position: number): SegmentBlock | undefined {
     const { cache } = this.blocks
     const index =
-      segment.index ?? (cache.has(partKey(segment.cacheId, 0)) ? this.blocks.index(segment) : undefined)
+      segment.index ?? (cache.has(cacheKey(segment.cacheId, 0)) ? this.blocks.index(segment) : undefined)
     if (index === undefined || index instanceof Promise) return undefined
-    const key = partKey(segment.cacheId, index.blockOfPosition(position) + 1)
+    const key = cacheKey(segment.cacheId, index.blockOfPosition(position) + 1)
     return cache.has(key) ? cache.get<SegmentBlock>(key) : undefined
   }
 }
 
-class SpanReading {
+class SpanReader {
   constructor(
     private readonly blocks: BlockReader,
     private readonly segment: Segment,
@@ -121,7 +122,7 @@ class SpanReading {
   ) {}
 
   /** Reads the spans synchronously. Returns false if the file is not open yet or an event is too large for that. */
-  now(spans: readonly Span[]): boolean {
+  readNow(spans: readonly Span[]): boolean {
     for (const span of spans) {
       const bytes = Buffer.allocUnsafe(span.end - span.start)
       if (!this.blocks.readFullyNow(this.segment, bytes, span.start)) return false
@@ -135,8 +136,8 @@ class SpanReading {
     return true
   }
 
-  async inPool(spans: readonly Span[]): Promise<Buffer[]> {
-    await Promise.all(spans.map(span => this.blocks.slotsOf(this.segment).run(() => this.#read(span))))
+  async readInPool(spans: readonly Span[]): Promise<Buffer[]> {
+    await Promise.all(spans.map(span => this.blocks.limiterFor(this.segment).run(() => this.#read(span))))
     return this.events
   }
 
@@ -155,13 +156,13 @@ class SpanReading {
       const position = this.positions[i]!
       const offset = position - span.start
       const end = offset + FRAME_HEADER_BYTES + readU32(bytes, offset)
-      if (span.start + end > this.limit) refuse(this.segment, position)
+      if (span.start + end > this.limit) throwCorrupt(this.segment, position)
       if (end > bytes.length && i + 1 === span.to) {
         if (end - bytes.length > this.spareBytes) return undefined
         this.spareBytes -= end - bytes.length
         return Buffer.allocUnsafe(end)
       }
-      this.events[i] = eventIn(bytes, offset) ?? refuse(this.segment, position)
+      this.events[i] = eventIn(bytes, offset) ?? throwCorrupt(this.segment, position)
     }
     return undefined
   }
@@ -177,7 +178,7 @@ function firstSpans(spans: Span[], bytesMax: number): Span[] {
 }
 
 /** Returns the leading events that fit in `bytesMax`, stopping at the first missing element. */
-export function leading(events: Buffer[], bytesMax: number): Buffer[] {
+export function takeWithinBytes(events: Buffer[], bytesMax: number): Buffer[] {
   let bytes = 0
   for (let i = 0; i < events.length; i++) {
     bytes += events[i]?.length ?? Number.POSITIVE_INFINITY
@@ -186,7 +187,7 @@ export function leading(events: Buffer[], bytesMax: number): Buffer[] {
   return events
 }
 
-function joins(span: Span, position: number, end: number): boolean {
+function canJoin(span: Span, position: number, end: number): boolean {
   return position - span.end <= GAP_BYTES_MAX - GUESS_BYTES && end - span.start <= SPAN_BYTES_MAX
 }
 
@@ -203,8 +204,8 @@ function eventIn(bytes: Buffer, offset: number): Buffer | undefined {
   return bytes.subarray(start, start + readU32(bytes, offset))
 }
 
-function refuse(segment: Segment, position: number): never {
-  throw damaged(
+function throwCorrupt(segment: Segment, position: number): never {
+  throw corruptSegmentError(
     { path: segment.path, position },
     'the index points to this position, but there is no event with a valid checksum'
   )

@@ -1,7 +1,7 @@
 import { LRUCache } from 'lru-cache'
 import { defaultNumber, Semaphore } from '../../kernel/index.js'
 import { CacheBudget } from '../cache-budget.js'
-import { ReadFiles } from './read-files.js'
+import { OpenFileCache } from './read-files.js'
 
 export interface ReadCacheOptions {
   /** Maximum size of the cached blocks and indexes. Default: 32 MiB. */
@@ -35,16 +35,16 @@ export interface ReadCacheStats {
 }
 
 /** Number of cache keys per segment. Item 0 is its block index, and item n + 1 is block n. */
-const PARTS_MAX = 2 ** 20
+const ITEMS_PER_FILE = 2 ** 20
 
 /** A process-wide LRU cache of verified blocks and block indexes. */
 export class ReadCache {
-  readonly files: ReadFiles
+  readonly files: OpenFileCache
   /**
    * Limits the reads in the thread pool, so that they never delay an fsync of the journal. Each waiting read belongs to a reader that does
    * nothing else meanwhile, so the number of readers bounds the queue.
    */
-  readonly slots: Semaphore
+  readonly limiter: Semaphore
   readonly tails: CacheBudget
   readonly bytesMax: number
   readonly #entries: LRUCache<number, Entry>
@@ -59,11 +59,11 @@ export class ReadCache {
     this.bytesMax = options.bytesMax ?? defaultNumber('myelin.event.read-cache-size')
     this.#entries = new LRUCache({
       maxSize: Math.max(1, Math.floor(this.bytesMax)),
-      dispose: entry => this.#used(entry)
+      dispose: entry => this.#markUsed(entry)
     })
-    this.files = new ReadFiles(options.openFilesMax ?? 128)
+    this.files = new OpenFileCache(options.openFilesMax ?? 128)
     this.tails = new CacheBudget(options.tailsBytesMax ?? Number.POSITIVE_INFINITY)
-    this.slots = new Semaphore(options.readsMax ?? 8)
+    this.limiter = new Semaphore(options.readsMax ?? 8)
   }
 
   get stats(): ReadCacheStats {
@@ -74,7 +74,7 @@ export class ReadCache {
       misses: this.#misses,
       readsAhead: this.#readsAhead,
       openFiles: this.files.open,
-      waitingReads: this.slots.waiting
+      waitingReads: this.limiter.waiting
     }
   }
 
@@ -88,7 +88,7 @@ export class ReadCache {
     const entry = this.#entries.get(key)
     if (entry === undefined) return undefined
     this.#hits++
-    this.#used(entry)
+    this.#markUsed(entry)
     return entry.value as T
   }
 
@@ -97,26 +97,26 @@ export class ReadCache {
   }
 
   /** Loads and caches a value after a miss. Concurrent callers share one load. Failures are not cached. */
-  load<T extends Cacheable>(key: number, load: () => Promise<T>, slots = this.slots): Promise<T> {
+  load<T extends Cacheable>(key: number, load: () => Promise<T>, limiter = this.limiter): Promise<T> {
     this.#misses++
-    return this.#load(key, () => slots.run(load), false)
+    return this.#load(key, () => limiter.run(load), false)
   }
 
   /** Whether read-ahead is allowed, which requires that most read slots are free and few prefetched blocks are still unused. */
-  get hasRoomAhead(): boolean {
-    return this.slots.available > this.slots.permits / 2 && this.#aheadBytes < this.bytesMax / 4
+  get canReadAhead(): boolean {
+    return this.limiter.available > this.limiter.permits / 2 && this.#aheadBytes < this.bytesMax / 4
   }
 
-  loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, slots = this.slots): void {
+  loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, limiter = this.limiter): void {
     this.#readsAhead++
     // A reader that needs this block will load it again and get the error.
-    this.#load(key, () => slots.run(load), true).catch(() => {})
+    this.#load(key, () => limiter.run(load), true).catch(() => {})
   }
 
   /** Evicts all items of a file. */
-  forget(cacheId: number): void {
+  evictFile(cacheId: number): void {
     for (const key of [...this.#entries.keys()])
-      if (Math.floor(key / PARTS_MAX) === cacheId) this.#entries.delete(key)
+      if (Math.floor(key / ITEMS_PER_FILE) === cacheId) this.#entries.delete(key)
   }
 
   #load<T extends Cacheable>(key: number, load: () => Promise<T>, ahead: boolean): Promise<T> {
@@ -125,7 +125,7 @@ export class ReadCache {
     const promise = load().then(
       value => {
         this.#loading.delete(key)
-        this.#keep(key, value, ahead)
+        this.#insert(key, value, ahead)
         return value
       },
       error => {
@@ -137,13 +137,13 @@ export class ReadCache {
     return promise
   }
 
-  #keep(key: number, value: Cacheable, ahead: boolean): void {
+  #insert(key: number, value: Cacheable, ahead: boolean): void {
     if (value.byteLength > this.bytesMax) return
     this.#entries.set(key, { value, ahead }, { size: Math.max(1, value.byteLength) })
     if (ahead) this.#aheadBytes += value.byteLength
   }
 
-  #used(entry: Entry): void {
+  #markUsed(entry: Entry): void {
     if (!entry.ahead) return
     entry.ahead = false
     this.#aheadBytes -= entry.value.byteLength
@@ -151,6 +151,6 @@ export class ReadCache {
 }
 
 /** Returns the cache key for an item of a file. `cacheId` comes from `ReadCache.newId`, and `item` must be less than 2^20. */
-export function partKey(cacheId: number, part: number): number {
-  return cacheId * PARTS_MAX + part
+export function cacheKey(cacheId: number, item: number): number {
+  return cacheId * ITEMS_PER_FILE + item
 }

@@ -1,9 +1,9 @@
 import assert from 'node:assert'
 import type { OpenFile } from '../file-system.js'
 import type { Segment } from './segment.js'
-import { damaged } from './segment-damage.js'
+import { corruptSegmentError } from './segment-damage.js'
 import { TRAILER_BYTES } from './segment-footer.js'
-import { sameSegment, summaryInTrailer, summaryOf } from './segment-summary.js'
+import { isSameSegment, summaryInTrailer, summaryOf } from './segment-summary.js'
 
 interface Entry {
   readonly opening: Promise<OpenFile>
@@ -13,7 +13,7 @@ interface Entry {
 }
 
 /** A process-wide LRU cache of the segment files that are open for reading. */
-export class ReadFiles {
+export class OpenFileCache {
   readonly #entries = new Map<Segment, Entry>()
 
   constructor(readonly openMax: number) {}
@@ -44,7 +44,7 @@ export class ReadFiles {
   /** Closes the file once its in-flight reads have completed. */
   async close(segment: Segment): Promise<void> {
     assert(
-      segment.closed || segment.isDropped,
+      segment.closed || segment.isOffloaded,
       'a segment must be marked closed or offloaded before its file is closed'
     )
     await this.reopen(segment)
@@ -61,9 +61,9 @@ export class ReadFiles {
 
   async #acquire(segment: Segment): Promise<Entry> {
     const known = this.#entries.get(segment)
-    if (known === undefined) await this.#makeRoom()
+    if (known === undefined) await this.#evictIdle()
     assert(!segment.closed, 'the event segments are closed')
-    assert(!segment.isDropped, 'a stub must not be read as a segment')
+    assert(!segment.isOffloaded, 'a stub must not be read as a segment')
     const entry = this.#entries.get(segment) ?? this.#open(segment)
     entry.users++
     this.#entries.delete(segment)
@@ -87,7 +87,7 @@ export class ReadFiles {
     return entry
   }
 
-  async #makeRoom(): Promise<void> {
+  async #evictIdle(): Promise<void> {
     for (const [segment, entry] of this.#entries) {
       if (this.#entries.size < this.openMax) return
       if (entry.users > 0 || entry.file === undefined) continue
@@ -115,6 +115,9 @@ async function requireOwnTrailer(segment: Segment, file: OpenFile): Promise<void
   const bytes = Buffer.alloc(TRAILER_BYTES)
   await file.read(bytes, expected.fileLength - TRAILER_BYTES)
   const found = summaryInTrailer(bytes, expected.fileLength)
-  if (found === undefined || !sameSegment(found, expected))
-    throw damaged({ path: segment.path, position: expected.dataLength }, 'its footer is not the expected one')
+  if (found === undefined || !isSameSegment(found, expected))
+    throw corruptSegmentError(
+      { path: segment.path, position: expected.dataLength },
+      'its footer is not the expected one'
+    )
 }

@@ -11,7 +11,7 @@ export const RECORD_FORMAT = 1
 
 const RECORD_KIND = 0xe5
 /** The bytes with which every record starts. */
-export const RECORD_MARK = Buffer.of(RECORD_KIND, RECORD_FORMAT)
+export const RECORD_MAGIC = Buffer.of(RECORD_KIND, RECORD_FORMAT)
 const HEADER_CRC_SEED = 0x52656331
 /** Offset of the two checksums in a record header. The segment's footer holds a checksum over these fields of all records. */
 export const RECORD_CHECKSUMS_AT = 40
@@ -76,7 +76,7 @@ export function decodeRecordHeader(bytes: Buffer, offset: number): RecordHeader 
 }
 
 /** Returns the format number of a header with an unsupported format, for error messages, and otherwise undefined. */
-export function foreignFormat(bytes: Buffer, offset: number): number | undefined {
+export function unsupportedFormat(bytes: Buffer, offset: number): number | undefined {
   const format = bytes[offset + 1]
   return bytes[offset] === RECORD_KIND && format !== RECORD_FORMAT ? format : undefined
 }

@@ -3,7 +3,7 @@ import { ChecksumChain } from './checksum-chain.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from './event-frames.js'
 import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES, type RecordHeader } from './record-header.js'
 import { readHeader } from './segment-block.js'
-import { damaged } from './segment-damage.js'
+import { corruptSegmentError } from './segment-damage.js'
 import type { TransactionRecord } from './types.js'
 
 /** The byte range of a file that `scanRecords` reads. */
@@ -37,7 +37,7 @@ export type RecordVisitor = (
   headerAt: number
 ) => void
 
-const PIECE_BYTES = 1024 * 1024
+const CHUNK_BYTES = 1024 * 1024
 const HEADROOM_BYTES = 64 * 1024
 /** The scan yields to the event loop after this many events or bytes, which is 5 to 10 ms of work. */
 const EVENTS_PER_SLICE = 8192
@@ -53,8 +53,8 @@ export async function scanRecords(source: ScanSource, visit: RecordVisitor): Pro
 class RecordScan implements ScanResult {
   nextToken: number
   records = 0
-  readonly #pieces: PieceReader
-  readonly #heads = new ChecksumChain()
+  readonly #chunks: ChunkReader
+  readonly #frameHeaders = new ChecksumChain()
   readonly #chain = new ChecksumChain()
   /** File offset of the first byte that has not been visited. */
   #position: number
@@ -69,7 +69,7 @@ class RecordScan implements ScanResult {
   ) {
     this.nextToken = source.firstToken
     this.#position = source.position ?? 0
-    this.#pieces = new PieceReader(source)
+    this.#chunks = new ChunkReader(source)
   }
 
   get recordsCrc(): number {
@@ -80,15 +80,14 @@ class RecordScan implements ScanResult {
     let bytes: Buffer = Buffer.alloc(0)
     while (this.#position < this.source.length) {
       if (this.#needed > this.source.length - this.#position)
-        this.#refuse(0, 'a record extends past the end of the data')
-      bytes = await this.#pieces.extend(bytes, this.#needed)
+        this.#throwCorrupt(0, 'a record extends past the end of the data')
+      bytes = await this.#chunks.extend(bytes, this.#needed)
       let offset = 0
       for (;;) {
         const length = this.#visitAt(bytes, offset)
         if (length === 0) break
         offset += length
-        if (this.#sliceEvents >= EVENTS_PER_SLICE || this.#sliceBytes >= BYTES_PER_SLICE)
-          await this.#giveWay()
+        if (this.#sliceEvents >= EVENTS_PER_SLICE || this.#sliceBytes >= BYTES_PER_SLICE) await this.#yield()
       }
       this.#position += offset
       bytes = bytes.subarray(offset)
@@ -102,7 +101,10 @@ class RecordScan implements ScanResult {
     if (available < RECORD_HEADER_BYTES) return 0
     const header = readHeader({ path: this.source.path, position: this.#position }, bytes, offset)
     if (header.firstToken !== this.nextToken) {
-      this.#refuse(offset, `a record starts with token ${header.firstToken} instead of ${this.nextToken}`)
+      this.#throwCorrupt(
+        offset,
+        `a record starts with token ${header.firstToken} instead of ${this.nextToken}`
+      )
     }
     this.#needed = header.length
     if (available < header.length) return 0
@@ -130,32 +132,38 @@ class RecordScan implements ScanResult {
   #verifyFrames(header: RecordHeader, bytes: Buffer, recordAt: number): void {
     const end = recordAt + header.length
     let offset = recordAt + RECORD_HEADER_BYTES
-    this.#heads.reset()
+    this.#frameHeaders.reset()
     for (let i = 0; i < header.count; i++) {
       if (offset + FRAME_HEADER_BYTES > end || !verifyFrame(bytes, offset)) {
-        this.#refuse(offset, `the event with token ${header.firstToken + i} does not match its checksum`)
+        this.#throwCorrupt(
+          offset,
+          `the event with token ${header.firstToken + i} does not match its checksum`
+        )
       }
-      this.#heads.add(bytes, offset)
+      this.#frameHeaders.add(bytes, offset)
       offset += FRAME_HEADER_BYTES + readU32(bytes, offset)
     }
-    if (offset === end && this.#heads.value === header.framesCrc) return
-    this.#refuse(recordAt, `the events of the record with token ${header.firstToken} do not match its header`)
+    if (offset === end && this.#frameHeaders.value === header.framesCrc) return
+    this.#throwCorrupt(
+      recordAt,
+      `the events of the record with token ${header.firstToken} do not match its header`
+    )
   }
 
-  async #giveWay(): Promise<void> {
+  async #yield(): Promise<void> {
     this.#sliceEvents = 0
     this.#sliceBytes = 0
     // A scan yields only after megabytes of one file, which no simulated run has, so it can do without an injected clock.
     await yieldToEventLoop(systemClock)
   }
 
-  #refuse(offset: number, what: string): never {
-    throw damaged({ path: this.source.path, position: this.#position + offset }, what)
+  #throwCorrupt(offset: number, detail: string): never {
+    throw corruptSegmentError({ path: this.source.path, position: this.#position + offset }, detail)
   }
 }
 
 /** Reads a file in large chunks, prefetching one chunk ahead of the caller. */
-class PieceReader {
+class ChunkReader {
   #position: number
   #ahead: Promise<Buffer> | undefined
 
@@ -169,9 +177,9 @@ class PieceReader {
     const isFirst = carry.length === 0 && this.#ahead === undefined
     let bytes = isFirst ? await this.#read(bytesMin, 0) : carry
     while (bytes === carry || bytes.length < bytesMin) {
-      const piece = await (this.#ahead ?? this.#read(bytesMin - bytes.length))
+      const chunk = await (this.#ahead ?? this.#read(bytesMin - bytes.length))
       this.#ahead = undefined
-      bytes = joined(bytes, piece)
+      bytes = joined(bytes, chunk)
     }
     this.#readAhead()
     return bytes
@@ -179,7 +187,7 @@ class PieceReader {
 
   #readAhead(): void {
     if (this.#position === this.source.length) return
-    const ahead = this.#read(PIECE_BYTES)
+    const ahead = this.#read(CHUNK_BYTES)
     // The next `extend` reports the failure. If there is no such call, it must not crash the process as an unhandled rejection.
     ahead.catch(() => {})
     this.#ahead = ahead
@@ -188,16 +196,16 @@ class PieceReader {
   /** Leaves headroom in front of the chunk for the remainder of the previous one. */
   async #read(bytesMin: number, headroomBytes = HEADROOM_BYTES): Promise<Buffer> {
     const position = this.#position
-    const length = Math.min(Math.max(PIECE_BYTES, bytesMin), this.source.length - position)
+    const length = Math.min(Math.max(CHUNK_BYTES, bytesMin), this.source.length - position)
     this.#position += length
-    const piece = Buffer.allocUnsafeSlow(headroomBytes + length)
-    await this.source.read(piece.subarray(headroomBytes), position)
-    return piece
+    const chunk = Buffer.allocUnsafeSlow(headroomBytes + length)
+    await this.source.read(chunk.subarray(headroomBytes), position)
+    return chunk
   }
 }
 
-function joined(carry: Buffer, piece: Buffer): Buffer {
-  if (carry.length > HEADROOM_BYTES) return Buffer.concat([carry, piece.subarray(HEADROOM_BYTES)])
-  carry.copy(piece, HEADROOM_BYTES - carry.length)
-  return piece.subarray(HEADROOM_BYTES - carry.length)
+function joined(carry: Buffer, chunk: Buffer): Buffer {
+  if (carry.length > HEADROOM_BYTES) return Buffer.concat([carry, chunk.subarray(HEADROOM_BYTES)])
+  carry.copy(chunk, HEADROOM_BYTES - carry.length)
+  return chunk.subarray(HEADROOM_BYTES - carry.length)
 }

@@ -5,10 +5,10 @@ import { ByteWindow, isIntactRecord, mergeFrames, type RecordBoundary, walkRecor
 import { parseSegmentFileName, type Segment } from './segment.js'
 import { decodeTrailer, TRAILER_BYTES } from './segment-footer.js'
 import { readUnverified } from './segment-survey.js'
-import { correctedContent, decodeShifts, ShiftTableWriter } from './shift-table.js'
+import { decodeShifts, ShiftTableWriter, verifyOrCorrectSection } from './shift-table.js'
 import type { RecordSource, SegmentSummary, TokenRange } from './types.js'
 
-type Extent = Readonly<
+type SegmentFileInfo = Readonly<
   Pick<Segment, 'fs' | 'path' | 'firstToken' | 'nextToken' | 'dataLength' | 'fileLength' | 'version'>
 >
 
@@ -28,18 +28,18 @@ export class RecordFile {
   readonly #boundaries: RecordBoundary[]
 
   /** For the active segment, `info` is a live object whose lengths may grow. */
-  constructor(readonly extent: Extent) {
-    this.#boundaries = [{ position: 0, token: extent.firstToken }]
+  constructor(readonly info: SegmentFileInfo) {
+    this.#boundaries = [{ position: 0, token: info.firstToken }]
   }
 
   async read(position: number, length: number): Promise<Buffer> {
-    const file = length > 0 ? await openIfExists(this.extent.fs, this.extent.path) : undefined
+    const file = length > 0 ? await openIfExists(this.info.fs, this.info.path) : undefined
     return file === undefined ? NOTHING : readUnverified(file, position, length).finally(() => file.close())
   }
 
   /** Returns the offset of the record that starts with this token, or undefined if there is none or corruption hides it. */
   async positionOf(token: number): Promise<number | undefined> {
-    const { dataLength, nextToken } = this.extent
+    const { dataLength, nextToken } = this.info
     const from = this.#boundaries.findLast(boundary => boundary.token <= token)!
     if (from.token === token) return from.position
     const window = new ByteWindow((position, length) => this.read(position, length))
@@ -67,9 +67,9 @@ export class LocalRecordSource implements RecordSource {
     let listing: Promise<RecordFile[]> | undefined
     return new LocalRecordSource(async token => {
       listing ??= listFiles(fs, directory, suffixes).then(files =>
-        files.filter(({ extent }) => isUsable(basename(extent.path)))
+        files.filter(({ info }) => isUsable(basename(info.path)))
       )
-      return (await listing).findLast(({ extent }) => extent.firstToken <= token && token < extent.nextToken)
+      return (await listing).findLast(({ info }) => info.firstToken <= token && token < info.nextToken)
     })
   }
 
@@ -77,20 +77,20 @@ export class LocalRecordSource implements RecordSource {
     const file = await this.fileOf(token)
     const position = await file?.positionOf(token)
     if (file === undefined || position === undefined) return NOTHING
-    return file.read(position + offset, Math.min(length, file.extent.dataLength - position - offset))
+    return file.read(position + offset, Math.min(length, file.info.dataLength - position - offset))
   }
 
-  async shifts(wanted: Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'>): Promise<Buffer> {
-    const slices = (await this.slices(wanted.segment, wanted.nextToken)) ?? []
-    if (!slices.some(({ file }) => file.extent.version >= (wanted.version ?? 0))) return NOTHING
+  async shifts(expected: Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'>): Promise<Buffer> {
+    const slices = (await this.slices(expected.segment, expected.nextToken)) ?? []
+    if (!slices.some(({ file }) => file.info.version >= (expected.version ?? 0))) return NOTHING
     const table = new ShiftTableWriter()
     let position = 0
     for (const { file, from, to } of slices) {
-      const { version, dataLength, fileLength } = file.extent
+      const { version, dataLength, fileLength } = file.info
       const shifts =
         version === 0
           ? NOTHING
-          : decodeShifts(await file.read(dataLength, fileLength - dataLength), correctedContent)
+          : decodeShifts(await file.read(dataLength, fileLength - dataLength), verifyOrCorrectSection)
       if (shifts === undefined) return NOTHING
       table.addSlice(shifts, from, to, position)
       position += to - from
@@ -104,7 +104,7 @@ export class LocalRecordSource implements RecordSource {
     for (let token = firstToken; token < nextToken; ) {
       const file = await this.fileOf(token)
       if (file === undefined) return undefined
-      const { dataLength, nextToken: end } = file.extent
+      const { dataLength, nextToken: end } = file.info
       const from = await file.positionOf(token)
       const to = nextToken >= end ? dataLength : await file.positionOf(nextToken)
       if (from === undefined || to === undefined) return undefined
@@ -116,7 +116,7 @@ export class LocalRecordSource implements RecordSource {
 }
 
 /** Yields runs of frames for the intact events of a local source in the token range. `from` must be the first token of a record. */
-export async function* intactEventsOf(
+export async function* readIntactEvents(
   source: RecordSource,
   [from, to]: TokenRange
 ): AsyncGenerator<{ readonly firstToken: number; readonly count: number; readonly events: Buffer }> {

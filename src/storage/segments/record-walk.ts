@@ -1,6 +1,6 @@
 import { ChecksumChain } from './checksum-chain.js'
 import { FRAME_HEADER_BYTES, frameCount, readU32, verifyFrame } from './event-frames.js'
-import { decodeRecordHeader, RECORD_HEADER_BYTES, RECORD_MARK, type RecordHeader } from './record-header.js'
+import { decodeRecordHeader, RECORD_HEADER_BYTES, RECORD_MAGIC, type RecordHeader } from './record-header.js'
 
 // Unlike `record-scan.ts`, which stops at the first invalid byte, these functions skip over corruption.
 
@@ -55,7 +55,7 @@ export async function* walkRecords(
   to: RecordBoundary
 ): AsyncGenerator<RecordSpan> {
   for (let start = from; start.token < to.token; ) {
-    const header = headerOf(await window.at(start.position, RECORD_HEADER_BYTES), start.token)
+    const header = decodeHeaderForToken(await window.at(start.position, RECORD_HEADER_BYTES), start.token)
     const end = header && { position: start.position + header.length, token: start.token + header.count }
     const span =
       header && end && end.position <= to.position && end.token <= to.token
@@ -67,23 +67,23 @@ export async function* walkRecords(
 }
 
 /** Decodes the header at the start of the bytes. Returns undefined unless it is valid and its record starts with this token. */
-export function headerOf(bytes: Buffer, token: number): RecordHeader | undefined {
+export function decodeHeaderForToken(bytes: Buffer, token: number): RecordHeader | undefined {
   const header = bytes.length < RECORD_HEADER_BYTES ? undefined : decodeRecordHeader(bytes, 0)
   return header?.firstToken === token ? header : undefined
 }
 
-const heads = new ChecksumChain()
+const frameHeaders = new ChecksumChain()
 
 /** Returns whether the bytes start with the complete record for this header, and all its events match their checksums. */
 export function isIntactRecord(bytes: Buffer, header: RecordHeader): boolean {
   let offset = RECORD_HEADER_BYTES
-  heads.reset()
+  frameHeaders.reset()
   for (let i = 0; i < header.count; i++) {
     if (!verifyFrame(bytes, offset)) return false
-    heads.add(bytes, offset)
+    frameHeaders.add(bytes, offset)
     offset += FRAME_HEADER_BYTES + readU32(bytes, offset)
   }
-  return offset === header.length && heads.value === header.framesCrc
+  return offset === header.length && frameHeaders.value === header.framesCrc
 }
 
 /**
@@ -162,9 +162,9 @@ async function nextBoundary(
     const last = bytes.length - RECORD_HEADER_BYTES
     if (last < 0) break
     for (
-      let at = bytes.indexOf(RECORD_MARK);
+      let at = bytes.indexOf(RECORD_MAGIC);
       at >= 0 && at <= last;
-      at = bytes.indexOf(RECORD_MARK, at + 1)
+      at = bytes.indexOf(RECORD_MAGIC, at + 1)
     ) {
       const token = decodeRecordHeader(bytes, at)?.firstToken ?? after.token
       if (token > after.token && token < to.token) return { position: position + at, token }

@@ -1,7 +1,7 @@
-import { StorageDamagedError } from '../log-storage.js'
-import { withOneBitCorrected } from './bit-correction.js'
+import { StorageCorruptionError } from '../log-storage.js'
+import { correctSingleBit } from './bit-correction.js'
 import { BlockIndex } from './block-index.js'
-import { ChecksumChain, framesCrcOf } from './checksum-chain.js'
+import { ChecksumChain, computeFramesCrc } from './checksum-chain.js'
 import {
   decodeRecordHeader,
   RECORD_CHECKSUMS_AT,
@@ -12,7 +12,7 @@ import {
 import {
   ByteWindow,
   completeFromVersion,
-  headerOf,
+  decodeHeaderForToken,
   isIntactRecord,
   mergeFrames,
   type RecordBoundary,
@@ -20,17 +20,17 @@ import {
 } from './record-walk.js'
 import type { Segment } from './segment.js'
 import { encodeFooter } from './segment-footer.js'
-import { decodeShifts, ShiftTableWriter, Side, shifted } from './shift-table.js'
+import { decodeShifts, ShiftSide, ShiftTableWriter, translatePosition } from './shift-table.js'
 import { type LostFrames, RECORDS_BYTES_MAX, type RecordSource, type SegmentSummary } from './types.js'
 
 /**
  * The segment to assemble. The result is checked against every field that is present. It gets no footer if `fileLength` equals
  * `dataLength`.
  */
-export type WantedSegment = Pick<SegmentSummary, 'segment' | 'nextToken'> & Partial<SegmentSummary>
+export type ExpectedSegment = Pick<SegmentSummary, 'segment' | 'nextToken'> & Partial<SegmentSummary>
 
 export interface AssemblyOptions {
-  readonly wanted: WantedSegment
+  readonly expected: ExpectedSegment
   /** The sources, in the order in which they are tried. */
   readonly sources: readonly RecordSource[]
   /** Receives the bytes of the file in order. They are valid only if the assembly succeeds. */
@@ -49,7 +49,7 @@ export interface AssemblyOptions {
 }
 
 /** The sources have intact records that do not belong to the expected segment, because one of them has a different version or history. */
-export class ForeignRecordsError extends StorageDamagedError {}
+export class ForeignRecordsError extends StorageCorruptionError {}
 
 interface Candidate {
   readonly source: RecordSource
@@ -61,7 +61,7 @@ interface Candidate {
  * Builds a segment file from the records of several sources, each of which may be corrupt, incomplete or segmented differently. Every event
  * is verified, and the checksum over all record headers proves that the result is the expected segment.
  */
-export class SegmentAssembly {
+export class SegmentAssembler {
   #shifts: Buffer | undefined
   #lostEvents = 0
   /** Checksum over the original record headers, before any placeholders. Undefined once a header is lost. */
@@ -81,18 +81,18 @@ export class SegmentAssembly {
   /** Writes the segment and returns its footer. Throws StorageCorruptionError if the sources together do not have all of it. */
   async run(): Promise<Buffer> {
     const { next } = this
-    const { wanted, write, fill } = this.options
-    const table = wanted.version ? await this.#shiftTable() : undefined
-    while (next.nextToken < wanted.nextToken) await write(await this.#nextRecords())
-    const isActive = wanted.dataLength !== undefined && wanted.dataLength === wanted.fileLength
+    const { expected, write, fill } = this.options
+    const table = expected.version ? await this.#shiftTable() : undefined
+    while (next.nextToken < expected.nextToken) await write(await this.#nextRecords())
+    const isActive = expected.dataLength !== undefined && expected.dataLength === expected.fileLength
     // A segment of only placeholders needs no shift table, because they are where the indexes expect them.
-    if (wanted.version && table === undefined && this.#lostEvents < wanted.nextToken - wanted.segment)
-      throw new StorageDamagedError('no source has an intact shift table for this segment')
-    next.version = wanted.version ?? 0
+    if (expected.version && table === undefined && this.#lostEvents < expected.nextToken - expected.segment)
+      throw new StorageCorruptionError('no source has an intact shift table for this segment')
+    next.version = expected.version ?? 0
     const shifts = next.version > 0 ? [table ?? new ShiftTableWriter().encode()] : []
     const footer = Buffer.concat(isActive ? [] : [...shifts, encodeFooter(next)])
     if (!isActive) next.seal(footer.length)
-    const { recordsCrc = next.recordsCrc, fileLength = next.fileLength } = wanted
+    const { recordsCrc = next.recordsCrc, fileLength = next.fileLength } = expected
     // A member that accepted the loss earlier also has different headers, so a mismatch counts only against an operator-specified
     // directory.
     const isForeign =
@@ -108,7 +108,7 @@ export class SegmentAssembly {
 
   async #shiftTable(): Promise<Buffer | undefined> {
     for (const source of this.options.sources) {
-      const table = await source.shifts(this.options.wanted)
+      const table = await source.shifts(this.options.expected)
       this.#shifts = decodeShifts(table)
       if (this.#shifts !== undefined) return table
     }
@@ -122,10 +122,15 @@ export class SegmentAssembly {
     for (const source of this.options.sources) {
       const first = await source.records(token, 0, RECORDS_BYTES_MAX)
       if (first.length === 0) continue
-      const bytes = await extended({ source, bytes: first }, token, headerOf(first, token)?.length ?? 0)
-      const head = candidates.map(({ bytes }) => bytes).find(bytes => headerOf(bytes, token))
+      const bytes = await readUpTo(
+        { source, bytes: first },
+        token,
+        decodeHeaderForToken(first, token)?.length ?? 0
+      )
+      const head = candidates.map(({ bytes }) => bytes).find(bytes => decodeHeaderForToken(bytes, token))
       const isOther =
-        headerOf(bytes, token) && head?.compare(bytes, 0, RECORD_HEADER_BYTES, 0, RECORD_HEADER_BYTES)
+        decodeHeaderForToken(bytes, token) &&
+        head?.compare(bytes, 0, RECORD_HEADER_BYTES, 0, RECORD_HEADER_BYTES)
       if (isOther) {
         otherVersions.push(bytes)
         continue
@@ -149,8 +154,8 @@ export class SegmentAssembly {
     let offset = 0
     for (let records = 0; records < recordsMax; records++) {
       const record = bytes.subarray(offset)
-      const header = headerOf(record, next.nextToken)
-      if (header === undefined || next.nextToken + header.count > this.options.wanted.nextToken) break
+      const header = decodeHeaderForToken(record, next.nextToken)
+      if (header === undefined || next.nextToken + header.count > this.options.expected.nextToken) break
       if (!isIntactRecord(record, header)) break
       if (this.options.stubs?.some(({ segment }) => segment === next.nextToken))
         this.#stubStarts.set(next.nextToken, next.dataLength)
@@ -165,13 +170,13 @@ export class SegmentAssembly {
   async #merge(candidates: readonly Candidate[], otherVersions: readonly Buffer[]): Promise<Buffer> {
     const { nextToken: token, dataLength: position } = this.next
     const heads = candidates.map(({ bytes }) => bytes.subarray(0, RECORD_HEADER_BYTES))
-    const head = [...heads, ...heads.flatMap(bytes => corrected(bytes, token) ?? [])].find(bytes =>
-      headerOf(bytes, token)
+    const head = [...heads, ...heads.flatMap(bytes => correctHeader(bytes, token) ?? [])].find(bytes =>
+      decodeHeaderForToken(bytes, token)
     )
     if (head === undefined) return this.#replaceRecords(candidates)
     this.#originalHeaders?.add(head, RECORD_CHECKSUMS_AT)
-    const header = headerOf(head, token)!
-    const copies = await Promise.all(candidates.map(candidate => extended(candidate, token, header.length)))
+    const header = decodeHeaderForToken(head, token)!
+    const copies = await Promise.all(candidates.map(candidate => readUpTo(candidate, token, header.length)))
     const { record, corrupt } = mergeFrames(copies, header)
     head.copy(record)
     for (const version of corrupt.length > 0 ? otherVersions : []) {
@@ -191,10 +196,10 @@ export class SegmentAssembly {
    */
   async #replaceRecords(candidates: readonly Candidate[]): Promise<Buffer> {
     const { nextToken: token, dataLength: position } = this.next
-    const { wanted, fill, deletedBefore = 0 } = this.options
-    if (fill === undefined || wanted.dataLength === undefined) throw noIntactCopy(token)
+    const { expected, fill, deletedBefore = 0 } = this.options
+    if (fill === undefined || expected.dataLength === undefined) throw noIntactCopyError(token)
     this.#originalHeaders = undefined
-    let to = { position: wanted.dataLength - position, token: wanted.nextToken }
+    let to = { position: expected.dataLength - position, token: expected.nextToken }
     for (const { source } of candidates) {
       const window = new ByteWindow((offset, length) => source.records(token, offset, length))
       const span = await walkRecords(window, { position: 0, token }, to).next()
@@ -209,13 +214,13 @@ export class SegmentAssembly {
     const records = bounds.slice(1).map((to, i) => {
       const from = bounds[i]!
       const lost = { firstToken: from.token, count: to.token - from.token }
-      const place = {
+      const range = {
         position: from.position + RECORD_HEADER_BYTES,
         length: to.position - from.position - RECORD_HEADER_BYTES
       }
       return encodeRecord(
         { ...this.#last, ...lost },
-        this.#fill({ ...lost, ...place }, this.#last.storedAtMs)
+        this.#fill({ ...lost, ...range }, this.#last.storedAtMs)
       )
     })
     return Buffer.concat(records)
@@ -224,16 +229,16 @@ export class SegmentAssembly {
   /** Returns the ends of stubs between the next record and `end`, in order. A stub ends `dataLength` bytes after its first record. */
   async #stubEndsBefore(end: RecordBoundary): Promise<RecordBoundary[]> {
     const { nextToken: token, dataLength: position } = this.next
-    const { wanted, stubs = [] } = this.options
+    const { expected, stubs = [] } = this.options
     // Without its shift table, a rewritten segment becomes a single record with each event at its original position.
-    if (wanted.version && this.#shifts === undefined) return []
+    if (expected.version && this.#shifts === undefined) return []
     const ends: RecordBoundary[] = []
     const starts = new Map([...this.#stubStarts, [token, position]])
     for (const { segment, nextToken, dataLength } of stubs.toSorted((a, b) => a.nextToken - b.nextToken)) {
       const last = ends.at(-1) ?? { token, position }
       if (nextToken <= last.token || nextToken >= end.token) continue
       const earlierBytes =
-        segment < wanted.segment ? await this.#lengthOfRecords(segment, wanted.segment) : undefined
+        segment < expected.segment ? await this.#lengthOfRecords(segment, expected.segment) : undefined
       const start = earlierBytes === undefined ? starts.get(segment) : -earlierBytes
       if (start === undefined || start + dataLength <= last.position || start + dataLength >= end.position)
         continue
@@ -251,7 +256,11 @@ export class SegmentAssembly {
       before = token
       for (const source of this.options.sources) {
         let bytes = await source.records(token, 0, RECORDS_BYTES_MAX)
-        for (let header = headerOf(bytes, token); header && token < to; header = headerOf(bytes, token)) {
+        for (
+          let header = decodeHeaderForToken(bytes, token);
+          header && token < to;
+          header = decodeHeaderForToken(bytes, token)
+        ) {
           bytes = bytes.subarray(header.length)
           length += header.length
           token += header.count
@@ -264,32 +273,36 @@ export class SegmentAssembly {
 
   #fill(lost: Omit<LostFrames, 'currentPositionOf' | 'storedAtMs'>, storedAtMs: number): Buffer {
     const { fill } = this.options
-    if (fill === undefined) throw noIntactCopy(lost.firstToken)
+    if (fill === undefined) throw noIntactCopyError(lost.firstToken)
     this.#lostEvents += lost.count
-    const currentPositionOf = (original: number) => shifted(this.#shifts, original, Side.original)
+    const currentPositionOf = (original: number) =>
+      translatePosition(this.#shifts, original, ShiftSide.original)
     return fill({ ...lost, storedAtMs, currentPositionOf })
   }
 }
 
 /** Reads more from the candidate's source until there are `length` bytes or the source is exhausted, and returns all of them. */
-export async function extended({ source, bytes }: Candidate, token: number, length: number): Promise<Buffer> {
-  const pieces = [bytes]
-  for (let offset = bytes.length; offset < length; offset += pieces.at(-1)!.length) {
-    pieces.push(await source.records(token, offset, Math.min(RECORDS_BYTES_MAX, length - offset)))
-    if (pieces.at(-1)!.length === 0) break
+export async function readUpTo({ source, bytes }: Candidate, token: number, length: number): Promise<Buffer> {
+  const chunks = [bytes]
+  for (let offset = bytes.length; offset < length; offset += chunks.at(-1)!.length) {
+    chunks.push(await source.records(token, offset, Math.min(RECORDS_BYTES_MAX, length - offset)))
+    if (chunks.at(-1)!.length === 0) break
   }
-  return pieces.length === 1 ? bytes : Buffer.concat(pieces)
+  return chunks.length === 1 ? bytes : Buffer.concat(chunks)
 }
 
 /** Corrects a single flipped bit. A wrong guess would have to match the checksums of the header, its frames and the segment. */
-function corrected(head: Buffer, token: number): Buffer | undefined {
-  return withOneBitCorrected(head, guess => headerOf(guess, token) !== undefined)
+function correctHeader(head: Buffer, token: number): Buffer | undefined {
+  return correctSingleBit(head, guess => decodeHeaderForToken(guess, token) !== undefined)
 }
 
 function encodeRecord(fields: Omit<RecordHeader, 'length' | 'framesCrc'>, events: Buffer): Buffer {
-  return Buffer.concat([new RecordHeaderEncoder().encode({ ...fields, events }, framesCrcOf(events)), events])
+  return Buffer.concat([
+    new RecordHeaderEncoder().encode({ ...fields, events }, computeFramesCrc(events)),
+    events
+  ])
 }
 
-function noIntactCopy(token: number): Error {
-  return new StorageDamagedError(`no source has an intact copy of event ${token}`)
+function noIntactCopyError(token: number): Error {
+  return new StorageCorruptionError(`no source has an intact copy of event ${token}`)
 }

@@ -1,16 +1,21 @@
 import { ChecksumChain } from './checksum-chain.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from './event-frames.js'
-import { decodeRecordHeader, foreignFormat, RECORD_HEADER_BYTES, type RecordHeader } from './record-header.js'
-import { damaged } from './segment-damage.js'
-import type { EventRun, Hole } from './types.js'
+import {
+  decodeRecordHeader,
+  RECORD_HEADER_BYTES,
+  type RecordHeader,
+  unsupportedFormat
+} from './record-header.js'
+import { corruptSegmentError } from './segment-damage.js'
+import type { CorruptRegion, EventRun } from './types.js'
 
 /** The file offset and token range of a block. */
-export interface BlockPlace {
+export interface BlockLocation {
   readonly path: string
   readonly position: number
   readonly firstToken: number
   /** Number of frames before the first record header, or 0 if the block starts with a header. */
-  readonly rest: number
+  readonly remainingFrames: number
   /** Token after the last event of the block. */
   readonly nextToken: number
 }
@@ -21,19 +26,23 @@ const CORRUPT = 0xffff_ffff
 /** A verified, immutable block of a segment, shared by all its readers. */
 export class SegmentBlock {
   private constructor(
-    readonly place: BlockPlace,
+    readonly location: BlockLocation,
     readonly bytes: Buffer,
     /** Offset of each event's frame in `bytes`. */
     private readonly offsets: Uint32Array,
-    private readonly holes: readonly Hole[]
+    private readonly corruptRegions: readonly CorruptRegion[]
   ) {}
 
   /** Verifies every event, and every record that lies entirely within the block, once for all readers. Skips the known corrupt regions. */
-  static verify(place: BlockPlace, bytes: Buffer, holes: readonly Hole[] = []): SegmentBlock {
-    const offsets = new Uint32Array(place.nextToken - place.firstToken)
-    const walk = new BlockWalk(place, bytes, offsets)
-    walk.run(holes)
-    return new SegmentBlock(place, bytes, offsets, holes)
+  static verify(
+    location: BlockLocation,
+    bytes: Buffer,
+    corruptRegions: readonly CorruptRegion[] = []
+  ): SegmentBlock {
+    const offsets = new Uint32Array(location.nextToken - location.firstToken)
+    const walk = new BlockVerifier(location, bytes, offsets)
+    walk.run(corruptRegions)
+    return new SegmentBlock(location, bytes, offsets, corruptRegions)
   }
 
   get byteLength(): number {
@@ -43,14 +52,14 @@ export class SegmentBlock {
   /** Returns as many events as both limits allow, but at least one, starting at `token`, which must be in the block. */
   run(token: number, countMax: number, bytesMax: number, positions?: number[]): EventRun {
     const events: Buffer[] = []
-    const end = Math.min(this.offsets.length, token - this.place.firstToken + countMax)
+    const end = Math.min(this.offsets.length, token - this.location.firstToken + countMax)
     let bytes = 0
-    for (let i = token - this.place.firstToken; i < end; i++) {
+    for (let i = token - this.location.firstToken; i < end; i++) {
       if (this.offsets[i] === CORRUPT && events.length > 0) break
       if (this.offsets[i] === CORRUPT) {
-        const { position } = this.holes.find(({ nextToken }) => nextToken > token)!
-        throw damaged(
-          { ...this.place, position },
+        const { position } = this.corruptRegions.find(({ nextToken }) => nextToken > token)!
+        throw corruptSegmentError(
+          { ...this.location, position },
           `the event with token ${token} does not match its checksum`
         )
       }
@@ -58,59 +67,62 @@ export class SegmentBlock {
       const length = readU32(this.bytes, this.offsets[i]!)
       bytes += length
       if (bytes > bytesMax && events.length > 0) break
-      positions?.push(this.place.position + this.offsets[i]!)
+      positions?.push(this.location.position + this.offsets[i]!)
       events.push(this.bytes.subarray(start, start + length))
     }
     return { firstToken: token, events }
   }
 }
 
-const heads = new ChecksumChain()
+const frameHeaders = new ChecksumChain()
 
-class BlockWalk {
+class BlockVerifier {
   #offset = 0
   #count = 0
-  #rest: number
+  #remainingFrames: number
   #header: RecordHeader | undefined
 
   constructor(
-    private readonly place: BlockPlace,
+    private readonly location: BlockLocation,
     private readonly bytes: Buffer,
     private readonly offsets: Uint32Array
   ) {
-    this.#rest = place.rest
+    this.#remainingFrames = location.remainingFrames
   }
 
-  run(holes: readonly Hole[]): void {
+  run(corruptRegions: readonly CorruptRegion[]): void {
     for (let next = 0; this.#offset < this.bytes.length; ) {
-      if (next < holes.length && holes[next]!.firstToken <= this.place.firstToken + this.#count)
-        this.#skip(holes[next++]!)
-      else if (this.#rest === 0) this.#enterRecord()
+      if (
+        next < corruptRegions.length &&
+        corruptRegions[next]!.firstToken <= this.location.firstToken + this.#count
+      )
+        this.#skip(corruptRegions[next++]!)
+      else if (this.#remainingFrames === 0) this.#enterRecord()
       else this.#takeFrame()
     }
     if (this.#count !== this.offsets.length)
-      this.#refuse(`the block has ${this.#count} events instead of ${this.offsets.length}`)
+      this.#throwCorrupt(`the block has ${this.#count} events instead of ${this.offsets.length}`)
   }
 
-  #skip({ nextToken, end, rest }: Hole): void {
-    const count = Math.min(nextToken, this.place.nextToken) - this.place.firstToken
+  #skip({ nextToken, end, remainingFrames }: CorruptRegion): void {
+    const count = Math.min(nextToken, this.location.nextToken) - this.location.firstToken
     this.offsets.fill(CORRUPT, this.#count, count)
     this.#count = count
-    this.#offset = end - this.place.position
-    this.#rest = rest
+    this.#offset = end - this.location.position
+    this.#remainingFrames = remainingFrames
     this.#header = undefined
   }
 
   #enterRecord(): void {
-    const header = readHeader(this.place, this.bytes, this.#offset)
-    if (header.firstToken !== this.place.firstToken + this.#count) {
-      this.#refuse(
-        `a record starts with token ${header.firstToken} instead of ${this.place.firstToken + this.#count}`
+    const header = readHeader(this.location, this.bytes, this.#offset)
+    if (header.firstToken !== this.location.firstToken + this.#count) {
+      this.#throwCorrupt(
+        `a record starts with token ${header.firstToken} instead of ${this.location.firstToken + this.#count}`
       )
     }
-    heads.reset()
+    frameHeaders.reset()
     this.#header = header
-    this.#rest = header.count
+    this.#remainingFrames = header.count
     this.#offset += RECORD_HEADER_BYTES
   }
 
@@ -118,38 +130,45 @@ class BlockWalk {
     const { bytes } = this
     const offset = this.#offset
     if (this.#count === this.offsets.length || !verifyFrame(bytes, offset)) {
-      this.#refuse(`the event with token ${this.place.firstToken + this.#count} does not match its checksum`)
+      this.#throwCorrupt(
+        `the event with token ${this.location.firstToken + this.#count} does not match its checksum`
+      )
     }
-    if (this.#header !== undefined) heads.add(bytes, offset)
+    if (this.#header !== undefined) frameHeaders.add(bytes, offset)
     this.offsets[this.#count++] = offset
     this.#offset += FRAME_HEADER_BYTES + readU32(bytes, offset)
-    if (--this.#rest === 0) this.#leaveRecord()
+    if (--this.#remainingFrames === 0) this.#leaveRecord()
   }
 
   #leaveRecord(): void {
-    if (this.#header !== undefined && heads.value !== this.#header.framesCrc) {
-      this.#refuse(`the events of the record with token ${this.#header.firstToken} do not match its header`)
+    if (this.#header !== undefined && frameHeaders.value !== this.#header.framesCrc) {
+      this.#throwCorrupt(
+        `the events of the record with token ${this.#header.firstToken} do not match its header`
+      )
     }
     this.#header = undefined
   }
 
-  #refuse(what: string): never {
-    throw damaged({ path: this.place.path, position: this.place.position + this.#offset }, what)
+  #throwCorrupt(detail: string): never {
+    throw corruptSegmentError(
+      { path: this.location.path, position: this.location.position + this.#offset },
+      detail
+    )
   }
 }
 
 /** Decodes the record header at `offset` in `bytes`, which were read from `location`. Throws StorageCorruptionError if it is invalid. */
 export function readHeader(
-  place: { path: string; position: number },
+  location: { path: string; position: number },
   bytes: Buffer,
   offset: number
 ): RecordHeader {
   const enough = offset + RECORD_HEADER_BYTES <= bytes.length
   const header = enough ? decodeRecordHeader(bytes, offset) : undefined
   if (header !== undefined) return header
-  const format = enough ? foreignFormat(bytes, offset) : undefined
-  throw damaged(
-    { path: place.path, position: place.position + offset },
+  const format = enough ? unsupportedFormat(bytes, offset) : undefined
+  throw corruptSegmentError(
+    { path: location.path, position: location.position + offset },
     format === undefined
       ? 'there is no valid record header'
       : `there is no valid record header (it has format ${format}, so a newer version may have written it)`

@@ -1,26 +1,30 @@
-import { StorageDamagedError } from '../log-storage.js'
+import { StorageCorruptionError } from '../log-storage.js'
 import type { SegmentSummary } from './types.js'
 
-export interface DamagePlace {
+export interface FilePosition {
   readonly path: string
   readonly position: number
 }
 
 /** A segment that is needed to open a replica is corrupt. The replica stays closed until the file is repaired. */
-export class UnreadableSegmentError extends StorageDamagedError {
+export class UnreadableSegmentError extends StorageCorruptionError {
   constructor(
     /** The expected content of the file. */
     readonly expected: SegmentSummary,
-    cause: StorageDamagedError
+    cause: StorageCorruptionError
   ) {
     super(cause.message, { cause })
   }
 }
 
 /** Creates the error for a corrupt segment file. Its message gives the location, the problem and the remedy. */
-export function damaged(place: DamagePlace, what: string, cause?: unknown): StorageDamagedError {
-  return new StorageDamagedError(
-    `Event segment ${place.path} is corrupt at byte ${place.position}: ${what}. ` +
+export function corruptSegmentError(
+  at: FilePosition,
+  detail: string,
+  cause?: unknown
+): StorageCorruptionError {
+  return new StorageCorruptionError(
+    `Event segment ${at.path} is corrupt at byte ${at.position}: ${detail}. ` +
       'A running node repairs its files from other replicas. If no replica has these events, "myelin status" explains how to repair them from a backup',
     cause === undefined ? undefined : { cause }
   )

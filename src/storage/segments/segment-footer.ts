@@ -12,7 +12,7 @@ import type { Segment } from './segment.js'
 export const TRAILER_BYTES = 44
 
 const MAGIC = 0x4d796531
-const REWRITTEN_MARK = 0x52
+const REWRITTEN_MARKER = 0x52
 const FOOTER_CRC_SEED = 0x466f6f74
 const CRC_AT = 40
 
@@ -30,7 +30,7 @@ export interface SegmentTrailer {
 export function encodeFooter(segment: Segment): Buffer {
   const index = segment.index!.encode()
   const trailer = Buffer.allocUnsafe(TRAILER_BYTES)
-  trailer.writeUInt32BE(segment.version === 0 ? MAGIC : (REWRITTEN_MARK << 24) + segment.version, 0)
+  trailer.writeUInt32BE(segment.version === 0 ? MAGIC : (REWRITTEN_MARKER << 24) + segment.version, 0)
   trailer.writeUInt32BE(segment.index!.length, 4)
   trailer.writeUInt32BE(segment.records, 8)
   trailer.writeUInt32BE(segment.dataLength, 12)
@@ -46,7 +46,7 @@ export function encodeFooter(segment: Segment): Buffer {
 export function decodeTrailer(bytes: Buffer, fileLength: number): SegmentTrailer | undefined {
   const at = bytes.length - TRAILER_BYTES
   if (at < 0) return undefined
-  const version = bytes[at] === REWRITTEN_MARK ? bytes.readUIntBE(at + 1, 3) : 0
+  const version = bytes[at] === REWRITTEN_MARKER ? bytes.readUIntBE(at + 1, 3) : 0
   if (version === 0 && readU32(bytes, at) !== MAGIC) return undefined
   const expectedCrc = readU32(bytes, at + CRC_AT)
   if (crc32(bytes.subarray(at, at + CRC_AT), FOOTER_CRC_SEED) !== expectedCrc) return undefined

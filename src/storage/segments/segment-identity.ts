@@ -1,6 +1,6 @@
 import { type FileSystem, openIfExists } from '../file-system.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES } from './record-header.js'
-import { sameSegment } from './segment-summary.js'
+import { isSameSegment } from './segment-summary.js'
 import { readUnverified } from './segment-survey.js'
 import type { ManifestEntry, SegmentSummary } from './types.js'
 
@@ -8,16 +8,16 @@ import type { ManifestEntry, SegmentSummary } from './types.js'
  * Returns an id for the transaction whose record starts the bytes, or undefined if the header is invalid. The id is the same on all
  * replicas and in all versions of a segment, but differs between histories.
  */
-export function transactionIn(bytes: Buffer): string | undefined {
+export function decodeTransactionId(bytes: Buffer): string | undefined {
   const header = bytes.length < RECORD_HEADER_BYTES ? undefined : decodeRecordHeader(bytes, 0)
   return header && [header.firstToken, header.logIndex, header.logTerm, header.storedAtMs].join()
 }
 
 /** Returns the id of the first transaction in a file, or undefined if the file is missing, is a stub, or starts with a corrupt header. */
-export async function firstTransactionOf(fs: FileSystem, path: string): Promise<string | undefined> {
+export async function readFirstTransactionId(fs: FileSystem, path: string): Promise<string | undefined> {
   const file = await openIfExists(fs, path)
   const bytes = await (file && readUnverified(file, 0, RECORD_HEADER_BYTES).finally(() => file.close()))
-  return bytes && transactionIn(bytes)
+  return bytes && decodeTransactionId(bytes)
 }
 
 /**
@@ -30,11 +30,13 @@ export async function matchesManifest(
   entries: readonly ManifestEntry[]
 ): Promise<boolean> {
   const { path, summary, isStub } = file
-  if (entries.length === 0 || entries.some(entry => sameSegment(summary, entry))) return true
+  if (entries.length === 0 || entries.some(entry => isSameSegment(summary, entry))) return true
   const earlier = entries.find(entry => isLaterVersion(summary, entry))
   if (earlier === undefined) return false
   const { firstTransaction } = earlier
-  return isStub || firstTransaction === undefined || firstTransaction === (await firstTransactionOf(fs, path))
+  return (
+    isStub || firstTransaction === undefined || firstTransaction === (await readFirstTransactionId(fs, path))
+  )
 }
 
 function isLaterVersion(file: SegmentSummary, entry: SegmentSummary): boolean {

@@ -1,23 +1,23 @@
 import { join } from 'node:path'
 import { openIfExists } from '../file-system.js'
-import { StorageDamagedError, StorageIoError } from '../log-storage.js'
+import { StorageCorruptionError, StorageIoError } from '../log-storage.js'
 import type { EventSource } from './event-cursor.js'
-import type { OldSegments } from './old-segments.js'
+import type { SegmentRetention } from './old-segments.js'
 import { repairRecords } from './partial-repair.js'
 import { LocalRecordSource, RecordFile } from './record-source.js'
 import { REPAIR_FILE, REPLACEMENT_FILE, type Segment } from './segment.js'
-import type { WantedSegment } from './segment-assembly.js'
+import type { ExpectedSegment } from './segment-assembly.js'
 import { UnreadableSegmentError } from './segment-damage.js'
 import type { SegmentFilesOptions } from './segment-recovery.js'
 import { patchFile, rebuildSegment } from './segment-repair.js'
 import { decodeStub, STUB_BYTES } from './segment-stub.js'
-import { sameSegment, summaryOf } from './segment-summary.js'
-import { type BeforeRead, readUnverified, surveySegment } from './segment-survey.js'
+import { isSameSegment, summaryOf } from './segment-summary.js'
+import { type BeforeRead, findCorruption, readUnverified } from './segment-survey.js'
 import type { SegmentVersions } from './segment-versions.js'
-import type { Corruption, CorruptSegment, RecordSource, Repairs } from './types.js'
+import type { Corruption, CorruptSegment, RecordSource, RepairCoordinator } from './types.js'
 
-interface Collaborators extends Pick<EventSource, 'segments' | 'blocks'> {
-  readonly old: OldSegments
+interface Dependencies extends Pick<EventSource, 'segments' | 'blocks'> {
+  readonly retention: SegmentRetention
   readonly versions: SegmentVersions
   readonly flush: () => Promise<void>
   readonly failWriter: (error: StorageIoError) => StorageIoError
@@ -29,7 +29,7 @@ export class SegmentIntegrity {
   /** Serves the records of these segments for local and remote repairs, except from files that are known to be foreign or outdated. */
   readonly source = new LocalRecordSource(token => this.#fileOf(token))
   /** Once this is set, a read that hits corruption waits for a repair. */
-  repairs: Repairs | undefined
+  repairs: RepairCoordinator | undefined
   readonly #files = new WeakMap<Segment, RecordFile>()
   /** Running checks that were triggered by failed reads. */
   readonly #checks = new Map<Segment, Promise<void>>()
@@ -38,9 +38,9 @@ export class SegmentIntegrity {
 
   constructor(
     private readonly options: SegmentFilesOptions,
-    private readonly parts: Collaborators
+    private readonly dependencies: Dependencies
   ) {
-    this.#corrupt = new Set(parts.segments.all.filter(({ corruption }) => corruption !== undefined))
+    this.#corrupt = new Set(dependencies.segments.all.filter(({ corruption }) => corruption !== undefined))
   }
 
   /**
@@ -49,7 +49,7 @@ export class SegmentIntegrity {
    */
   get corrupt(): CorruptSegment[] {
     if (this.#corrupt.size === 0) return []
-    const { firstToken } = this.parts.segments
+    const { firstToken } = this.dependencies.segments
     for (const segment of this.#corrupt)
       if (segment.corruption === undefined || !this.#isListed(segment)) this.#corrupt.delete(segment)
     return [...this.#corrupt]
@@ -66,12 +66,12 @@ export class SegmentIntegrity {
   }
 
   isCorrupt(segment: number): boolean {
-    return this.parts.segments.find(segment)?.corruption !== undefined
+    return this.dependencies.segments.find(segment)?.corruption !== undefined
   }
 
   /** Waits for the segment to be repaired if it is known to be corrupt. Resolves to false if it is still corrupt afterwards. */
   async awaitRepair(segment: number): Promise<boolean> {
-    if (this.isCorrupt(segment)) await this.repairs?.wait(segment, this.parts.blocks.closing.signal)
+    if (this.isCorrupt(segment)) await this.repairs?.wait(segment, this.dependencies.blocks.closing.signal)
     return !this.isCorrupt(segment)
   }
 
@@ -80,7 +80,7 @@ export class SegmentIntegrity {
    * has lost its footer, because it is indistinguishable from its older versions, which may contain erased content.
    */
   ownSources(firstToken: number): RecordSource[] {
-    const { version = 0, corruption } = this.parts.segments.find(firstToken) ?? {}
+    const { version = 0, corruption } = this.dependencies.segments.find(firstToken) ?? {}
     return version > 0 && corruption?.identity === 'unproven' ? [] : [this.source]
   }
 
@@ -88,7 +88,7 @@ export class SegmentIntegrity {
    * Verifies the whole file of the segment that starts with this token, and records the result. A corrupt stub is rewritten immediately.
    */
   check(firstToken: number, throttle?: BeforeRead): Promise<void> {
-    const segment = this.parts.segments.find(firstToken)
+    const segment = this.dependencies.segments.find(firstToken)
     return segment === undefined ? Promise.resolve() : this.#track(this.#check(segment, throttle))
   }
 
@@ -100,9 +100,9 @@ export class SegmentIntegrity {
   repair(
     firstToken: number,
     others: readonly RecordSource[],
-    summaries: () => Promise<readonly WantedSegment[]>
+    summaries: () => Promise<readonly ExpectedSegment[]>
   ): Promise<void> {
-    const segment = this.parts.segments.find(firstToken)
+    const segment = this.dependencies.segments.find(firstToken)
     if (segment?.corruption === undefined) return Promise.resolve()
     return this.#track(this.#repair(segment, [this.source, ...others], summaries))
   }
@@ -113,8 +113,8 @@ export class SegmentIntegrity {
    */
   async recover(segment: Segment, error: unknown, known: Corruption | undefined): Promise<void> {
     const { repairs } = this
-    if (segment.replacement !== undefined || segment.isDropped) return segment.awaitReplacement(error)
-    if (!(error instanceof StorageDamagedError)) throw error
+    if (segment.replacement !== undefined || segment.isOffloaded) return segment.awaitReplacement(error)
+    if (!(error instanceof StorageCorruptionError)) throw error
     // At startup, the log is replayed before `repairs` is set. The replica then stays closed until the file is repaired.
     if (repairs === undefined) {
       const expected = segment.sealed ? summaryOf(segment) : undefined
@@ -122,16 +122,19 @@ export class SegmentIntegrity {
     }
     const { fileChanges } = segment
     // The events of this read may be among the intact ones, or may have been repaired by now.
-    const isNews = () =>
+    const hasChanged = () =>
       segment.corruption !== known ||
       segment.fileChanges !== fileChanges ||
-      segment.isDropped ||
+      segment.isOffloaded ||
       segment.replacement !== undefined
     // A running check may already be past the corrupt position.
     await this.#checks.get(segment)
-    if (known === undefined && !isNews()) await this.#checkOnce(segment)
-    if (isNews()) return segment.replacement
-    if (known === undefined || !(await repairs.wait(segment.firstToken, this.parts.blocks.closing.signal)))
+    if (known === undefined && !hasChanged()) await this.#checkOnce(segment)
+    if (hasChanged()) return segment.replacement
+    if (
+      known === undefined ||
+      !(await repairs.wait(segment.firstToken, this.dependencies.blocks.closing.signal))
+    )
       throw error
   }
 
@@ -150,42 +153,43 @@ export class SegmentIntegrity {
 
   async #check(segment: Segment, throttle?: BeforeRead): Promise<void> {
     const { fs } = this.options
-    const { signal } = this.parts.blocks.closing
+    const { signal } = this.dependencies.blocks.closing
     signal.throwIfAborted()
     const expected = summaryOf(segment)
     if (expected === undefined || expected.dataLength === 0) return
-    if (segment.isDropped) return this.#checkStub(segment)
-    if (segment.written < expected.fileLength) await this.parts.flush()
+    if (segment.isOffloaded) return this.#checkStub(segment)
+    if (segment.written < expected.fileLength) await this.dependencies.flush()
     const { fileChanges } = segment
-    const found = await surveySegment(fs, segment.path, expected, async bytes => {
+    const found = await findCorruption(fs, segment.path, expected, async bytes => {
       await throttle?.(bytes)
       signal.throwIfAborted()
     })
-    if (segment.closed || segment.isDropped || segment.fileChanges !== fileChanges) return
-    if (JSON.stringify(found) !== JSON.stringify(segment.corruption)) await this.#mark(segment, found)
+    if (segment.closed || segment.isOffloaded || segment.fileChanges !== fileChanges) return
+    if (JSON.stringify(found) !== JSON.stringify(segment.corruption))
+      await this.#setCorruption(segment, found)
   }
 
   async #checkStub(segment: Segment): Promise<void> {
-    const { old, versions } = this.parts
+    const { retention, versions } = this.dependencies
     const summary = summaryOf(segment)!
     const file = await openIfExists(this.options.fs, segment.path)
     const bytes = await (file && readUnverified(file, 0, STUB_BYTES + 1).finally(() => file.close()))
     const stub = bytes && decodeStub(bytes)
     // A longer file may contain events, so leave it to recovery at the next startup.
-    if ((stub && sameSegment(stub, summary)) || (bytes?.length ?? 0) > STUB_BYTES) return
-    await old.withoutChanges(async () => {
-      if (segment.closed || !segment.isDropped) return
+    if ((stub && isSameSegment(stub, summary)) || (bytes?.length ?? 0) > STUB_BYTES) return
+    await retention.runExclusive(async () => {
+      if (segment.closed || !segment.isOffloaded) return
       await versions.adopt(summary, join(this.options.directory, REPLACEMENT_FILE))
       this.options.log.warn({ file: segment.path }, 'repaired the corrupt stub of an event segment')
     })
   }
 
-  async #mark(segment: Segment, corruption: Corruption | undefined): Promise<void> {
+  async #setCorruption(segment: Segment, corruption: Corruption | undefined): Promise<void> {
     const { cache } = this.options
     segment.corruption = corruption
     if (corruption === undefined) this.#corrupt.delete(segment)
     else this.#corrupt.add(segment)
-    cache.forget(segment.cacheId)
+    cache.evictFile(segment.cacheId)
     this.repairs?.changed()
     // The descriptor may refer to a file that has been removed or replaced.
     await cache.files.reopen(segment)
@@ -194,46 +198,46 @@ export class SegmentIntegrity {
   async #repair(
     segment: Segment,
     sources: readonly RecordSource[],
-    summaries: () => Promise<readonly WantedSegment[]>
+    summaries: () => Promise<readonly ExpectedSegment[]>
   ): Promise<void> {
     const known = summaryOf(segment)
     const { firstToken, nextToken, fileLength } = segment
-    const wanted = known ??
+    const expected = known ??
       (await summaries()).find(one => one.nextToken === nextToken) ?? {
         segment: firstToken,
         nextToken,
         fileLength
       }
     const rebuilding = {
-      wanted,
+      expected,
       sources,
       path: this.#repairPath,
-      check: () => this.parts.blocks.closing.signal.throwIfAborted()
+      check: () => this.dependencies.blocks.closing.signal.throwIfAborted()
     }
     try {
-      await this.parts.flush()
+      await this.dependencies.flush()
       if (segment.sealed && segment.writer === undefined) {
-        const { replace } = await this.parts.versions.rebuild(rebuilding)
-        await this.parts.old.withoutChanges(replace)
-        await this.#mark(segment, undefined)
+        const { replace } = await this.dependencies.versions.rebuild(rebuilding)
+        await this.dependencies.retention.runExclusive(replace)
+        await this.#setCorruption(segment, undefined)
       } else {
         await rebuildSegment(this.options.fs, rebuilding)
         // The writer has the file open. If the segment is sealed and replaced in the meantime, `SegmentVersions` waits for the patch.
-        await segment.changeInPlace(() =>
+        await segment.patch(() =>
           patchFile(this.options.fs, { from: rebuilding.path, path: segment.path }).catch(
             (error: unknown) => {
               // The failed fsync may also have lost appended records.
-              throw error instanceof StorageIoError ? this.parts.failWriter(error) : error
+              throw error instanceof StorageIoError ? this.dependencies.failWriter(error) : error
             }
           )
         )
-        await this.parts.reopenWriter(segment)
+        await this.dependencies.reopenWriter(segment)
         // If the file had been removed, it lacks the records that were appended during the patch.
         await this.#check(segment)
         if (segment.corruption !== undefined) throw new Error('the file is still corrupt after the repair')
       }
     } catch (error) {
-      if (!(error instanceof StorageDamagedError)) throw error
+      if (!(error instanceof StorageCorruptionError)) throw error
       await this.#repairRecords(segment, sources)
       await this.#check(segment)
       throw error
@@ -246,22 +250,22 @@ export class SegmentIntegrity {
     const { path, corruption } = segment
     const expected = summaryOf(segment)
     if (expected === undefined || corruption === undefined) return
-    const change = (write: () => Promise<void>) => segment.changeInPlace(write)
+    const change = (write: () => Promise<void>) => segment.patch(write)
     await repairRecords(this.options.fs, { path, expected, corruption, sources, change }).catch(
       (error: unknown) => {
         // The failed fsync may also have lost appended records.
         if (error instanceof StorageIoError && segment.writer !== undefined)
-          throw this.parts.failWriter(error)
+          throw this.dependencies.failWriter(error)
         this.options.log.warn({ file: path, error }, 'failed to write repaired records')
       }
     )
   }
 
   async #fileOf(token: number): Promise<RecordFile | undefined> {
-    const { segments, flush } = this.parts
+    const { segments, flush } = this.dependencies
     if (token < segments.all[0]!.firstToken || token >= segments.active.nextToken) return undefined
     const segment = segments.ofToken(token)
-    if (segment.isDropped || segment.corruption?.identity === 'foreign') return undefined
+    if (segment.isOffloaded || segment.corruption?.identity === 'foreign') return undefined
     if (segment.written < segment.fileLength) await flush()
     if (!this.#files.has(segment)) this.#files.set(segment, new RecordFile(segment))
     return this.#files.get(segment)
@@ -272,7 +276,7 @@ export class SegmentIntegrity {
   }
 
   #isListed(segment: Segment): boolean {
-    return this.parts.segments.find(segment.firstToken) === segment
+    return this.dependencies.segments.find(segment.firstToken) === segment
   }
 
   #track(work: Promise<void>): Promise<void> {

@@ -39,7 +39,7 @@ export class SegmentList {
   }
 
   /** Removes and returns the sealed segments that end at or before the token. */
-  takeBefore(token: number): Segment[] {
+  removeBefore(token: number): Segment[] {
     assert(token <= this.firstToken, 'only the files of deleted events can be removed')
     return this.#segments.splice(
       0,

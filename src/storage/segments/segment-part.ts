@@ -8,10 +8,10 @@ import { readU64 } from './record-header.js'
  * recovery reads little more than this of the active segment. Indexes are stored per extent, so this value must never change for existing
  * data.
  */
-export const PART_BYTES = 16 * 1024 * 1024
+export const EXTENT_BYTES = 16 * 1024 * 1024
 
 /** A complete extent: about 16 MiB of consecutive records in a segment, whose indexes are stored as a unit. */
-export interface SegmentPart {
+export interface SegmentExtent {
   readonly segment: number
   readonly firstToken: number
   readonly nextToken: number
@@ -23,30 +23,30 @@ export interface SegmentPart {
   readonly blocks: Buffer
 }
 
-const PART_CRC_SEED = 0x50617274
+const EXTENT_CRC_SEED = 0x50617274
 const HEAD_BYTES = 40
 
 /**
  * Encodes an extent as `u64 segment, u64 firstToken, u64 nextToken, u32 length, u32 records, u32 recordsCrc, u32 checksum of all other
  * bytes`, followed by the block index entries.
  */
-export function encodePart(part: SegmentPart): Buffer {
+export function encodeExtent(extent: SegmentExtent): Buffer {
   const head = Buffer.allocUnsafe(HEAD_BYTES)
-  head.writeBigUInt64BE(BigInt(part.segment), 0)
-  head.writeBigUInt64BE(BigInt(part.firstToken), 8)
-  head.writeBigUInt64BE(BigInt(part.nextToken), 16)
-  head.writeUInt32BE(part.length, 24)
-  head.writeUInt32BE(part.records, 28)
-  head.writeUInt32BE(part.recordsCrc, 32)
-  head.writeUInt32BE(partCrc(head, part.blocks), 36)
-  return Buffer.concat([head, part.blocks])
+  head.writeBigUInt64BE(BigInt(extent.segment), 0)
+  head.writeBigUInt64BE(BigInt(extent.firstToken), 8)
+  head.writeBigUInt64BE(BigInt(extent.nextToken), 16)
+  head.writeUInt32BE(extent.length, 24)
+  head.writeUInt32BE(extent.records, 28)
+  head.writeUInt32BE(extent.recordsCrc, 32)
+  head.writeUInt32BE(extentCrc(head, extent.blocks), 36)
+  return Buffer.concat([head, extent.blocks])
 }
 
 /** Decodes the output of `encodeExtent`. Returns undefined if the bytes are corrupt. */
-export function decodePart(bytes: Buffer): SegmentPart | undefined {
+export function decodeExtent(bytes: Buffer): SegmentExtent | undefined {
   if (bytes.length < HEAD_BYTES || (bytes.length - HEAD_BYTES) % BLOCK_ENTRY_BYTES !== 0) return undefined
   const blocks = bytes.subarray(HEAD_BYTES)
-  if (partCrc(bytes, blocks) !== readU32(bytes, 36)) return undefined
+  if (extentCrc(bytes, blocks) !== readU32(bytes, 36)) return undefined
   return {
     segment: readU64(bytes, 0),
     firstToken: readU64(bytes, 8),
@@ -58,22 +58,22 @@ export function decodePart(bytes: Buffer): SegmentPart | undefined {
   }
 }
 
-export function isSamePart(a: SegmentPart, b: SegmentPart | undefined): boolean {
-  return b !== undefined && encodePart(a).equals(encodePart(b))
+export function isSameExtent(a: SegmentExtent, b: SegmentExtent | undefined): boolean {
+  return b !== undefined && encodeExtent(a).equals(encodeExtent(b))
 }
 
 /** Returns the number of leading extents that are contiguous from the start of the segment. */
-export function countFollowing(parts: readonly SegmentPart[], segment: number): number {
+export function countContiguous(extents: readonly SegmentExtent[], segment: number): number {
   let count = 0
   let token = segment
-  for (const part of parts) {
-    if (part.segment !== segment || part.firstToken !== token) break
-    token = part.nextToken
+  for (const extent of extents) {
+    if (extent.segment !== segment || extent.firstToken !== token) break
+    token = extent.nextToken
     count++
   }
   return count
 }
 
-function partCrc(head: Buffer, blocks: Buffer): number {
-  return crc32(blocks, crc32(head.subarray(0, 36), PART_CRC_SEED))
+function extentCrc(head: Buffer, blocks: Buffer): number {
+  return crc32(blocks, crc32(head.subarray(0, 36), EXTENT_CRC_SEED))
 }

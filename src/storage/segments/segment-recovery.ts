@@ -2,18 +2,18 @@ import { join } from 'node:path'
 import type { Logger } from '../../kernel/index.js'
 import { type FileSystem, type OpenFile, openIfExists } from '../file-system.js'
 import { truncateEventFile, unlinkEventFile } from '../gate.js'
-import { StorageDamagedError } from '../log-storage.js'
+import { StorageCorruptionError } from '../log-storage.js'
 import { BlockIndex } from './block-index.js'
 import type { ReadCache } from './read-cache.js'
 import { scanRecords } from './record-scan.js'
 import { parseSegmentFileName, Segment, segmentFileName, TEMPORARY_FILES } from './segment.js'
-import { damaged, isMediumError, UnreadableSegmentError } from './segment-damage.js'
+import { corruptSegmentError, isMediumError, UnreadableSegmentError } from './segment-damage.js'
 import { TRAILER_BYTES } from './segment-footer.js'
 import { matchesManifest } from './segment-identity.js'
-import { countFollowing, isSamePart, PART_BYTES, type SegmentPart } from './segment-part.js'
+import { countContiguous, EXTENT_BYTES, isSameExtent, type SegmentExtent } from './segment-part.js'
 import { decodeStub, STUB_BYTES } from './segment-stub.js'
 import { summaryInTrailer } from './segment-summary.js'
-import { FOREIGN_FILE, readUnverified, whollyCorrupt } from './segment-survey.js'
+import { FOREIGN_FILE, readUnverified, wholeFileCorruption } from './segment-survey.js'
 import type {
   ManifestEntry,
   QuarantineFile,
@@ -29,7 +29,7 @@ export interface SegmentFilesOptions {
   readonly cache: ReadCache
   readonly log: Logger
   /** Overrides `EXTENT_BYTES` in tests. Must never change for a context that has data. */
-  readonly partBytes?: number
+  readonly extentBytes?: number
   /** The token before which all events are deleted, according to the checkpoint. */
   readonly deletedBefore?: number
   /** The expected content of the sealed segments, in token order. A segment has two entries while its file is being replaced. */
@@ -38,7 +38,7 @@ export interface SegmentFilesOptions {
 }
 
 const START: SegmentCheckpoint = { segment: 0, length: 0, nextToken: 0 }
-const INSPECTIONS_AT_ONCE = 8
+const INSPECTION_CONCURRENCY = 8
 const NO_FOOTER = 'it has no valid footer'
 
 export function newSegment(options: SegmentFilesOptions, firstToken: number): Segment {
@@ -46,7 +46,7 @@ export function newSegment(options: SegmentFilesOptions, firstToken: number): Se
   const segment = new Segment(fs, directory, suffix, firstToken, cache.newId())
   segment.index = new BlockIndex(firstToken)
   segment.recentFrom = 0
-  segment.partBytes = options.partBytes ?? PART_BYTES
+  segment.extentBytes = options.extentBytes ?? EXTENT_BYTES
   return segment
 }
 
@@ -59,7 +59,7 @@ export class SegmentRecovery {
     private readonly options: SegmentFilesOptions,
     checkpoint: SegmentCheckpoint | undefined,
     /** Complete extents of the active segment, which do not need to be read unless they extend beyond `tailAt`. */
-    private readonly known: { readonly parts: readonly SegmentPart[]; readonly tailAt: number },
+    private readonly known: { readonly extents: readonly SegmentExtent[]; readonly tailAt: number },
     private readonly visit: TransactionVisitor
   ) {
     this.#checkpoint = checkpoint ?? START
@@ -77,7 +77,7 @@ export class SegmentRecovery {
     const segments = await this.#openSealed(sealed.slice(deleted.length))
     const active = await this.#openActive().catch((error: unknown) => {
       const { segment, nextToken, length, recordsCrc } = this.#checkpoint
-      if (!(error instanceof StorageDamagedError) || recordsCrc === undefined) throw error
+      if (!(error instanceof StorageCorruptionError) || recordsCrc === undefined) throw error
       const expected = { segment, nextToken, dataLength: length, fileLength: length, recordsCrc }
       throw new UnreadableSegmentError(expected, error)
     })
@@ -124,8 +124,8 @@ export class SegmentRecovery {
 
   async #openSealed(tokens: readonly number[]): Promise<Segment[]> {
     const segments: Segment[] = []
-    for (let i = 0; i < tokens.length; i += INSPECTIONS_AT_ONCE) {
-      const group = tokens.slice(i, i + INSPECTIONS_AT_ONCE)
+    for (let i = 0; i < tokens.length; i += INSPECTION_CONCURRENCY) {
+      const group = tokens.slice(i, i + INSPECTION_CONCURRENCY)
       const inspections = group.map((token, at) =>
         this.#inspect(token, tokens[i + at + 1] ?? this.#checkpoint.segment)
       )
@@ -154,24 +154,28 @@ export class SegmentRecovery {
         recordsCrc: 0
       })
       segment.footerCrc = undefined
-      segment.corruption = whollyCorrupt({ segment: firstToken, nextToken: nextSegment }, 'proven', NO_FOOTER)
+      segment.corruption = wholeFileCorruption(
+        { segment: firstToken, nextToken: nextSegment },
+        'proven',
+        NO_FOOTER
+      )
       return segment
     }
     if (expected.segment !== firstToken || expected.nextToken !== nextSegment) {
-      const what = `it contains events ${expected.segment} to ${expected.nextToken - 1}, but the next segment starts with ${nextSegment}`
-      throw damaged(
+      const detail = `it contains events ${expected.segment} to ${expected.nextToken - 1}, but the next segment starts with ${nextSegment}`
+      throw corruptSegmentError(
         { path: segment.path, position: expected.dataLength },
-        `${what}; a file is missing or misnamed`
+        `${detail}; a file is missing or misnamed`
       )
     }
     segment.adopt(expected)
     // A stub contains nothing that the manifest lacks, so the next scrub rewrites a corrupt one.
-    segment.isDropped = isAccepted ? isStub : size === STUB_BYTES
-    if (isAccepted || segment.isDropped) return segment
+    segment.isOffloaded = isAccepted ? isStub : size === STUB_BYTES
+    if (isAccepted || segment.isOffloaded) return segment
     segment.corruption =
       summary === undefined
-        ? whollyCorrupt(expected, 'unproven', size === 0 ? 'the file is missing or empty' : NO_FOOTER)
-        : whollyCorrupt(expected, 'foreign', FOREIGN_FILE)
+        ? wholeFileCorruption(expected, 'unproven', size === 0 ? 'the file is missing or empty' : NO_FOOTER)
+        : wholeFileCorruption(expected, 'foreign', FOREIGN_FILE)
     return segment
   }
 
@@ -197,14 +201,14 @@ export class SegmentRecovery {
     // The checksum covers the whole segment, so it also detects skipped extents that do not belong to this file.
     const isOther =
       (recordsCrc !== undefined && recordsCrc !== segment.chain.value) ||
-      !this.known.parts.every((part, i) => isSamePart(part, segment.parts[i]))
+      !this.known.extents.every((extent, i) => isSameExtent(extent, segment.extents[i]))
     if (segment.nextToken === nextToken && !isOther) return segment
     await segment.writer?.close()
-    const what =
+    const detail =
       segment.nextToken === nextToken
         ? 'its records do not match the checkpoint'
         : `its checkpointed records end before token ${segment.nextToken}, but the checkpoint expects ${nextToken}`
-    throw damaged({ path: segment.path, position: length }, what)
+    throw corruptSegmentError({ path: segment.path, position: length }, detail)
   }
 
   async #scanActive(segment: Segment): Promise<void> {
@@ -213,7 +217,7 @@ export class SegmentRecovery {
     try {
       const size = await file.size()
       if (size < length) {
-        throw damaged(
+        throw corruptSegmentError(
           { path: segment.path, position: size },
           `the file is truncated; the checkpoint expects ${length} bytes`
         )
@@ -233,22 +237,22 @@ export class SegmentRecovery {
     const read = async (target: Buffer, position: number) => {
       const count = await file.read(target, position).catch((error: unknown) => {
         throw isMediumError(error)
-          ? damaged({ path: segment.path, position }, 'the disk cannot read it', error)
+          ? corruptSegmentError({ path: segment.path, position }, 'the disk cannot read it', error)
           : error
       })
       if (count < target.length)
-        throw damaged({ path: segment.path, position: position + count }, 'the file is truncated')
+        throw corruptSegmentError({ path: segment.path, position: position + count }, 'the file is truncated')
     }
-    const { parts, tailAt } = this.known
-    if (countFollowing(parts, segment.firstToken) < parts.length)
-      throw damaged({ path: segment.path, position: 0 }, 'its extents are not contiguous')
-    segment.resume(parts.filter(part => part.length <= tailAt))
+    const { extents, tailAt } = this.known
+    if (countContiguous(extents, segment.firstToken) < extents.length)
+      throw corruptSegmentError({ path: segment.path, position: 0 }, 'its extents are not contiguous')
+    segment.resume(extents.filter(extent => extent.length <= tailAt))
     segment.recentFrom = segment.dataLength
     segment.written = length
     const { path, nextToken: firstToken, dataLength: position } = segment
     await scanRecords({ path, firstToken, position, length, read }, (record, recordAt, bytes, at) => {
       segment.add(record, bytes, at)
-      this.visit(record, { segment: segment.firstToken, part: segment.part, position: recordAt })
+      this.visit(record, { segment: segment.firstToken, extent: segment.extent, position: recordAt })
     })
   }
 
@@ -257,7 +261,9 @@ export class SegmentRecovery {
     try {
       return await fs.open(path, 'write')
     } catch (error) {
-      throw (await fs.exists(path)) ? error : damaged({ path, position: 0 }, 'the file is missing')
+      throw (await fs.exists(path))
+        ? error
+        : corruptSegmentError({ path, position: 0 }, 'the file is missing')
     }
   }
 

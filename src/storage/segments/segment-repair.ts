@@ -2,9 +2,9 @@ import { dirname, join } from 'node:path'
 import type { FileSystem } from '../file-system.js'
 import { replaceEventFile } from '../gate.js'
 import { REPAIR_FILE, Segment } from './segment.js'
-import { type AssemblyOptions, ForeignRecordsError, SegmentAssembly } from './segment-assembly.js'
-import { firstTransactionOf } from './segment-identity.js'
-import { reader, summaryOf, verifySegment } from './segment-summary.js'
+import { type AssemblyOptions, ForeignRecordsError, SegmentAssembler } from './segment-assembly.js'
+import { readFirstTransactionId } from './segment-identity.js'
+import { exactReader, summaryOf, verifySegment } from './segment-summary.js'
 import { readUnverified } from './segment-survey.js'
 import type { QuarantineFile, SegmentSummary } from './types.js'
 
@@ -24,8 +24,8 @@ const PATCH_BYTES = 64 * 1024
  * result only if it is tried before one with the right version, so the assembly is retried with each source in first position.
  */
 export async function rebuildSegment(fs: FileSystem, options: RebuildOptions): Promise<SegmentSummary> {
-  const { wanted, fill, path } = options
-  const isProven = wanted.recordsCrc !== undefined && fill === undefined
+  const { expected, fill, path } = options
+  const isProven = expected.recordsCrc !== undefined && fill === undefined
   const sources = options.sources.filter(({ origin }) => isProven || origin !== 'spare')
   for (let first = 0; ; first++) {
     try {
@@ -55,7 +55,7 @@ export async function patchFile(
       const size = await source.size()
       for (let position = 0; position < size; position += PATCH_BYTES) {
         const bytes = Buffer.allocUnsafe(Math.min(PATCH_BYTES, size - position))
-        await reader(source)(bytes, position)
+        await exactReader(source)(bytes, position)
         if (!bytes.equals(await readUnverified(target, position, bytes.length)))
           await target.write([bytes], position)
       }
@@ -78,7 +78,7 @@ interface Disk {
  * Repairs a file while the segments are not open. `rebuild` must write the new content to the path that it receives; its result is returned
  * once that content is installed. For the active segment, data beyond the checkpoint is preserved.
  */
-export async function repairClosedFile<T>(
+export async function repairOfflineFile<T>(
   disk: Disk,
   { path, expected }: { readonly path: string; readonly expected: SegmentSummary },
   rebuild: (path: string) => Promise<T>
@@ -107,8 +107,8 @@ export async function quarantineIfForeign(
   { fs, quarantineFile }: Disk,
   { from, path }: { from: string; path: string }
 ): Promise<void> {
-  const found = await firstTransactionOf(fs, path)
-  if (found === undefined || found === (await firstTransactionOf(fs, from))) return
+  const found = await readFirstTransactionId(fs, path)
+  if (found === undefined || found === (await readFirstTransactionId(fs, from))) return
   if (quarantineFile === undefined)
     throw new Error(`Refusing to overwrite ${path}, because it contains different events`)
   await quarantineFile(path)
@@ -128,8 +128,8 @@ async function writeAssembled(fs: FileSystem, options: RebuildOptions): Promise<
     syncedTo = position
   }
   try {
-    const next = new Segment(fs, '', '', options.wanted.segment, 0)
-    await new SegmentAssembly(next, { ...options, write }).run()
+    const next = new Segment(fs, '', '', options.expected.segment, 0)
+    await new SegmentAssembler(next, { ...options, write }).run()
     await file.sync()
     return summaryOf(next)!
   } finally {

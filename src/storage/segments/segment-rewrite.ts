@@ -1,6 +1,6 @@
 import type { OpenFile } from '../file-system.js'
 import type { BlockReader } from './block-reader.js'
-import { ChecksumChain, framesCrcOf } from './checksum-chain.js'
+import { ChecksumChain, computeFramesCrc } from './checksum-chain.js'
 import { encodeEventFrames, FRAME_HEADER_BYTES, readU32 } from './event-frames.js'
 import {
   RECORD_CHECKSUMS_AT,
@@ -10,10 +10,10 @@ import {
 } from './record-header.js'
 import type { Segment } from './segment.js'
 import { readHeader } from './segment-block.js'
-import { damaged } from './segment-damage.js'
+import { corruptSegmentError } from './segment-damage.js'
 import { encodeFooter } from './segment-footer.js'
 import { ShiftReader } from './shift-reader.js'
-import { ShiftTableWriter, Side, shifted } from './shift-table.js'
+import { ShiftSide, ShiftTableWriter, translatePosition } from './shift-table.js'
 
 export interface RewriteOptions {
   /** Version of the new file, which must be greater than that of the old one. */
@@ -34,7 +34,7 @@ interface ReadRecord {
 }
 
 /** Small, because a concurrent append may have to wait for one chunk in each tick of the event loop that it needs. */
-const PIECE_BYTES = 64 * 1024
+const CHUNK_BYTES = 64 * 1024
 /** A larger fsync would delay the journal's fsyncs. */
 const SYNC_BYTES = 1024 * 1024
 
@@ -42,7 +42,7 @@ const SYNC_BYTES = 1024 * 1024
  * Writes the next version of a sealed segment: the same records, with some events replaced. The output is deterministic. Unchanged events
  * keep their checksums and are not verified, so a corrupt event remains detectable and does not block the rewrite.
  */
-export class SegmentRewrite {
+export class SegmentRewriter {
   readonly #shifts = new ShiftTableWriter()
   readonly #headers = new RecordHeaderEncoder()
   #oldShifts: Buffer | undefined
@@ -93,8 +93,8 @@ export class SegmentRewrite {
     let neededBytes = RECORD_HEADER_BYTES
     for (let position = 0; position < dataLength; ) {
       if (neededBytes > dataLength - position)
-        throw damaged({ path, position }, 'a record extends past the end of the data')
-      const bytes = Buffer.allocUnsafe(Math.min(Math.max(PIECE_BYTES, neededBytes), dataLength - position))
+        throw corruptSegmentError({ path, position }, 'a record extends past the end of the data')
+      const bytes = Buffer.allocUnsafe(Math.min(Math.max(CHUNK_BYTES, neededBytes), dataLength - position))
       await this.blocks.readFully(this.old, bytes, position)
       const records: ReadRecord[] = []
       let offset = 0
@@ -112,35 +112,41 @@ export class SegmentRewrite {
       if (records.length > 0) yield records
     }
     if (chain.value !== recordsCrc)
-      throw damaged({ path, position: dataLength }, 'its footer does not match its records')
+      throw corruptSegmentError({ path, position: dataLength }, 'its footer does not match its records')
   }
 
   /** Returns the header and the frames of the new record. */
   #rewrite({ header, frames, position }: ReadRecord, replacements: ReadonlyMap<number, Buffer>): Buffer[] {
     const { firstToken, count, logIndex, logTerm, storedAtMs } = header
-    if (framesCrcOf(frames) !== header.framesCrc)
-      throw damaged(
+    if (computeFramesCrc(frames) !== header.framesCrc)
+      throw corruptSegmentError(
         { path: this.old.path, position },
         `the events of the record with token ${firstToken} do not match its header`
       )
-    const pieces: Buffer[] = []
-    let keptFrom = 0
+    const chunks: Buffer[] = []
+    let unchangedFrom = 0
     let current = this.next.dataLength + RECORD_HEADER_BYTES
     for (let token = firstToken, offset = 0; offset < frames.length; token++) {
       const length = readU32(frames, offset)
       const end = offset + FRAME_HEADER_BYTES + length
       const event = replacements.get(token)
       if (event !== undefined) {
-        pieces.push(frames.subarray(keptFrom, offset), encodeEventFrames([event]))
-        keptFrom = end
+        chunks.push(frames.subarray(unchangedFrom, offset), encodeEventFrames([event]))
+        unchangedFrom = end
       }
       current += FRAME_HEADER_BYTES + (event?.length ?? length)
-      this.#shifts.add(shifted(this.#oldShifts, position + RECORD_HEADER_BYTES + end, Side.current), current)
+      this.#shifts.add(
+        translatePosition(this.#oldShifts, position + RECORD_HEADER_BYTES + end, ShiftSide.current),
+        current
+      )
       offset = end
     }
-    const events = keptFrom === 0 ? frames : Buffer.concat([...pieces, frames.subarray(keptFrom)])
+    const events = unchangedFrom === 0 ? frames : Buffer.concat([...chunks, frames.subarray(unchangedFrom)])
     const record = { logIndex, logTerm, firstToken, count, storedAtMs, events }
-    const encoded = this.#headers.encode(record, events === frames ? header.framesCrc : framesCrcOf(events))
+    const encoded = this.#headers.encode(
+      record,
+      events === frames ? header.framesCrc : computeFramesCrc(events)
+    )
     this.next.add(record, encoded, 0)
     return [encoded, events]
   }

@@ -1,10 +1,10 @@
 import type { BlockReader } from './block-reader.js'
 import { scanRecords } from './record-scan.js'
 import type { Segment } from './segment.js'
-import { damaged } from './segment-damage.js'
+import { corruptSegmentError } from './segment-damage.js'
 import { decodeTrailer, TRAILER_BYTES } from './segment-footer.js'
 import { ShiftReader } from './shift-reader.js'
-import { Side, shifted } from './shift-table.js'
+import { ShiftSide, translatePosition } from './shift-table.js'
 import type { TransactionVisitor } from './types.js'
 
 /**
@@ -18,18 +18,19 @@ export async function scanSealed(
 ): Promise<void> {
   const { path, firstToken, dataLength: length } = segment
   const read = (target: Buffer, position: number) =>
-    blocks.slotsOf(segment).run(() => blocks.readFully(segment, target, position))
+    blocks.limiterFor(segment).run(() => blocks.readFully(segment, target, position))
   const shifts = await new ShiftReader(blocks, segment).all()
-  let part = { firstToken, position: 0 }
+  let extent = { firstToken, position: 0 }
   const found = await scanRecords({ path, firstToken, length, read }, (record, current) => {
-    const position = shifted(shifts, current, Side.current)
-    if (position - part.position >= segment.partBytes) part = { firstToken: record.firstToken, position }
-    const at = { segment: firstToken, part: part.firstToken, position }
+    const position = translatePosition(shifts, current, ShiftSide.current)
+    if (position - extent.position >= segment.extentBytes)
+      extent = { firstToken: record.firstToken, position }
+    const at = { segment: firstToken, extent: extent.firstToken, position }
     visit(
       record,
       shifts === undefined
         ? at
-        : { ...at, positionOf: offset => shifted(shifts, current + offset, Side.current) }
+        : { ...at, positionOf: offset => translatePosition(shifts, current + offset, ShiftSide.current) }
     )
   })
   const tail = Buffer.allocUnsafe(Math.min(TRAILER_BYTES, segment.fileLength))
@@ -42,5 +43,5 @@ export async function scanSealed(
   ) {
     return
   }
-  throw damaged({ path, position: length }, 'its footer does not match its records')
+  throw corruptSegmentError({ path, position: length }, 'its footer does not match its records')
 }

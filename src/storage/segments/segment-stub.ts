@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { crc32 } from 'node:zlib'
 import type { FileSystem } from '../file-system.js'
-import { type Evidence, permits, truncateEventFile } from '../gate.js'
+import { type Evidence, isJustifiedBy, truncateEventFile } from '../gate.js'
 import { readU64 } from './record-header.js'
 import { TRAILER_BYTES } from './segment-footer.js'
 import type { SegmentSummary } from './types.js'
@@ -11,7 +11,7 @@ import type { SegmentSummary } from './types.js'
  * u32 dataLength, u32 fileLength, u32 checksum over the record headers' checksums, u32 version, u32 stub checksum`. No segment is this short.
  */
 export const STUB_BYTES = TRAILER_BYTES
-const MARK = 'dropped\n'
+const MAGIC = 'dropped\n'
 const CRC_AT = 40
 
 /** Writes and fsyncs the stub for a segment, replacing any existing file. */
@@ -29,7 +29,7 @@ export async function shrinkToStub(
   evidence: Evidence
 ): Promise<void> {
   assert(
-    permits(evidence, { kind: 'truncate', path, length: STUB_BYTES }),
+    isJustifiedBy(evidence, { kind: 'truncate', path, length: STUB_BYTES }),
     'the evidence must permit truncation before the file is overwritten'
   )
   const file = await fs.open(path, 'write')
@@ -46,7 +46,7 @@ export async function shrinkToStub(
 
 function encodeStub(summary: SegmentSummary): Buffer {
   const stub = Buffer.alloc(STUB_BYTES)
-  stub.write(MARK)
+  stub.write(MAGIC)
   stub.writeBigUInt64BE(BigInt(summary.segment), 8)
   stub.writeBigUInt64BE(BigInt(summary.nextToken), 16)
   stub.writeUInt32BE(summary.dataLength, 24)
@@ -74,7 +74,7 @@ export async function isStubFile(fs: FileSystem, path: string): Promise<boolean>
 export function decodeStub(bytes: Buffer): SegmentSummary | undefined {
   if (
     bytes.length !== STUB_BYTES ||
-    bytes.indexOf(MARK) !== 0 ||
+    bytes.indexOf(MAGIC) !== 0 ||
     bytes.readUInt32BE(CRC_AT) !== crc32(bytes.subarray(0, CRC_AT))
   )
     return undefined
@@ -93,16 +93,16 @@ export function decodeStub(bytes: Buffer): SegmentSummary | undefined {
 export async function writeSynced(
   fs: FileSystem,
   path: string,
-  pieces: AsyncIterable<Buffer> | readonly Buffer[]
+  chunks: AsyncIterable<Buffer> | readonly Buffer[]
 ): Promise<void> {
   if (await fs.exists(path)) await fs.remove(path)
   const file = await fs.open(path, 'create')
   try {
     let position = 0
-    for await (const piece of pieces) {
-      await file.write([piece], position)
+    for await (const chunk of chunks) {
+      await file.write([chunk], position)
       await file.sync()
-      position += piece.length
+      position += chunk.length
     }
   } finally {
     await file.close()

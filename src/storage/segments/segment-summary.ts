@@ -1,7 +1,7 @@
 import type { FileSystem, OpenFile } from '../file-system.js'
 import { type RecordVisitor, type ScanResult, scanRecords } from './record-scan.js'
 import type { Segment } from './segment.js'
-import { damaged } from './segment-damage.js'
+import { corruptSegmentError } from './segment-damage.js'
 import { decodeFooterIndex, decodeTrailer } from './segment-footer.js'
 import { decodeShifts } from './shift-table.js'
 import type { SegmentSummary } from './types.js'
@@ -20,7 +20,7 @@ export function summaryOf(segment: Segment): SegmentSummary | undefined {
   }
 }
 
-export function sameSegment(a: SegmentSummary, b: SegmentSummary): boolean {
+export function isSameSegment(a: SegmentSummary, b: SegmentSummary): boolean {
   return (
     a.segment === b.segment &&
     a.nextToken === b.nextToken &&
@@ -31,7 +31,7 @@ export function sameSegment(a: SegmentSummary, b: SegmentSummary): boolean {
   )
 }
 
-export interface SegmentCheck extends SegmentSummary {
+export interface SegmentToVerify extends SegmentSummary {
   /** Awaited before each chunk of records is read, to throttle the verification. */
   readonly beforeRead?: () => Promise<void>
 }
@@ -43,27 +43,27 @@ export interface SegmentCheck extends SegmentSummary {
 export async function verifySegment(
   fs: FileSystem,
   path: string,
-  expected: SegmentCheck,
+  expected: SegmentToVerify,
   visit?: RecordVisitor
 ): Promise<void> {
   const file = await fs.open(path, 'read')
   try {
     const size = await file.size()
     if (size !== expected.fileLength)
-      throw damaged({ path, position: size }, `the file should have ${expected.fileLength} bytes`)
+      throw corruptSegmentError({ path, position: size }, `the file should have ${expected.fileLength} bytes`)
     const found = await scanFile(file, expected, visit)
     const isWhole = found.nextToken === expected.nextToken && found.recordsCrc === expected.recordsCrc
-    const hasFooter = size === expected.dataLength || (await footerFits(file, expected))
+    const hasFooter = size === expected.dataLength || (await hasValidFooter(file, expected))
     if (!isWhole || !hasFooter)
-      throw damaged({ path, position: expected.dataLength }, 'it is not the expected segment')
+      throw corruptSegmentError({ path, position: expected.dataLength }, 'it is not the expected segment')
   } finally {
     await file.close()
   }
 }
 
-async function footerFits(file: OpenFile, expected: SegmentSummary): Promise<boolean> {
+async function hasValidFooter(file: OpenFile, expected: SegmentSummary): Promise<boolean> {
   const bytes = Buffer.allocUnsafe(expected.fileLength - expected.dataLength)
-  await reader(file)(bytes, expected.dataLength)
+  await exactReader(file)(bytes, expected.dataLength)
   return isFooterOf(bytes, expected)
 }
 
@@ -72,7 +72,7 @@ export function isFooterOf(bytes: Buffer, expected: SegmentSummary): boolean {
   const trailer = decodeTrailer(bytes, expected.fileLength)
   return (
     trailer !== undefined &&
-    sameSegment(summaryInTrailer(bytes, expected.fileLength)!, expected) &&
+    isSameSegment(summaryInTrailer(bytes, expected.fileLength)!, expected) &&
     (trailer.version === 0 || decodeShifts(bytes) !== undefined) &&
     decodeFooterIndex(bytes, trailer) !== undefined
   )
@@ -89,21 +89,21 @@ export function summaryInTrailer(bytes: Buffer, fileLength: number): SegmentSumm
 /** Verifies and visits the records of a file, up to `dataLength`. */
 export function scanFile(
   file: OpenFile,
-  { segment, dataLength, beforeRead }: SegmentCheck,
+  { segment, dataLength, beforeRead }: SegmentToVerify,
   visit: RecordVisitor = () => {}
 ): Promise<ScanResult> {
   const read = async (target: Buffer, position: number) => {
     await beforeRead?.()
-    await reader(file)(target, position)
+    await exactReader(file)(target, position)
   }
   return scanRecords({ path: file.path, firstToken: segment, length: dataLength, read }, visit)
 }
 
 /** Returns a read function that fills its target completely, or throws StorageCorruptionError if the file is too short. */
-export function reader(file: OpenFile): (target: Buffer, position: number) => Promise<void> {
+export function exactReader(file: OpenFile): (target: Buffer, position: number) => Promise<void> {
   return async (target, position) => {
     const count = await file.read(target, position)
     if (count < target.length)
-      throw damaged({ path: file.path, position: position + count }, 'the file is truncated')
+      throw corruptSegmentError({ path: file.path, position: position + count }, 'the file is truncated')
   }
 }

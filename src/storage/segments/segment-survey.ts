@@ -4,8 +4,8 @@ import { RECORD_CHECKSUMS_AT } from './record-header.js'
 import { ByteWindow, isIntactRecord, mergeFrames, type ReadBytes, walkRecords } from './record-walk.js'
 import { isMediumError } from './segment-damage.js'
 import { TRAILER_BYTES } from './segment-footer.js'
-import { isFooterOf, sameSegment, summaryInTrailer } from './segment-summary.js'
-import type { Corruption, Hole, SegmentSummary } from './types.js'
+import { isFooterOf, isSameSegment, summaryInTrailer } from './segment-summary.js'
+import type { Corruption, CorruptRegion, SegmentSummary } from './types.js'
 
 /** The `Corruption.reason` for a segment whose file does not exist. */
 export const MISSING_FILE = 'the file is missing'
@@ -22,33 +22,33 @@ export type BeforeRead = (bytes: number) => Promise<void>
  * Reads a whole file and returns its corruption, or undefined if it is the expected segment and intact. For an active segment (`fileLength`
  * equals `dataLength`), bytes beyond `dataLength` are ignored.
  */
-export async function surveySegment(
+export async function findCorruption(
   fs: FileSystem,
   path: string,
   expected: SegmentSummary,
   throttle?: BeforeRead
 ): Promise<Corruption | undefined> {
   const file = await openIfExists(fs, path)
-  if (file === undefined) return whollyCorrupt(expected, 'unproven', MISSING_FILE)
+  if (file === undefined) return wholeFileCorruption(expected, 'unproven', MISSING_FILE)
   const read: ReadBytes = async (position, length) => {
     for (let left = Math.min(length, expected.fileLength); left > 0; left -= THROTTLE_BYTES)
       await throttle?.(Math.min(left, THROTTLE_BYTES))
     return readUnverified(file, position, length)
   }
   try {
-    return await survey(read, await file.size(), expected)
+    return await inspect(read, await file.size(), expected)
   } finally {
     await file.close()
   }
 }
 
 /** Returns a `Corruption` that covers every event of a segment. */
-export function whollyCorrupt(
+export function wholeFileCorruption(
   { segment, nextToken }: Pick<SegmentSummary, 'segment' | 'nextToken'>,
   identity: Corruption['identity'],
   reason: string
 ): Corruption {
-  return { reason, identity, ranges: [[segment, nextToken]], holes: [] }
+  return { reason, identity, ranges: [[segment, nextToken]], regions: [] }
 }
 
 /** Reads bytes without verifying them. After a medium error it returns zeros, which match no checksum. */
@@ -62,39 +62,42 @@ export async function readUnverified(file: OpenFile, position: number, length: n
   }
 }
 
-async function survey(read: ReadBytes, size: number, expected: SegmentSummary) {
+async function inspect(read: ReadBytes, size: number, expected: SegmentSummary) {
   const { dataLength, fileLength } = expected
   const isSealed = fileLength > dataLength
-  const named = isSealed
+  const inTrailer = isSealed
     ? summaryInTrailer(await read(Math.max(0, size - TRAILER_BYTES), TRAILER_BYTES), size)
     : undefined
-  const { holes, recordsCrc } = await findHoles(new ByteWindow(read), expected)
-  if ((recordsCrc ?? expected.recordsCrc) !== expected.recordsCrc || (named && !sameSegment(named, expected)))
-    return whollyCorrupt(expected, 'foreign', FOREIGN_FILE)
+  const { regions, recordsCrc } = await findCorruptRegions(new ByteWindow(read), expected)
+  if (
+    (recordsCrc ?? expected.recordsCrc) !== expected.recordsCrc ||
+    (inTrailer && !isSameSegment(inTrailer, expected))
+  )
+    return wholeFileCorruption(expected, 'foreign', FOREIGN_FILE)
   const hasFooter =
     !isSealed ||
     (size === fileLength && isFooterOf(await read(dataLength, fileLength - dataLength), expected))
   const reason = size < fileLength ? `the file has only ${size} of ${fileLength} bytes` : undefined
   if (!hasFooter) {
-    const identity = named !== undefined || recordsCrc !== undefined ? 'proven' : 'unproven'
-    return whollyCorrupt(expected, identity, reason ?? 'its footer does not match its checksum')
+    const identity = inTrailer !== undefined || recordsCrc !== undefined ? 'proven' : 'unproven'
+    return wholeFileCorruption(expected, identity, reason ?? 'its footer does not match its checksum')
   }
-  if (holes.length === 0) return undefined
+  if (regions.length === 0) return undefined
   return {
-    reason: reason ?? `there is a checksum mismatch at byte ${holes[0]!.position}`,
+    reason: reason ?? `there is a checksum mismatch at byte ${regions[0]!.position}`,
     identity: 'proven',
-    ranges: holes.map(({ firstToken, nextToken }) => [firstToken, nextToken] as const),
-    holes
+    ranges: regions.map(({ firstToken, nextToken }) => [firstToken, nextToken] as const),
+    regions
   } satisfies Corruption
 }
 
 /** Returns the corrupt regions of a file. `recordsCrc` is undefined unless all record headers are valid. */
-async function findHoles(window: ByteWindow, { segment, nextToken, dataLength }: SegmentSummary) {
-  const holes: Hole[] = []
-  const add = (hole: Hole) => {
-    const last = holes.at(-1)
-    if (last?.nextToken !== hole.firstToken) holes.push(hole)
-    else holes[holes.length - 1] = { ...hole, firstToken: last.firstToken, position: last.position }
+async function findCorruptRegions(window: ByteWindow, { segment, nextToken, dataLength }: SegmentSummary) {
+  const regions: CorruptRegion[] = []
+  const add = (region: CorruptRegion) => {
+    const last = regions.at(-1)
+    if (last?.nextToken !== region.firstToken) regions.push(region)
+    else regions[regions.length - 1] = { ...region, firstToken: last.firstToken, position: last.position }
   }
   let chain: ChecksumChain | undefined = new ChecksumChain()
   const spans = walkRecords(
@@ -105,7 +108,7 @@ async function findHoles(window: ByteWindow, { segment, nextToken, dataLength }:
   for await (const { start, end, header } of spans) {
     const { position, token } = start
     if (header === undefined) {
-      add({ firstToken: token, nextToken: end.token, position, end: end.position, rest: 0 })
+      add({ firstToken: token, nextToken: end.token, position, end: end.position, remainingFrames: 0 })
       chain = undefined
       continue
     }
@@ -114,8 +117,13 @@ async function findHoles(window: ByteWindow, { segment, nextToken, dataLength }:
     if (isIntactRecord(record, header)) continue
     for (const { index, count, offset, end } of mergeFrames([record], header).corrupt) {
       const tokens = { firstToken: token + index, nextToken: token + index + count }
-      add({ ...tokens, position: position + offset, end: position + end, rest: header.count - index - count })
+      add({
+        ...tokens,
+        position: position + offset,
+        end: position + end,
+        remainingFrames: header.count - index - count
+      })
     }
   }
-  return { holes, recordsCrc: chain?.value }
+  return { regions, recordsCrc: chain?.value }
 }

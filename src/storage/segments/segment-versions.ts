@@ -4,7 +4,7 @@ import type { EventSource } from './event-cursor.js'
 import type { Segment } from './segment.js'
 import { newSegment, type SegmentFilesOptions } from './segment-recovery.js'
 import { quarantineIfForeign, type RebuildOptions, rebuildSegment } from './segment-repair.js'
-import { type RewriteOptions, SegmentRewrite } from './segment-rewrite.js'
+import { type RewriteOptions, SegmentRewriter } from './segment-rewrite.js'
 import { scanSealed } from './segment-scan.js'
 import { writeStub } from './segment-stub.js'
 import type { Corrections, SegmentSummary, TransactionVisitor } from './types.js'
@@ -31,15 +31,15 @@ export class SegmentVersions {
     const old = this.source.segments.ofToken(segment)
     assert(old.sealed && old.writer === undefined, 'only a sealed, fsynced segment can be rewritten')
     const next = newSegment(this.options, segment)
-    await new SegmentRewrite(this.source.blocks, old, next).write(options)
+    await new SegmentRewriter(this.source.blocks, old, next).write(options)
     return () => this.#replace(old, next, options.path)
   }
 
   /** Assembles a sealed segment from the records of several sources, in a separate file. `replace` installs it over the current file. */
   async rebuild(options: RebuildOptions): Promise<{ summary: SegmentSummary; replace: () => Promise<void> }> {
-    const old = this.source.segments.ofToken(options.wanted.segment)
+    const old = this.source.segments.ofToken(options.expected.segment)
     assert(old.sealed && old.writer === undefined, 'only a sealed, fsynced segment can be rebuilt')
-    assert(old.nextToken === options.wanted.nextToken, 'a rebuilt segment must cover the same tokens')
+    assert(old.nextToken === options.expected.nextToken, 'a rebuilt segment must cover the same tokens')
     const summary = await rebuildSegment(this.options.fs, {
       ...options,
       check: () => this.source.blocks.closing.signal.throwIfAborted()
@@ -57,22 +57,24 @@ export class SegmentVersions {
   async adopt(summary: SegmentSummary, path: string): Promise<void> {
     const old = this.source.segments.ofToken(summary.segment)
     assert(
-      old.isDropped && old.nextToken === summary.nextToken,
+      old.isOffloaded && old.nextToken === summary.nextToken,
       'only a stub for the same tokens can be replaced by a stub'
     )
     await writeStub(this.options.fs, path, summary)
-    await this.#replace(old, this.#stubOf(summary), path)
+    await this.#replace(old, this.#createStub(summary), path)
   }
 
   /** Reads and verifies a segment from other nodes, and visits each record. It may be a different version than the local stub describes. */
-  async scanElsewhere(summary: SegmentSummary, visit: TransactionVisitor): Promise<void> {
-    const stub = this.#stubOf(summary)
-    await scanSealed(stub, this.source.blocks, visit).finally(() => this.options.cache.forget(stub.cacheId))
+  async scanRemote(summary: SegmentSummary, visit: TransactionVisitor): Promise<void> {
+    const stub = this.#createStub(summary)
+    await scanSealed(stub, this.source.blocks, visit).finally(() =>
+      this.options.cache.evictFile(stub.cacheId)
+    )
   }
 
-  #stubOf(summary: SegmentSummary): Segment {
+  #createStub(summary: SegmentSummary): Segment {
     const stub = newSegment(this.options, summary.segment)
-    stub.isDropped = true
+    stub.isOffloaded = true
     stub.adopt(summary)
     return stub
   }
@@ -82,13 +84,13 @@ export class SegmentVersions {
     next.written = next.fileLength
     next.index = undefined
     next.recentFrom = Number.POSITIVE_INFINITY
-    old.replacement = this.#exchange(old, next, path)
+    old.replacement = this.#swapFiles(old, next, path)
     await old.replacement
     await this.options.fs.syncDirectory(this.options.directory)
   }
 
   /** Closes the old segment first, so that it never reads from the new file. */
-  async #exchange(old: Segment, next: Segment, path: string): Promise<void> {
+  async #swapFiles(old: Segment, next: Segment, path: string): Promise<void> {
     const { fs, cache } = this.options
     old.closed = true
     try {
@@ -100,7 +102,7 @@ export class SegmentVersions {
       old.replacement = undefined
       throw error
     }
-    cache.forget(old.cacheId)
+    cache.evictFile(old.cacheId)
     this.source.segments.replace(old, next)
     this.source.tail.trim(0, next.nextToken)
     if (old.corruption !== undefined) this.onCorruptReplaced()

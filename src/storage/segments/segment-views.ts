@@ -3,7 +3,7 @@ import type { FileSystem } from '../file-system.js'
 import type { BlockReader } from './block-reader.js'
 import { type FileSlice, LocalRecordSource, type RecordFile } from './record-source.js'
 import { Segment } from './segment.js'
-import { SegmentAssembly, type WantedSegment } from './segment-assembly.js'
+import { type ExpectedSegment, SegmentAssembler } from './segment-assembly.js'
 import type { SegmentList } from './segment-list.js'
 import { summaryOf } from './segment-summary.js'
 import type { RecordSource, SegmentSummary } from './types.js'
@@ -44,10 +44,10 @@ export class SegmentViews {
       source,
       generation: () => segments.replacements,
       closing: blocks.closing.signal,
-      read: async ({ extent }, target, position) => {
-        const segment = segments.find(extent.firstToken)
-        if (segment !== extent || segment.isDropped) throw new Error(CHANGED)
-        await blocks.slotsOf(segment).run(() => blocks.readFully(segment, target, position))
+      read: async ({ info }, target, position) => {
+        const segment = segments.find(info.firstToken)
+        if (segment !== info || segment.isOffloaded) throw new Error(CHANGED)
+        await blocks.limiterFor(segment).run(() => blocks.readFully(segment, target, position))
       }
     })
   }
@@ -67,7 +67,7 @@ export class SegmentViews {
   /** Returns the summary of a segment that covers exactly these tokens. Rejects unless this replica has all of them intact. */
   async describe(segment: number, nextToken: number): Promise<SegmentSummary> {
     const slices = (await this.files.source.slices(segment, nextToken)) ?? []
-    const version = Math.max(0, ...slices.map(({ file }) => file.extent.version))
+    const version = Math.max(0, ...slices.map(({ file }) => file.info.version))
     return (await this.#view({ segment, nextToken, version })).summary
   }
 
@@ -90,10 +90,10 @@ export class SegmentViews {
     return bytes
   }
 
-  #view(wanted: WantedSegment): Promise<View> {
-    const { segment, nextToken, version = 0, recordsCrc } = wanted
+  #view(expected: ExpectedSegment): Promise<View> {
+    const { segment, nextToken, version = 0, recordsCrc } = expected
     const key = [segment, nextToken, version, recordsCrc, this.files.generation()].join()
-    const view = this.#views.get(key) ?? this.#build(wanted)
+    const view = this.#views.get(key) ?? this.#build(expected)
     this.#views.set(key, view)
     return view.catch((error: unknown) => {
       this.#views.delete(key)
@@ -101,10 +101,10 @@ export class SegmentViews {
     })
   }
 
-  async #build(wanted: WantedSegment): Promise<View> {
-    const slices = await this.files.source.slices(wanted.segment, wanted.nextToken)
+  async #build(expected: ExpectedSegment): Promise<View> {
+    const slices = await this.files.source.slices(expected.segment, expected.nextToken)
     if (slices === undefined) throw new Error('it does not have the segment')
-    const next = new Segment(this.files.fs, '', '', wanted.segment, 0)
+    const next = new Segment(this.files.fs, '', '', expected.segment, 0)
     const write = async () => this.files.closing?.throwIfAborted()
     // The same records may have a lower version here, if a transformation changed only their neighbors in the other layout. The records'
     // checksum proves that they are the right ones, and the shift table comes from the same files.
@@ -112,7 +112,7 @@ export class SegmentViews {
       records: (...range) => this.files.source.records(...range),
       shifts: range => this.files.source.shifts({ ...range, version: 0 })
     }
-    const footer = await new SegmentAssembly(next, { wanted, sources: [source], write }).run()
+    const footer = await new SegmentAssembler(next, { expected, sources: [source], write }).run()
     return { summary: summaryOf(next)!, slices, footer }
   }
 }

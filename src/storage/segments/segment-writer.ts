@@ -69,11 +69,11 @@ export class SegmentWriter {
 
   /** Queues a record (its header and its events) or a footer. */
   add(segment: Segment, position: number, bytes: Buffer, more?: Buffer): void {
-    const piece = this.#pieceFor(segment, position)
-    piece.buffers.push(bytes)
-    if (more !== undefined) piece.buffers.push(more)
+    const write = this.#pendingWriteFor(segment, position)
+    write.buffers.push(bytes)
+    if (more !== undefined) write.buffers.push(more)
     const length = bytes.length + (more?.length ?? 0)
-    piece.bytes += length
+    write.bytes += length
     this.#unwrittenBytes += length
   }
 
@@ -114,13 +114,13 @@ export class SegmentWriter {
     })
   }
 
-  #pieceFor(segment: Segment, position: number): PendingWrite {
+  #pendingWriteFor(segment: Segment, position: number): PendingWrite {
     const last = this.#collecting
     if (last !== undefined && last.segment === segment && last.bytes < WRITE_BYTES_MAX) return last
-    const piece: PendingWrite = { segment, position, buffers: [], bytes: 0 }
-    this.#queue.push(piece)
-    this.#collecting = piece
-    return piece
+    const write: PendingWrite = { segment, position, buffers: [], bytes: 0 }
+    this.#queue.push(write)
+    this.#collecting = write
+    return write
   }
 
   #start(): Promise<void> {
@@ -133,18 +133,18 @@ export class SegmentWriter {
   async #writeQueue(): Promise<void> {
     this.#collecting = undefined
     for (let count = this.#queue.length; count > 0; count--) {
-      const piece = this.#queue[0]!
+      const write = this.#queue[0]!
       try {
-        await this.#write(piece)
+        await this.#write(write)
       } catch (error) {
-        throw error instanceof StorageFullError ? diskFull(piece, error) : this.fail(error)
+        throw error instanceof StorageFullError ? diskFullError(write, error) : this.fail(error)
       }
       this.#queue.shift()
-      this.#unwrittenBytes -= piece.bytes
-      piece.segment.written = piece.position + piece.bytes
-      this.#unsynced.add(piece.segment)
-      this.#bytesSinceSyncAhead += piece.bytes
-      this.onWritten(piece.segment)
+      this.#unwrittenBytes -= write.bytes
+      write.segment.written = write.position + write.bytes
+      this.#unsynced.add(write.segment)
+      this.#bytesSinceSyncAhead += write.bytes
+      this.onWritten(write.segment)
     }
     this.#syncAhead()
   }
@@ -156,13 +156,13 @@ export class SegmentWriter {
     this.sync().catch(() => {})
   }
 
-  async #write(piece: PendingWrite): Promise<void> {
-    const file = piece.segment.writer ?? (await this.#create(piece.segment))
-    const small = piece.bytes < piece.buffers.length * GATHER_BYTES_MIN
-    const buffers = small ? [Buffer.concat(piece.buffers, piece.bytes)] : piece.buffers
+  async #write(write: PendingWrite): Promise<void> {
+    const file = write.segment.writer ?? (await this.#create(write.segment))
+    const small = write.bytes < write.buffers.length * GATHER_BYTES_MIN
+    const buffers = small ? [Buffer.concat(write.buffers, write.bytes)] : write.buffers
     // A synchronous write could block on a running fsync.
-    if (piece.bytes <= WRITE_NOW_BYTES_MAX && this.#syncs === 0) file.writeNow(buffers, piece.position)
-    else await file.write(buffers, piece.position)
+    if (write.bytes <= WRITE_NOW_BYTES_MAX && this.#syncs === 0) file.writeNow(buffers, write.position)
+    else await file.write(buffers, write.position)
   }
 
   async #create(segment: Segment): Promise<OpenFile> {
@@ -204,9 +204,9 @@ export class SegmentWriter {
 
 const DONE = Promise.resolve()
 
-function diskFull(piece: PendingWrite, cause: unknown): StorageFullError {
+function diskFullError(write: PendingWrite, cause: unknown): StorageFullError {
   return new StorageFullError(
-    `Not enough disk space to write ${piece.bytes} bytes to ${piece.segment.path}. No data is lost and the write will be retried: ` +
+    `Not enough disk space to write ${write.bytes} bytes to ${write.segment.path}. No data is lost and the write will be retried: ` +
       'free up space on this disk or enlarge it',
     { cause }
   )

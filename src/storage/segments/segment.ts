@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import type { FileSystem, OpenFile } from '../file-system.js'
-import { StorageDamagedError } from '../log-storage.js'
+import { StorageCorruptionError } from '../log-storage.js'
 import { BLOCK_ENTRY_BYTES, BlockIndex } from './block-index.js'
 import { ChecksumChain } from './checksum-chain.js'
 import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES } from './record-header.js'
-import { PART_BYTES, type SegmentPart } from './segment-part.js'
+import { EXTENT_BYTES, type SegmentExtent } from './segment-part.js'
 import type { Corruption, SegmentSummary, TransactionRecord } from './types.js'
 
 const NAME_DIGITS = 20
@@ -12,7 +12,7 @@ const NAME_DIGITS = 20
  * Maximum number of reads of an offloaded segment that are retried after corrupt data. Later ones fail, but still rotate to the next
  * member.
  */
-const DAMAGE_RETRIES_MAX = 16
+const CORRUPT_READ_RETRIES_MAX = 16
 /** Temporary name of a stub or a fetched segment until it is complete. */
 export const REPLACEMENT_FILE = 'segment.replacement'
 /** Temporary name of a repaired segment until it is verified. */
@@ -32,13 +32,13 @@ export class Segment {
   records = 0
   sealed = false
   /** Whether the local file is a stub, so that reads go to another node. */
-  isDropped = false
+  isOffloaded = false
   /** `OffloadedRead.firstReplica` for the next read, and for the last one that completed. */
-  nextCopy = 0
-  lastCopy = 0
-  #damagedReads = 0
+  nextReplica = 0
+  lastReplica = 0
+  #corruptReads = 0
   /** Timestamp of the first record, loaded on demand. */
-  begunAtMs: number | undefined
+  firstStoredAtMs: number | undefined
   /** Greater than 0 if the file has been rewritten, in which case it has a shift table. */
   version = 0
   /** Set when a newer version is replacing this one. Resolves once the new version is in the segment list. */
@@ -63,10 +63,10 @@ export class Segment {
   /** The records' checksum from the footer, for a segment that was already sealed at startup. Undefined if that footer is corrupt. */
   footerCrc: number | undefined
   /** First token of the current extent. The next record belongs to it, unless that record starts a new extent. */
-  part: number
-  partBytes = PART_BYTES
+  extent: number
+  extentBytes = EXTENT_BYTES
   /** The complete extents, in order. Empty once the segment is sealed. */
-  parts: SegmentPart[] = []
+  extents: SegmentExtent[] = []
 
   constructor(
     readonly fs: FileSystem,
@@ -78,26 +78,26 @@ export class Segment {
   ) {
     this.path = join(directory, segmentFileName(firstToken, suffix))
     this.nextToken = firstToken
-    this.part = firstToken
+    this.extent = firstToken
   }
 
   /** Restores the state at the end of these leading extents, without reading their records. */
-  resume(parts: readonly SegmentPart[]): void {
-    const last = parts.at(-1)
+  resume(extents: readonly SegmentExtent[]): void {
+    const last = extents.at(-1)
     if (last === undefined) return
-    this.index = BlockIndex.decode(this.firstToken, Buffer.concat(parts.map(part => part.blocks)))
+    this.index = BlockIndex.decode(this.firstToken, Buffer.concat(extents.map(extent => extent.blocks)))
     this.chain.resume(last.recordsCrc)
     this.dataLength = last.length
     this.fileLength = last.length
     this.nextToken = last.nextToken
     this.records = last.records
-    this.part = last.nextToken
-    this.parts = [...parts]
+    this.extent = last.nextToken
+    this.extents = [...extents]
   }
 
   /** Accounts for an appended record, whose encoded header is at `headerAt` in `header`. */
   add(record: TransactionRecord, header: Buffer, headerAt: number): void {
-    if (this.dataLength - (this.parts.at(-1)?.length ?? 0) >= this.partBytes) this.#endPart()
+    if (this.dataLength - (this.extents.at(-1)?.length ?? 0) >= this.extentBytes) this.#completeExtent()
     this.index!.addRecord(this.dataLength, record)
     this.chain.add(header, headerAt + RECORD_CHECKSUMS_AT)
     this.dataLength += RECORD_HEADER_BYTES + record.events.length
@@ -117,10 +117,10 @@ export class Segment {
   }
 
   /** Runs an in-place patch of the file. Throws if the segment has been closed or offloaded. */
-  async changeInPlace(patch: () => Promise<void>): Promise<void> {
-    if (this.closed || this.isDropped)
+  async patch(write: () => Promise<void>): Promise<void> {
+    if (this.closed || this.isOffloaded)
       throw new Error(`${this.path} was replaced while it was being repaired`)
-    const patching = patch()
+    const patching = write()
     this.patched = patching.catch(() => {})
     await patching
     this.fileChanges++
@@ -129,35 +129,35 @@ export class Segment {
   /** Marks the segment as sealed, so that no more records can be added. */
   seal(footerBytes: number): void {
     this.sealed = true
-    this.parts = []
+    this.extents = []
     this.fileLength = this.dataLength + footerBytes
   }
 
   /** Handles a failed read: resolves if it can be retried on a newer version or another replica, and otherwise rethrows the error. */
   async awaitReplacement(error: unknown): Promise<void> {
-    if (this.replacement === undefined && !this.avoidDamagedCopy(error)) throw error
+    if (this.replacement === undefined && !this.skipCorruptReplica(error)) throw error
     await this.replacement
   }
 
   /** Rotates to the next member if the last one returned corrupt data. Returns whether the read should be retried immediately. */
-  avoidDamagedCopy(error: unknown): boolean {
-    if (!this.isDropped || !(error instanceof StorageDamagedError)) return false
-    this.nextCopy = this.lastCopy + 1
-    return ++this.#damagedReads <= DAMAGE_RETRIES_MAX
+  skipCorruptReplica(error: unknown): boolean {
+    if (!this.isOffloaded || !(error instanceof StorageCorruptionError)) return false
+    this.nextReplica = this.lastReplica + 1
+    return ++this.#corruptReads <= CORRUPT_READ_RETRIES_MAX
   }
 
-  #endPart(): void {
-    const blocksBefore = this.parts.reduce((sum, { blocks }) => sum + blocks.length / BLOCK_ENTRY_BYTES, 0)
-    this.parts.push({
+  #completeExtent(): void {
+    const blocksBefore = this.extents.reduce((sum, { blocks }) => sum + blocks.length / BLOCK_ENTRY_BYTES, 0)
+    this.extents.push({
       segment: this.firstToken,
-      firstToken: this.part,
+      firstToken: this.extent,
       nextToken: this.nextToken,
       length: this.dataLength,
       records: this.records,
       recordsCrc: this.chain.value,
       blocks: this.index!.encode(blocksBefore)
     })
-    this.part = this.nextToken
+    this.extent = this.nextToken
   }
 
   /** The checksum over all record headers, or undefined if the footer is corrupt. */

@@ -1,21 +1,21 @@
 import type { BlockReader } from './block-reader.js'
-import { partKey } from './read-cache.js'
+import { cacheKey } from './read-cache.js'
 import type { Segment } from './segment.js'
-import { damaged } from './segment-damage.js'
+import { corruptSegmentError } from './segment-damage.js'
 import {
   COUNT_RANGE,
   decodeShifts,
   directoryRange,
   findShift,
   pageRange,
-  type Side,
-  shifted,
-  type TableRange,
-  verifiedContent
+  type SectionRange,
+  type ShiftSide,
+  translatePosition,
+  verifySection
 } from './shift-table.js'
 
 /** Item numbers in the read cache, chosen to be above the block numbers of the largest possible segment. */
-const CachePart = { count: 0x8000, directory: 0x8001, firstPage: 0x8002 } as const
+const CacheItem = { count: 0x8000, directory: 0x8001, firstPage: 0x8002 } as const
 
 /** Reads the shift table of a segment. */
 export class ShiftReader {
@@ -25,17 +25,17 @@ export class ShiftReader {
   ) {}
 
   /** Translates positions between their original and current values. Loads only the pages that it needs, through the cache. */
-  async translate(positions: readonly number[], from: Side): Promise<readonly number[]> {
+  async translate(positions: readonly number[], from: ShiftSide): Promise<readonly number[]> {
     if (this.segment.version === 0) return positions
-    const shifts = (await this.#read(CachePart.count, COUNT_RANGE)).readUInt32BE()
-    const directory = await this.#read(CachePart.directory, directoryRange(shifts))
+    const shifts = (await this.#read(CacheItem.count, COUNT_RANGE)).readUInt32BE()
+    const directory = await this.#read(CacheItem.directory, directoryRange(shifts))
     const translated: number[] = []
     let last: { page: number; shifts: Buffer } | undefined
     for (const position of positions) {
       const page = findShift(directory, position, from)
       if (last?.page !== page)
-        last = { page, shifts: await this.#read(CachePart.firstPage + page, pageRange(shifts, page)) }
-      translated.push(shifted(last.shifts, position, from))
+        last = { page, shifts: await this.#read(CacheItem.firstPage + page, pageRange(shifts, page)) }
+      translated.push(translatePosition(last.shifts, position, from))
     }
     return translated
   }
@@ -47,21 +47,24 @@ export class ShiftReader {
     return this.#load({ offset: 0, bytes: fileLength - dataLength }, decodeShifts)
   }
 
-  #read(part: number, range: TableRange): Buffer | Promise<Buffer> {
+  #read(item: number, range: SectionRange): Buffer | Promise<Buffer> {
     const { cache } = this.blocks
-    const key = partKey(this.segment.cacheId, part)
+    const key = cacheKey(this.segment.cacheId, item)
     return (
       cache.get<Buffer>(key) ??
-      cache.load(key, () => this.#load(range, verifiedContent), this.blocks.slotsOf(this.segment))
+      cache.load(key, () => this.#load(range, verifySection), this.blocks.limiterFor(this.segment))
     )
   }
 
-  async #load(range: TableRange, decode: (bytes: Buffer) => Buffer | undefined): Promise<Buffer> {
+  async #load(range: SectionRange, decode: (bytes: Buffer) => Buffer | undefined): Promise<Buffer> {
     const position = this.segment.dataLength + range.offset
     const bytes = Buffer.allocUnsafeSlow(range.bytes)
     await this.blocks.readFully(this.segment, bytes, position)
     const content = decode(bytes)
     if (content !== undefined) return content
-    throw damaged({ path: this.segment.path, position }, 'its shift table does not match its checksum')
+    throw corruptSegmentError(
+      { path: this.segment.path, position },
+      'its shift table does not match its checksum'
+    )
   }
 }

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { withOneBitCorrected } from './bit-correction.js'
+import { correctSingleBit } from './bit-correction.js'
 import { readU32 } from './event-frames.js'
 
 /**
@@ -15,29 +15,29 @@ const CRC_SEED = 0x53686674
 const PAGE_BYTES = SHIFTS_PER_PAGE * SHIFT_BYTES + CRC_BYTES
 
 /** Selects one of the two positions in a shift, by its byte offset. */
-export const Side = { original: 0, current: 4 } as const
-export type Side = (typeof Side)[keyof typeof Side]
+export const ShiftSide = { original: 0, current: 4 } as const
+export type ShiftSide = (typeof ShiftSide)[keyof typeof ShiftSide]
 
 /** The byte range of one section of the shift table, including its checksum. */
-export interface TableRange {
+export interface SectionRange {
   readonly offset: number
   readonly bytes: number
 }
 
-export const COUNT_RANGE: TableRange = { offset: 0, bytes: 4 + CRC_BYTES }
+export const COUNT_RANGE: SectionRange = { offset: 0, bytes: 4 + CRC_BYTES }
 
-export function directoryRange(shifts: number): TableRange {
+export function directoryRange(shifts: number): SectionRange {
   return { offset: COUNT_RANGE.bytes, bytes: Math.ceil(shifts / SHIFTS_PER_PAGE) * SHIFT_BYTES + CRC_BYTES }
 }
 
-export function pageRange(shifts: number, page: number): TableRange {
+export function pageRange(shifts: number, page: number): SectionRange {
   const { offset, bytes } = directoryRange(shifts)
   const count = Math.min(SHIFTS_PER_PAGE, shifts - page * SHIFTS_PER_PAGE)
   return { offset: offset + bytes + page * PAGE_BYTES, bytes: count * SHIFT_BYTES + CRC_BYTES }
 }
 
 /** Verifies a section of the table and returns its content, or undefined if it does not match its checksum. */
-export function verifiedContent(bytes: Buffer): Buffer | undefined {
+export function verifySection(bytes: Buffer): Buffer | undefined {
   const end = bytes.length - CRC_BYTES
   const content = bytes.subarray(0, end)
   return end > 0 && crc32(content, CRC_SEED) === readU32(bytes, end) ? content : undefined
@@ -47,15 +47,15 @@ export function verifiedContent(bytes: Buffer): Buffer | undefined {
  * Like `verifySection`, but corrects a single flipped bit in a section of at most one page, which takes up to 50 ms. The table cannot be
  * derived from the records, and is so small that all replicas may be corrupt in the same page.
  */
-export function correctedContent(bytes: Buffer): Buffer | undefined {
-  const content = verifiedContent(bytes)
+export function verifyOrCorrectSection(bytes: Buffer): Buffer | undefined {
+  const content = verifySection(bytes)
   if (content !== undefined || bytes.length > PAGE_BYTES) return content
-  return withOneBitCorrected(bytes, guess => verifiedContent(guess) !== undefined)?.subarray(0, -CRC_BYTES)
+  return correctSingleBit(bytes, guess => verifySection(guess) !== undefined)?.subarray(0, -CRC_BYTES)
 }
 
 /** Returns all shifts of the table at the start of these bytes, or undefined if the table is corrupt. */
-export function decodeShifts(table: Buffer, contentOf = verifiedContent): Buffer | undefined {
-  const read = ({ offset, bytes }: TableRange) => contentOf(table.subarray(offset, offset + bytes))
+export function decodeShifts(table: Buffer, verify = verifySection): Buffer | undefined {
+  const read = ({ offset, bytes }: SectionRange) => verify(table.subarray(offset, offset + bytes))
   const shifts = read(COUNT_RANGE)?.readUInt32BE()
   if (shifts === undefined || read(directoryRange(shifts)) === undefined) return undefined
   const length = Math.ceil(shifts / SHIFTS_PER_PAGE)
@@ -64,7 +64,7 @@ export function decodeShifts(table: Buffer, contentOf = verifiedContent): Buffer
 }
 
 /** Returns the index of the last shift that starts at or before the position. */
-export function findShift(shifts: Buffer, position: number, side: Side): number {
+export function findShift(shifts: Buffer, position: number, side: ShiftSide): number {
   let low = 0
   let high = shifts.length / SHIFT_BYTES
   while (low + 1 < high) {
@@ -76,10 +76,10 @@ export function findShift(shifts: Buffer, position: number, side: Side): number 
 }
 
 /** Translates a position from the side `from` to the other side. Without shifts, the position is unchanged. */
-export function shifted(shifts: Buffer | undefined, position: number, from: Side): number {
+export function translatePosition(shifts: Buffer | undefined, position: number, from: ShiftSide): number {
   if (shifts === undefined) return position
   const at = findShift(shifts, position, from) * SHIFT_BYTES
-  return position - readU32(shifts, at + from) + readU32(shifts, at + Side.current - from)
+  return position - readU32(shifts, at + from) + readU32(shifts, at + ShiftSide.current - from)
 }
 
 export class ShiftTableWriter {
@@ -94,17 +94,18 @@ export class ShiftTableWriter {
     this.#distance = current - original
     const at = (this.#shifts++ % SHIFTS_PER_PAGE) * SHIFT_BYTES
     if (at === 0) this.#pages.push(Buffer.alloc(SHIFTS_PER_PAGE * SHIFT_BYTES))
-    this.#pages.at(-1)!.writeUInt32BE(original, at + Side.original)
-    this.#pages.at(-1)!.writeUInt32BE(current, at + Side.current)
+    this.#pages.at(-1)!.writeUInt32BE(original, at + ShiftSide.original)
+    this.#pages.at(-1)!.writeUInt32BE(current, at + ShiftSide.current)
   }
 
   /** Adds another table's shifts for its byte range `from` to `to`, which starts at `position` in the new file. */
   addSlice(shifts: Buffer, from: number, to: number, position: number): void {
-    const original = position - this.#distance - (shifts.length > 0 ? shifted(shifts, from, Side.current) : 0)
+    const original =
+      position - this.#distance - (shifts.length > 0 ? translatePosition(shifts, from, ShiftSide.current) : 0)
     for (let at = 0; at < shifts.length; at += SHIFT_BYTES) {
-      const current = readU32(shifts, at + Side.current)
+      const current = readU32(shifts, at + ShiftSide.current)
       if (current > from && current <= to)
-        this.add(original + readU32(shifts, at + Side.original), position + current - from)
+        this.add(original + readU32(shifts, at + ShiftSide.original), position + current - from)
     }
   }
 

@@ -18,7 +18,7 @@ export interface RecordLocation {
   /** First token of the segment, which also names its file. */
   readonly segment: number
   /** First token of the extent that contains the record. */
-  readonly part: number
+  readonly extent: number
   readonly position: number
   /** For a rewritten segment, returns the original position of the frame at this offset within the record. */
   readonly positionOf?: (offset: number) => number
@@ -82,18 +82,18 @@ export interface EventRun {
 }
 
 /** A request for bytes of a segment that this node has offloaded. */
-export interface DroppedRead {
+export interface OffloadedRead {
   readonly summary: SegmentSummary
   readonly position: number
   readonly target: Buffer
   /** Round-robin index of the member to try first. It advances when a member returns corrupt data. */
-  readonly firstCopy: number
+  readonly firstReplica: number
   /** Aborted when the segments are closed or a newer version replaces this one. */
   readonly signal: Pick<AbortSignal, 'throwIfAborted'>
 }
 
 /** Fills the request's `target` from another node, or rejects. */
-export type ReadDropped = (read: DroppedRead) => Promise<void>
+export type OffloadedReader = (read: OffloadedRead) => Promise<void>
 
 /** Replacement content for events that readers must already see, although the files have not been rewritten yet. */
 export interface Corrections {
@@ -107,14 +107,14 @@ export interface Corrections {
 export type TokenRange = readonly [from: number, to: number]
 
 /** Consecutive events in a file that fail verification. */
-export interface Hole {
+export interface CorruptRegion {
   readonly firstToken: number
   readonly nextToken: number
   /** Byte range of the region in the file; `end` is exclusive. */
   readonly position: number
   readonly end: number
   /** Number of frames between `end` and the next record header. */
-  readonly rest: number
+  readonly remainingFrames: number
 }
 
 /** Describes the corruption in a segment file. */
@@ -128,7 +128,7 @@ export interface Corruption {
   /** The events that cannot be read from this file. */
   readonly ranges: readonly TokenRange[]
   /** The regions that readers skip to reach the intact events. Empty if the whole file is affected. */
-  readonly holes: readonly Hole[]
+  readonly regions: readonly CorruptRegion[]
 }
 
 export interface CorruptSegment extends Pick<Corruption, 'reason' | 'ranges'> {
@@ -137,7 +137,7 @@ export interface CorruptSegment extends Pick<Corruption, 'reason' | 'ranges'> {
 }
 
 /** The component that repairs the segments of a context. */
-export interface Repairs {
+export interface RepairCoordinator {
   /** Called when corruption has been found or resolved. */
   changed(): void
   /** Waits for a segment to be repaired. Resolves to false if the repair fails or times out, or if `closing` is aborted. */
@@ -161,7 +161,7 @@ export interface RecordSource {
   /** Returns at most `length` bytes, starting `offset` bytes into the record whose first event has this token. */
   records(token: number, offset: number, length: number): Promise<Buffer>
   /** Returns the encoded shift table for a rewritten segment with this token range. */
-  shifts(wanted: Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'>): Promise<Buffer>
+  shifts(expected: Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'>): Promise<Buffer>
 }
 
 /** Consecutive events that no source has. Their placeholders must have the same number of frames, and should have the same total length. */

@@ -51,7 +51,7 @@ export class FaultyFileSystem implements FileSystem {
   #files = new Map<string, FaultyFile>()
   #durable = new Map<string, FaultyFile>()
   #unsynced: DirectoryChange[] = []
-  #life = 0
+  #generation = 0
   #dead = false
   #operations = 0
   #stopAt = Number.POSITIVE_INFINITY
@@ -91,13 +91,13 @@ export class FaultyFileSystem implements FileSystem {
 
   /** Returns a handle for one run of a simulated process. After a crash, the handle can no longer open or modify files. */
   attach(): FileSystem {
-    const life = this.#life
-    const alive = (path: string) => {
-      if (life !== this.#life) throw new CrashedError(`${path} was accessed by a crashed process`)
+    const generation = this.#generation
+    const assertAlive = (path: string) => {
+      if (generation !== this.#generation) throw new CrashedError(`${path} was accessed by a crashed process`)
     }
     return {
       open: async (path, mode) => {
-        alive(path)
+        assertAlive(path)
         return this.open(path, mode)
       },
       exists: path => this.exists(path),
@@ -105,23 +105,23 @@ export class FaultyFileSystem implements FileSystem {
       list: path => this.list(path),
       createDirectory: async () => {},
       rename: async (from, to) => {
-        alive(from)
+        assertAlive(from)
         return this.rename(from, to)
       },
       link: async (from, to) => {
-        alive(to)
+        assertAlive(to)
         return this.link(from, to)
       },
       remove: async path => {
-        alive(path)
+        assertAlive(path)
         return this.remove(path)
       },
       removeIfEmpty: async directory => {
-        alive(directory)
+        assertAlive(directory)
         return this.removeIfEmpty(directory)
       },
       syncDirectory: async path => {
-        alive(path)
+        assertAlive(path)
         return this.syncDirectory(path)
       },
       freeBytes: () => this.freeBytes()
@@ -132,7 +132,7 @@ export class FaultyFileSystem implements FileSystem {
    * Simulates a process exit without a reboot. Changes that were not fsynced stay visible, but a later power failure can still lose them.
    */
   endProcess(): void {
-    this.#life++
+    this.#generation++
     this.#dead = false
     this.#stopAt = Number.POSITIVE_INFINITY
     this.#fault = undefined
@@ -161,16 +161,18 @@ export class FaultyFileSystem implements FileSystem {
   }
 
   flipBit(path: string, offset: number, bit: number): void {
-    this.#existing(path).damage(content => content.writeUInt8(content.readUInt8(offset) ^ (1 << bit), offset))
+    this.#existing(path).corrupt(content =>
+      content.writeUInt8(content.readUInt8(offset) ^ (1 << bit), offset)
+    )
   }
 
   zero(path: string, offset: number, length: number): void {
-    this.#existing(path).damage(content => void content.fill(0, offset, offset + length))
+    this.#existing(path).corrupt(content => void content.fill(0, offset, offset + length))
   }
 
   /** Simulates a misdirected write, by copying `length` bytes from offset `from` to offset `to`. */
   misdirect(path: string, { from, to, length }: { from: number; to: number; length: number }): void {
-    this.#existing(path).damage(content => void content.copy(content, to, from, from + length))
+    this.#existing(path).corrupt(content => void content.copy(content, to, from, from + length))
   }
 
   contentOf(path: string): Buffer {
@@ -253,9 +255,9 @@ export class FaultyFileSystem implements FileSystem {
   }
 
   #handle(path: string, file: FaultyFile): OpenFile {
-    const life = this.#life
+    const generation = this.#generation
     const step = (operation: Operation) => {
-      if (life !== this.#life) throw new CrashedError(`${path} was opened before the crash`)
+      if (generation !== this.#generation) throw new CrashedError(`${path} was opened before the crash`)
       this.#step(operation, path)
     }
     const write = (buffers: readonly Buffer[], position: number) => {

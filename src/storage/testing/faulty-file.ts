@@ -88,7 +88,7 @@ export class FaultyFile {
   }
 
   /** Corrupts the file by changing its bytes on disk without a write. */
-  damage(change: (content: Buffer) => void): void {
+  corrupt(change: (content: Buffer) => void): void {
     change(this.content)
     this.#settle(this.content)
   }

@@ -1,7 +1,7 @@
 import { testBatches } from './key-value-store/batches.js'
 import type { StoreUnderTest, SuiteTest } from './key-value-store/fixture.js'
-import { testIterations } from './key-value-store/iterations.js'
-import { testLifeCycle } from './key-value-store/life-cycle.js'
+import { testIterators } from './key-value-store/iterations.js'
+import { testLifecycle } from './key-value-store/life-cycle.js'
 import { testValues } from './key-value-store/values.js'
 
 export type { StoreUnderTest, SuiteTest } from './key-value-store/fixture.js'
@@ -10,6 +10,6 @@ export type { StoreUnderTest, SuiteTest } from './key-value-store/fixture.js'
 export function testKeyValueStore(t: SuiteTest, create: () => Promise<StoreUnderTest>): void {
   testValues(t, create)
   testBatches(t, create)
-  testIterations(t, create)
-  testLifeCycle(t, create)
+  testIterators(t, create)
+  testLifecycle(t, create)
 }

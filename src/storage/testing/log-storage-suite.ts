@@ -4,9 +4,9 @@ import {
   ALL_BYTES,
   type AlsoAfterRestart,
   entry,
+  groupAppend,
   NO_CHECKPOINTS,
-  part,
-  placesOf,
+  readPositions,
   run
 } from './log-storage/fixture.js'
 import { testRaftWrites } from './log-storage/raft-writes.js'
@@ -21,8 +21,8 @@ export interface LogUnderTest {
 
 /** Runs the conformance suite for `LogStorage`. Most checks run on the open log and, if the log is persistent, again after a restart. */
 export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>): void {
-  const withLog = (claim: string, body: (t: SuiteTest, log: LogStorage) => Promise<void>) =>
-    t.test(claim, async t => {
+  const withLog = (name: string, body: (t: SuiteTest, log: LogStorage) => Promise<void>) =>
+    t.test(name, async t => {
       const { log, remove } = await create()
       await log.open(NO_CHECKPOINTS)
       try {
@@ -33,8 +33,8 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
       }
     })
 
-  const alsoAfterRestart: AlsoAfterRestart = (claim, write, check, checkpoints = NO_CHECKPOINTS) =>
-    t.test(claim, async t => {
+  const alsoAfterRestart: AlsoAfterRestart = (name, write, check, checkpoints = NO_CHECKPOINTS) =>
+    t.test(name, async t => {
       const { log, reopen, remove } = await create()
       await log.open(NO_CHECKPOINTS)
       await write(log)
@@ -42,8 +42,8 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
       await log.close()
       const again = reopen?.()
       if (again !== undefined) {
-        for (const { group, damage } of await again.open(checkpoints))
-          t.equal(damage, undefined, `group ${group}`)
+        for (const { group, corruption } of await again.open(checkpoints))
+          t.equal(corruption, undefined, `group ${group}`)
         await check(t, again)
         await again.close()
       }
@@ -62,7 +62,9 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
     'a batch for many groups stores the entries and hard state of each',
     log =>
       log.append(
-        run(1, 50).map(({ index }) => part(index, run(1, index), { term: index, vote: 3, commit: index - 1 }))
+        run(1, 50).map(({ index }) =>
+          groupAppend(index, run(1, index), { term: index, vote: 3, commit: index - 1 })
+        )
       ),
     async (t, log) => {
       for (const group of [1, 2, 50]) {
@@ -75,10 +77,10 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   alsoAfterRestart(
     'the newest hard state wins, even without entries and for a group with an empty log',
     async log => {
-      await log.append([part(1, run(1, 2))])
+      await log.append([groupAppend(1, run(1, 2))])
       await log.append([
-        part(1, [], { term: 7, vote: 1, commit: 2 }),
-        part(2, [], { term: 3, vote: 2, commit: 0 })
+        groupAppend(1, [], { term: 7, vote: 1, commit: 2 }),
+        groupAppend(2, [], { term: 3, vote: 2, commit: 0 })
       ])
     },
     async (t, log) => {
@@ -92,13 +94,13 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   alsoAfterRestart(
     'appended entries replace the log from their first index onward',
     async log => {
-      await log.append([part(1, run(1, 10))])
-      await log.append([part(1, run(11, 12))])
-      await log.append([part(1, run(6, 7, 2))])
-      await log.append([part(1, run(8, 8, 3))])
+      await log.append([groupAppend(1, run(1, 10))])
+      await log.append([groupAppend(1, run(11, 12))])
+      await log.append([groupAppend(1, run(6, 7, 2))])
+      await log.append([groupAppend(1, run(8, 8, 3))])
     },
     async (t, log) => {
-      t.same(await placesOf(log, 1), ['1@1', '2@1', '3@1', '4@1', '5@1', '6@2', '7@2', '8@3'])
+      t.same(await readPositions(log, 1), ['1@1', '2@1', '3@1', '4@1', '5@1', '6@2', '7@2', '8@3'])
       t.same(
         [5, 6, 7, 8, 9].map(index => log.term(1, index)),
         [1, 2, 2, 3, undefined]
@@ -110,9 +112,11 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   alsoAfterRestart(
     'concurrent batches for one group are all applied, in order',
     log =>
-      Promise.all([1, 2, 3, 4].map(i => log.append([part(1, [entry(i)], { term: i, vote: 1, commit: 0 })]))),
+      Promise.all(
+        [1, 2, 3, 4].map(i => log.append([groupAppend(1, [entry(i)], { term: i, vote: 1, commit: 0 })]))
+      ),
     async (t, log) => {
-      t.same(await placesOf(log, 1), ['1@1', '2@1', '3@1', '4@1'])
+      t.same(await readPositions(log, 1), ['1@1', '2@1', '3@1', '4@1'])
       t.equal(log.hardState(1)?.term, 4)
     }
   )
@@ -120,7 +124,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   alsoAfterRestart(
     'a checkpoint drops the entries that it covers, and preserves its term and the later entries',
     async log => {
-      await log.append([part(1, [...run(1, 5), ...run(6, 9, 2)])])
+      await log.append([groupAppend(1, [...run(1, 5), ...run(6, 9, 2)])])
       log.dropPrefix(1, { index: 6, term: 2 })
     },
     async (t, log) => {
@@ -131,7 +135,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
         [undefined, 2, 2, 2, undefined]
       )
       t.same(await log.entries(1, 3, 9, ALL_BYTES), [])
-      t.same(await placesOf(log, 1), ['7@2', '8@2', '9@2'])
+      t.same(await readPositions(log, 1), ['7@2', '8@2', '9@2'])
     },
     new Map([[1, { index: 6, term: 2 }]])
   )
@@ -139,13 +143,13 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   alsoAfterRestart(
     'a log that is entirely covered by a checkpoint continues after it',
     async log => {
-      await log.append([part(1, run(1, 5))])
+      await log.append([groupAppend(1, run(1, 5))])
       log.dropPrefix(1, { index: 5, term: 1 })
       log.dropPrefix(1, { index: 3, term: 1 })
-      await log.append([part(1, run(6, 7))])
+      await log.append([groupAppend(1, run(6, 7))])
     },
     async (t, log) => {
-      t.same(await placesOf(log, 1), ['6@1', '7@1'])
+      t.same(await readPositions(log, 1), ['6@1', '7@1'])
     },
     new Map([[1, { index: 5, term: 1 }]])
   )
@@ -153,9 +157,9 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   alsoAfterRestart(
     'a suffix that was replaced below a later checkpoint does not reappear',
     async log => {
-      await log.append([part(1, run(1, 11))])
-      await log.append([part(1, run(6, 7, 2))])
-      await log.append([part(1, run(8, 9, 2))])
+      await log.append([groupAppend(1, run(1, 11))])
+      await log.append([groupAppend(1, run(6, 7, 2))])
+      await log.append([groupAppend(1, run(8, 9, 2))])
       log.dropPrefix(1, { index: 9, term: 2 })
     },
     async (t, log) => {
@@ -170,12 +174,12 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
     "a group that starts from another node's checkpoint continues its log after it",
     async log => {
       log.dropPrefix(7, { index: 1000, term: 3 })
-      await log.append([part(7, run(1001, 1003, 3))])
+      await log.append([groupAppend(7, run(1001, 1003, 3))])
     },
     async (t, log) => {
       t.equal(log.firstIndex(7), 1001)
       t.equal(log.term(7, 1000), 3)
-      t.same(await placesOf(log, 7), ['1001@3', '1002@3', '1003@3'])
+      t.same(await readPositions(log, 7), ['1001@3', '1002@3', '1003@3'])
     },
     new Map([[7, { index: 1000, term: 3 }]])
   )
@@ -183,7 +187,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   alsoAfterRestart(
     'entries that follow a checkpoint with a newer term are discarded',
     async log => {
-      await log.append([part(1, run(1, 10, 2))])
+      await log.append([groupAppend(1, run(1, 10, 2))])
       log.dropPrefix(1, { index: 7, term: 3 })
     },
     async (t, log) => {
@@ -194,8 +198,8 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   )
 
   withLog('a read respects the byte limit but returns at least one entry', async (t, log) => {
-    await log.append([part(1, run(1, 3, 1, 100))])
-    await log.append([part(1, run(4, 6, 1, 100))])
+    await log.append([groupAppend(1, run(1, 3, 1, 100))])
+    await log.append([groupAppend(1, run(4, 6, 1, 100))])
     const indexes = async (from: number, to: number, bytesMax: number) =>
       (await log.entries(1, from, to, bytesMax)).map(({ index }) => index)
     t.same(await indexes(2, 6, 400), [2, 3, 4, 5])
@@ -209,7 +213,7 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   withLog('batches resolve in call order', async (t, log) => {
     const order: number[] = []
     const calls = run(1, 200).map(({ index }) =>
-      log.append([part(index % 7, [entry(Math.floor((index + 6) / 7))])]).then(() => order.push(index))
+      log.append([groupAppend(index % 7, [entry(Math.floor((index + 6) / 7))])]).then(() => order.push(index))
     )
     await Promise.all(calls)
     t.same(
@@ -220,52 +224,52 @@ export function testLogStorage(t: SuiteTest, create: () => Promise<LogUnderTest>
   })
 
   withLog('a batch that would leave a gap is rejected entirely', async (t, log) => {
-    await log.append([part(1, run(1, 2))])
-    await t.rejects(log.append([part(1, [entry(4)])]))
+    await log.append([groupAppend(1, run(1, 2))])
+    await t.rejects(log.append([groupAppend(1, [entry(4)])]))
     t.equal(log.lastIndex(1), 2)
-    await log.append([part(1, [entry(3)])])
+    await log.append([groupAppend(1, [entry(3)])])
     t.equal(log.lastIndex(1), 3)
   })
 
   alsoAfterRestart(
     'a removed group stays removed, even if entries still arrive for it',
     async log => {
-      await log.append([part(1, run(1, 2)), part(2, run(1, 2))])
-      const late = log.append([part(1, [entry(3)]), part(2, [entry(3)])])
+      await log.append([groupAppend(1, run(1, 2)), groupAppend(2, run(1, 2))])
+      const late = log.append([groupAppend(1, [entry(3)]), groupAppend(2, [entry(3)])])
       log.removeGroup(1)
       await late
-      await log.append([part(1, [entry(4)]), part(2, [entry(4)])])
+      await log.append([groupAppend(1, [entry(4)]), groupAppend(2, [entry(4)])])
       log.dropPrefix(1, { index: 4, term: 1 })
     },
     async (t, log) => {
       t.equal(log.lastIndex(1), 0)
       t.equal(log.hardState(1), undefined)
-      t.same(await placesOf(log, 2), ['1@1', '2@1', '3@1', '4@1'])
+      t.same(await readPositions(log, 2), ['1@1', '2@1', '3@1', '4@1'])
     }
   )
 
   alsoAfterRestart(
     'a removed group can be recreated with an empty log',
     async log => {
-      await log.append([part(1, run(1, 3)), part(2, run(1, 2))])
-      const late = log.append([part(1, [entry(4)])])
+      await log.append([groupAppend(1, run(1, 3)), groupAppend(2, run(1, 2))])
+      const late = log.append([groupAppend(1, [entry(4)])])
       log.removeGroup(1)
-      await log.beginGroup(1)
+      await log.recreateGroup(1)
       await late
-      await log.append([part(1, run(1, 2, 7))])
-      await log.append([part(2, [entry(3)]), part(1, [entry(3, 7)])])
+      await log.append([groupAppend(1, run(1, 2, 7))])
+      await log.append([groupAppend(2, [entry(3)]), groupAppend(1, [entry(3, 7)])])
     },
     async (t, log) => {
-      t.same(await placesOf(log, 1), ['1@7', '2@7', '3@7'])
-      t.same(await placesOf(log, 2), ['1@1', '2@1', '3@1'])
+      t.same(await readPositions(log, 1), ['1@7', '2@7', '3@7'])
+      t.same(await readPositions(log, 2), ['1@1', '2@1', '3@1'])
     }
   )
 
   testRaftWrites(alsoAfterRestart)
 
   withLog('a closed log rejects appends', async (t, log) => {
-    await log.append([part(1, run(1, 2))])
+    await log.append([groupAppend(1, run(1, 2))])
     await log.close()
-    await t.rejects(log.append([part(1, [entry(3)])]))
+    await t.rejects(log.append([groupAppend(1, [entry(3)])]))
   })
 }

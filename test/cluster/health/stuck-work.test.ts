@@ -51,7 +51,7 @@ t.test('proposals that keep failing are reported, and the change can be taken ba
 t.test('retention that keeps failing is reported', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' })
   await tiered.fill(15)
-  tiered.store('a').state.segments.old.endOfFullAt = () => Promise.reject(new Error('EIO'))
+  tiered.store('a').state.segments.retention.endOfSegmentsSealedBy = () => Promise.reject(new Error('EIO'))
   await tiered.admin.updateContext(CONTEXT, AT_ONCE)
   const a = tiered.nodes.node('a')
   await until('it is reported', () => failing(a) !== undefined)

@@ -86,7 +86,7 @@ export class MemoryNode implements PeerLink {
         directory: '/events',
         suffix: '.events',
         segmentBytesMax: nodes.segmentBytes.get(name) ?? 64 * 1024,
-        ...(nodes.partBytes && { partBytes: nodes.partBytes }),
+        ...(nodes.extentBytes && { extentBytes: nodes.extentBytes }),
         tailBytesMax: 16 * 1024,
         readCacheBytesMax: 64 * 1024,
         unwrittenBytesMax: 1024 * 1024,

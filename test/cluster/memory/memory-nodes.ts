@@ -28,7 +28,7 @@ export class MemoryNodes {
   readonly #down = new Set<string>()
   /** For the nodes that start from now on. */
   secondaryTimeoutMs = 60_000
-  partBytes: number | undefined
+  extentBytes: number | undefined
   #ids = 0
 
   constructor(private readonly log?: Logger) {

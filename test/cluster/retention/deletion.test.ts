@@ -65,7 +65,7 @@ t.test(
     const tiered = await TieredNodes.form(t, { a: 'PRIMARY', p: 'PASSIVE_BACKUP' }, { dcb: true })
     await tiered.fill(35)
     await tiered.untilFiles({ p: 'EEEE' })
-    tiered.store('p').state.segments.old.hold()
+    tiered.store('p').state.segments.retention.hold()
     await tiered.deleteFullSegments()
     await tiered.untilFiles({ a: 'E' })
     const unless = (tag: string) =>

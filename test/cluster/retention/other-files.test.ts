@@ -39,7 +39,10 @@ t.test(
     const tiered = await dropped(t, 100_000)
     await createAgain(tiered, { a: 'PRIMARY', s: 'SECONDARY' })
     await until('the change is in force', () => tiered.nodes.isSettled)
-    await until('s has all events', () => tiered.has('s') && !tiered.store('s').state.segments.old.hasDropped)
+    await until(
+      's has all events',
+      () => tiered.has('s') && !tiered.store('s').state.segments.retention.hasOffloaded
+    )
     for (const name of ['a', 's']) t.same(await eventually(() => tiered.read(name)), ALL)
   }
 )

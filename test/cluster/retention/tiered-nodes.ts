@@ -40,7 +40,7 @@ export class TieredNodes {
     const nodes = nodesOf(t, log)
     nodes.secondaryTimeoutMs = secondaryTimeoutMs
     // A table of tags has four events then, so that some reach over the end of a segment.
-    if (dcb) nodes.partBytes = 20_000
+    if (dcb) nodes.extentBytes = 20_000
     const tiered = new TieredNodes(nodes, Object.keys(roles), dcb, lines)
     await (await nodes.start('a')).administration.initialise([])
     for (const name of tiered.names.slice(1)) await tiered.joinEmpty(name)

@@ -66,7 +66,7 @@ t.test('reads of dropped events go on while the SECONDARY exchanges their files'
     'the SECONDARY has a new file',
     () => tiered.store('s').state.segments.segmentOf(0).version === 1
   )
-  for (let id = store.options.cache.newId(); id > 0; id--) store.options.cache.forget(id)
+  for (let id = store.options.cache.newId(); id > 0; id--) store.options.cache.evictFile(id)
   t.same(await tiered.read('a'), range(0, COUNT))
   await compact(tiered, ['a', 's'])
 })

@@ -87,9 +87,9 @@ export class HeldLog extends MemoryLogStorage implements LogStorage {
     super.removeGroup(group)
   }
 
-  override beginGroup(group: number): Promise<void> {
-    this.#history.push(log => void log.beginGroup(group))
-    return super.beginGroup(group)
+  override recreateGroup(group: number): Promise<void> {
+    this.#history.push(log => void log.recreateGroup(group))
+    return super.recreateGroup(group)
   }
 
   override close(): Promise<void> {

@@ -156,7 +156,7 @@ t.test('a member that lost its journal, or the end of it, does not start', async
   const position = cluster.b.consensus.applied(GROUP)
   const fresh = await TestCluster.start({ roles: ['PRIMARY'] })
   await t.rejects(fresh.a.consensus.start(7, new Recorder(), position), {
-    name: 'StorageDamagedError',
+    name: 'StorageCorruptionError',
     message: /the journal was lost.*rejoin/
   })
   await fresh.a.log.append([{ group: 8, entries: [], hardState: { term: 5, vote: 1, commit: 9 } }])
@@ -171,7 +171,7 @@ t.test('a member that lost its journal, or the end of it, does not start', async
   await t.rejects(
     fresh.a.consensus.start(8, new Recorder(), { index: 0, term: 0, membership: membership! }),
     {
-      name: 'StorageDamagedError',
+      name: 'StorageCorruptionError',
       message: /ends at index 1, before its commit index 9/
     }
   )

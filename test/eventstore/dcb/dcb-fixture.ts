@@ -15,7 +15,7 @@ export const PATIENT = { cancelled: false }
 
 /** An empty disk for a DCB context whose index writes a table after a few events. */
 export function dcbDisk(history = new GroupHistory(), event: MemberOptions['event'] = {}): MemberOptions {
-  return disk(history, { dcb: true, event: { partBytes: 2048, ...event } })
+  return disk(history, { dcb: true, event: { extentBytes: 2048, ...event } })
 }
 
 /** Resolves with the token of the first event. */

@@ -7,7 +7,7 @@ import { Member } from '../transfer-fixture.js'
 import { append, commit, dcbDisk, PATIENT, settled, source } from './dcb-fixture.js'
 
 const TABLES = '/events/default/tags'
-const LARGE = { partBytes: 128 * 1024, segmentBytesMax: 256 * 1024 }
+const LARGE = { extentBytes: 128 * 1024, segmentBytesMax: 256 * 1024 }
 const ODD = { from: 0, criteria: [{ tags: ['odd=1'] }] }
 const ownTag = (token: number) => `own=${String(token).padStart(150, '0')}`
 
@@ -100,7 +100,7 @@ t.test('while no table can be written, memory stays bounded and answers stay rig
   const { store, clock } = await Member.open(options)
   await fill(store, 2000)
   const { memoryBytes, unindexedEvents } = await settled(store)
-  t.ok(memoryBytes < 2.1 * LARGE.partBytes && unindexedEvents > 1000)
+  t.ok(memoryBytes < 2.1 * LARGE.extentBytes && unindexedEvents > 1000)
   t.same(await fs.list(TABLES), [])
   t.ok(await findsAll(store))
   t.equal(await append(store, [{ id: 'a', name: 'A', tags: [] }], { ...ODD, from: 1999 }), 'conflict')
@@ -135,7 +135,7 @@ t.test('long checks take turns, let other appends pass, and end with their calle
 })
 
 t.test('a reader gets large events one at a time, each after an empty piece', async t => {
-  const { store } = await Member.open(dcbDisk(undefined, { partBytes: 1 << 24, segmentBytesMax: 1 << 24 }))
+  const { store } = await Member.open(dcbDisk(undefined, { extentBytes: 1 << 24, segmentBytesMax: 1 << 24 }))
   await append(store, Array(8).fill({ id: 'large', name: 'A', tags: ['odd=1'], payloadBytes: 600_000 }))
   const { reads } = store.parts.dcb
   for (const selection of [ODD, { from: 0, criteria: [] }]) {

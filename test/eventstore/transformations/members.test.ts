@@ -46,7 +46,7 @@ function inTime({ clock }: Member, condition: () => boolean): Promise<void> {
 t.test(
   'indexes find events that have moved twice, also when they are built again from the files',
   async t => {
-    const { leader, events } = await group(2400, { segmentBytesMax: 330_000, partBytes: 50_000 })
+    const { leader, events } = await group(2400, { segmentBytesMax: 330_000, extentBytes: 50_000 })
     const first = withoutSecrets(events.length)
     const second = new Map([2399, 0, 1, 900].map(token => [token, eventAt(token, 'z'.repeat(150_000))]))
     let before = events

@@ -71,7 +71,7 @@ async function roundTrips(t: Test, tiered: TieredNodes, names: readonly string[]
     t.equal((await verifyCommand(`/backups/${name}`, volume.fs)).exitCode, 0)
 
     const nodes = nodesOf(t)
-    nodes.partBytes = tiered.nodes.partBytes
+    nodes.extentBytes = tiered.nodes.extentBytes
     const founder = await nodes.start('new', await volume.restore(name, 'new'))
     await restoreIntoCluster(await volume.restoreOptions(name, founder.disk, { [CONTEXT]: 'copy' }))
     await eventually(() =>

@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { DirectoryLock } from '../../../plugins/journal/directory-lock.js'
 import { LockFile } from '../../../plugins/journal/lock-file.js'
-import { thisProcess } from '../../../plugins/journal/process-identity.js'
+import { currentProcessIdentity } from '../../../plugins/journal/process-identity.js'
 import { type Clock, type Logger, silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { escapeRegExp } from '../../support/regexp.js'
 import { unprivileged, unprivilegedDirectory } from '../../support/unprivileged.js'
@@ -37,7 +37,7 @@ function lockOf(directory: string, intervalMs = 10, clock: Clock = systemClock):
 }
 
 async function foreignLock(): Promise<string> {
-  return JSON.stringify({ ...(await thisProcess()), place: 'elsewhere boot container' })
+  return JSON.stringify({ ...(await currentProcessIdentity()), place: 'elsewhere boot container' })
 }
 
 /** Returns the start time of a process (see proc(5)), or an empty string if there is no /proc. */
@@ -70,7 +70,7 @@ async function until(condition: () => boolean): Promise<void> {
 t.test('the lock file exists while the lock is held, and no other file remains', async t => {
   const directory = join(t.testdir(), 'new/log')
   const { lock, lost, warnings } = lockOf(directory)
-  await lock.take()
+  await lock.acquire()
   t.same(readdirSync(directory), ['lock'])
   await lock.release()
   t.same(readdirSync(directory), [])
@@ -80,8 +80,8 @@ t.test('the lock file exists while the lock is held, and no other file remains',
 t.test('taking the lock on a full disk fails with an error that names the disk and the remedy', async t => {
   const lock = lockOf(t.testdir()).lock
   const full = Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' })
-  t.intercept(LockFile.prototype, 'take', { value: () => Promise.reject(full) })
-  await t.rejects(lock.take(), { message: /^The disk that holds .* is full: free up some space$/ })
+  t.intercept(LockFile.prototype, 'acquire', { value: () => Promise.reject(full) })
+  await t.rejects(lock.acquire(), { message: /^The disk that holds .* is full: free up some space$/ })
 })
 
 t.test(
@@ -89,8 +89,8 @@ t.test(
   async t => {
     const directory = t.testdir()
     const first = lockOf(directory).lock
-    await first.take()
-    await t.rejects(lockOf(directory).lock.take(), {
+    await first.acquire()
+    await t.rejects(lockOf(directory).lock.acquire(), {
       message: new RegExp(
         `^Process ${process.pid} is already using ${escapeRegExp(directory)} .*Stop it, or give this node`
       )
@@ -101,9 +101,13 @@ t.test(
     t.teardown(other.end)
     writeFileSync(
       join(directory, 'lock'),
-      JSON.stringify({ ...(await thisProcess()), pid: other.pid, started: await startOf(other.pid) })
+      JSON.stringify({
+        ...(await currentProcessIdentity()),
+        pid: other.pid,
+        started: await startOf(other.pid)
+      })
     )
-    await t.rejects(lockOf(directory).lock.take(), {
+    await t.rejects(lockOf(directory).lock.acquire(), {
       message: new RegExp(`Process ${other.pid} is already using `)
     })
   }
@@ -112,7 +116,7 @@ t.test(
 t.test('the lock of a dead process is taken over immediately', async t => {
   const other = await otherProcess()
   await other.end()
-  const own = await thisProcess()
+  const own = await currentProcessIdentity()
   // A dead process, our own pid with a different start time, an invalid pid, and the format of earlier releases.
   const stale = [
     { ...own, pid: other.pid },
@@ -123,7 +127,7 @@ t.test('the lock of a dead process is taken over immediately', async t => {
   for (const content of stale) {
     const directory = t.testdir({ lock: JSON.stringify(content) })
     const { lock } = lockOf(directory, 60_000)
-    await lock.take()
+    await lock.acquire()
     t.equal(JSON.parse(readFileSync(join(directory, 'lock'), 'utf8')).pid, process.pid)
     await lock.release()
     t.same(readdirSync(directory), [])
@@ -137,20 +141,20 @@ t.test(
     const other = await otherProcess()
     t.teardown(other.end)
     const directory = t.testdir({
-      lock: JSON.stringify({ ...(await thisProcess()), pid: other.pid, started: '1' })
+      lock: JSON.stringify({ ...(await currentProcessIdentity()), pid: other.pid, started: '1' })
     })
     const { lock } = lockOf(directory, 60_000)
-    await lock.take()
+    await lock.acquire()
     await lock.release()
   }
 )
 
 t.test('when several processes race for a stale lock, only one acquires it', async t => {
-  const stale = JSON.stringify({ ...(await thisProcess()), started: '1' })
+  const stale = JSON.stringify({ ...(await currentProcessIdentity()), started: '1' })
   for (let round = 0; round < 30; round++) {
     const directory = t.testdir({ lock: stale })
     const all = Array.from({ length: 8 }, () => lockOf(directory, 60_000).lock)
-    const results = await Promise.allSettled(all.map(lock => lock.take()))
+    const results = await Promise.allSettled(all.map(lock => lock.acquire()))
     t.equal(results.filter(({ status }) => status === 'fulfilled').length, 1)
     await Promise.all(all.map(lock => lock.release()))
     t.same(readdirSync(directory), [])
@@ -175,7 +179,7 @@ t.test(
       let count = 0
       const renewing = setInterval(() => renew(join(directory, 'lock'), count++), 5)
       t.teardown(() => clearInterval(renewing))
-      await t.rejects(lockOf(directory, 50).lock.take(), { message: /^Process \d+ on elsewhere uses/ })
+      await t.rejects(lockOf(directory, 50).lock.acquire(), { message: /^Process \d+ on elsewhere uses/ })
       clearInterval(renewing)
     }
   }
@@ -186,7 +190,7 @@ t.test('a lock that is not renewed is taken over after a wait, which is logged',
   for (const content of [await foreignLock(), '', '{"pid":']) {
     const directory = t.testdir({ lock: content })
     const { lock, warnings } = lockOf(directory)
-    await lock.take()
+    await lock.acquire()
     t.equal(warnings.length, 1)
     t.match(
       warnings[0],
@@ -200,7 +204,7 @@ t.test('a lock that is not renewed is taken over after a wait, which is logged',
 t.test('a server that is waiting acquires the lock once it is released', async t => {
   const directory = t.testdir({ lock: await foreignLock() })
   const { lock, warnings } = lockOf(directory, 50)
-  const taking = lock.take()
+  const taking = lock.acquire()
   await until(() => warnings.length > 0)
   rmSync(join(directory, 'lock'))
   await taking
@@ -216,13 +220,13 @@ t.test('a suspended holder learns that it lost the lock before the next holder c
     return { cancel: () => {} }
   }
   const holder = lockOf(directory, 200, { ...systemClock, every })
-  await holder.lock.take()
+  await holder.lock.acquire()
   const { place, ...rest } = JSON.parse(readFileSync(path, 'utf8'))
   writeFileSync(path, JSON.stringify({ ...rest, place: `elsewhere ${place}` }))
 
   const next = lockOf(directory, 200)
   let isTaken = false
-  const taking = next.lock.take().then(() => {
+  const taking = next.lock.acquire().then(() => {
     isTaken = true
   })
   await until(() => idIn(path) !== undefined && idIn(path) !== rest.id)
@@ -238,7 +242,7 @@ t.test('a holder that loses its lock is notified once, and leaves the new lock a
   const directory = t.testdir()
   const path = join(directory, 'lock')
   const { lock, lost } = lockOf(directory)
-  await lock.take()
+  await lock.acquire()
   writeFileSync(path, 'somebody else')
   await until(() => lost.length > 0)
   t.match(lost[0]?.message, /no longer holds the lock/)
@@ -248,7 +252,7 @@ t.test('a holder that loses its lock is notified once, and leaves the new lock a
 
   rmSync(path)
   const second = lockOf(directory)
-  await second.lock.take()
+  await second.lock.acquire()
   rmSync(path)
   await until(() => second.lost.length > 0)
 })
@@ -257,7 +261,7 @@ t.test('failing to renew the lock logs one warning and does not stop the server'
   const directory = unprivilegedDirectory(t)
   const path = join(directory, 'lock')
   const { lock, lost, warnings } = lockOf(directory)
-  await lock.take()
+  await lock.acquire()
   const renewals = () => Number(/"renewals":"(\d+)"/.exec(readFileSync(path, 'utf8'))?.[1])
   await until(() => renewals() > 0)
   chmodSync(path, 0)

@@ -2,12 +2,12 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { BINDINGS, type Binding, bindingNamed } from '../../../plugins/rocksdb/bindings.js'
-import { type Choice, chooseBinding } from '../../../plugins/rocksdb/choose-binding.js'
-import { findInstalled, type InstalledBinding } from '../../../plugins/rocksdb/installed-binding.js'
-import { probe, type Verdict } from '../../../plugins/rocksdb/probe.js'
-import { describeRuntime, type Runtime, thisRuntime } from '../../../plugins/rocksdb/runtime.js'
+import { type BindingChoice, chooseBinding } from '../../../plugins/rocksdb/choose-binding.js'
+import { findInstalledBinding, type InstalledBinding } from '../../../plugins/rocksdb/installed-binding.js'
+import { type ProbeResult, probe } from '../../../plugins/rocksdb/probe.js'
+import { currentRuntime, describeRuntime, type Runtime } from '../../../plugins/rocksdb/runtime.js'
 import { readMarker, type StoreMarker, writeMarker } from '../../../plugins/rocksdb/store-marker.js'
-import { VerdictCache } from '../../../plugins/rocksdb/verdict-cache.js'
+import { ProbeCache } from '../../../plugins/rocksdb/verdict-cache.js'
 import { verifyBinding } from '../../../plugins/rocksdb/verify-binding.js'
 import { NodeFileSystem } from '../../../src/storage/index.js'
 import { temporaryDirectory } from './support/state-stores.js'
@@ -17,7 +17,7 @@ const NODE_20: Runtime = {
   platform: 'linux',
   arch: 'x64',
   libc: 'glibc',
-  processor: 'a CPU'
+  cpuModel: 'a CPU'
 }
 const NODE_24: Runtime = { ...NODE_20, nodeVersion: '24.21.0' }
 
@@ -62,17 +62,23 @@ interface World {
   readonly found?: readonly InstalledBinding[]
 }
 
-function choose({ setting = 'auto', marker, missing = [], broken = {}, found = [] }: World): Promise<Choice> {
+function choose({
+  setting = 'auto',
+  marker,
+  missing = [],
+  broken = {},
+  found = []
+}: World): Promise<BindingChoice> {
   return chooseBinding({
     directory: '/data/state',
     setting,
     marker,
-    here: 'Node 24.21.0 on linux-x64 (glibc)',
+    runtime: 'Node 24.21.0 on linux-x64 (glibc)',
     find: ({ name }: Binding) =>
       missing.includes(name)
         ? undefined
         : (found.find(candidate => candidate.binding.name === name) ?? installed(name)),
-    verify: async ({ binding: { name } }): Promise<Verdict> =>
+    verify: async ({ binding: { name } }): Promise<ProbeResult> =>
       name in broken ? { works: false, why: broken[name]!, isFinal: true } : { works: true, isFinal: true }
   })
 }
@@ -90,7 +96,7 @@ t.test('one of the installed bindings is chosen', async t => {
         missing: ['harperfast']
       })
       t.equal(choice.installed.binding.name, 'classic-level')
-      t.strictSame(choice.passedOver, [
+      t.strictSame(choice.skipped, [
         'rocksdb: it aborts',
         'harperfast: the package @harperfast/rocksdb-js is not installed'
       ])
@@ -183,7 +189,7 @@ t.test('bindings are verified before use', async t => {
     let probes = 0
     const verdict = await verifyBinding(installed(name, overrides), runtime, {
       find: async () => undefined,
-      remember: async () => {},
+      store: async () => {},
       probe: async () => {
         probes++
         return { works: true, isFinal: true }
@@ -218,14 +224,14 @@ t.test('bindings are verified before use', async t => {
 
 t.test('probe results are cached', async t => {
   const file = join(await temporaryDirectory(t), 'deep', 'bindings.json')
-  const works: Verdict = { works: true, isFinal: true }
-  const crashes: Verdict = { works: false, why: 'it crashed the probe with SIGILL', isFinal: true }
+  const works: ProbeResult = { works: true, isFinal: true }
+  const crashes: ProbeResult = { works: false, why: 'it crashed the probe with SIGILL', isFinal: true }
 
   await t.test('a result applies only to the same Node version, CPU and package', async t => {
-    const cache = new VerdictCache(file, NODE_24)
-    await cache.remember(installed('harperfast'), works)
-    await cache.remember(installed('rocksdb'), crashes)
-    t.strictSame(await new VerdictCache(file, NODE_24).find(installed('harperfast')), works)
+    const cache = new ProbeCache(file, NODE_24)
+    await cache.store(installed('harperfast'), works)
+    await cache.store(installed('rocksdb'), crashes)
+    t.strictSame(await new ProbeCache(file, NODE_24).find(installed('harperfast')), works)
     t.strictSame(await cache.find(installed('rocksdb')), crashes)
     t.equal(await cache.find(installed('rocksdb', { version: '5.2.2' })), undefined)
     t.equal(await cache.find(installed('rocksdb', { isPrebuilt: false })), undefined)
@@ -235,23 +241,20 @@ t.test('probe results are cached', async t => {
       { libc: 'musl' },
       { processor: 'old' }
     ]) {
-      const elsewhere = new VerdictCache(file, { ...NODE_24, ...change } as Runtime)
+      const elsewhere = new ProbeCache(file, { ...NODE_24, ...change } as Runtime)
       t.equal(await elsewhere.find(installed('harperfast')), undefined)
     }
   })
 
   await t.test('a result that may change is not cached', async t => {
-    const cache = new VerdictCache(file, NODE_20)
-    await cache.remember(installed('harperfast'), { works: false, why: 'no space left', isFinal: false })
+    const cache = new ProbeCache(file, NODE_20)
+    await cache.store(installed('harperfast'), { works: false, why: 'no space left', isFinal: false })
     t.equal(await cache.find(installed('harperfast')), undefined)
   })
 
   await t.test('the number of cached results is limited', async t => {
     for (let i = 0; i < 40; i++) {
-      await new VerdictCache(file, { ...NODE_20, nodeVersion: `20.0.${i}` }).remember(
-        installed('rocksdb'),
-        works
-      )
+      await new ProbeCache(file, { ...NODE_20, nodeVersion: `20.0.${i}` }).store(installed('rocksdb'), works)
     }
     t.equal(Object.keys(JSON.parse(await readFile(file, 'utf8')) as object).length, 32)
   })
@@ -259,9 +262,9 @@ t.test('probe results are cached', async t => {
   await t.test('an unreadable cache file is treated as empty', async t => {
     for (const text of ['{', 'null', '7']) {
       await writeFile(file, text)
-      const cache = new VerdictCache(file, NODE_20)
+      const cache = new ProbeCache(file, NODE_20)
       t.equal(await cache.find(installed('rocksdb')), undefined)
-      await cache.remember(installed('rocksdb'), works)
+      await cache.store(installed('rocksdb'), works)
       t.strictSame(await cache.find(installed('rocksdb')), works)
     }
   })
@@ -269,8 +272,8 @@ t.test('probe results are cached', async t => {
   await t.test('an unwritable cache file merely causes another probe', async t => {
     const inTheWay = join(await temporaryDirectory(t), 'file')
     await writeFile(inTheWay, '')
-    const cache = new VerdictCache(join(inTheWay, 'bindings.json'), NODE_20)
-    await cache.remember(installed('rocksdb'), works)
+    const cache = new ProbeCache(join(inTheWay, 'bindings.json'), NODE_20)
+    await cache.store(installed('rocksdb'), works)
     t.equal(await cache.find(installed('rocksdb')), undefined)
   })
 })
@@ -284,7 +287,7 @@ t.test('a binding is probed in a child process', async t => {
   const directory = await temporaryDirectory(t)
   const libraries = join(directory, 'libraries')
   await mkdir(libraries)
-  const tryLibrary = async (source: string): Promise<Verdict> => {
+  const tryLibrary = async (source: string): Promise<ProbeResult> => {
     const entry = join(libraries, `${Math.abs(source.length)}.cjs`)
     await writeFile(entry, source)
     return probe(installed('classic-level', { entry }), join(directory, 'state'))
@@ -345,10 +348,10 @@ t.test('a binding is probed in a child process', async t => {
   )
 
   await t.test('classic-level works on every machine that runs this test', async t => {
-    const found = findInstalled(bindingNamed('classic-level')!)
+    const found = findInstalledBinding(bindingNamed('classic-level')!)
     if (found === undefined) return t.pass('not installed', { skip: 'classic-level is not installed' })
     t.strictSame(await probe(found, join(directory, 'state')), { works: true, isFinal: true })
   })
 
-  t.match(describeRuntime(thisRuntime()), /^Node \d+\.\d+\.\d+ on \w+-\w+/)
+  t.match(describeRuntime(currentRuntime()), /^Node \d+\.\d+\.\d+ on \w+-\w+/)
 })

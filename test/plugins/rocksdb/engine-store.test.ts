@@ -1,20 +1,20 @@
 import t from 'tap'
 import { stateStoreMetrics } from '../../../plugins/rocksdb/metrics.js'
-import { openValue, sealValue } from '../../../plugins/rocksdb/value-seal.js'
-import { StorageBusyError, StorageDamagedError, StoreClosedError } from '../../../src/storage/index.js'
+import { appendChecksum, stripChecksum } from '../../../plugins/rocksdb/value-seal.js'
+import { StorageBusyError, StorageCorruptionError, StoreClosedError } from '../../../src/storage/index.js'
 import { fixture, MIB, put, ROWS } from './support/engine-store-fixture.js'
 
 t.test('a value that is truncated, modified or stored under the wrong key is rejected', async t => {
   const [key, value] = [Buffer.from('key'), Buffer.from('value')]
-  const sealed = sealValue(key, value)
-  t.ok(openValue(key, sealed)?.equals(value))
-  t.equal(openValue(Buffer.from('kez'), sealed), undefined)
-  t.equal(openValue(key, sealed.subarray(0, -1)), undefined)
-  t.equal(openValue(key, Buffer.alloc(3)), undefined)
+  const sealed = appendChecksum(key, value)
+  t.ok(stripChecksum(key, sealed)?.equals(value))
+  t.equal(stripChecksum(Buffer.from('kez'), sealed), undefined)
+  t.equal(stripChecksum(key, sealed.subarray(0, -1)), undefined)
+  t.equal(stripChecksum(key, Buffer.alloc(3)), undefined)
   for (let bit = 0; bit < sealed.length * 8; bit++) {
     const changed = Buffer.from(sealed)
     changed[bit >> 3]! ^= 1 << (bit & 7)
-    t.equal(openValue(key, changed), undefined)
+    t.equal(stripChecksum(key, changed), undefined)
   }
 })
 
@@ -31,8 +31,8 @@ t.test('get and iterate report a checksum mismatch with its location and a remed
   await t.rejects(store.get(Buffer.from('row')), words)
   await t.rejects(async () => {
     for await (const _entry of store.iterate(ROWS));
-  }, StorageDamagedError)
-  t.equal(store.openIterations, 0)
+  }, StorageCorruptionError)
+  t.equal(store.openIterators, 0)
 })
 
 t.test('an empty or oversized key is rejected', async t => {
@@ -62,13 +62,13 @@ t.test('a batch is rejected when the write queue is full', async t => {
 })
 
 t.test('an iterator is rejected when too many are open', async t => {
-  const { store } = fixture(t, { iterationsMax: 2 })
+  const { store } = fixture(t, { iteratorsMax: 2 })
   await store.open()
   const open = [store.iterate(ROWS), store.iterate(ROWS)]
   t.throws(() => store.iterate(ROWS), { message: /limit of 2 open iterators: read each iterator to the end/ })
   for (const iteration of open) for await (const _entry of iteration);
   for await (const _entry of store.iterate(ROWS));
-  t.equal(store.openIterations, 0)
+  t.equal(store.openIterators, 0)
 })
 
 t.test('an oversized batch is rejected with a clear error', async t => {
@@ -153,8 +153,8 @@ t.test('engine errors are translated and name the directory', async t => {
   const { store, engines } = fixture(t)
   await store.open()
   const cases: [Error, object][] = [
-    [new Error('Corruption: block checksum mismatch'), { name: 'StorageDamagedError' }],
-    [Object.assign(new Error('odd'), { code: 'LEVEL_CORRUPTION' }), { name: 'StorageDamagedError' }],
+    [new Error('Corruption: block checksum mismatch'), { name: 'StorageCorruptionError' }],
+    [Object.assign(new Error('odd'), { code: 'LEVEL_CORRUPTION' }), { name: 'StorageCorruptionError' }],
     [
       new Error('Database is not open', { cause: Object.assign(new Error('x'), { code: 'LEVEL_LOCKED' }) }),
       { message: /in use by another process/ }

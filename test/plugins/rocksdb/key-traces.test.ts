@@ -32,7 +32,7 @@ t.test(
     t.same(await keysOf(before), ['row-1'], 'an iterator sees a snapshot from the time of the call')
     t.same(await keysOf(store.iterate(ROWS)), ['row-1', 'row-2'])
     await unread.return!()
-    t.equal(store.openIterations, 0)
+    t.equal(store.openIterators, 0)
     t.same(
       engines.map(({ isClosed, writes }) => [isClosed, writes]),
       [

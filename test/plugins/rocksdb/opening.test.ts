@@ -1,11 +1,11 @@
 import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { stateStore } from '../../../plugins/rocksdb/open-state-store.js'
+import { createStateStore } from '../../../plugins/rocksdb/open-state-store.js'
 import type { StoreMarker } from '../../../plugins/rocksdb/store-marker.js'
 import type { Logger } from '../../../src/kernel/index.js'
 import { silentLogger } from '../../../src/kernel/index.js'
-import { type KeyValueStore, NodeFileSystem, StorageDamagedError } from '../../../src/storage/index.js'
+import { type KeyValueStore, NodeFileSystem, StorageCorruptionError } from '../../../src/storage/index.js'
 import { storeIn, temporaryDirectory, whyNot } from './support/state-stores.js'
 
 const ENGINE = 'classic-level'
@@ -93,7 +93,7 @@ class WithoutDirectorySync extends NodeFileSystem {
 t.test('on Windows, the store opens without fsyncing directories', { skip }, async t => {
   const directory = await temporaryDirectory(t)
   const fs = new WithoutDirectorySync()
-  const store = stateStore({
+  const store = createStateStore({
     directory,
     engine: ENGINE,
     createdBy: 'a test',
@@ -110,7 +110,7 @@ t.test('on Windows, the store opens without fsyncing directories', { skip }, asy
 t.test('a file system that cannot fsync directories is rejected before any engine is probed', async t => {
   const directory = await temporaryDirectory(t)
   const fs = new WithoutDirectorySync()
-  const store = stateStore({ directory, engine: 'auto', createdBy: 'a test', fs, log: silentLogger })
+  const store = createStateStore({ directory, engine: 'auto', createdBy: 'a test', fs, log: silentLogger })
   await t.rejects(store.open(), {
     message: /cannot fsync directories, which the state store requires: .*axoniq\.axonserver\.controldb-path/
   })
@@ -177,7 +177,7 @@ t.test(
   async t => {
     const directory = await filledDirectory(t)
     await rename(join(directory, 'db'), join(directory, 'elsewhere'))
-    await t.rejects(storeIn(directory, 'auto').open(), StorageDamagedError)
+    await t.rejects(storeIn(directory, 'auto').open(), StorageCorruptionError)
     await mkdir(join(directory, 'db'))
     await t.rejects(storeIn(directory, 'auto').open(), {
       message: /classic-level created a store here, but its files are/

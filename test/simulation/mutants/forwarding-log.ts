@@ -56,8 +56,8 @@ export class ForwardingLog implements LogStorage {
     this.inner.dropPrefix(group, checkpoint)
   }
 
-  beginGroup(group: number): Promise<void> {
-    return this.inner.beginGroup(group)
+  recreateGroup(group: number): Promise<void> {
+    return this.inner.recreateGroup(group)
   }
 
   removeGroup(group: number): void {

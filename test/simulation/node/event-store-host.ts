@@ -64,7 +64,7 @@ class EventStoreHost implements Host {
         directory: 'events',
         suffix: '.events',
         segmentBytesMax: 2048,
-        ...(this.#isDcb && { partBytes: 1024 }),
+        ...(this.#isDcb && { extentBytes: 1024 }),
         tailBytesMax: 4096,
         readCacheBytesMax: 64 * 1024,
         unwrittenBytesMax: 1024 * 1024,

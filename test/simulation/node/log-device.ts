@@ -44,7 +44,7 @@ export class LogDevice {
       hardState: group => durable.hardState(group),
       dropPrefix: (group, checkpoint) => durable.dropPrefix(group, checkpoint),
       removeGroup: group => durable.removeGroup(group),
-      beginGroup: group => durable.beginGroup(group),
+      recreateGroup: group => durable.recreateGroup(group),
       get stats() {
         return durable.stats
       },

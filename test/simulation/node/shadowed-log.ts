@@ -70,7 +70,7 @@ export class LogShadow {
   async adopt(log: LogStorage, groups: readonly RecoveredGroup[]): Promise<void> {
     const before = this.#durable
     this.#durable = new MemoryLogStorage()
-    for (const { group, hardState, firstIndex, lastIndex, damage } of groups) {
+    for (const { group, hardState, firstIndex, lastIndex, corruption: damage } of groups) {
       if (damage !== undefined) {
         await this.#keep(before, group)
         continue
@@ -117,8 +117,8 @@ class ShadowedLog implements LogStorage {
     const { inner, isDamaged } = this.options
     const recovered = await inner.open(checkpoints)
     for (const group of recovered) {
-      if (group.damage === undefined) await this.shadow.compare(inner, group)
-      else demand(isDamaged, 'recovery', () => `group ${group.group}: ${group.damage}`)
+      if (group.corruption === undefined) await this.shadow.compare(inner, group)
+      else demand(isDamaged, 'recovery', () => `group ${group.group}: ${group.corruption}`)
     }
     await this.shadow.adopt(inner, recovered)
     return recovered
@@ -159,8 +159,8 @@ class ShadowedLog implements LogStorage {
     this.shadow.durable.dropPrefix(group, checkpoint)
   }
 
-  beginGroup(group: number): Promise<void> {
-    return this.options.inner.beginGroup(group)
+  recreateGroup(group: number): Promise<void> {
+    return this.options.inner.recreateGroup(group)
   }
 
   removeGroup(group: number): void {

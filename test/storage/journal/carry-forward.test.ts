@@ -21,7 +21,7 @@ const holding = (fs: FaultyFileSystem, text: string) =>
 async function opened(fs: FaultyFileSystem, checkpoints = NO_CHECKPOINTS, log = silentLogger) {
   const journal = journalOn(fs.attach(), { fileBytes: FILE_BYTES, tailBytesMax: 1000, log })
   const groups = await journal.open(checkpoints)
-  return { journal, damage: groups.flatMap(({ damage }) => damage ?? []) }
+  return { journal, damage: groups.flatMap(({ corruption: damage }) => damage ?? []) }
 }
 
 async function withStuckLog(log = SHORT, seed = 1) {

@@ -123,7 +123,7 @@ async function openAndCompare(fs: FaultyFileSystem, model: Model): Promise<Journ
     log,
     ...(isQuick && { quickSync: QUICK_SYNC })
   })
-  for (const { group, damage } of await journal.open(model.checkpoints)) {
+  for (const { group, corruption: damage } of await journal.open(model.checkpoints)) {
     if (damage !== undefined) throw new Error(`group ${group}: ${damage}`)
   }
   // A power failure leaves a torn write, but nothing that the journal may report as corruption.

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Journal, type LogCheckpoint, StorageDamagedError } from '../../../src/storage/index.js'
+import { type Journal, type LogCheckpoint, StorageCorruptionError } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { allOf, entries, entry, fileName, journalOn, NO_CHECKPOINTS, part } from './fixture.js'
 
@@ -30,7 +30,7 @@ async function damagesOf(
   const journal = journalOn(fs.attach())
   const groups = await journal.open(checkpoints)
   await journal.close()
-  return new Map(groups.map(({ group, damage }) => [group, damage]))
+  return new Map(groups.map(({ group, corruption: damage }) => [group, damage]))
 }
 
 t.test('lost writes stop every group that had a record in them, and no other group', async t => {
@@ -131,8 +131,8 @@ t.test(
     fs.zero(fileName(1), writes[1]!, 200)
     let journal = journalOn(fs.attach())
     await journal.open(NO_CHECKPOINTS)
-    await t.rejects(allOf(journal, 2), StorageDamagedError)
-    await t.rejects(journal.append([part(2, [entry(4)])]), StorageDamagedError)
+    await t.rejects(allOf(journal, 2), StorageCorruptionError)
+    await t.rejects(journal.append([part(2, [entry(4)])]), StorageCorruptionError)
     const work = async (first: number) => {
       for (let i = first; i < first + 60; i++) {
         await journal.append([part(1, [entry(i, 1, 4000)])])
@@ -148,10 +148,10 @@ t.test(
       journal = journalOn(fs.attach())
       const groups = await journal.open(new Map([[1, { index: last, term: 1 }]]))
       t.match(
-        groups.find(({ group }) => group === 2)?.damage,
+        groups.find(({ group }) => group === 2)?.corruption,
         /entries 1 to 2 are missing.*0000000001\.journal at byte/
       )
-      t.equal(groups.find(({ group }) => group === 1)?.damage, undefined)
+      t.equal(groups.find(({ group }) => group === 1)?.corruption, undefined)
       if (last === 62) await work(64)
     }
     journal.removeGroup(2)
@@ -284,8 +284,8 @@ t.test('stale records in a recycled file are never read as new ones', async t =>
     fs.crash()
     journal = journalOn(fs.attach())
     const [group] = await journal.open(checkpoint)
-    if (group?.damage !== undefined || group?.lastIndex !== last) {
-      return t.fail(`life ${life}: ${group?.damage ?? group?.lastIndex} instead of ${last}`)
+    if (group?.corruption !== undefined || group?.lastIndex !== last) {
+      return t.fail(`life ${life}: ${group?.corruption ?? group?.lastIndex} instead of ${last}`)
     }
     t.same(
       (await allOf(journal, 1)).map(({ index }) => index),

@@ -230,8 +230,8 @@ t.test('a file that is truncated within its last write retains all earlier write
     const { journal } = journalOn(fs)
     const groups = await journal.open(NO_CHECKPOINTS)
     const indexes = await indexesOf(journal, 1)
-    if (groups[0]?.damage !== undefined || indexes.length < 2)
-      t.fail(`truncated at ${cut}: ${groups[0]?.damage}, ${indexes}`)
+    if (groups[0]?.corruption !== undefined || indexes.length < 2)
+      t.fail(`truncated at ${cut}: ${groups[0]?.corruption}, ${indexes}`)
     if (indexes.length === 3) whole++
     await journal.close()
   }
@@ -246,8 +246,8 @@ t.test('a bit flip discards the last write, and is reported as corruption anywhe
     fs.flipBit(FILE, offset, offset % 8)
     const { journal } = journalOn(fs)
     const [group] = await journal.open(NO_CHECKPOINTS)
-    const indexes = group === undefined || group.damage !== undefined ? [] : await indexesOf(journal, 1)
-    const isRefused = group?.damage !== undefined
+    const indexes = group === undefined || group.corruption !== undefined ? [] : await indexesOf(journal, 1)
+    const isRefused = group?.corruption !== undefined
     const isCut = indexes.length === 2
     // Corruption in the manifest of a write loses no entries, because the next record links to the previous one.
     const isWhole = indexes.length === 3
@@ -269,7 +269,9 @@ t.test('corruption in the middle of the journal stops only the groups whose reco
   await journal.close()
   fs.zero(FILE, 50_000, 4096)
   const { journal: again } = journalOn(fs)
-  const damaged = new Map((await again.open(NO_CHECKPOINTS)).map(({ group, damage }) => [group, damage]))
+  const damaged = new Map(
+    (await again.open(NO_CHECKPOINTS)).map(({ group, corruption: damage }) => [group, damage])
+  )
   t.match(damaged.get(2), /group 2 is corrupt.*Restore/s)
   t.same([damaged.get(1), damaged.get(3)], [undefined, undefined])
   t.same(await indexesOf(again, 1), [1, 2])
@@ -281,7 +283,7 @@ t.test('corruption in records that the checkpoints of all groups cover has no ef
   fs.zero(FILE, 0, 350)
   const { journal } = journalOn(fs)
   const [group] = await journal.open(new Map([[1, { index: 2, term: 1 }]]))
-  t.equal(group?.damage, undefined)
+  t.equal(group?.corruption, undefined)
   t.same(await indexesOf(journal, 1), [3])
   await journal.close()
 })
@@ -291,7 +293,7 @@ t.test('missing entries above the checkpoint are reported as corruption', async 
   fs.zero(FILE, 0, 350)
   const { journal } = journalOn(fs)
   const [group] = await journal.open(new Map([[1, { index: 0, term: 0 }]]))
-  t.match(group?.damage, /entries 1 to \d are missing/)
+  t.match(group?.corruption, /entries 1 to \d are missing/)
   await journal.close()
 })
 
@@ -423,7 +425,7 @@ t.test(
         fs.crash()
         const { journal } = journalOn(fs, { fileBytes: 40_000 })
         const there = [0, 0, 0]
-        for (const { group, damage, lastIndex } of await journal.open(NO_CHECKPOINTS)) {
+        for (const { group, corruption: damage, lastIndex } of await journal.open(NO_CHECKPOINTS)) {
           if (damage !== undefined) return t.fail(`seed ${seed}: ${damage}`)
           if (lastIndex < confirmed[group]! || lastIndex > sent[group]!) {
             return t.fail(

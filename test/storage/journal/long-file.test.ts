@@ -31,7 +31,7 @@ for (const end of ['closed', 'killed'] as const) {
     fs.flipBit(fileName(1), 2 * MIB, 3)
     const journal = journalOn(fs.attach(), OPTIONS)
     const [group] = await journal.open(NO_CHECKPOINTS)
-    t.match(group?.damage, /is corrupt/)
+    t.match(group?.corruption, /is corrupt/)
     await journal.close()
   })
 }

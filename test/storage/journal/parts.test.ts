@@ -68,7 +68,7 @@ t.test('the ring buffer returns the newest writes exactly as they were written t
           const writer = new BlockWriter(1, position, ring.reserve(encodedBytesMax(length)))
           const { end } = writer.record(isRefused ? Buffer.alloc(length, 0xee) : record)
           if (isRefused) continue
-          ring.keep(1, position, writer.bytes)
+          ring.commit(1, position, writer.bytes)
           written.push({ position, length: end - position, record })
           position = end
         }
@@ -105,7 +105,7 @@ t.test('reading an entry that is corrupt on disk fails', async t => {
   await journal.append([part(1, [entry(1, 1, 1000)])])
   fs.flipBit(fileName(1), 500, 3)
   await t.rejects(allOf(journal, 1), {
-    name: 'StorageDamagedError',
+    name: 'StorageCorruptionError',
     message: /group 1 is corrupt.*0000000001/
   })
   await journal.close()

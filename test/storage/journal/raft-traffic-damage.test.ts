@@ -70,7 +70,7 @@ async function found(fs: FaultyFileSystem): Promise<Found> {
   const journal = journalOn(fs.attach())
   const states = new Map<number, string>()
   const damages = new Map<number, string>()
-  for (const { group, damage } of await journal.open(CHECKPOINTS)) {
+  for (const { group, corruption: damage } of await journal.open(CHECKPOINTS)) {
     if (damage !== undefined) damages.set(group, damage)
     else states.set(group, await stateOf(journal, group))
   }
@@ -239,7 +239,7 @@ t.test(
       const journal = journalOn(fs.attach())
       const groups = new Map((await journal.open(checkpoints)).map(each => [each.group, each]))
       for (const [group, wanted] of states) {
-        const damage = groups.get(group)?.damage
+        const damage = groups.get(group)?.corruption
         if (damage !== undefined && !hit.has(group))
           return t.fail(`seed ${seed}: group ${group} lost nothing: ${damage}`)
         if (damage !== undefined) {

@@ -78,7 +78,7 @@ async function failAt({ failing, nth, makeError }: Failure): Promise<'stopped' |
   fs.crash()
   const again = journalOn(fs.attach())
   const checkpoints = new Map(models.map(({ group, checkpoint }) => [group, checkpoint] as const))
-  for (const { group, damage } of await again.open(checkpoints)) {
+  for (const { group, corruption: damage } of await again.open(checkpoints)) {
     if (damage !== undefined) throw new Error(`group ${group}: ${damage}`)
   }
   for (const model of models) {

@@ -30,7 +30,7 @@ class World {
     const errors: string[] = []
     const log = { ...silentLogger, error: (...words: unknown[]) => void errors.push(JSON.stringify(words)) }
     const journal = journalOn(fs.attach(), { reserveBytes: 2000, tailBytesMax: 5000, log })
-    for (const { group, damage } of await journal.open(this.checkpoints)) {
+    for (const { group, corruption: damage } of await journal.open(this.checkpoints)) {
       if (damage !== undefined) throw new Error(`group ${group}: ${damage}`)
     }
     if (errors.length > 0) throw new Error(`a power failure was reported as corruption: ${errors}`)

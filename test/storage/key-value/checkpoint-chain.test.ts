@@ -6,7 +6,7 @@ import {
   type KeyValueBatch,
   type KeyValueStore,
   MemoryKeyValueStore,
-  StorageDamagedError
+  StorageCorruptionError
 } from '../../../src/storage/index.js'
 
 type Change = readonly [key: Buffer, value: Buffer | undefined]
@@ -77,7 +77,7 @@ async function storeWith(checkpoints: number, plan: readonly number[], options?:
     batch.put(STATE, Buffer.from(`${number}`))
     chain.append(batch, Buffer.from(`payload ${number}`))
     await batch.write({ sync: true })
-    chain.written()
+    chain.markWritten()
   }
   await store.settle(plan)
   return store
@@ -99,7 +99,7 @@ t.test('the newest checkpoint is found after a restart, and the chain continues 
   const batch = store.batch()
   chain.append(batch, Buffer.from('payload 6'))
   await batch.write({ sync: true })
-  chain.written()
+  chain.markWritten()
   await store.settle([6])
   t.equal((await openAgain(store))?.number, 6)
 })
@@ -107,7 +107,7 @@ t.test('the newest checkpoint is found after a restart, and the chain continues 
 t.test('a lost batch is detected, unless only the most recent ones are lost', async t => {
   await t.rejects(openAgain(await storeWith(5, [1, 2, 4, 5])), { message: /checkpoint 3 is missing/ })
   await t.rejects(openAgain(await storeWith(6, [1, 5, 6])), { message: /checkpoints 2 to 4 are missing/ })
-  await t.rejects(openAgain(await storeWith(6, [1, 3, 4, 6])), StorageDamagedError)
+  await t.rejects(openAgain(await storeWith(6, [1, 3, 4, 6])), StorageCorruptionError)
   await t.rejects(openAgain(await storeWith(5, [2, 3, 4, 5])), {
     message: /5 checkpoints up to number 5, but found 4.*Restore its directory/
   })
@@ -123,7 +123,7 @@ t.test('any combination of lost batches is detected, unless only the most recent
     const isBeginning = plan.every((number, i) => number === i + 1)
     const opening = openAgain(await storeWith(checkpoints, plan))
     if (isBeginning) t.equal((await opening)?.number, plan.at(-1))
-    else await t.rejects(opening, StorageDamagedError, `surviving batches: ${plan}`)
+    else await t.rejects(opening, StorageCorruptionError, `surviving batches: ${plan}`)
   }
 })
 
@@ -143,7 +143,7 @@ t.test('a replayed old batch is detected, and so is a swap of the last two', asy
   await t.rejects(openAgain(await storeWith(4, [1, 2, 3, 4, 2])), {
     message: /the checkpoint payload does not match the newest checkpoint \(4\)/
   })
-  await t.rejects(openAgain(await storeWith(4, [1, 2, 4, 3])), StorageDamagedError)
+  await t.rejects(openAgain(await storeWith(4, [1, 2, 4, 3])), StorageCorruptionError)
 })
 
 t.test('a modified record or payload is detected', async t => {
@@ -231,8 +231,8 @@ t.test('after a failed batch, the next one gets the same number', async t => {
   const batch = store.batch()
   chain.append(batch, Buffer.from('third'))
   await batch.write({ sync: true })
-  chain.written()
-  chain.written()
+  chain.markWritten()
+  chain.markWritten()
   await store.settle([3])
   const newest = await openAgain(store)
   t.strictSame([newest?.number, newest?.payload.toString()], [3, 'third'])

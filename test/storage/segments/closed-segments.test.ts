@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ClosedSegments } from '../../../src/storage/index.js'
+import { OfflineSegments } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 
 t.test("describe fsyncs the checkpoint's segment, even if no record follows the checkpoint", async t => {
@@ -7,7 +7,7 @@ t.test("describe fsyncs the checkpoint's segment, even if no record follows the 
   const path = '/events/00000000000000000000.events'
   const file = await fs.open(path, 'create')
   await file.write([Buffer.from('a footer')], 0)
-  await new ClosedSegments({ fs, directory: '/events', suffix: '.events' }).describe({
+  await new OfflineSegments({ fs, directory: '/events', suffix: '.events' }).describe({
     segment: 0,
     length: 0,
     nextToken: 0

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type DroppedRead, EventSegments } from '../../../src/storage/index.js'
+import { EventSegments, type OffloadedRead } from '../../../src/storage/index.js'
 import { CrashedError, FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { again, checkpoint, fileOf, start } from './stores.js'
 import { firstDifference, Model, optionsOn, readFrom } from './transactions.js'
@@ -11,12 +11,12 @@ async function filled(seed: number) {
   const segments = await start(disk)
   for (let i = 0; i < 7; i++) model.append(segments, [1500])
   const at = await checkpoint(segments)
-  const full = segments.old.storedBefore(7)
+  const full = segments.retention.storedBefore(7)
   await segments.close()
   const copies = new Map(full.map(({ segment }) => [segment, Buffer.from(disk.contentOf(fileOf(segment)))]))
-  const readDropped = async ({ summary, target, position }: DroppedRead) =>
+  const readOffloaded = async ({ summary, target, position }: OffloadedRead) =>
     void copies.get(summary.segment)!.copy(target, 0, position)
-  return { disk, model, at, full, copies, readDropped }
+  return { disk, model, at, full, copies, readOffloaded }
 }
 
 const ATTESTED = { kind: 'attested', nodes: ['secondary'], required: 1 } as const
@@ -25,23 +25,27 @@ t.test(
   'events remain readable after a power failure at any step of offloading, fetching and deleting',
   async t => {
     for (let step = 1, isDone = false; !isDone; step++) {
-      const { disk, model, at, full, readDropped } = await filled(step)
-      const { old } = await EventSegments.open(optionsOn(disk.attach(), { readDropped }), at, () => {})
+      const { disk, model, at, full, readOffloaded } = await filled(step)
+      const { retention } = await EventSegments.open(
+        optionsOn(disk.attach(), { readOffloaded }),
+        at,
+        () => {}
+      )
       let deletedBefore = 0
       disk.stopAfter(step)
       try {
-        for (const summary of full) await old.drop(summary, ATTESTED, () => true)
-        await old.fetch(full[2]!)
+        for (const summary of full) await retention.offload(summary, ATTESTED, () => true)
+        await retention.fetch(full[2]!)
         deletedBefore = 4
-        old.deleteBefore(4)
-        await old.removeBefore(4)
+        retention.deleteBefore(4)
+        await retention.removeBefore(4)
         isDone = true
       } catch (error) {
         if (!(error instanceof CrashedError)) throw error
       }
       disk.crash()
       // A fetched segment must not need the other node again.
-      const segments = await again(disk, at, deletedBefore === 0 ? { readDropped } : { deletedBefore })
+      const segments = await again(disk, at, deletedBefore === 0 ? { readOffloaded } : { deletedBefore })
       t.equal(firstDifference(await readFrom(segments, deletedBefore), model.events.slice(deletedBefore)), -1)
       t.equal(disk.paths.length, 4 - deletedBefore / 2, 'no file is left over')
     }
@@ -50,15 +54,19 @@ t.test(
 
 t.test("a segment's age counts from the first record of the next segment", async t => {
   const { disk, model, at } = await filled(1)
-  const { old } = await again(disk, at)
+  const { retention } = await again(disk, at)
   const { storedAtMs } = model.records[4]!
   t.same(
-    [await old.endOfFullAt(0), await old.endOfFullAt(storedAtMs - 1), await old.endOfFullAt(storedAtMs)],
+    [
+      await retention.endOfSegmentsSealedBy(0),
+      await retention.endOfSegmentsSealedBy(storedAtMs - 1),
+      await retention.endOfSegmentsSealedBy(storedAtMs)
+    ],
     [0, 2, 4]
   )
-  for (const summary of old.storedBefore(4)) await old.drop(summary, ATTESTED, () => true)
+  for (const summary of retention.storedBefore(4)) await retention.offload(summary, ATTESTED, () => true)
   t.same(
-    [await old.endOfFullAt(0), await old.endOfFullAt(storedAtMs)],
+    [await retention.endOfSegmentsSealedBy(0), await retention.endOfSegmentsSealedBy(storedAtMs)],
     [0, 4],
     'a longer retention time also protects segments that are already offloaded'
   )
@@ -67,28 +75,28 @@ t.test("a segment's age counts from the first record of the next segment", async
 t.test(
   'an offload that is no longer safe changes nothing, and corrupt data from another node is rejected',
   async t => {
-    const { disk, at, full, copies, readDropped } = await filled(1)
-    const segments = await again(disk, at, { readDropped })
-    const { old } = segments
-    const release = old.hold()
-    t.equal(await old.drop(full[0]!, ATTESTED, () => true), false)
+    const { disk, at, full, copies, readOffloaded } = await filled(1)
+    const segments = await again(disk, at, { readOffloaded })
+    const { retention } = segments
+    const release = retention.hold()
+    t.equal(await retention.offload(full[0]!, ATTESTED, () => true), false)
     release()
-    t.equal(await old.drop(full[0]!, ATTESTED, () => false), false)
-    await old.verify(full[0]!)
-    await old.drop(full[0]!, ATTESTED, () => true)
+    t.equal(await retention.offload(full[0]!, ATTESTED, () => false), false)
+    await retention.verify(full[0]!)
+    await retention.offload(full[0]!, ATTESTED, () => true)
     copies.get(0)![100]! ^= 1
     await t.rejects(readFrom(segments, 0), /is corrupt/)
-    await t.rejects(old.fetch(full[0]!), /is corrupt/)
-    t.equal(old.has(full[0]!), false)
+    await t.rejects(retention.fetch(full[0]!), /is corrupt/)
+    t.equal(retention.has(full[0]!), false)
   }
 )
 
 t.test('a segment can be offloaded from a completely full disk', async t => {
-  const { disk, model, at, full, readDropped } = await filled(1)
-  const { old } = await again(disk, at, { readDropped })
+  const { disk, model, at, full, readOffloaded } = await filled(1)
+  const { retention } = await again(disk, at, { readOffloaded })
   disk.spaceBytes = disk.paths.reduce((sum, path) => sum + disk.contentOf(path).length, 0)
-  await old.drop(full[0]!, ATTESTED, () => true)
+  await retention.offload(full[0]!, ATTESTED, () => true)
   t.equal(await disk.freeBytes(), full[0]!.fileLength - 44)
   disk.crash()
-  t.equal(firstDifference(await readFrom(await again(disk, at, { readDropped }), 0), model.events), -1)
+  t.equal(firstDifference(await readFrom(await again(disk, at, { readOffloaded }), 0), model.events), -1)
 })

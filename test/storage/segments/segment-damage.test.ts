@@ -1,5 +1,5 @@
 import t from 'tap'
-import { StorageDamagedError } from '../../../src/storage/log-storage.js'
+import { StorageCorruptionError } from '../../../src/storage/log-storage.js'
 import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/record-header.js'
 import { TRAILER_BYTES } from '../../../src/storage/segments/segment-footer.js'
 import type { SegmentCheckpoint } from '../../../src/storage/segments/types.js'
@@ -22,7 +22,7 @@ t.test(
         () => undefined,
         error => error
       )
-      if (!(error instanceof StorageDamagedError)) t.fail(`${label}: ${error}`)
+      if (!(error instanceof StorageCorruptionError)) t.fail(`${label}: ${error}`)
       else if (!/00000000000000000000\.events is corrupt at byte \d+: .+ backup/.test(error.message))
         t.fail(error.message)
       if (!disk.contentOf(path).equals(before)) t.fail(`${label}: the file was changed`)
@@ -45,15 +45,15 @@ t.test(
     }
     const other = { ...at, nextToken: at.nextToken + 1 }
     await t.rejects(again(disk, other), {
-      name: 'StorageDamagedError',
+      name: 'StorageCorruptionError',
       message: /ends before token 12, but the checkpoint expects 13/
     })
     await t.rejects(again(disk, { ...at, recordsCrc: at.recordsCrc! ^ 1 }), {
-      name: 'StorageDamagedError',
+      name: 'StorageCorruptionError',
       message: /its records do not match the checkpoint/
     })
     await disk.remove(path)
-    await t.rejects(again(disk, at), { name: 'StorageDamagedError', message: /the file is missing/ })
+    await t.rejects(again(disk, at), { name: 'StorageCorruptionError', message: /the file is missing/ })
   }
 )
 
@@ -76,7 +76,7 @@ t.test(
     for (let offset = 0; offset < second.length; offset++) {
       disk.flipBit(path, offset, offset % 8)
       const damagedStore = await again(disk, at)
-      const words = { name: 'StorageDamagedError', message: new RegExp(`${path} is corrupt`) }
+      const words = { name: 'StorageCorruptionError', message: new RegExp(`${path} is corrupt`) }
       const reading = readFrom(damagedStore, second.segment)
       if (await isDamage(reading, words.message)) {
         if (offset < dataEnd || offset >= second.length - TRAILER_BYTES) {
@@ -98,7 +98,7 @@ t.test(
         )
         const end = position + FRAME + events[i]!.length
         if (offset >= position && offset < end) {
-          if (!(found instanceof StorageDamagedError)) t.fail(`event ${i}, byte ${offset}`)
+          if (!(found instanceof StorageCorruptionError)) t.fail(`event ${i}, byte ${offset}`)
         } else if (!(Array.isArray(found) && found[0].equals(events[i])))
           t.fail(`event ${i}, byte ${offset}: ${found}`)
       }
@@ -106,7 +106,7 @@ t.test(
       disk.flipBit(path, offset, offset % 8)
     }
     await disk.remove(path)
-    const words = { name: 'StorageDamagedError', message: /a file is missing or misnamed/ }
+    const words = { name: 'StorageCorruptionError', message: /a file is missing or misnamed/ }
     await t.rejects(again(disk, at), words, 'a missing file is reported at startup')
   }
 )
@@ -114,7 +114,7 @@ t.test(
 async function isDamage(reading: Promise<unknown>, message: RegExp): Promise<boolean> {
   return reading.then(
     () => false,
-    error => error instanceof StorageDamagedError && message.test(error.message)
+    error => error instanceof StorageCorruptionError && message.test(error.message)
   )
 }
 
@@ -159,7 +159,10 @@ t.test('a valid record from another history is detected, because it does not mat
   await file.write([disks[1]!.contentOf(fileOf(0)).subarray(0, RECORD_HEADER_BYTES + FRAME + 500)], 0)
   const reopened = await again(disks[0]!, checkpoints[0]!)
   const scanning = reopened.scan(0, () => {})
-  await t.rejects(scanning, { name: 'StorageDamagedError', message: /its footer does not match its records/ })
+  await t.rejects(scanning, {
+    name: 'StorageCorruptionError',
+    message: /its footer does not match its records/
+  })
 })
 
 t.test('reading at a position where no event starts fails', async t => {
@@ -174,7 +177,7 @@ t.test('reading at a position where no event starts fails', async t => {
     framePositions(model, 499)[0]! + 1,
     900_000
   ]) {
-    await t.rejects(async () => segments.eventsAt(0, [position], 0, 1), StorageDamagedError, `${position}`)
+    await t.rejects(async () => segments.eventsAt(0, [position], 0, 1), StorageCorruptionError, `${position}`)
   }
 })
 

@@ -12,9 +12,9 @@ import {
 } from '../../../src/storage/segments/event-frames.js'
 import {
   decodeRecordHeader,
-  foreignFormat,
   RECORD_HEADER_BYTES,
-  RecordHeaderEncoder
+  RecordHeaderEncoder,
+  unsupportedFormat
 } from '../../../src/storage/segments/record-header.js'
 import { parseSegmentFileName, segmentFileName } from '../../../src/storage/segments/segment.js'
 import { crc32OfEight, crc32OfFour } from '../../../src/storage/segments/short-crc32.js'
@@ -120,7 +120,7 @@ t.test('any bit flip in a record header is detected', async t => {
   }
   t.not(decodeRecordHeader(header, 0), undefined)
   header[1] = 9
-  t.equal(foreignFormat(header, 0), 9)
+  t.equal(unsupportedFormat(header, 0), 9)
 })
 
 t.test('the block index finds the block of an event by token and by position', async t => {

@@ -1,19 +1,19 @@
 import t from 'tap'
-import { StorageDamagedError } from '../../../src/storage/log-storage.js'
+import { StorageCorruptionError } from '../../../src/storage/log-storage.js'
 import { EventSegments } from '../../../src/storage/segments/event-segments.js'
-import { decodePart, encodePart, type SegmentPart } from '../../../src/storage/segments/segment-part.js'
+import { decodeExtent, encodeExtent, type SegmentExtent } from '../../../src/storage/segments/segment-part.js'
 import type { RecordLocation, SegmentCheckpoint } from '../../../src/storage/segments/types.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { again, checkpoint, contentOf, counting, fileOf, MIB, newDisk, start } from './stores.js'
 import { firstDifference, Model, optionsOn, readFrom } from './transactions.js'
 
-const SIZES = { segmentBytesMax: MIB, partBytes: 50_000 }
+const SIZES = { segmentBytesMax: MIB, extentBytes: 50_000 }
 
 interface Stopped {
   readonly disk: FaultyFileSystem
   readonly model: Model
   readonly at: SegmentCheckpoint
-  readonly parts: readonly SegmentPart[]
+  readonly extents: readonly SegmentExtent[]
 }
 
 /** Writes about 800 KB to the active segment, which is a little more than sixteen extents. */
@@ -23,22 +23,22 @@ async function stopped(): Promise<Stopped> {
   const model = new Model()
   for (let i = 0; i < 270; i++) model.append(segments, [(i * 37) % 900, 1000 + ((i * 101) % 3000)])
   const at = await checkpoint(segments)
-  const parts = segments.activeParts()
+  const extents = segments.activeExtents()
   await segments.close()
-  return { disk, model, at, parts }
+  return { disk, model, at, extents }
 }
 
 t.test('recovery skips the known extents and produces the same result', async t => {
-  const { disk, model, at, parts } = await stopped()
-  t.ok(parts.length > 10, `${parts.length} extents`)
+  const { disk, model, at, extents } = await stopped()
+  t.ok(extents.length > 10, `${extents.length} extents`)
   const whole = counting(disk, 'read')
   await (await again(disk, at, SIZES)).close()
   const reads = counting(disk, 'read')
   const visited: number[] = []
-  const options = optionsOn(disk, { ...SIZES, parts })
+  const options = optionsOn(disk, { ...SIZES, extents })
   const segments = await EventSegments.open(options, at, record => visited.push(record.firstToken))
   t.ok(reads.count <= whole.count, `${reads.count} reads instead of ${whole.count}`)
-  t.equal(visited[0], parts.at(-1)!.nextToken)
+  t.equal(visited[0], extents.at(-1)!.nextToken)
   t.equal(visited.at(-1), model.records.at(-1)!.firstToken)
   t.equal(firstDifference(await readFrom(segments, 0), model.events), -1)
   const { positions, events } = contentOf(model, 0)
@@ -66,40 +66,40 @@ t.test('recovery skips the known extents and produces the same result', async t 
 })
 
 t.test('an extent with a flipped bit is rejected', async t => {
-  const { parts } = await stopped()
-  const bytes = encodePart(parts[3]!)
-  t.same(decodePart(bytes), parts[3])
+  const { extents } = await stopped()
+  const bytes = encodeExtent(extents[3]!)
+  t.same(decodeExtent(bytes), extents[3])
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     bytes[bit >> 3]! ^= 1 << (bit & 7)
-    if (decodePart(bytes) !== undefined) t.fail(`bit ${bit}`)
+    if (decodeExtent(bytes) !== undefined) t.fail(`bit ${bit}`)
     bytes[bit >> 3]! ^= 1 << (bit & 7)
   }
   for (let length = 0; length < bytes.length; length++)
-    if (decodePart(bytes.subarray(0, length)) !== undefined) t.fail(`torn at ${length}`)
+    if (decodeExtent(bytes.subarray(0, length)) !== undefined) t.fail(`torn at ${length}`)
 })
 
 t.test('extents that do not match the file are rejected, and the file is left unchanged', async t => {
-  const { disk, at, parts } = await stopped()
+  const { disk, at, extents } = await stopped()
   const before = disk.contentOf(fileOf(0))
-  const changed = (place: number, change: Partial<SegmentPart>) =>
-    parts.map((part, i) => (i === place ? { ...part, ...change } : part))
-  const last = parts.at(-1)!
-  const wrong: Record<string, readonly SegmentPart[]> = {
-    'of other records': parts
+  const changed = (index: number, change: Partial<SegmentExtent>) =>
+    extents.map((extent, i) => (i === index ? { ...extent, ...change } : extent))
+  const last = extents.at(-1)!
+  const wrong: Record<string, readonly SegmentExtent[]> = {
+    'of other records': extents
       .slice(0, 6)
-      .map((part, i) => (i === 5 ? { ...part, recordsCrc: part.recordsCrc ^ 1 } : part)),
-    'with one missing': parts.filter((_, i) => i !== 4),
-    'without the first': parts.slice(1),
-    'of another segment': parts.map(part => ({ ...part, segment: 7 })),
+      .map((extent, i) => (i === 5 ? { ...extent, recordsCrc: extent.recordsCrc ^ 1 } : extent)),
+    'with one missing': extents.filter((_, i) => i !== 4),
+    'without the first': extents.slice(1),
+    'of another segment': extents.map(extent => ({ ...extent, segment: 7 })),
     'beyond the checkpoint': [
-      ...parts,
+      ...extents,
       { ...last, firstToken: last.nextToken, nextToken: last.nextToken + 9 }
     ],
-    'with another end': changed(parts.length - 1, { length: last.length - 1 })
+    'with another end': changed(extents.length - 1, { length: last.length - 1 })
   }
   for (const [label, known] of Object.entries(wrong)) {
-    await t.rejects(again(disk, at, { ...SIZES, parts: known }), StorageDamagedError, label)
+    await t.rejects(again(disk, at, { ...SIZES, extents: known }), StorageCorruptionError, label)
     t.ok(disk.contentOf(fileOf(0)).equals(before))
   }
-  await (await again(disk, at, { ...SIZES, parts })).close()
+  await (await again(disk, at, { ...SIZES, extents })).close()
 })

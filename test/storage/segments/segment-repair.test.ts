@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type EventSegments, StorageDamagedError } from '../../../src/storage/index.js'
+import { type EventSegments, StorageCorruptionError } from '../../../src/storage/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { again, checkpoint, fileOf, newDisk, start } from './stores.js'
@@ -236,11 +236,11 @@ t.test(
       const before = filesOf(own!)
       await restart(own!, () => fault(own!.disk, old))
       t.same(own!.segments.integrity.corrupt[0]!.ranges, [[0, 8]], name)
-      await t.rejects(readFrom(own!.segments, 0), StorageDamagedError)
-      await t.rejects(Promise.resolve(own!.segments.eventsAt(0, [48], 0, 1)), StorageDamagedError)
+      await t.rejects(readFrom(own!.segments, 0), StorageCorruptionError)
+      await t.rejects(Promise.resolve(own!.segments.eventsAt(0, [48], 0, 1)), StorageCorruptionError)
       await t.rejects(
         repair(own!, stale!),
-        StorageDamagedError,
+        StorageCorruptionError,
         'a replica with the old content does not help'
       )
       await repair(own!, stale!, other!)
@@ -273,7 +273,7 @@ t.test('a sector that the disk cannot read counts as corruption', async t => {
       ? Object.assign(new Error('i/o error'), { code: 'EIO' })
       : undefined
   )
-  await t.rejects(readFrom(own!.segments, 0), StorageDamagedError)
+  await t.rejects(readFrom(own!.segments, 0), StorageCorruptionError)
   await repair(own!, other!)
   own!.disk.injectFault(undefined)
   t.same(await scrub(own!), [])
@@ -361,7 +361,7 @@ t.test(
     await overwrite(own!.disk, fileOf(0), own!.disk.contentOf(fileOf(0)).subarray(0, 500))
     const { integrity } = await again(own!.disk, at)
     const sources = [other!.segments.integrity.source]
-    await t.rejects(integrity.repair(0, sources, noSummaries), StorageDamagedError)
+    await t.rejects(integrity.repair(0, sources, noSummaries), StorageCorruptionError)
     await integrity.repair(0, sources, async () => other!.segments.summaries().slice(0, 1))
     t.ok(hasFiles(own!, filesOf(other!)))
   }

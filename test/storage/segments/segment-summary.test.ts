@@ -1,5 +1,5 @@
 import t from 'tap'
-import { sameSegment, verifySegment } from '../../../src/storage/segments/segment-summary.js'
+import { isSameSegment, verifySegment } from '../../../src/storage/segments/segment-summary.js'
 import { again, checkpoint, fileOf, newDisk, start } from './stores.js'
 import { Model } from './transactions.js'
 
@@ -26,7 +26,7 @@ t.test('verifying against a summary detects any change to the file, including it
   const file = await disk.open(path, 'write')
   for (const length of [0, 100, full.dataLength, full.fileLength - 1]) {
     await file.truncate(length)
-    await t.rejects(verifySegment(disk, path, full), { name: 'StorageDamagedError' })
+    await t.rejects(verifySegment(disk, path, full), { name: 'StorageCorruptionError' })
     await file.write([whole], 0)
   }
   await verifySegment(disk, path, full)
@@ -46,7 +46,7 @@ t.test('segment summaries are the same after a restart, unless a footer is corru
   await segments.close()
   const reopened = await again(disk, at)
   t.same(reopened.summaries(), before)
-  t.ok(reopened.summaries().every((summary, i) => sameSegment(summary, before[i]!)))
+  t.ok(reopened.summaries().every((summary, i) => isSameSegment(summary, before[i]!)))
   await reopened.close()
   disk.flipBit(fileOf(before[1]!.segment), before[1]!.fileLength - 3, 1)
   const damaged = await again(disk, at)

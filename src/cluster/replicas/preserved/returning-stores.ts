@@ -6,7 +6,7 @@ import {
   type StoreEnd
 } from '../../../eventstore/index.js'
 import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
-import { StorageDamagedError } from '../../../storage/index.js'
+import { StorageCorruptionError } from '../../../storage/index.js'
 import { asOnlyMember } from '../../metadata/positions.js'
 import type { ContextRecord } from '../../metadata/records.js'
 import type { HeldStore } from '../../rpc/protocol.js'
@@ -111,7 +111,7 @@ export class ReturningStores {
       check.state = 'fits'
       this.options.reconcile()
     } catch (error) {
-      if (error instanceof StorageDamagedError) return this.#refuse(check, record, error.message)
+      if (error instanceof StorageCorruptionError) return this.#refuse(check, record, error.message)
       const { group, isFirst } = check.report
       if (error instanceof RepairError) {
         this.#refuse(check, record, error.message)
@@ -155,7 +155,7 @@ export class ReturningStores {
     try {
       return await preserved.verifyEvents(directory)
     } catch (error) {
-      if (!(error instanceof StorageDamagedError)) throw error
+      if (!(error instanceof StorageCorruptionError)) throw error
       const sources = await integrity.sourcesOf(record)
       await preserved.repair(directory, sources.records).catch((cause: unknown) => {
         const reason = [reasonOf(cause), ...sources.unavailable()].join('; ')

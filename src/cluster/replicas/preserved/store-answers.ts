@@ -1,5 +1,10 @@
 import { type EventStore, FROM_BACKUP, type Sequencer } from '../../../eventstore/index.js'
-import { ClosedSegments, StorageDamagedError, stampAt, stampInHeader } from '../../../storage/index.js'
+import {
+  findStamp,
+  OfflineSegments,
+  readStampFromHeader,
+  StorageCorruptionError
+} from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { HistoryAnswer, HistoryCall, StoreAnswer, StoreCall } from '../../rpc/protocol.js'
 
@@ -27,7 +32,7 @@ export class StoreAnswers {
       const { contextId, dcb, logEnd } = await eventStore.preserved.manifest(directory)
       return { store: { contextId, dcb, logEnd } }
     } catch (error) {
-      if (!(error instanceof StorageDamagedError)) throw error
+      if (!(error instanceof StorageCorruptionError)) throw error
       throw new ServerError('AXONIQ-9000', `${error.message}: move ${directory} away`)
     }
   }
@@ -40,14 +45,14 @@ export class StoreAnswers {
     if (token < firstToken || token >= nextToken) return { nextToken }
     const active = segments.summaries().at(-1)!
     await segments.flush()
-    const stamp = await stampAt(token, visit =>
+    const stamp = await findStamp(token, visit =>
       token >= active.segment
-        ? new ClosedSegments(options).scan(active, visit)
+        ? new OfflineSegments(options).scan(active, visit)
         : segments.scan(segments.segmentOf(token).firstToken, visit)
     ).catch(async (error: unknown) => {
       // Fall back to the record header. Failing would deadlock: the caller cannot rejoin, and a repair or --accept-loss may need the caller.
-      if (!(error instanceof StorageDamagedError)) throw error
-      const found = await stampInHeader(segments.integrity.source, segments.segmentOf(token), token)
+      if (!(error instanceof StorageCorruptionError)) throw error
+      const found = await readStampFromHeader(segments.integrity.source, segments.segmentOf(token), token)
       if (found === undefined) throw error
       return found
     })

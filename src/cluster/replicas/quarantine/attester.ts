@@ -9,9 +9,9 @@ import {
 } from '../../../eventstore/index.js'
 import { Mutex, reasonOf } from '../../../kernel/index.js'
 import {
-  ClosedSegments,
-  StorageDamagedError,
-  stampAt,
+  findStamp,
+  OfflineSegments,
+  StorageCorruptionError,
   type TransactionRecord
 } from '../../../storage/index.js'
 import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
@@ -72,7 +72,7 @@ export class Attester {
       throw new Error(`it does not have the event with token ${call.to - 1}`)
     await this.#verify(store, call).catch(async (error: unknown) => {
       // The caller's files may be the last intact copy, and only known corruption is repaired from them.
-      if (error instanceof StorageDamagedError)
+      if (error instanceof StorageCorruptionError)
         await eventStore.integrity.check(record, [[call.from, call.to]])
       throw error
     })
@@ -104,7 +104,7 @@ export class Attester {
     await segments.flush()
     const throttle = appendAwareThrottle(store)
     const beforeRead = () => throttle.waitAfterStep()
-    const files = new ClosedSegments(options)
+    const files = new OfflineSegments(options)
     // The caller may have the real event.
     const refusePlaceholders = (record: TransactionRecord) => {
       const lost = placeholdersIn(record).find(
@@ -117,10 +117,10 @@ export class Attester {
     }
     for (let token = Math.max(from, segments.firstToken); token < to; ) {
       const summary = summaries.find(({ segment, nextToken }) => segment <= token && token < nextToken)
-      if (summary === undefined || segments.old.isDropped(summary.segment))
+      if (summary === undefined || segments.retention.isOffloaded(summary.segment))
         throw new Error(`it has no intact file with token ${token}`)
       if (summary !== summaries.at(-1))
-        await segments.old.verify({ ...summary, beforeRead }, refusePlaceholders)
+        await segments.retention.verify({ ...summary, beforeRead }, refusePlaceholders)
       else if ((await files.scan(summary, refusePlaceholders)).recordsCrc !== summary.recordsCrc)
         throw new Error(`its newest event file is corrupt`)
       token = summary.nextToken
@@ -129,7 +129,7 @@ export class Attester {
     // Two replicas with the same transaction at the same log position have the same history up to it (Raft §5.3).
     const holder = summaries.findLast(({ segment }) => segment < to)
     const own =
-      holder && to > segments.firstToken && (await stampAt(to - 1, visit => files.scan(holder, visit)))
+      holder && to > segments.firstToken && (await findStamp(to - 1, visit => files.scan(holder, visit)))
     if (!own) throw new Error('retention has deleted these events, so they cannot be compared')
     if (!isDeepStrictEqual(own, last)) throw new Error(`it has another event with token ${to - 1}`)
   }

@@ -15,7 +15,7 @@ import {
   reasonOf
 } from '../../../kernel/index.js'
 import type { PeerAddress } from '../../../peers/index.js'
-import { type Evidence, StorageDamagedError } from '../../../storage/index.js'
+import { type Evidence, StorageCorruptionError } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
 import { checkName } from '../../metadata/names.js'
@@ -175,7 +175,7 @@ export class QuarantineKeeper {
       const { nextToken, ...store } = await eventStore.files
         .restoreQuarantined(progress.entry, context)
         .catch((error: unknown) => {
-          if (!(error instanceof StorageDamagedError)) throw error
+          if (!(error instanceof StorageCorruptionError)) throw error
           throw new ServerError(
             'AXONIQ-9000',
             `Quarantine entry ${id} cannot be restored, and stays where it is: ${error.message}`

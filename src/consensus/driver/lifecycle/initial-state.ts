@@ -2,7 +2,7 @@ import {
   type LogStorage,
   REJOIN_ADVICE,
   REPLACE_ADVICE,
-  StorageDamagedError
+  StorageCorruptionError
 } from '../../../storage/index.js'
 import {
   EMPTY_CONF_STATE,
@@ -51,7 +51,7 @@ export interface InitialStateNeeds {
 
 /**
  * Loads a group's initial state from its checkpoint position and its log, or bootstraps the group if both are empty. Throws
- * `StorageDamagedError` if the log has lost committed entries or the hard state.
+ * `StorageCorruptionError` if the log has lost committed entries or the hard state.
  */
 export async function loadInitialState(
   group: number,
@@ -142,12 +142,12 @@ function checkNothingLost(
 ): void {
   const remedy = `${REJOIN_ADVICE}. ${REPLACE_ADVICE}`
   if (stored.commit > last) {
-    throw new StorageDamagedError(
+    throw new StorageCorruptionError(
       `The log of replication group ${group} ends at index ${last}, before its commit index ${stored.commit}. ${remedy}`
     )
   }
   if (membership.members.length > 1 && stored.term < position.term) {
-    throw new StorageDamagedError(
+    throw new StorageCorruptionError(
       `Replication group ${group} has a state from term ${position.term}, but its log only reaches term ${stored.term}: the journal was lost. ${remedy}`
     )
   }

@@ -1,4 +1,4 @@
-import { StorageDamagedError } from '../../../storage/index.js'
+import { StorageCorruptionError } from '../../../storage/index.js'
 import {
   type ConfChangeStep,
   ConfChangeType,
@@ -31,7 +31,7 @@ export async function forceSingleMember(
   needs.cache.release(group)
   const last = log.lastIndex(group)
   if (last === 0)
-    throw new StorageDamagedError(
+    throw new StorageCorruptionError(
       `The log of replication group ${group} is not on this node, so this node cannot continue the group alone`
     )
   const changes = confEntries.map(({ data }) => decodeConfChange(data))

@@ -67,7 +67,7 @@ export class RecoveredLog {
 
   /** Allows a group id to be used again after this process has removed its log, as happens when the node moves to another cluster. */
   reuse(group: number): Promise<void> {
-    return this.log.beginGroup(group)
+    return this.log.recreateGroup(group)
   }
 
   /** Restarts a lost log after the state at this position. Only safe for a member with a new id, which has never voted. */

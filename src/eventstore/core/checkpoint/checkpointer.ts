@@ -305,7 +305,7 @@ export class Checkpointer {
     try {
       chain.append(batch, encodeCheckpoints(groups))
       await batch.write({ sync: true })
-      chain.written()
+      chain.markWritten()
     } catch (error) {
       batch.discard()
       throw error

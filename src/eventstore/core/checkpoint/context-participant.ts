@@ -1,5 +1,5 @@
 import type { GroupPosition } from '../../../consensus/index.js'
-import { encodePart, type SegmentPart } from '../../../storage/index.js'
+import { encodeExtent, type SegmentExtent } from '../../../storage/index.js'
 import type { ContextState } from '../context-state.js'
 import { indexChanges } from '../index/index-changes.js'
 import type { Sequencer } from '../ports.js'
@@ -46,7 +46,7 @@ export class ContextParticipant implements CheckpointParticipant {
     const { state } = this
     const { keySpace, segments, overlay, index, times } = state
     // Only parts of the active segment are stored: a full segment has this data in its footer.
-    const parts = new Map(segments.activeParts().map(part => [part.firstToken, part]))
+    const parts = new Map(segments.activeExtents().map(part => [part.firstToken, part]))
     const payload = state.save()
     const manifest = state.manifest.cut(segments, payload.segments.segment)
     overlay.freeze()
@@ -63,7 +63,7 @@ export class ContextParticipant implements CheckpointParticipant {
         for (const complete of pending) {
           yield* indexChanges(keySpace, complete)
           const known = parts.get(complete.part)
-          if (known !== undefined) yield batch => batch.put(partKey(keySpace, known), encodePart(known))
+          if (known !== undefined) yield batch => batch.put(partKey(keySpace, known), encodeExtent(known))
         }
       },
       done: () => {
@@ -80,6 +80,6 @@ export class ContextParticipant implements CheckpointParticipant {
   }
 }
 
-function partKey(keySpace: number, { firstToken }: SegmentPart): Buffer {
+function partKey(keySpace: number, { firstToken }: SegmentExtent): Buffer {
   return Buffer.concat([contextBucket(KeyKind.segmentPart, keySpace), encodeOrdered(firstToken)])
 }

@@ -82,7 +82,7 @@ export class AggregateIndex {
         if (values[i] === -1) this.#filter.searchedInVain()
         if (!this.#inMemory(id)) this.#known.set(id, values[i]!)
       })
-      this.options.indexMemory.known.filled(this.#emptyKnown, this.#known.size)
+      this.options.indexMemory.known.update(this.#emptyKnown, this.#known.size)
       return
     }
   }
@@ -129,7 +129,7 @@ export class AggregateIndex {
   /** Frees the memory of filter and cache for other contexts. */
   close(): void {
     this.#filter.close()
-    this.options.indexMemory.known.forget(this.#emptyKnown)
+    this.options.indexMemory.known.remove(this.#emptyKnown)
   }
 
   /** Drops the indexes that the store has from memory, except those of the active segment. */

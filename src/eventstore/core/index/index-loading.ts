@@ -1,11 +1,11 @@
 import {
-  decodePart,
+  decodeExtent,
   type EventSegments,
   type KeyValueStore,
   RECORD_HEADER_BYTES,
   type RecordLocation,
-  type SegmentPart,
-  StorageDamagedError,
+  type SegmentExtent,
+  StorageCorruptionError,
   UnreadableSegmentError
 } from '../../../storage/index.js'
 import { scanFrames, type TransactionScan } from '../append/transaction-scan.js'
@@ -23,7 +23,7 @@ export interface IndexedSegments {
 
 /** Adds the next transaction. Begins a new part of the index where the segment file begins a new part. */
 export function addTransaction(index: AggregateIndex, scan: TransactionScan, at: RecordLocation): void {
-  if (at.part !== index.active.part) index.roll(at.part, at.segment)
+  if (at.extent !== index.active.part) index.roll(at.extent, at.segment)
   addEvents(index, scan, at)
 }
 
@@ -41,8 +41,8 @@ export async function rebuildMissing(
     if (segment <= indexed) continue
     const parts = await indexSegment(segments, segment, times.timestampMaxMs).catch((error: unknown) => {
       const expected = segments.summaries().find(summary => summary.segment === segment)
-      const isRepairable = expected !== undefined && !segments.old.isDropped(segment)
-      throw error instanceof StorageDamagedError && isRepairable
+      const isRepairable = expected !== undefined && !segments.retention.isOffloaded(segment)
+      throw error instanceof StorageCorruptionError && isRepairable
         ? new UnreadableSegmentError(expected, error)
         : error
     })
@@ -60,8 +60,10 @@ async function indexSegment(
 ): Promise<SegmentIndex[]> {
   const parts: SegmentIndex[] = []
   await segments.scan(segment, (record, at) => {
-    if (parts.at(-1)?.part !== at.part)
-      parts.push(new SegmentIndex(at.part, parts.at(-1)?.timestampMaxMs ?? timestampMaxBeforeMs, at.segment))
+    if (parts.at(-1)?.part !== at.extent)
+      parts.push(
+        new SegmentIndex(at.extent, parts.at(-1)?.timestampMaxMs ?? timestampMaxBeforeMs, at.segment)
+      )
     addEvents(parts.at(-1)!, scanFrames(record.events, record.count), at)
   })
   return parts
@@ -98,12 +100,12 @@ export async function readParts(
   store: KeyValueStore,
   keySpace: number,
   segment: number
-): Promise<SegmentPart[]> {
+): Promise<SegmentExtent[]> {
   const bucket = contextBucket(KeyKind.segmentPart, keySpace)
-  const parts: SegmentPart[] = []
+  const parts: SegmentExtent[] = []
   const range = { gte: Buffer.concat([bucket, encodeOrdered(segment)]), lt: prefixEnd(bucket) }
   for await (const [, value] of store.iterate(range)) {
-    const part = decodePart(value)
+    const part = decodeExtent(value)
     if (part === undefined) break
     parts.push(part)
   }

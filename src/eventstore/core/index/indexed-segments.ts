@@ -1,11 +1,11 @@
 import {
   EventSegments,
   type EventSegmentsOptions,
+  EXTENT_BYTES,
   type KeyValueStore,
-  PART_BYTES,
   type SegmentCheckpoint,
-  type SegmentPart,
-  StorageDamagedError
+  type SegmentExtent,
+  StorageCorruptionError
 } from '../../../storage/index.js'
 import { scanFrames } from '../append/transaction-scan.js'
 import { AggregateIndex } from './aggregate-index.js'
@@ -31,7 +31,7 @@ interface Options extends EventSegmentsOptions {
 interface Stored {
   readonly keySpace: number
   readonly markers: readonly PartMarker[]
-  readonly parts: readonly SegmentPart[]
+  readonly parts: readonly SegmentExtent[]
 }
 
 /**
@@ -45,13 +45,13 @@ export async function openIndexed(
 ): Promise<IndexedSegments> {
   const { store, log, name } = options
   const { segment, length } = checkpoint ?? { segment: 0, length: 0 }
-  const isIndexed = segment > 0 || length > (options.partBytes ?? PART_BYTES)
+  const isIndexed = segment > 0 || length > (options.extentBytes ?? EXTENT_BYTES)
   const markers = isIndexed ? await readMarkers(store, keySpace) : []
   const parts = isIndexed ? await readParts(store, keySpace, segment) : []
   try {
     return await open(options, checkpoint, { keySpace, markers, parts })
   } catch (error) {
-    if (!(error instanceof StorageDamagedError) || parts.length === 0) throw error
+    if (!(error instanceof StorageCorruptionError) || parts.length === 0) throw error
     log.warn(
       { context: name, error },
       'the newest event segment does not match the stored data about it: it is read from its beginning'
@@ -75,7 +75,7 @@ async function open(
     new SegmentIndex(part, times.timestampMaxMs ?? NO_TIMESTAMP, segment),
     markers.length > 0
   )
-  const segments = await EventSegments.open({ parts, ...options }, checkpoint, (record, at) =>
+  const segments = await EventSegments.open({ extents: parts, ...options }, checkpoint, (record, at) =>
     addTransaction(index, scanFrames(record.events, record.count), at)
   )
   await refuseWithoutBeginning(segments, markers, options.deletedBefore)
@@ -96,7 +96,7 @@ async function refuseWithoutBeginning(
   const { firstToken } = segments
   if (first === undefined || Math.max(first.part, deletedBefore) >= firstToken) return
   await segments.close()
-  throw new StorageDamagedError(
+  throw new StorageCorruptionError(
     `Event segments are missing: the files begin with event ${firstToken}, and event ${Math.max(first.part, deletedBefore)} was stored. Stop this node and restore the files below axoniq.axonserver.event.storage from a backup, or from another node of this context`
   )
 }

@@ -2,15 +2,15 @@ import { join } from 'node:path'
 import {
   type Corruption,
   type CorruptSegment,
+  findCorruption,
   LocalRecordSource,
   type RecordSource,
   rebuildSegment,
-  repairClosedFile,
+  repairOfflineFile,
   repairRecords,
   type SegmentSummary,
-  StorageDamagedError,
+  StorageCorruptionError,
   segmentFileName,
-  surveySegment,
   type TokenRange
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
@@ -60,7 +60,7 @@ export class ClosedFiles implements ReplicaFiles {
 
   /** Undefined when the file is intact, so that a repair would not help. */
   static async survey(options: ClosedFilesOptions): Promise<ClosedFiles | undefined> {
-    const corruption = await surveySegment(options.fs, pathOf(options), options.expected)
+    const corruption = await findCorruption(options.fs, pathOf(options), options.expected)
     return corruption && new ClosedFiles(options, corruption)
   }
 
@@ -83,7 +83,7 @@ export class ClosedFiles implements ReplicaFiles {
       try {
         await rebuildSegment(this.options.fs, this.#rebuilding(path, records))
       } catch (error) {
-        if (error instanceof StorageDamagedError) await this.#repairRecords(records)
+        if (error instanceof StorageCorruptionError) await this.#repairRecords(records)
         throw error
       }
     })
@@ -131,14 +131,14 @@ export class ClosedFiles implements ReplicaFiles {
     }
     await repairRecords(fs, { path, expected, corruption: this.corruption, sources, change })
     // If nothing is left, the next attempt opens the replica.
-    if (isChanged) this.corruption = (await surveySegment(fs, path, expected)) ?? this.corruption
+    if (isChanged) this.corruption = (await findCorruption(fs, path, expected)) ?? this.corruption
   }
 
   #restore<T>(rebuild: (path: string) => Promise<T>): Promise<T> {
     const { fs, expected, reopen } = this.options
     const restore = async () => {
       this.#throwIfReleased()
-      const result = await repairClosedFile(
+      const result = await repairOfflineFile(
         { fs, quarantineFile: path => quarantineFiles(this.options, 'unclaimed', [path]) },
         { path: pathOf(this.options), expected },
         rebuild
@@ -152,8 +152,8 @@ export class ClosedFiles implements ReplicaFiles {
   }
 
   #rebuilding(path: string, records: readonly RecordSource[]) {
-    const { expected: wanted } = this.options
-    return { wanted, path, sources: [this.source, ...records], check: () => this.#throwIfReleased() }
+    const { expected } = this.options
+    return { expected, path, sources: [this.source, ...records], check: () => this.#throwIfReleased() }
   }
 
   #throwIfReleased(): void {

@@ -4,7 +4,7 @@ import {
   ForeignRecordsError,
   LocalRecordSource,
   type RecordSource,
-  type Repairs,
+  type RepairCoordinator,
   type SegmentSummary,
   type TokenRange
 } from '../../../storage/index.js'
@@ -122,7 +122,7 @@ export class Integrity {
   }
 
   /** For the segments of a running replica. */
-  repairsOf(replica: OpenFiles): Repairs {
+  repairsOf(replica: OpenFiles): RepairCoordinator {
     return {
       changed: () => this.changed(),
       wait: (segment, closing) => this.repairer.wait(replica, segment, closing)
@@ -176,13 +176,13 @@ export class Integrity {
       if (!ranges.some(([from, to]) => from < nextToken && segment < to)) continue
       this.stats.checks++
       await segments!.integrity.check(segment)
-      if (segments!.old.isDropped(segment)) await this.checkStub(context, segment)
+      if (segments!.retention.isOffloaded(segment)) await this.checkStub(context, segment)
     }
   }
 
   /** The segments with any of these tokens that this node has offloaded. */
   stubsOf(context: ContextName, [from, to]: TokenRange): SegmentSummary[] {
-    const stubs = this.#stateOf(context)?.segments.old.dropped ?? []
+    const stubs = this.#stateOf(context)?.segments.retention.offloaded ?? []
     return stubs.filter(({ segment, nextToken }) => from < nextToken && segment < to)
   }
 

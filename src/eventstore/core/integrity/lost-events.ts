@@ -6,7 +6,7 @@ import {
   type RebuildOptions,
   rebuildSegment,
   type SegmentSummary,
-  StorageDamagedError,
+  StorageCorruptionError,
   scanFile,
   type TokenRange
 } from '../../../storage/index.js'
@@ -54,7 +54,7 @@ export async function planPlaceholders(
     ...rebuilding,
     fill: frames => {
       if (options.scope === 'deleted' && frames.firstToken + frames.count > deletedBefore)
-        throw new StorageDamagedError(
+        throw new StorageCorruptionError(
           `no source has an intact copy of event ${Math.max(frames.firstToken, deletedBefore)}`
         )
       byToken.set(frames.firstToken, { frames, identities: [] })

@@ -58,7 +58,7 @@ export class OpenFiles implements ReplicaFiles {
       )
     const path = join(options.directory, REPAIR_FILE)
     const sources = [...segments.integrity.ownSources(segment), ...others]
-    const rebuilding = { wanted, path, sources, deletedBefore, stubs }
+    const rebuilding = { expected: wanted, path, sources, deletedBefore, stubs }
     try {
       const { lost, fill } = await planPlaceholders({ ...options, keySpace, scope }, rebuilding)
       const { summary, replace } = await segments.versions.rebuild({ ...rebuilding, fill })
@@ -68,7 +68,7 @@ export class OpenFiles implements ReplicaFiles {
         hasLostTags ||= placeholdersIn(record).some(token => token >= deletedBefore)
       })
       if (hasLostTags) await parts.dcb.indexes.discardFrom(segment)
-      await segments.old.withoutChanges(() => manifest.exchange(segments, summary, replace))
+      await segments.retention.runExclusive(() => manifest.exchange(segments, summary, replace))
       return lost
     } finally {
       await options.fs.remove(path)

@@ -15,7 +15,7 @@ export async function adoptLoss(
   { summaries }: RepairSources
 ): Promise<boolean> {
   const { segments, parts, manifest, options } = state
-  const findStub = () => segments.old.dropped.find(stub => stub.segment === segment)
+  const findStub = () => segments.retention.offloaded.find(stub => stub.segment === segment)
   const stub = findStub()
   // A transformation adopts the files of other members itself.
   if (stub === undefined || parts.transformations.backlog.eventsLeft > 0) return false
@@ -25,7 +25,7 @@ export async function adoptLoss(
   if (newest === undefined || (newest.version ?? 0) < (stub.version ?? 0)) return false
   if (!(await hasPlaceholders(state, newest))) return false
   let isAdopted = false
-  await segments.old.withoutChanges(async () => {
+  await segments.retention.runExclusive(async () => {
     if (findStub()?.recordsCrc !== stub.recordsCrc) return
     await parts.dcb.indexes.discardFrom(segment)
     const path = join(options.directory, REPLACEMENT_FILE)
@@ -37,7 +37,7 @@ export async function adoptLoss(
 
 async function hasPlaceholders({ segments }: ContextState, copy: SegmentSummary): Promise<boolean> {
   let isFound = false
-  await segments.versions.scanElsewhere(copy, record => {
+  await segments.versions.scanRemote(copy, record => {
     isFound ||= placeholdersIn(record).length > 0
   })
   return isFound

@@ -1,5 +1,5 @@
 import { type Clock, DelayedTask, type Logger, Mutex, reasonOf } from '../../../kernel/index.js'
-import { StorageDamagedError } from '../../../storage/index.js'
+import { StorageCorruptionError } from '../../../storage/index.js'
 import type { RepairSources, ReplicaFiles } from './replica-files.js'
 import { formatRanges } from './token-ranges.js'
 import { repairSegment } from './unproven-repair.js'
@@ -141,13 +141,13 @@ export class Repairer {
       const ranges = replica.corrupt.find(one => one.segment === segment)?.ranges ?? []
       if (
         problem !== task.problem &&
-        error instanceof StorageDamagedError &&
+        error instanceof StorageCorruptionError &&
         sources.unavailable().length === 0
       )
         await sources.check(ranges)
       task.problem = problem
       task.isHopeless =
-        error instanceof StorageDamagedError && task.dueMs > 0 && sources.unavailable().length === 0
+        error instanceof StorageCorruptionError && task.dueMs > 0 && sources.unavailable().length === 0
       if (task.isHopeless) release(task, false)
     }
     if (task.dueMs > 0) task.dueMs = clock.monotonicMs() + delayMs

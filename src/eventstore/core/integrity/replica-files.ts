@@ -12,7 +12,7 @@ export interface ReplicaFiles {
   readonly firstToken: number
   /** Its records, for the repair of other replicas. */
   readonly source: RecordSource
-  /** Restores a corrupt file. Unless each of its events is intact somewhere, it keeps what it can prove, and throws a StorageDamagedError. */
+  /** Restores a corrupt file. Unless each of its events is intact somewhere, it keeps what it can prove, and throws a StorageCorruptionError. */
   repair(segment: number, sources: RepairSources): Promise<void>
   /** What the file of a segment should hold; undefined if nothing says. */
   expected(segment: number): SegmentSummary | undefined
@@ -30,7 +30,7 @@ export interface GiveUpOptions {
   readonly stubs?: readonly SegmentSummary[]
 }
 
-/** Which events may be given up. With `deleted`, the loss of any other event throws a StorageDamagedError. */
+/** Which events may be given up. With `deleted`, the loss of any other event throws a StorageCorruptionError. */
 export type LossScope = 'deleted' | 'any'
 
 /** Where one attempt to repair a replica gets records from, apart from the replica itself. */

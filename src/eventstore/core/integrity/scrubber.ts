@@ -216,7 +216,7 @@ export class Scrubber {
       const { segments } = state
       const segment = segments.segmentOf(Math.max(token, segments.firstToken))
       const { firstToken, nextToken, fileLength, sealed } = segment
-      const bytesDone = pass.bytesDone + (segments.old.isDropped(firstToken) ? 0 : fileLength)
+      const bytesDone = pass.bytesDone + (segments.retention.isOffloaded(firstToken) ? 0 : fileLength)
       if (contextId > from[0] || (contextId === from[0] && nextToken > from[1])) {
         const check = async () => {
           await pass.throttle.wait(FILE_COST_BYTES)

@@ -3,12 +3,12 @@ import { Mutex } from '../../../kernel/index.js'
 import {
   type EventSegments,
   type FileSystem,
-  firstTransactionOf,
+  isSameSegment,
   type KeyValueBatch,
   type KeyValueStore,
   type ManifestEntry,
+  readFirstTransactionId,
   type SegmentSummary,
-  sameSegment,
   segmentFileName
 } from '../../../storage/index.js'
 import { contextBucket, encodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
@@ -110,7 +110,7 @@ export class SegmentManifest {
     const changes = new Map<number, readonly ManifestEntry[]>()
     for (const summary of segments.summaries().filter(({ segment }) => segment < this.durableBefore)) {
       const [stored, successor] = this.#stored.get(summary.segment) ?? []
-      const isSame = stored !== undefined && successor === undefined && sameSegment(stored, summary)
+      const isSame = stored !== undefined && successor === undefined && isSameSegment(stored, summary)
       if (isSame && stored.firstTransaction !== undefined) continue
       const entry = await this.#entryOf(summary, segments)
       if (!isSame || entry.firstTransaction !== undefined) changes.set(summary.segment, [entry])
@@ -121,13 +121,16 @@ export class SegmentManifest {
     await this.#write(changes)
   }
 
-  async #entryOf(summary: SegmentSummary, { old, integrity }: EventSegments): Promise<ManifestEntry> {
+  async #entryOf(
+    summary: SegmentSummary,
+    { retention: old, integrity }: EventSegments
+  ): Promise<ManifestEntry> {
     const { fs, directory, suffix } = this.place
     const { segment } = summary
-    if (old.isDropped(segment) || integrity.isCorrupt(segment)) return summary
+    if (old.isOffloaded(segment) || integrity.isCorrupt(segment)) return summary
     // A read error must not fail a checkpoint. The scrub reports it, and the next update completes the entry.
     const path = join(directory, segmentFileName(segment, suffix))
-    return { ...summary, firstTransaction: await firstTransactionOf(fs, path).catch(() => undefined) }
+    return { ...summary, firstTransaction: await readFirstTransactionId(fs, path).catch(() => undefined) }
   }
 
   #deletions(segments: EventSegments): (readonly [number, SegmentSummary[]])[] {

@@ -1,11 +1,11 @@
 import {
+  decodeTransactionId,
   FRAME_HEADER_BYTES,
-  intactEventsOf,
   RECORD_HEADER_BYTES,
   type RecordSource,
-  StorageDamagedError,
-  type TokenRange,
-  transactionIn
+  readIntactEvents,
+  StorageCorruptionError,
+  type TokenRange
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { isPlaceholder } from './placeholders.js'
@@ -30,14 +30,14 @@ export async function repairSegment(
   try {
     await replica.repair(segment, sources)
   } catch (error) {
-    if (!(error instanceof StorageDamagedError) || segment >= replica.firstToken) throw error
+    if (!(error instanceof StorageCorruptionError) || segment >= replica.firstToken) throw error
     await restoreRemaining(replica, segment, sources)
   }
 }
 
 /**
  * Writes the file of a partly deleted segment from its remaining events. Members with other segment bounds have removed the deleted ones.
- * Throws a StorageDamagedError, and changes nothing, unless each remaining event is intact somewhere.
+ * Throws a StorageCorruptionError, and changes nothing, unless each remaining event is intact somewhere.
  */
 export async function restoreRemaining(
   replica: ReplicaFiles,
@@ -82,7 +82,7 @@ export async function suppliedBy(
   const intact: TokenRange[] = []
   for (const source of chosen)
     for (const from of new Set([segment, Math.max(segment, replica.firstToken)]))
-      for await (const { firstToken, count } of intactEventsOf(source, [from, nextToken]))
+      for await (const { firstToken, count } of readIntactEvents(source, [from, nextToken]))
         intact.push([firstToken, firstToken + count])
   return intersectRanges(corrupt, joinRanges(intact))
 }
@@ -174,7 +174,7 @@ async function findContradiction(
 /** A record of placeholders may stand for several transactions, and so names none. */
 async function transactionAt(source: RecordSource, token: number): Promise<string | undefined> {
   const head = await source.records(token, 0, HEAD_BYTES)
-  return isPlaceholder(head.subarray(FIRST_EVENT_AT), token) ? undefined : transactionIn(head)
+  return isPlaceholder(head.subarray(FIRST_EVENT_AT), token) ? undefined : decodeTransactionId(head)
 }
 
 /** A source that ends the work as soon as a member turns out to be unavailable. */

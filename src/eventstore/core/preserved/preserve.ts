@@ -1,5 +1,5 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
-import { ClosedSegments, type KeyValueStore, StorageDamagedError } from '../../../storage/index.js'
+import { type KeyValueStore, OfflineSegments, StorageCorruptionError } from '../../../storage/index.js'
 import { CONTEXT_KEY_KINDS } from '../../assemble.js'
 import { firstTokenOf } from '../../features/retention/retention-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
@@ -44,7 +44,7 @@ export async function preserve(
   const { entries } = await SegmentManifest.read(place, keySpace, checkpoint.segments.segment)
   // The entries of deleted segments stay until the next one is sealed.
   const expected = entries.filter(({ nextToken }) => nextToken > firstTokenOf(payload))
-  const segments = await new ClosedSegments(place).describe(checkpoint.segments, expected)
+  const segments = await new OfflineSegments(place).describe(checkpoint.segments, expected)
   await folder.write(
     { contextId, dcb, position, checkpoint, logEnd, segments },
     {
@@ -69,6 +69,6 @@ async function* untilDamage(entries: AsyncIterable<CommittedEntry>): AsyncGenera
   try {
     yield* entries
   } catch (error) {
-    if (!(error instanceof StorageDamagedError)) throw error
+    if (!(error instanceof StorageCorruptionError)) throw error
   }
 }

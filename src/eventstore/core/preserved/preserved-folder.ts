@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import type { CommittedEntry, GroupPosition } from '../../../consensus/index.js'
-import { type ClosedSegment, type FileSystem, StorageDamagedError } from '../../../storage/index.js'
+import { type FileSystem, type OfflineSegment, StorageCorruptionError } from '../../../storage/index.js'
 import type { PortableCheckpoint } from '../backup/pinned-state.js'
 import { decodeOrdered, encodeOrdered } from '../state/keys.js'
 import { decodeItems, encodeItem } from '../transfer/pieces.js'
@@ -21,7 +21,7 @@ export interface PreservedManifest {
   /** The last entry of its log, which may not have been committed. */
   readonly logEnd: { readonly index: number; readonly term: number }
   /** All event files, also beyond the checkpoint. */
-  readonly segments: readonly ClosedSegment[]
+  readonly segments: readonly OfflineSegment[]
 }
 
 export interface PreservedContent {
@@ -44,7 +44,7 @@ const MANIFEST = 'manifest'
 const FILE_BYTES = 8 * 1024 * 1024
 const HASH_CHARACTERS = 64
 
-/** What a store has outside its event files, as files beside them. Reading throws a StorageDamagedError if one was changed. */
+/** What a store has outside its event files, as files beside them. Reading throws a StorageCorruptionError if one was changed. */
 export class PreservedFolder {
   readonly path: string
   readonly #fs: FileSystem
@@ -168,8 +168,8 @@ export class PreservedFolder {
     }
   }
 
-  #unusable(name: string, what: string): StorageDamagedError {
-    return new StorageDamagedError(`${join(this.path, name)} ${what}`)
+  #unusable(name: string, what: string): StorageCorruptionError {
+    return new StorageCorruptionError(`${join(this.path, name)} ${what}`)
   }
 }
 

@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
 import type { GroupPosition } from '../../../consensus/index.js'
-import { ClosedSegments, type RecordSource, type TransactionStamp } from '../../../storage/index.js'
+import { OfflineSegments, type RecordSource, type TransactionStamp } from '../../../storage/index.js'
 import { FEATURES } from '../../assemble.js'
 import { importKeys } from '../backup/state-import.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
@@ -46,29 +46,29 @@ export class PreservedStores {
     return this.#firstOf([await this.options.directories.of(directory)])
   }
 
-  /** Throws a StorageDamagedError. */
+  /** Throws a StorageCorruptionError. */
   manifest(directory: string): Promise<PreservedManifest> {
     return this.#folder(directory).manifest()
   }
 
-  /** Reads the keys and the log of a store. Throws a StorageDamagedError. */
+  /** Reads the keys and the log of a store. Throws a StorageCorruptionError. */
   verifyState(directory: string): Promise<void> {
     return this.#folder(directory).verify()
   }
 
-  /** Reads the event files of a store. Throws a StorageDamagedError. */
+  /** Reads the event files of a store. Throws a StorageCorruptionError. */
   async verifyEvents(directory: string): Promise<StoreEnd> {
     const { segments, checkpoint } = await this.manifest(directory)
-    const files = new ClosedSegments(this.#place(directory))
+    const files = new OfflineSegments(this.#place(directory))
     await files.verify(segments, checkpoint.segments)
     const token = (segments.findLast(({ dataLength }) => dataLength > 0)?.nextToken ?? 0) - 1
     return { token, last: await files.lastStamp(segments) }
   }
 
-  /** Restores the event files to what the manifest of the store says. Throws a StorageDamagedError if the sources lack an event. */
+  /** Restores the event files to what the manifest of the store says. Throws a StorageCorruptionError if the sources lack an event. */
   async repair(directory: string, sources: readonly RecordSource[]): Promise<void> {
     const place = this.#place(directory)
-    await new ClosedSegments(place).repair((await this.manifest(directory)).segments, {
+    await new OfflineSegments(place).repair((await this.manifest(directory)).segments, {
       sources,
       quarantineFile: path => quarantineFiles(place, 'unclaimed', [path])
     })

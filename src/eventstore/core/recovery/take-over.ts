@@ -2,16 +2,16 @@ import { join } from 'node:path'
 import type { CommittedEntry, GroupPosition } from '../../../consensus/index.js'
 import type { Logger } from '../../../kernel/index.js'
 import {
-  findLaterTransactions,
+  findUncheckpointedTransactions,
   type KeyValueStore,
-  type LaterTransactions,
   parseSegmentFileName,
   REJOIN_ADVICE,
   REPLACE_ADVICE,
   type SegmentCheckpoint,
-  StorageDamagedError,
+  StorageCorruptionError,
   segmentFileName,
-  type TransactionRecord
+  type TransactionRecord,
+  type UncheckpointedTransactions
 } from '../../../storage/index.js'
 import { appendOf } from '../../features/aggregates/append-entry.js'
 import { deletedWithoutTrace } from '../../features/retention/retention-state.js'
@@ -56,8 +56,8 @@ export async function takeOverEvents(
 }
 
 /** The refusal of a single node to use or ignore events whose context it does not know. */
-export function unknownEvents(directory: string, context: string): StorageDamagedError {
-  return new StorageDamagedError(
+export function unknownEvents(directory: string, context: string): StorageCorruptionError {
+  return new StorageCorruptionError(
     `${directory} holds events that neither the state store nor the journal knows. Stop this node and restore axoniq.axonserver.controldb-path and myelin.journal.directory from a backup taken together with the events. Or start it with myelin.event.take-over-unknown=true, and ${context} continues with these events, without their snapshots. Or move the directory away to start without the events`
   )
 }
@@ -110,8 +110,8 @@ class TakeOver {
     return this.#payload?.keySpace ?? firstKeySpace(this.options.definition.contextId)
   }
 
-  #find(visit: (record: TransactionRecord) => void): Promise<LaterTransactions | undefined> {
-    return findLaterTransactions(this.options.place, this.#from, visit)
+  #find(visit: (record: TransactionRecord) => void): Promise<UncheckpointedTransactions | undefined> {
+    return findUncheckpointedTransactions(this.options.place, this.#from, visit)
   }
 
   /** Retention may have deleted the first files. Only the lost state knew that. */
@@ -138,7 +138,7 @@ class TakeOver {
     return false
   }
 
-  #checkCertain({ gap, end, newest }: LaterTransactions, records: LaterRecords): void {
+  #checkCertain({ gap, end, newest }: UncheckpointedTransactions, records: LaterRecords): void {
     if (this.#isUnknown) this.#checkUnknown(records)
     const lost = `the journal in ${this.#journal} ends at entry ${this.#lastIndex}, but the events end at entry ${newest.logIndex}: the journal was lost, or is an older copy`
     if (!this.found.isSingleMember(this.#position))
@@ -175,7 +175,7 @@ class TakeOver {
   #checkKind({ hasTags }: LaterRecords): void {
     const { definition, place } = this.options
     if (hasTags === undefined || hasTags === (definition.dcb === true)) return
-    throw new StorageDamagedError(
+    throw new StorageCorruptionError(
       `${place.directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${definition.name} was created as the other kind. Nothing was changed. Stop this node, move state and journal away again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb${hasTags ? '' : '. Afterwards "myelin convert-context" turns it into a DCB context'}`
     )
   }
@@ -186,9 +186,9 @@ class TakeOver {
       : `${REJOIN_ADVICE}. ${REPLACE_ADVICE}`
   }
 
-  #refusal(what: string, remedy = this.#journalRemedy): StorageDamagedError {
+  #refusal(what: string, remedy = this.#journalRemedy): StorageCorruptionError {
     const { definition, place } = this.options
-    return new StorageDamagedError(
+    return new StorageCorruptionError(
       `Context ${definition.name} in ${place.directory} is not opened, and nothing of it was changed: ${what}. ${remedy}`
     )
   }
@@ -210,7 +210,7 @@ class TakeOver {
   }
 
   /** The log has nothing after the checkpoint, so the checkpoint moves to the end of the event files. */
-  async #moveCheckpoint(later: LaterTransactions): Promise<GroupCheckpoint> {
+  async #moveCheckpoint(later: UncheckpointedTransactions): Promise<GroupCheckpoint> {
     const { store, checkpointer, sequencer } = this.options
     const { end, newest, transactions, events } = later
     const parts = await this.#recoverParts(newest.storedAtMs)
@@ -249,7 +249,7 @@ class TakeOver {
   }
 
   /** Syncs files that were written, but possibly not synced. */
-  async #sync({ segments }: LaterTransactions): Promise<void> {
+  async #sync({ segments }: UncheckpointedTransactions): Promise<void> {
     const { fs, directory, suffix } = this.options.place
     for (const segment of segments) {
       const file = await fs.open(join(directory, segmentFileName(segment, suffix)), 'write')

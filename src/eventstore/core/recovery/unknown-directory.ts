@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { type FileSystem, StorageDamagedError } from '../../../storage/index.js'
+import { type FileSystem, StorageCorruptionError } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import { type ContextDirectories, generationOf } from '../context-directories.js'
 import type { ContextDefinition } from '../event-store-options.js'
@@ -19,7 +19,7 @@ export interface UnknownDirectoryOptions {
 /**
  * Finds the events of a context that is created again after state and journal were lost, and moves them to its directory. The lost
  * metadata counted the contexts of each name, so they may be in the directory of another generation, such as `orders.2`. Throws a
- * StorageDamagedError, and changes nothing, if the context would otherwise begin empty beside them.
+ * StorageCorruptionError, and changes nothing, if the context would otherwise begin empty beside them.
  */
 export async function claimUnknownDirectory(
   { name, directory, group }: ContextDefinition,
@@ -44,7 +44,7 @@ export async function claimUnknownDirectory(
       return
     if (!takeOverUnknown) throw unknownEvents(other, name)
     if ((await fs.list(own)).length > 0)
-      throw new StorageDamagedError(
+      throw new StorageCorruptionError(
         `Both ${own} and ${other} have files of a context named ${name}; the higher number belongs to the later one. Nothing was changed. Stop this node, and move the directory that you do not want out of ${dirname(own)}`
       )
     await fs.removeIfEmpty(own)

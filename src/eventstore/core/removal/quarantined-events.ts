@@ -1,13 +1,13 @@
 import { basename, dirname } from 'node:path'
 import {
-  ClosedSegments,
   type FileSystem,
-  findLaterTransactions,
-  intactEventsOf,
+  findUncheckpointedTransactions,
   isStubFile,
   LocalRecordSource,
+  OfflineSegments,
   parseSegmentFileName,
-  StorageDamagedError,
+  readIntactEvents,
+  StorageCorruptionError,
   type TransactionStamp
 } from '../../../storage/index.js'
 import { areClassic } from '../append/transaction-scan.js'
@@ -52,7 +52,7 @@ export async function findQuarantinedEvents(
     const isStub = await isStubFile(fs, path)
     if (!isStub && last === undefined) {
       const start = { segment: from, length: 0, nextToken: from }
-      const found = await findLaterTransactions(
+      const found = await findUncheckpointedTransactions(
         { fs, directory, suffix },
         start,
         ({ events: _, ...stamp }) => {
@@ -75,13 +75,16 @@ export async function findPlaceholders(
   { fs, suffix }: Storage
 ) {
   const tokens: number[][] = []
-  for await (const run of intactEventsOf(LocalRecordSource.inDirectory(fs, directory, [suffix]), [from, to]))
+  for await (const run of readIntactEvents(LocalRecordSource.inDirectory(fs, directory, [suffix]), [
+    from,
+    to
+  ]))
     tokens.push(placeholdersIn(run))
   return joinRanges(tokens.flat().map(token => [token, token + 1]))
 }
 
 /**
- * Verifies an entry and moves it to `target`, as a preserved store with which a new context can begin. Throws a StorageDamagedError, and
+ * Verifies an entry and moves it to `target`, as a preserved store with which a new context can begin. Throws a StorageCorruptionError, and
  * leaves the entry in quarantine, if a file is corrupt or missing.
  */
 export async function restoreQuarantined(
@@ -95,7 +98,7 @@ export async function restoreQuarantined(
   if (!(await folder.isComplete())) await describeBareFiles(entry, storage)
   const { segments, checkpoint, dcb, logEnd } = await folder.manifest()
   await folder.verify()
-  await new ClosedSegments(place).verify(segments, checkpoint.segments)
+  await new OfflineSegments(place).verify(segments, checkpoint.segments)
   await folder.reassign(FROM_BACKUP)
   await fs.removeIfEmpty(target)
   await fs.rename(entry.directory, target)
@@ -109,16 +112,16 @@ export async function restoreQuarantined(
 async function describeBareFiles(entry: QuarantineEntry, storage: Storage): Promise<void> {
   const place = { ...storage, directory: entry.directory }
   let dcb = false
-  const found = await findLaterTransactions(place, START, ({ events }) => {
+  const found = await findUncheckpointedTransactions(place, START, ({ events }) => {
     dcb ||= !areClassic(events)
   })
   const { ranges } = await findQuarantinedEvents(entry, storage)
   if (found === undefined || found.gap !== undefined || found.end.nextToken !== ranges.at(-1)?.to)
-    throw new StorageDamagedError(
+    throw new StorageCorruptionError(
       `${entry.directory} has no intact event with token ${found?.end.nextToken ?? 0}, and a context cannot begin with a gap`
     )
   const position = { index: 0, term: 0 }
-  const segments = await new ClosedSegments(place).describe(START)
+  const segments = await new OfflineSegments(place).describe(START)
   await new PreservedFolder(place).write(
     { contextId: FROM_BACKUP, dcb, position, checkpoint: { segments: START }, logEnd: position, segments },
     {}

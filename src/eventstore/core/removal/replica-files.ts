@@ -1,9 +1,9 @@
 import { basename, join } from 'node:path'
 import { reasonOf } from '../../../kernel/index.js'
 import {
-  findLaterTransactions,
+  findUncheckpointedTransactions,
   removeSegments,
-  StorageDamagedError,
+  StorageCorruptionError,
   StorageFullError,
   TEMPORARY_FILES,
   type TransactionStamp
@@ -79,7 +79,7 @@ export class ReplicaFiles {
       | ContextCheckpoint
       | undefined
     let newest: TransactionStamp | undefined
-    await findLaterTransactions(
+    await findUncheckpointedTransactions(
       await this.locate(definition),
       checkpoint?.segments,
       ({ events: _, ...stamp }) => {
@@ -200,7 +200,7 @@ export class ReplicaFiles {
         await preserve(definition, { ...this.options, ...replica }, target)
       } catch (error) {
         // The group has this state too, and the removal of a member is how operators free a disk, or replace a corrupt replica.
-        if (!(error instanceof StorageFullError || error instanceof StorageDamagedError)) throw error
+        if (!(error instanceof StorageFullError || error instanceof StorageCorruptionError)) throw error
         if (target !== undefined) await new PreservedFolder({ ...replica, directory: target }).remove()
         log.warn(
           { context, reason: error.message },

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import type { GroupPosition, StateSink } from '../../../consensus/index.js'
-import { type KeyValueStore, type SegmentSummary, sameSegment } from '../../../storage/index.js'
+import { isSameSegment, type KeyValueStore, type SegmentSummary } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { savedFeatures } from '../../assemble.js'
 import type { ContextCheckpoint } from '../context-state.js'
@@ -83,7 +83,7 @@ export class ContextSink implements StateSink {
     const own = all.filter(
       mine =>
         !isCorrupt(mine.segment) &&
-        (!isDropped(mine.segment) || manifest.segments.some(wanted => sameSegment(mine, wanted)))
+        (!isDropped(mine.segment) || manifest.segments.some(wanted => isSameSegment(mine, wanted)))
     )
     const stubs = stubsOf(manifest, all, isDropped)
     const missing = manifest.segments.reduce(
@@ -161,7 +161,7 @@ function stubsOf(
   const replacesNoEvents = (wanted: SegmentSummary) => {
     const stub = ownStubs.get(wanted.segment)
     // An equal stub stays as it is: this node may be fetching its segment right now.
-    if (stub !== undefined && sameSegment(stub, wanted)) return false
+    if (stub !== undefined && isSameSegment(stub, wanted)) return false
     if (wanted.nextToken > active && wanted.nextToken <= end) return false
     return !full.some(({ segment, nextToken }) => segment < wanted.nextToken && nextToken > wanted.segment)
   }

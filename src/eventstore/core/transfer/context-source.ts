@@ -16,7 +16,7 @@ export interface ContextSourceOptions extends SegmentPlace {
   readonly pinned: readonly PinnedSegment[]
   /** Reads the keys of the state at that position. */
   readonly walk: StateWalk
-  readonly slots: ReadCache['slots']
+  readonly slots: ReadCache['limiter']
   readonly clock: Clock
   readonly onRelease: () => void
 }

@@ -121,7 +121,7 @@ export class ContextTransfer implements StateTransfer {
       installed: _,
       ...checkpoint
     } = newest.payload as ContextCheckpoint
-    const { old, integrity } = state.segments
+    const { retention: old, integrity } = state.segments
     const segments = this.#segmentsAt(checkpoint.segments, firstTokenOf(checkpoint)).map(summary => ({
       path: join(directory, segmentFileName(summary.segment, suffix)),
       summary,
@@ -131,7 +131,7 @@ export class ContextTransfer implements StateTransfer {
         if (!integrity.isCorrupt(summary.segment)) return 'intact' as const
         return (await integrity.awaitRepair(summary.segment)) ? ('repaired' as const) : ('corrupt' as const)
       },
-      ...(old.isDropped(summary.segment) && { fetch: (from: number) => old.pieces(summary, from) })
+      ...(old.isOffloaded(summary.segment) && { fetch: (from: number) => old.chunks(summary, from) })
     }))
     return { group, position: newest.position, checkpoint, keySpace, segments, hold: () => old.hold() }
   }
@@ -153,7 +153,7 @@ export class ContextTransfer implements StateTransfer {
       store: this.context.state.options.store,
       ownSegments: async () => returned?.segments ?? this.#ownSegments(),
       isDropped: segment =>
-        returned?.dropped.has(segment) ?? this.context.state.segments.old.isDropped(segment),
+        returned?.dropped.has(segment) ?? this.context.state.segments.retention.isOffloaded(segment),
       isCorrupt: segment =>
         returned === undefined && this.context.state.segments.integrity.isCorrupt(segment),
       refuse: bytes => this.#refuse(bytes),
@@ -164,7 +164,7 @@ export class ContextTransfer implements StateTransfer {
     this.#assertReady()
     this.#assertNoSink()
     this.#sink = sink
-    this.#releaseOwn = this.context.state.segments.old.hold()
+    this.#releaseOwn = this.context.state.segments.retention.hold()
     return sink
   }
 
@@ -208,7 +208,7 @@ export class ContextTransfer implements StateTransfer {
         ...savedFeatures(checkpoint)
       },
       walk,
-      slots: state.options.cache.slots,
+      slots: state.options.cache.limiter,
       onRelease: () => {
         release()
         this.stats.openSources--
@@ -241,7 +241,7 @@ export class ContextTransfer implements StateTransfer {
 
   async #requireContinuation(received: readonly SegmentSummary[], staging: Staging): Promise<void> {
     const { options, segments } = this.context.state
-    const isDropped = (segment: number) => segments.old.isDropped(segment)
+    const isDropped = (segment: number) => segments.retention.isOffloaded(segment)
     const own = { place: options, segments: await this.#ownSegments(), isDropped }
     await requireContinuation(own, received, staging.segments)
   }

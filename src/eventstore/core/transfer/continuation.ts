@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
 import {
-  ClosedSegments,
   ForkedStateError,
+  findStamp,
+  OfflineSegments,
   type SegmentSummary,
-  StorageDamagedError,
-  stampAt,
+  StorageCorruptionError,
   type TransactionStamp
 } from '../../../storage/index.js'
 import type { SegmentPlace } from './segment-install.js'
@@ -44,9 +44,9 @@ export async function requireContinuation(
 
 async function lastStampOf(place: SegmentPlace, last: SegmentSummary): Promise<TransactionStamp | undefined> {
   try {
-    return await stampAt(last.nextToken - 1, visit => new ClosedSegments(place).scan(last, visit))
+    return await findStamp(last.nextToken - 1, visit => new OfflineSegments(place).scan(last, visit))
   } catch (error) {
-    if (error instanceof StorageDamagedError) return undefined
+    if (error instanceof StorageCorruptionError) return undefined
     throw error
   }
 }

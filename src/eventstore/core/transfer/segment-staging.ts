@@ -2,13 +2,13 @@ import assert from 'node:assert'
 import { join } from 'node:path'
 import type { Logger } from '../../../kernel/index.js'
 import {
-  ClosedSegments,
+  findStamp,
+  isSameSegment,
+  OfflineSegments,
   type OpenFile,
   type SegmentSummary,
-  StorageDamagedError,
-  sameSegment,
+  StorageCorruptionError,
   segmentFileName,
-  stampAt,
   type TransactionStamp,
   truncateEventFile,
   unlinkEventFile,
@@ -98,7 +98,7 @@ export class SegmentStaging {
 
   /** True if the complete state is known to have all bytes of this segment of the node, because it was built on them. */
   continues(mine: SegmentSummary): boolean {
-    if (this.#wanted.some(wanted => sameSegment(wanted, mine))) return true
+    if (this.#wanted.some(wanted => isSameSegment(wanted, mine))) return true
     const staged = this.#staged.get(mine.segment)
     return staged !== undefined && staged.copied >= mine.dataLength
   }
@@ -107,8 +107,8 @@ export class SegmentStaging {
   async stampAt(token: number): Promise<TransactionStamp | undefined> {
     const wanted = this.#wanted.findLast(({ segment }) => segment <= token)
     if (wanted === undefined || !this.#staged.has(wanted.segment)) return undefined
-    const files = new ClosedSegments({ ...this.options, directory: this.#directory })
-    return stampAt(token, visit => files.scan(wanted, visit))
+    const files = new OfflineSegments({ ...this.options, directory: this.#directory })
+    return findStamp(token, visit => files.scan(wanted, visit))
   }
 
   /** Makes the names of the received files durable. After this, they only have to be moved to the directory of the context. */
@@ -143,7 +143,7 @@ export class SegmentStaging {
 
   async #prepare(place: number, wanted: SegmentSummary, mine: SegmentSummary | undefined): Promise<number> {
     const isMineWhole = mine !== undefined && mine.fileLength > mine.dataLength
-    if (isMineWhole && sameSegment(mine, wanted) && !this.#staged.has(wanted.segment)) {
+    if (isMineWhole && isSameSegment(mine, wanted) && !this.#staged.has(wanted.segment)) {
       this.#own.add(place)
       return wanted.fileLength
     }
@@ -151,7 +151,7 @@ export class SegmentStaging {
       await this.#copyOwn(wanted, mine)
     const staged = this.#staged.get(wanted.segment)
     if (staged === undefined) return 0
-    if (staged.verified !== undefined && sameSegment(staged.verified, wanted)) return wanted.fileLength
+    if (staged.verified !== undefined && isSameSegment(staged.verified, wanted)) return wanted.fileLength
     await this.#cutTo(wanted, staged)
     if (staged.length === wanted.fileLength) await this.#finish(wanted, staged).catch(unlessDamaged)
     return this.#staged.get(wanted.segment)?.length ?? 0
@@ -226,7 +226,7 @@ export class SegmentStaging {
   #isHere(segment: SegmentSummary, place: number): boolean {
     if (this.#own.has(place) || segment.fileLength === 0) return true
     const verified = this.#staged.get(segment.segment)?.verified
-    return verified !== undefined && sameSegment(verified, segment)
+    return verified !== undefined && isSameSegment(verified, segment)
   }
 
   #stagedOf(segment: number): Staged {
@@ -271,5 +271,5 @@ export class SegmentStaging {
 }
 
 function unlessDamaged(error: unknown): void {
-  if (!(error instanceof StorageDamagedError)) throw error
+  if (!(error instanceof StorageCorruptionError)) throw error
 }

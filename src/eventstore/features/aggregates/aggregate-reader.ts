@@ -53,7 +53,7 @@ export async function* readAggregateEvents(
     while (i < end) {
       const next = Math.min(i + count, end)
       const found = repeatsLastRead(run, read)
-        ? state.segments.eventsAgainAt(run.part, run.positions.slice(i, next), BYTES_PER_READ)
+        ? state.segments.rereadEventsAt(run.part, run.positions.slice(i, next), BYTES_PER_READ)
         : state.segments.eventsAt(run.part, run.positions, i, next, BYTES_PER_READ)
       let events = found instanceof Promise ? await found : found
       if (events.length === 0) {

@@ -196,7 +196,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   #deleteBefore(token: number): void {
     if (token <= this.saved.deletedBefore) return
     this.saved = { ...this.saved, deletedBefore: token }
-    this.context.segments.old.deleteBefore(token)
+    this.context.segments.retention.deleteBefore(token)
     this.context.parts.dcb.indexes.forgetDeleted()
   }
 

@@ -95,7 +95,7 @@ export class SnapshotStore {
   }
 
   close(): void {
-    this.options.budget.forget(this.#emptyKnown)
+    this.options.budget.remove(this.#emptyKnown)
   }
 
   /** A point read that the store's bloom filter answers for the many aggregates without snapshots. */
@@ -113,7 +113,7 @@ export class SnapshotStore {
   #remember(aggregateId: string, present: boolean): void {
     this.#known.delete(aggregateId)
     this.#known.set(aggregateId, present)
-    this.options.budget.filled(this.#emptyKnown, this.#known.size)
+    this.options.budget.update(this.#emptyKnown, this.#known.size)
     if (this.#known.size <= this.options.knownMax) return
     for (const oldest of this.#known.keys()) {
       this.#known.delete(oldest)

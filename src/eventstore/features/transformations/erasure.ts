@@ -30,7 +30,7 @@ export async function eraseOldContent({
   await waits.until('a backup or a transfer is copying the state of this node', () => !isCopying())
   await waits.until(
     'retention has not removed the files of deleted events yet',
-    () => !segments.old.hasDeleted
+    () => !segments.retention.hasDeleted
   )
   await transfer.discardReceived()
   // A member that has caught up by the log, and not by a transfer, still has the files of its preserved store.

@@ -3,7 +3,7 @@ import { checkEvents, decodeMessage, replaceFields, scanEvent, wrapMessage } fro
 import { asClassicEvent } from '../../core/append/event-views.js'
 import { isPositioned, isTagged, storePositioned } from '../../core/append/stored-event.js'
 import { FOOTER_BYTES_PER_CHANGE } from './space.js'
-import { type Extent, refusal } from './transformation.js'
+import { type ChangeBounds, refusal } from './transformation.js'
 import type { Change } from './transformation-store.js'
 
 /** event.proto, `Event`. The fields before the payload are identifier, aggregate, sequence number, aggregate type and timestamp. */
@@ -18,7 +18,7 @@ const FIXED_FIELDS = [
 ] as const
 
 export interface CheckedChange extends Change {
-  readonly extent: Extent
+  readonly extent: ChangeBounds
 }
 
 /** What a stored event becomes. Without `replacement`, an `Event`, it loses payload and metadata. Throws if the change is not allowed. */

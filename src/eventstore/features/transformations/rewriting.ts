@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { StorageDamagedError } from '../../../storage/index.js'
+import { StorageCorruptionError } from '../../../storage/index.js'
 import type { ContextState } from '../../core/context-state.js'
 import type { SegmentPlace } from '../../core/transfer/segment-install.js'
 import type { Unfinished } from './backlog.js'
@@ -28,10 +28,10 @@ export async function rewriteSegments(place: Workplace, unfinished: Unfinished):
     if (token < segments.firstToken) continue
     const { firstToken: segment, nextToken, version } = segments.segmentOf(token)
     if (version >= transformation.number) unfinished.rewrittenTo = nextToken
-    else if (segments.old.isDropped(segment)) await adoptSegment(place, transformation, segment)
+    else if (segments.retention.isOffloaded(segment)) await adoptSegment(place, transformation, segment)
     else {
       await rewriteSegment(place, transformation, segment).catch(async (error: unknown) => {
-        if (!(error instanceof StorageDamagedError)) throw error
+        if (!(error instanceof StorageCorruptionError)) throw error
         await segments.integrity.check(segment)
         if (!(await fetchRewritten(place, transformation, segment))) throw error
       })
@@ -84,7 +84,7 @@ async function fetchRewritten(
   const [wanted] = await summaries(segment, context.segments.segmentOf(segment).nextToken, number)
   if (wanted === undefined || (wanted.version ?? 0) < number) return false
   await withNewFile(context, async path => {
-    const { replace } = await context.segments.versions.rebuild({ wanted, sources, path })
+    const { replace } = await context.segments.versions.rebuild({ expected: wanted, sources, path })
     await replaceWhenUnused(place, replace)
   })
   return true
@@ -112,9 +112,9 @@ function adoptSegment(
     const newer = (await (await repairSources()).summaries(segment, nextToken, number)).find(
       copy => (copy.version ?? 0) >= number
     )
-    if (newer === undefined) return !segments.old.isDropped(segment)
+    if (newer === undefined) return !segments.retention.isOffloaded(segment)
     await withNewFile(state.context, async path => {
-      if (segments.old.isDropped(segment)) await segments.versions.adopt(newer, path)
+      if (segments.retention.isOffloaded(segment)) await segments.versions.adopt(newer, path)
     })
     return true
   })
@@ -125,9 +125,9 @@ async function withNewFile(
   { segments, options }: ContextState,
   work: (path: string) => Promise<void>
 ): Promise<void> {
-  const release = segments.old.hold()
+  const release = segments.retention.hold()
   try {
-    await segments.old.idle()
+    await segments.retention.idle()
     await work(join(options.directory, NEW_FILE))
   } finally {
     release()

@@ -31,7 +31,8 @@ export async function checkSpaceToApply(
         'AXONIQ-2001',
         `The transformation adds ${growthBytes} bytes, so that an event file could grow beyond ${FILE_BYTES_MAX}: cancel it, and split it into smaller ones`
       )
-    if (!segments.old.isDropped(segment.firstToken)) largestBytes = Math.max(largestBytes, segment.fileLength)
+    if (!segments.retention.isOffloaded(segment.firstToken))
+      largestBytes = Math.max(largestBytes, segment.fileLength)
     token = segment.nextToken
   }
   await checkSpace(options, largestBytes + growthBytes)

@@ -6,7 +6,13 @@ import { requireFeatureVersion } from '../../core/feature-version.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { type CheckedChange, changeOf } from './event-change.js'
 import { checkSpaceToApply } from './space.js'
-import { joinExtents, NO_EXTENT, refusal, refuseUnexpected, type Transformation } from './transformation.js'
+import {
+  mergeChangeBounds,
+  NO_CHANGE_BOUNDS,
+  refusal,
+  refuseUnexpected,
+  type Transformation
+} from './transformation.js'
 import { proposeStep, TRANSFORMATION_FEATURE_VERSION } from './transformation-entries.js'
 import type { TransformationState } from './transformation-state.js'
 
@@ -67,7 +73,7 @@ export class TransformationCalls {
     throwIfRefused(refuseUnexpected(this.#state.saved.newest, expected))
     const changes = await this.store.read(state => checkFirst(state, requests.slice(0, ENTRY_CHANGES_MAX)))
     const tokens = changes.map(({ token }) => token)
-    const extent = changes.map(change => change.extent).reduce(joinExtents, NO_EXTENT)
+    const extent = changes.map(change => change.extent).reduce(mergeChangeBounds, NO_CHANGE_BOUNDS)
     await proposeStep(
       this.store,
       { kind: 'change', ...expected, tokens, extent },

@@ -2,7 +2,7 @@ import { encodeEventFrames, iterateEvents } from '../../../storage/index.js'
 import type { ContextStore } from '../../core/context-store.js'
 import { encodeEntry, entryBody } from '../../core/entry.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import type { Expectation, Extent } from './transformation.js'
+import type { ChangeBounds, Expectation } from './transformation.js'
 
 /** The version of the rules of `apply` that has transformations. */
 export const TRANSFORMATION_FEATURE_VERSION = 3
@@ -19,7 +19,11 @@ export type Step =
       readonly description: string
     }
   /** The entry has a new event for each token. */
-  | (Expectation & { readonly kind: 'change'; readonly tokens: readonly number[]; readonly extent: Extent })
+  | (Expectation & {
+      readonly kind: 'change'
+      readonly tokens: readonly number[]
+      readonly extent: ChangeBounds
+    })
   | (Expectation & { readonly kind: 'cancel' })
   | (Expectation & { readonly kind: 'apply'; readonly requester: string })
   /** The leader has rewritten its segments. */

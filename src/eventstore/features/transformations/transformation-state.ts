@@ -5,9 +5,9 @@ import type { EntryHeader } from '../../core/entry.js'
 import type { FeatureState, MemberServices } from '../../core/feature.js'
 import { Backlog } from './backlog.js'
 import {
-  type Extent,
-  joinExtents,
-  NO_EXTENT,
+  type ChangeBounds,
+  mergeChangeBounds,
+  NO_CHANGE_BOUNDS,
   refuseUnexpected,
   refuseUnlessIdle,
   type Transformation
@@ -21,14 +21,14 @@ export interface SavedTransformations {
   /** The number of applied transformations. */
   readonly version: number
   /** Of all transformations that are applied or being applied. */
-  readonly extent: Extent
+  readonly extent: ChangeBounds
   /** How often `Compact` was accepted. */
   readonly compactions: number
   /** The number of the newest transformation when that was last. */
   readonly compactedThrough?: number | undefined
 }
 
-const UNUSED: SavedTransformations = { version: 0, extent: NO_EXTENT, compactions: 0 }
+const UNUSED: SavedTransformations = { version: 0, extent: NO_CHANGE_BOUNDS, compactions: 0 }
 
 /** The replicated state of transformations. It decides what the events are; `TransformationWork` makes the files follow. */
 export class TransformationState implements FeatureState<SavedTransformations | undefined> {
@@ -138,7 +138,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
         break
       case 'change': {
         this.stored.putChanges(active, step.tokens, events)
-        const extent = joinExtents(active.extent, step.extent)
+        const extent = mergeChangeBounds(active.extent, step.extent)
         this.saved = {
           ...this.saved,
           newest: { ...active, sequence: active.sequence + events.length, extent }
@@ -150,7 +150,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
         break
       case 'apply':
         if (active.extent.to > this.context.segments.activeSegment) this.context.sealSegment()
-        this.saved = { ...this.saved, extent: joinExtents(this.saved.extent, active.extent) }
+        this.saved = { ...this.saved, extent: mergeChangeBounds(this.saved.extent, active.extent) }
         this.#enter({ ...active, state: 'APPLYING', applyRequester: step.requester })
         break
       case 'compact':
@@ -174,7 +174,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
       version: version + 1,
       applyRequester: '',
       appliedAtMs: -1,
-      extent: NO_EXTENT
+      extent: NO_CHANGE_BOUNDS
     })
   }
 

@@ -14,11 +14,11 @@ export interface Transformation {
   readonly applyRequester: string
   /** Milliseconds since the epoch; −1 until it is applied. */
   readonly appliedAtMs: number
-  readonly extent: Extent
+  readonly extent: ChangeBounds
 }
 
 /** Upper bounds of what some changes do. */
-export interface Extent {
+export interface ChangeBounds {
   /** All changed events have `from` ≤ token < `to`. */
   readonly from: number
   readonly to: number
@@ -34,9 +34,14 @@ export interface Postdated {
   readonly timestampMs: number
 }
 
-export const NO_EXTENT: Extent = { from: Number.MAX_SAFE_INTEGER, to: 0, growthBytes: 0, eventBytesMax: 0 }
+export const NO_CHANGE_BOUNDS: ChangeBounds = {
+  from: Number.MAX_SAFE_INTEGER,
+  to: 0,
+  growthBytes: 0,
+  eventBytesMax: 0
+}
 
-export function joinExtents(a: Extent, b: Extent): Extent {
+export function mergeChangeBounds(a: ChangeBounds, b: ChangeBounds): ChangeBounds {
   const [first, second = first] = [a.postdated, b.postdated].filter(each => each !== undefined)
   return {
     from: Math.min(a.from, b.from),

@@ -1,18 +1,18 @@
 import { systemClock, yieldToEventLoop } from '../../../kernel/index.js'
 import {
-  beginning,
+  asPromise,
   type CreateStore,
-  claim,
   key,
-  keysOf,
+  prefixRange,
   putMany,
   read,
-  rejected,
-  type SuiteTest
+  readKeys,
+  type SuiteTest,
+  testWithStore
 } from './fixture.js'
 
 export function testBatches(t: SuiteTest, create: CreateStore): void {
-  claim(t, create, [
+  testWithStore(t, create, [
     'a batch is invisible until it is written, and fully visible afterwards',
     async (t, store) => {
       await putMany(store, ['old'])
@@ -26,7 +26,7 @@ export function testBatches(t: SuiteTest, create: CreateStore): void {
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'a reader never sees a partially applied batch',
     async (t, store) => {
       for (let round = 0; round < 20; round++) {
@@ -34,14 +34,14 @@ export function testBatches(t: SuiteTest, create: CreateStore): void {
         for (let i = 0; i < 50; i++) batch.put(key(`half${i}`), key(`${round}`))
         const writing = batch.write({ sync: false })
         const seen = new Set<string>()
-        for await (const [, value] of store.iterate(beginning('half'))) seen.add(value.toString())
+        for await (const [, value] of store.iterate(prefixRange('half'))) seen.add(value.toString())
         await writing
         t.equal(seen.size <= 1, true)
       }
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'the last change to a key within a batch wins',
     async (t, store) => {
       const batch = store.batch()
@@ -59,39 +59,39 @@ export function testBatches(t: SuiteTest, create: CreateStore): void {
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'a discarded batch changes nothing and cannot be written',
-    async (t, store, { refusesMisuse }) => {
+    async (t, store, { rejectsMisuse }) => {
       const batch = store.batch()
       batch.put(key('discarded'), key('1'))
       batch.discard()
       batch.discard()
-      if (refusesMisuse === true) await t.rejects(rejected(() => batch.write({ sync: true })))
+      if (rejectsMisuse === true) await t.rejects(asPromise(() => batch.write({ sync: true })))
       t.equal(await read(store, 'discarded'), undefined)
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'a batch can be written only once, and discarding it afterwards is harmless',
-    async (t, store, { refusesMisuse }) => {
+    async (t, store, { rejectsMisuse }) => {
       const batch = store.batch()
       batch.put(key('once'), key('1'))
       await batch.write({ sync: true })
       batch.discard()
-      if (refusesMisuse === true) {
-        await t.rejects(rejected(() => batch.put(key('once'), key('2'))))
-        await t.rejects(rejected(() => batch.write({ sync: true })))
+      if (rejectsMisuse === true) {
+        await t.rejects(asPromise(() => batch.put(key('once'), key('2'))))
+        await t.rejects(asPromise(() => batch.write({ sync: true })))
       }
       t.equal(await read(store, 'once'), '1')
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'an empty batch can be written',
     async (_t, store) => store.batch().write({ sync: true })
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'a batch of 100,000 keys can be built incrementally and is written atomically',
     async (t, store) => {
       const batch = store.batch()
@@ -100,10 +100,10 @@ export function testBatches(t: SuiteTest, create: CreateStore): void {
         if (i % 1000 === 0) await yieldToEventLoop(systemClock)
       }
       t.equal(batch.length, 100_000)
-      t.same(await keysOf(store, { ...beginning('bulk'), limit: 1 }), [])
+      t.same(await readKeys(store, { ...prefixRange('bulk'), limit: 1 }), [])
       await batch.write({ sync: true })
       let count = 0
-      for await (const [, value] of store.iterate(beginning('bulk'))) if (value.length > 0) count++
+      for await (const [, value] of store.iterate(prefixRange('bulk'))) if (value.length > 0) count++
       t.equal(count, 100_000)
     }
   ])

@@ -16,7 +16,7 @@ export interface StoreUnderTest {
   /** Whether opening a second store over the same data fails while this one is open. */
   readonly isExclusive?: boolean
   /** Whether the store rejects the reuse of a batch, fails open iterators when it is closed, and returns buffers that it does not share. */
-  readonly refusesMisuse?: boolean
+  readonly rejectsMisuse?: boolean
   remove(): Promise<void>
 }
 
@@ -25,12 +25,12 @@ export type CreateStore = () => Promise<StoreUnderTest>
 type Body = (t: SuiteTest, store: KeyValueStore, underTest: StoreUnderTest) => Promise<void>
 
 /** Defines a test that runs against a newly opened store. */
-export function claim(
+export function testWithStore(
   t: SuiteTest,
   create: CreateStore,
-  [words, body]: readonly [words: string, body: Body]
+  [name, body]: readonly [words: string, body: Body]
 ): void {
-  t.test(words, async t => {
+  t.test(name, async t => {
     const underTest = await create()
     await underTest.store.open()
     try {
@@ -43,7 +43,7 @@ export function claim(
 }
 
 /** Runs the operation, converting a synchronous throw into a rejection. */
-export async function rejected(operation: () => unknown): Promise<unknown> {
+export async function asPromise(operation: () => unknown): Promise<unknown> {
   return operation()
 }
 
@@ -52,7 +52,7 @@ export function key(text: string): Buffer {
 }
 
 /** Returns the range of keys that start with the ASCII string `prefix`. */
-export function beginning(prefix: string): KeyRange {
+export function prefixRange(prefix: string): KeyRange {
   return { gte: key(prefix), lt: key(`${prefix}\xff`) }
 }
 
@@ -77,7 +77,7 @@ export async function read(store: KeyValueStore, name: string): Promise<string |
   return (await store.get(key(name)))?.toString('latin1')
 }
 
-export async function keysOf(store: KeyValueStore, range: KeyRange): Promise<string[]> {
+export async function readKeys(store: KeyValueStore, range: KeyRange): Promise<string[]> {
   const keys: string[] = []
   for await (const [name] of store.iterate(range)) keys.push(name.toString('latin1'))
   return keys

@@ -1,47 +1,47 @@
 import {
-  beginning,
   type CreateStore,
-  claim,
   key,
-  keysOf,
+  prefixRange,
   put,
   putMany,
+  readKeys,
   type SuiteTest,
+  testWithStore,
   write
 } from './fixture.js'
 
 const LETTERS = ['a', 'b', 'ba', 'c', 'd']
 const ALL = { gte: key('a'), lt: key('z') }
 
-export function testIterations(t: SuiteTest, create: CreateStore): void {
-  claim(t, create, [
+export function testIterators(t: SuiteTest, create: CreateStore): void {
+  testWithStore(t, create, [
     'a range includes its lower bound and excludes its upper bound; reverse and limit work separately and together',
     async (t, store) => {
       await putMany(store, LETTERS)
-      t.same(await keysOf(store, { gte: key('b'), lt: key('d') }), ['b', 'ba', 'c'])
-      t.same(await keysOf(store, { gte: key('aa'), lt: key('bb') }), ['b', 'ba'])
-      t.same(await keysOf(store, { gte: Buffer.alloc(0), lt: key('b') }), ['a'])
-      t.same(await keysOf(store, { ...ALL, reverse: true }), [...LETTERS].reverse())
-      t.same(await keysOf(store, { ...ALL, limit: 2 }), ['a', 'b'])
-      t.same(await keysOf(store, { ...ALL, limit: 2, reverse: true }), ['d', 'c'])
-      t.same(await keysOf(store, { gte: key('b'), lt: key('d'), reverse: true }), ['c', 'ba', 'b'])
-      t.same(await keysOf(store, { ...ALL, limit: 100 }), LETTERS)
+      t.same(await readKeys(store, { gte: key('b'), lt: key('d') }), ['b', 'ba', 'c'])
+      t.same(await readKeys(store, { gte: key('aa'), lt: key('bb') }), ['b', 'ba'])
+      t.same(await readKeys(store, { gte: Buffer.alloc(0), lt: key('b') }), ['a'])
+      t.same(await readKeys(store, { ...ALL, reverse: true }), [...LETTERS].reverse())
+      t.same(await readKeys(store, { ...ALL, limit: 2 }), ['a', 'b'])
+      t.same(await readKeys(store, { ...ALL, limit: 2, reverse: true }), ['d', 'c'])
+      t.same(await readKeys(store, { gte: key('b'), lt: key('d'), reverse: true }), ['c', 'ba', 'b'])
+      t.same(await readKeys(store, { ...ALL, limit: 100 }), LETTERS)
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'an empty range, an inverted range and a limit of zero yield nothing',
     async (t, store) => {
       await putMany(store, LETTERS)
-      t.same(await keysOf(store, { gte: key('b'), lt: key('b') }), [])
-      t.same(await keysOf(store, { gte: key('d'), lt: key('a') }), [])
-      t.same(await keysOf(store, { gte: key('a'), lt: Buffer.alloc(0) }), [])
-      t.same(await keysOf(store, { ...ALL, limit: 0 }), [])
-      t.same(await keysOf(store, { gte: key('x'), lt: key('y'), reverse: true }), [])
+      t.same(await readKeys(store, { gte: key('b'), lt: key('b') }), [])
+      t.same(await readKeys(store, { gte: key('d'), lt: key('a') }), [])
+      t.same(await readKeys(store, { gte: key('a'), lt: Buffer.alloc(0) }), [])
+      t.same(await readKeys(store, { ...ALL, limit: 0 }), [])
+      t.same(await readKeys(store, { gte: key('x'), lt: key('y'), reverse: true }), [])
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'keys are ordered by unsigned bytes, with a prefix before its extensions',
     async (t, store) => {
       const names = [[0], [0, 0], [0, 255], [1], [127], [127, 128], [128], [128, 0], [255], [255, 255]]
@@ -63,11 +63,11 @@ export function testIterations(t: SuiteTest, create: CreateStore): void {
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'an iterator sees a snapshot from the time of the call, regardless of later writes',
     async (t, store) => {
       await putMany(store, ['v1', 'v2', 'v3'])
-      const view = store.iterate(beginning('v'))
+      const view = store.iterate(prefixRange('v'))
       await write(store, batch => {
         batch.put(key('v0'), key('new'))
         batch.delete(key('v2'))
@@ -79,11 +79,11 @@ export function testIterations(t: SuiteTest, create: CreateStore): void {
         await put(store, `v9${seen.length}`, 'later')
       }
       t.same(seen, ['v1=value of v1', 'v2=value of v2', 'v3=value of v3'])
-      t.same(await keysOf(store, beginning('v')), ['v0', 'v1', 'v3', 'v91', 'v92', 'v93'])
+      t.same(await readKeys(store, prefixRange('v')), ['v0', 'v1', 'v3', 'v91', 'v92', 'v93'])
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'breaking or throwing out of a loop does not leak iterators',
     async (t, store) => {
       await putMany(
@@ -91,23 +91,23 @@ export function testIterations(t: SuiteTest, create: CreateStore): void {
         Array.from({ length: 2000 }, (_, i) => `e${i}`)
       )
       for (let round = 0; round < 1500; round++) {
-        for await (const [name] of store.iterate(beginning('e'))) if (name.length > 0) break
+        for await (const [name] of store.iterate(prefixRange('e'))) if (name.length > 0) break
       }
       const failing = async (): Promise<void> => {
-        for await (const [name] of store.iterate(beginning('e'))) throw new Error(`${name}`)
+        for await (const [name] of store.iterate(prefixRange('e'))) throw new Error(`${name}`)
       }
       await t.rejects(failing(), { message: 'e0' })
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'several iterators can run concurrently',
     async (t, store) => {
       await putMany(
         store,
         Array.from({ length: 2000 }, (_, i) => `s${i}`)
       )
-      const walks = Array.from({ length: 20 }, () => keysOf(store, beginning('s')))
+      const walks = Array.from({ length: 20 }, () => readKeys(store, prefixRange('s')))
       for (const names of await Promise.all(walks)) t.equal(names.length, 2000)
     }
   ])

@@ -1,20 +1,20 @@
 import {
+  asPromise,
   type CreateStore,
-  claim,
   key,
-  keysOf,
   put,
   putMany,
   read,
-  rejected,
-  type SuiteTest
+  readKeys,
+  type SuiteTest,
+  testWithStore
 } from './fixture.js'
 
 const ALL = { gte: key('a'), lt: key('z') }
 const NOT_OPEN = { message: /not open/ }
 
-export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
-  claim(t, create, [
+export function testLifecycle(t: SuiteTest, create: CreateStore): void {
+  testWithStore(t, create, [
     'closing twice is harmless, and a reopened store still has its data',
     async (t, store) => {
       await put(store, 'a', '1')
@@ -25,7 +25,7 @@ export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'a closed store rejects every call with a clear error',
     async (t, store) => {
       const batch = store.batch()
@@ -35,20 +35,20 @@ export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
         () => store.get(key('a')),
         () => store.getMany([key('a')]),
         () => store.batch(),
-        () => keysOf(store, ALL),
+        () => readKeys(store, ALL),
         () => store.approximateSize(ALL),
         () => store.compact(ALL),
         () => batch.write({ sync: true })
       ]
-      for (const call of calls) await t.rejects(rejected(call), NOT_OPEN)
+      for (const call of calls) await t.rejects(asPromise(call), NOT_OPEN)
       batch.discard()
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'closing the store fails an open iterator with a clear error',
-    async (t, store, { refusesMisuse }) => {
-      if (refusesMisuse !== true) return
+    async (t, store, { rejectsMisuse }) => {
+      if (rejectsMisuse !== true) return
       await putMany(
         store,
         Array.from({ length: 5000 }, (_, i) => `k${i}`)
@@ -62,7 +62,7 @@ export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'closing waits for in-flight calls',
     async (t, store) => {
       await putMany(store, ['a', 'b'])
@@ -82,7 +82,7 @@ export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'written data is visible to another store over the same data',
     async (t, store, { reopen }) => {
       if (reopen === undefined) return
@@ -90,12 +90,12 @@ export function testLifeCycle(t: SuiteTest, create: CreateStore): void {
       await store.close()
       const again = reopen()
       await again.open()
-      t.same(await keysOf(again, ALL), ['a', 'b'])
+      t.same(await readKeys(again, ALL), ['a', 'b'])
       await again.close()
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'opening a second store over the same data fails with a clear error while the first is open',
     async (t, store, { reopen, isExclusive }) => {
       if (reopen === undefined || isExclusive !== true) return

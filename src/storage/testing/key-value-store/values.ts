@@ -1,18 +1,18 @@
 import { KEY_BYTES_MAX } from '../../key-value-store.js'
 import {
-  beginning,
   type CreateStore,
-  claim,
   key,
-  keysOf,
+  prefixRange,
   put,
   putMany,
   read,
-  type SuiteTest
+  readKeys,
+  type SuiteTest,
+  testWithStore
 } from './fixture.js'
 
 export function testValues(t: SuiteTest, create: CreateStore): void {
-  claim(t, create, [
+  testWithStore(t, create, [
     'get returns the stored value, undefined for a missing key, and an empty buffer for an empty value',
     async (t, store) => {
       await put(store, 'a', 'one')
@@ -23,7 +23,7 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'a 1 MiB binary value is returned intact',
     async (t, store) => {
       const large = Buffer.alloc(1024 * 1024, Buffer.from([0, 255, 1, 254, 127, 128]))
@@ -34,16 +34,16 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'keys of the maximum length can be read, used as range bounds, and deleted',
     async (t, store) => {
       const [a, b] = ['a'.padStart(KEY_BYTES_MAX, 'k'), 'b'.padStart(KEY_BYTES_MAX, 'k')]
       await put(store, a, 'one')
       await put(store, b, 'two')
-      await store.compact(beginning('k'))
+      await store.compact(prefixRange('k'))
       t.same((await store.getMany([key(b), key('k'), key(a)])).map(String), ['two', 'undefined', 'one'])
       for (const reverse of [false, true])
-        t.equal((await keysOf(store, { gte: key(a), lt: key(b), reverse })).join() === a, true)
+        t.equal((await readKeys(store, { gte: key(a), lt: key(b), reverse })).join() === a, true)
       const batch = store.batch()
       batch.delete(key(a))
       await batch.write({ sync: false })
@@ -51,7 +51,7 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'getMany returns values in the order of the keys, including misses, for zero keys and for thousands',
     async (t, store) => {
       const names = Array.from({ length: 3000 }, (_, i) => `many${i}`)
@@ -70,9 +70,9 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'buffers are copied, so modifying one afterwards does not affect the store',
-    async (t, store, { refusesMisuse }) => {
+    async (t, store, { rejectsMisuse }) => {
       const [name, value] = [key('copied'), key('before')]
       const batch = store.batch()
       batch.put(name, value)
@@ -80,14 +80,14 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
       name.fill(0)
       await batch.write({ sync: false })
       t.equal(await read(store, 'copied'), 'before')
-      if (refusesMisuse !== true) return
+      if (rejectsMisuse !== true) return
       const got = await store.get(key('copied'))
       got?.fill(0)
       t.equal(await read(store, 'copied'), 'before')
     }
   ])
 
-  claim(t, create, [
+  testWithStore(t, create, [
     'a range with data is estimated to be larger than an empty one, and compaction preserves the data',
     async (t, store) => {
       const noise = Buffer.alloc(4096)
@@ -95,13 +95,13 @@ export function testValues(t: SuiteTest, create: CreateStore): void {
       const batch = store.batch()
       for (let i = 0; i < 512; i++) batch.put(key(`size${i}`), noise)
       await batch.write({ sync: true })
-      await store.compact(beginning('size'))
+      await store.compact(prefixRange('size'))
       const [full, empty] = [
-        await store.approximateSize(beginning('size')),
-        await store.approximateSize(beginning('x'))
+        await store.approximateSize(prefixRange('size')),
+        await store.approximateSize(prefixRange('x'))
       ]
       t.equal(full > empty, true, `${full} and ${empty} bytes`)
-      t.equal((await keysOf(store, beginning('size'))).length, 512)
+      t.equal((await readKeys(store, prefixRange('size'))).length, 512)
     }
   ])
 }

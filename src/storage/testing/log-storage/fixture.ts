@@ -12,7 +12,7 @@ export function run(first: number, last: number, term = 1, bytes = 20): LogEntry
   return Array.from({ length: last - first + 1 }, (_, i) => entry(first + i, term, bytes))
 }
 
-export function part(
+export function groupAppend(
   group: number,
   entries: readonly LogEntry[],
   hardState = { term: 1, vote: 2, commit: 0 }
@@ -21,14 +21,14 @@ export function part(
 }
 
 /** Returns `index@term` for each entry in a group's log. */
-export async function placesOf(log: LogStorage, group: number): Promise<string[]> {
+export async function readPositions(log: LogStorage, group: number): Promise<string[]> {
   const entries = await log.entries(group, log.firstIndex(group), log.lastIndex(group), ALL_BYTES)
   return entries.map(({ index, term }) => `${index}@${term}`)
 }
 
 /** Defines a test whose check runs on the open log and, if the log is persistent, again after a restart with these checkpoints. */
 export type AlsoAfterRestart = (
-  claim: string,
+  name: string,
   write: (log: LogStorage) => Promise<unknown>,
   check: (t: SuiteTest, log: LogStorage) => Promise<void>,
   checkpoints?: ReadonlyMap<number, LogCheckpoint>

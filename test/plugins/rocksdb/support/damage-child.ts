@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url'
-import { CheckpointChain, type KeyValueStore, StorageDamagedError } from '../../../../src/storage/index.js'
+import { CheckpointChain, type KeyValueStore, StorageCorruptionError } from '../../../../src/storage/index.js'
 import { storeIn } from './state-stores.js'
 
 /** Path of this script, for `node <damageChild> write-batches|write-logs|write-tables|read <directory> <engine>`. */
@@ -44,7 +44,7 @@ async function writeBatches(store: KeyValueStore): Promise<void> {
     batch.put(keyOf(row), noiseOf(row))
     chain.append(batch, Buffer.from(`checkpoint of row ${row}`))
     await batch.write({ sync: true })
-    chain.written()
+    chain.markWritten()
   }
   process.kill(process.pid, 'SIGKILL')
 }
@@ -121,7 +121,7 @@ async function openChain(store: KeyValueStore, findings: Findings): Promise<void
 
 /** Corruption must be reported as a `StorageCorruptionError` with a remedy. Any other error crashes the child. */
 function wordsOf(error: unknown): string {
-  if (error instanceof StorageDamagedError && /is corrupt: .*from a backup/s.test(error.message))
+  if (error instanceof StorageCorruptionError && /is corrupt: .*from a backup/s.test(error.message))
     return error.message
   throw error
 }

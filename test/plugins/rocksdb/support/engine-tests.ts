@@ -31,7 +31,7 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
         store: open(),
         reopen: open,
         isExclusive: true,
-        refusesMisuse: true,
+        rejectsMisuse: true,
         remove: () => rm(directory, { recursive: true, force: true })
       }
     })

@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { type BindingName, bindingNamed } from '../../../../plugins/rocksdb/bindings.js'
 import type { EngineStore } from '../../../../plugins/rocksdb/engine-store.js'
-import { findInstalled } from '../../../../plugins/rocksdb/installed-binding.js'
-import { stateStore } from '../../../../plugins/rocksdb/open-state-store.js'
+import { findInstalledBinding } from '../../../../plugins/rocksdb/installed-binding.js'
+import { createStateStore } from '../../../../plugins/rocksdb/open-state-store.js'
 import { probe } from '../../../../plugins/rocksdb/probe.js'
-import { thisRuntime } from '../../../../plugins/rocksdb/runtime.js'
+import { currentRuntime } from '../../../../plugins/rocksdb/runtime.js'
 import { verifyBinding } from '../../../../plugins/rocksdb/verify-binding.js'
 import { type Logger, silentLogger } from '../../../../src/kernel/index.js'
 import { NodeFileSystem } from '../../../../src/storage/index.js'
@@ -19,17 +19,17 @@ export async function temporaryDirectory(t: Test): Promise<string> {
 }
 
 export function storeIn(directory: string, engine: string, log: Logger = silentLogger): EngineStore {
-  return stateStore({ directory, engine, createdBy: 'a test', fs: new NodeFileSystem(), log })
+  return createStateStore({ directory, engine, createdBy: 'a test', fs: new NodeFileSystem(), log })
 }
 
 /** Returns the reason to skip a binding's tests on this machine, or undefined if the binding works. */
 export async function whyNot(t: Test, name: BindingName): Promise<string | undefined> {
-  const installed = findInstalled(bindingNamed(name)!)
+  const installed = findInstalledBinding(bindingNamed(name)!)
   if (installed === undefined) return `${name} is not installed`
   const directory = await temporaryDirectory(t)
-  const verdict = await verifyBinding(installed, thisRuntime(), {
+  const verdict = await verifyBinding(installed, currentRuntime(), {
     find: async () => undefined,
-    remember: async () => {},
+    store: async () => {},
     probe: candidate => probe(candidate, directory)
   })
   return verdict.works ? undefined : `${name} does not work here: ${verdict.why}`

@@ -96,7 +96,7 @@ export class Server {
         directory: EVENTS_DIRECTORY,
         suffix: '.events',
         segmentBytesMax: machine.segmentBytes,
-        partBytes: KiB,
+        extentBytes: KiB,
         tailBytesMax: KiB,
         readCacheBytesMax: 8 * KiB,
         unwrittenBytesMax: 1024 * KiB,

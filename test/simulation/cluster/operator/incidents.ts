@@ -200,7 +200,7 @@ async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promis
     const storing = metadata.membersOf(context).filter(({ role }) => role !== 'MESSAGING_ONLY')
     const left = storing.filter(({ node }) => !victims.includes(world.machine(node)))
     const isWhole = ({ node, role }: (typeof left)[number]) =>
-      !world.machine(node).serving?.eventStore.find(context)?.state.segments.old.hasDropped &&
+      !world.machine(node).serving?.eventStore.find(context)?.state.segments.retention.hasOffloaded &&
       (role === 'SECONDARY' || storing.every(other => other.role !== 'SECONDARY'))
     return { left, whole: left.filter(isWhole).map(({ node }) => node) }
   })

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { reasonOf } from '../../../../kernel/index.js'
-import { type EventSegments, StorageDamagedError } from '../../../../storage/index.js'
+import { type EventSegments, StorageCorruptionError } from '../../../../storage/index.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
 import type { Pace } from '../../../core/read/pace.js'
 import type { SegmentPlace } from '../../../core/transfer/segment-install.js'
@@ -92,12 +92,12 @@ export class TableFiles {
     try {
       const { segments } = this
       // A start must not wait for another node.
-      const isDropped = segments.old.isDropped(segments.segmentOf(table.nextToken - 1).firstToken)
+      const isDropped = segments.retention.isOffloaded(segments.segmentOf(table.nextToken - 1).firstToken)
       // A corrupt event says nothing about the table, and could not be indexed again.
       const lastCrc = isDropped
         ? table.lastCrc
         : await this.#lastCrc(table).catch((error: unknown) => {
-            if (error instanceof StorageDamagedError) return table.lastCrc
+            if (error instanceof StorageCorruptionError) return table.lastCrc
             throw error
           })
       return await this.#open(table, this.#seed(table, lastCrc), false)

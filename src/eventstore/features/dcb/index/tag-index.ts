@@ -2,9 +2,9 @@ import { BackgroundTask, reasonOf } from '../../../../kernel/index.js'
 import {
   type BeforeRead,
   type EventSegments,
+  EXTENT_BYTES,
   FRAME_HEADER_BYTES,
   iterateEvents,
-  PART_BYTES,
   RECORD_HEADER_BYTES,
   type RecordLocation,
   type TransactionRecord
@@ -197,7 +197,7 @@ export class TagIndex {
     if (this.#waiting.length >= WAITING_MAX) return false
     const active = this.#active
     active.add(event, position)
-    if (Math.max(active.memoryBytes, active.eventBytes) >= (this.options.partBytes ?? PART_BYTES)) {
+    if (Math.max(active.memoryBytes, active.eventBytes) >= (this.options.extentBytes ?? EXTENT_BYTES)) {
       this.#waiting.push(active)
       this.#active = new RecentTags(active.nextToken)
     }

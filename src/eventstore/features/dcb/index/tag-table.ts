@@ -1,5 +1,5 @@
 import { reasonOf } from '../../../../kernel/index.js'
-import { type BeforeRead, type OpenFile, partKey, type ReadCache } from '../../../../storage/index.js'
+import { type BeforeRead, cacheKey, type OpenFile, type ReadCache } from '../../../../storage/index.js'
 import { Cost } from '../../../core/read/pace.js'
 import type { Term } from '../../../core/tags/terms.js'
 import type { PostingSource, Postings } from './postings.js'
@@ -105,7 +105,7 @@ export class TagTable implements PostingSource, TableRange {
   async *leaves(): AsyncGenerator<TableBlock, undefined> {
     const { blocks, cache } = this.options
     for (let first = 0; first < blocks; first += BLOCKS_PER_READ) {
-      const read = await cache.slots.run(() => this.#read(first, Math.min(BLOCKS_PER_READ, blocks - first)))
+      const read = await cache.limiter.run(() => this.#read(first, Math.min(BLOCKS_PER_READ, blocks - first)))
       yield* read.filter(block => block.height === 0)
     }
   }
@@ -123,7 +123,7 @@ export class TagTable implements PostingSource, TableRange {
   async close(): Promise<void> {
     this.#isClosed = true
     await Promise.allSettled(this.#reads)
-    this.options.cache.forget(this.#cacheId)
+    this.options.cache.evictFile(this.#cacheId)
     await this.options.file.close()
   }
 
@@ -136,7 +136,7 @@ export class TagTable implements PostingSource, TableRange {
 
   #cached(number: number): TableBlock | Promise<TableBlock> {
     const { cache } = this.options
-    const key = partKey(this.#cacheId, number)
+    const key = cacheKey(this.#cacheId, number)
     return cache.get<TableBlock>(key) ?? cache.load(key, () => this.#readBlock(number))
   }
 
